@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// The limits of the batches that run at once for one queue or topic.
+const (
+	maxConcurrent      = 16
+	maxConcurrentBytes = 4 << 20
+)
+
+var errNoResult = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the response has no result for the message; check the endpoint"}
+
+// entry is one part of a batch request.
+type entry interface {
+	size() int
+	// orderKey is shared by entries that must reach AWS in order. It is empty for the others.
+	orderKey() string
+}
+
+// sendRound passes the first entries to concurrent calls of send, in batches of at most batchBytes.
+// It returns one error for each entry that it took, which is nil for a success.
+func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []error {
+	batches := nextRound(entries, batchBytes)
+	errs := make([][]error, len(batches))
+	var calls sync.WaitGroup
+	for i, batch := range batches {
+		calls.Go(func() { errs[i] = send(batch) })
+	}
+	calls.Wait()
+	return slices.Concat(errs...)
+}
+
+// nextRound splits the first entries into batches that have no order key in common.
+func nextRound[E entry](entries []E, batchBytes int) (batches [][]E) {
+	busy := make(map[string]bool)
+	mustWait := func(e E) bool { return e.orderKey() != "" && busy[e.orderKey()] }
+	for total := 0; len(entries) > 0 && len(batches) < maxConcurrent && total < maxConcurrentBytes; {
+		n, bytes := 1, entries[0].size()
+		for ; n < min(len(entries), maxEntries) && bytes+entries[n].size() <= batchBytes; n++ {
+			bytes += entries[n].size()
+		}
+		if slices.ContainsFunc(entries[:n], mustWait) {
+			break
+		}
+		for _, e := range entries[:n] {
+			busy[e.orderKey()] = true
+		}
+		batches = append(batches, entries[:n])
+		entries = entries[n:]
+		total += bytes
+	}
+	return batches
+}
+
+// results holds the error of each entry of a batch, whose ID is its index.
+type results []error
+
+func entryID(index int) *string { return new(strconv.Itoa(index)) }
+
+func allFailed(n int, err error) results { return slices.Repeat(results{err}, n) }
+
+// results returns the failures among n entries. The others have failed too, until their success is set.
+func (r request) results(n int, failures []types.BatchResultErrorEntry) results {
+	errs := allFailed(n, errNoResult)
+	for _, f := range failures {
+		errs.set(f.Id, r.fault(aws.ToString(f.Code), aws.ToString(f.Message), f.SenderFault))
+	}
+	return errs
+}
+
+func (errs results) set(id *string, result error) {
+	if i, err := strconv.Atoi(aws.ToString(id)); err == nil && i >= 0 && i < len(errs) {
+		errs[i] = result
+	}
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sqs is the transport for Amazon SQS queues, which can also publish to SNS topics. Its
+// manual is docs/reference/transports/sqs.md.
+//
+// # Design
+//
+// AWS bills each request, and a request holds at most ten messages. The transport therefore batches
+// acks, and prefetches as many messages as the host has finished in the last second, up to one request.
+//
+// AWS can hand messages to a long poll that its client has closed. They then stay invisible, and use
+// up a receive. The transport closes a poll only at shutdown or after a failure.
+//
+// There is no connection to watch. Dial makes one request, and the session fails when SQS stops
+// answering or refuses the credentials. Dialing again reloads them. An outage of SNS or of another
+// region affects only its own destinations and subscriptions.
+//
+// # Caveats
+//
+// The AWS SDK repeats a request whose response was lost. On a standard queue or topic, one confirmed
+// publish can therefore arrive twice.
+//
+// A standard queue gets a message's key only as an attribute, because AWS charges extra for
+// message groups there.
+package sqs

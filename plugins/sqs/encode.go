@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	keyHeader = "partition-key"
+	// unkeyedPrefix starts the group that a message without a key has to itself on a FIFO queue.
+	unkeyedPrefix = "longshore-unkeyed-"
+
+	// headersAttribute holds the headers that cannot be attributes; see core.Headers.Encode.
+	headersAttribute = "longshore.headers"
+	// encodingAttribute says how to read a body that is not the payload itself.
+	encodingAttribute = "longshore.encoding"
+	base64Encoding    = "base64"
+	emptyEncoding     = "empty"
+	emptyBody         = "-"
+)
+
+func encode(out *pluginapi.Outgoing, to address) (message, error) {
+	m := message{body: string(out.Message.Payload), attributes: make(map[string]attribute), delay: seconds(out.DeliverAfter)}
+	switch {
+	case m.body == "":
+		m.body = emptyBody
+		m.attributes[encodingAttribute] = attribute{stringType, emptyEncoding}
+	case !isText(m.body):
+		m.body = base64.StdEncoding.EncodeToString(out.Message.Payload)
+		m.attributes[encodingAttribute] = attribute{stringType, base64Encoding}
+	}
+	m.addHeaders(out.Message.Headers)
+	m.restoreTypes(out.Carry)
+	if to.isFIFO() {
+		m.dedupID = toID(cmp.Or(out.DedupID, rand.Text()))
+		// A duplicate needs the same group, because a queue can deduplicate within each group.
+		m.group = toID(cmp.Or(out.Message.Headers.Value(keyHeader), unkeyedPrefix+hash(m.dedupID)))
+	}
+	if size := m.size(); size > maxBytes {
+		return m, &core.Fault{Code: core.FaultTooLarge, Message: fmt.Sprintf(
+			"publish to %s: the encoded message has %d bytes, and AWS allows %d; send less, or a reference to the data", to.name, size, maxBytes)}
+	}
+	return m, nil
+}
+
+// addHeaders makes attributes of the first headers that AWS accepts, and packs the others into one.
+func (m *message) addHeaders(headers core.Headers) {
+	uses := map[string]int{headersAttribute: 1, encodingAttribute: 1}
+	for _, h := range headers {
+		uses[strings.ToLower(h.Name)]++
+	}
+	var packed core.Headers
+	for i, h := range headers {
+		free := maxAttributes - len(m.attributes)
+		if len(packed) > 0 || i < len(headers)-1 {
+			free-- // for headersAttribute
+		}
+		switch value := string(h.Value); {
+		case free == 0, value == "", uses[strings.ToLower(h.Name)] > 1, !isAttributeName(h.Name):
+			packed = append(packed, h)
+		default:
+			m.attributes[h.Name] = attributeOf(value)
+		}
+	}
+	if len(packed) > 0 {
+		m.attributes[headersAttribute] = attribute{stringType, packed.Encode()}
+	}
+}
+
+func attributeOf(value string) attribute {
+	if isText(value) {
+		return attribute{stringType, value}
+	}
+	return attribute{binaryType, value}
+}
+
+// carry records the types that attributeOf would not choose, such as Number, on which SNS filters
+// depend. Each comes with the hash of its value.
+func (m *message) carry() []byte {
+	typed := make(map[string]attribute)
+	for name, a := range m.attributes {
+		if a != attributeOf(a.Value) {
+			typed[name] = attribute{a.Type, hash(a.Value)}
+		}
+	}
+	if len(typed) == 0 {
+		return nil
+	}
+	carry, _ := json.Marshal(typed) // strings always encode
+	return carry
+}
+
+// restoreTypes gives the unchanged attributes of a copy or forward their original types.
+func (m *message) restoreTypes(carry []byte) {
+	var typed map[string]attribute
+	if json.Unmarshal(carry, &typed) != nil {
+		return
+	}
+	for name, original := range typed {
+		if a, ok := m.attributes[name]; ok && hash(a.Value) == original.Value {
+			m.attributes[name] = attribute{original.Type, a.Value}
+		}
+	}
+}
+
+// toID returns s if AWS accepts it as a group or deduplication ID, and otherwise its hash.
+func toID(s string) string {
+	if validID.MatchString(s) {
+		return s
+	}
+	return hash(s)
+}
+
+func hash(s string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(s))) }

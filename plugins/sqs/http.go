@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+)
+
+const (
+	// shortTimeout leaves time to repeat a lost extension of the default lease.
+	shortTimeout = 10 * time.Second
+	// longTimeout is for requests that wait for messages or carry them.
+	longTimeout = maxPoll + shortTimeout
+	// maxIdleConnections covers the concurrent requests of several busy queues.
+	maxIdleConnections = 128
+)
+
+// newTransport returns a transport on which canceling a request discards its unsent data. After an
+// ordinary close, the kernel would keep sending it, and an old publish could arrive after newer ones.
+func newTransport(cfg *aws.Config) *http.Transport {
+	configured, ok := cfg.HTTPClient.(*awshttp.BuildableClient) // it has the CA bundle
+	if !ok {
+		configured = awshttp.NewBuildableClient()
+	}
+	t := configured.GetTransport()
+	t.MaxIdleConns = maxIdleConnections
+	t.MaxIdleConnsPerHost = maxIdleConnections
+	t.Protocols = new(http.Protocols)
+	t.Protocols.SetHTTP1(true) // HTTP/2 would keep the connection of a canceled request
+	t.TLSClientConfig.NextProtos = nil
+	dialer := net.Dialer{Timeout: shortTimeout}
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			_ = tcp.SetLinger(0) // the connection works without it
+		}
+		return conn, err
+	}
+	return t
+}
+
+// attempts is the HTTP client of one SDK call. The SDK reports only the last attempt, but a refusal
+// proves nothing if an earlier one may have succeeded.
+type attempts struct {
+	client        http.Client
+	lastStatus    int // 0 without a response
+	lastUnsure    bool
+	earlierUnsure bool
+}
+
+func newAttempts(transport *http.Transport, timeout time.Duration) *attempts {
+	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &attempts{client: http.Client{Transport: transport, Timeout: timeout, CheckRedirect: noRedirects}}
+}
+
+func (a *attempts) Do(request *http.Request) (*http.Response, error) {
+	response, err := a.client.Do(request)
+	a.earlierUnsure = a.earlierUnsure || a.lastUnsure
+	a.lastStatus = 0
+	if err == nil {
+		a.lastStatus = response.StatusCode
+	}
+	a.lastUnsure = a.lastStatus < http.StatusBadRequest || a.lastStatus >= http.StatusInternalServerError
+	return response, err
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"regexp"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// These limits come from the API references of SQS and SNS.
+const (
+	maxEntries    = 10        // messages in one request
+	maxAttributes = 10        // of one message
+	maxBytes      = 1 << 20   // of one message with its attributes, and of one request to SQS
+	maxTopicBytes = 256 << 10 // the same for a topic, unless its owner has raised it
+	maxNameBytes  = 256       // of an attribute's name
+	maxDelay      = 15 * time.Minute
+	maxInvisible  = 12 * time.Hour // from a receive until the message is visible again
+	maxPoll       = 20 * time.Second
+)
+
+var (
+	validID      = regexp.MustCompile(`^[!-~]{1,128}$`) // of a group, or for deduplication
+	validName    = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
+	reservedName = regexp.MustCompile(`(?i)^(aws|amazon)\.`)
+)
+
+// isText reports whether AWS accepts s as a body or a String attribute.
+func isText(s string) bool {
+	forbidden := func(r rune) bool {
+		return r < ' ' && r != '\t' && r != '\n' && r != '\r' || r == 0xfffe || r == 0xffff
+	}
+	return s != "" && utf8.ValidString(s) && !strings.ContainsFunc(s, forbidden)
+}
+
+func isAttributeName(name string) bool {
+	return len(name) <= maxNameBytes && validName.MatchString(name) && !reservedName.MatchString(name)
+}
+
+// seconds rounds up, so that no delay or lease ends early.
+func seconds(d time.Duration) int32 { return int32((d + time.Second - 1) / time.Second) }

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+const (
+	// stateLifetime is how long the backlog and the redrive policy are cached.
+	stateLifetime = time.Minute
+	// pollGrace is how long a poll may run before a shutdown closes it. If the queue has messages,
+	// the poll returns sooner, and they are handed back.
+	pollGrace = time.Second
+
+	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
+	groupAttribute = types.MessageSystemAttributeNameMessageGroupId
+	sentAttribute  = types.MessageSystemAttributeNameSentTimestamp
+)
+
+var errRedriveChanged = &core.Fault{Code: core.FaultConflict, Transient: true, Message: "the queue's redrive policy has changed"}
+
+// reader receives the messages of one subscription.
+type reader struct {
+	session *session
+	sub     *driver.Subscription
+	queue   address
+	url     string
+	redrive redrivePolicy
+	unwraps bool
+	pace    pace
+
+	state queueState // only backlog uses it
+}
+
+// handle identifies one delivery. It stays valid through a reconnect.
+type handle struct {
+	reader   *reader
+	id       string
+	receipt  string
+	polledAt time.Time
+	message  message // for the dead-letter queue
+}
+
+func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
+	queue, options, err := parseSource(sub.Registration)
+	if err != nil {
+		return err
+	}
+	state, err := s.client.queueState(ctx, queue)
+	if err != nil {
+		return err
+	}
+	sub.Capabilities.MaxDeliveries = state.redrive.maxReceives
+	if state.redrive.maxReceives == 0 {
+		sub.Capabilities.Reject = core.RejectNone
+	}
+	r := &reader{session: s, sub: sub, queue: queue, url: state.url, redrive: state.redrive, unwraps: options.UnwrapSNS, state: state}
+	sub.OverlapFetches(maxEntries)
+	sub.BatchAcks(maxEntries)
+	sub.OnSplitBacklog(r.backlog)
+	sub.OnHandBack(func(ctx context.Context, handles []any) error { return r.hide(ctx, handles, 0) })
+	return sub.Poll(func(_ context.Context, room pluginapi.Room) error {
+		return r.fetch(ctx, max(room.Messages, r.pace.lastSecond())) // only Read's context may close a poll
+	})
+}
+
+func (r *reader) fetch(ctx context.Context, limit int) error {
+	began := time.Now()
+	received, err := r.poll(ctx, limit)
+	if len(received) == 0 {
+		return err
+	}
+	deliveries := make([]pluginapi.Delivery, len(received))
+	handles := make([]any, len(received))
+	for i := range received {
+		deliveries[i] = r.delivery(&received[i], began)
+		handles[i] = deliveries[i].Handle
+	}
+	// Key order relies on fresh leases, and a long wait looks the same as a response that was held up.
+	if lease := r.sub.Capabilities.MaxHold; r.sub.KeepOrder && r.queue.isFIFO() && time.Since(began) > lease/10 {
+		switch err := r.hide(ctx, handles, lease); {
+		case errors.Is(err, driver.ErrStale):
+			r.session.log.Warn("messages arrived after their visibility timeout; SQS will redeliver them", "subscription", r.sub.Name)
+			return nil
+		case err != nil:
+			return err
+		}
+	}
+	r.sub.Put(deliveries...)
+	return nil
+}
+
+func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	closer := time.AfterFunc(pollGrace, func() {
+		select {
+		case <-r.sub.Stopping():
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	defer closer.Stop()
+	in := &sqs.ReceiveMessageInput{
+		QueueUrl:                    &r.url,
+		MaxNumberOfMessages:         int32(limit),
+		VisibilityTimeout:           seconds(r.sub.Capabilities.MaxHold),
+		WaitTimeSeconds:             seconds(maxPoll),
+		MessageAttributeNames:       []string{"All"},
+		MessageSystemAttributeNames: []types.MessageSystemAttributeName{countAttribute, groupAttribute, sentAttribute},
+	}
+	if r.queue.isFIFO() {
+		in.ReceiveRequestAttemptId = new(rand.Text()) // a retry then gets the messages of a lost response
+	}
+	request := r.session.client.request("sqs:ReceiveMessage", r.queue, longTimeout)
+	out, err := r.session.client.sqs.ReceiveMessage(ctx, in, request.sqsOptions)
+	if err != nil {
+		return nil, request.convert(err)
+	}
+	return out.Messages, nil
+}
+
+func (r *reader) delivery(received *types.Message, polledAt time.Time) pluginapi.Delivery {
+	m := fromSQS(received)
+	h := &handle{reader: r, id: aws.ToString(received.MessageId), receipt: aws.ToString(received.ReceiptHandle), polledAt: polledAt, message: m}
+	if r.unwraps {
+		m = unwrapSNS(m)
+	}
+	count, _ := strconv.ParseUint(received.Attributes[string(countAttribute)], 10, 32)
+	d := pluginapi.Delivery{Handle: h, Identity: []byte(h.id), Attempt: uint32(max(count, 1)), Carry: m.carry()}
+	d.Message, d.Undecodable = m.decode(r.queue)
+	d.Message.Name = r.sub.Name
+	if millis, err := strconv.ParseInt(received.Attributes[string(sentAttribute)], 10, 64); err == nil {
+		d.PublishedAt = time.UnixMilli(millis)
+	}
+	return d
+}
+
+// hide sets the visibility timeout of deliveries, and returns the first error.
+func (r *reader) hide(ctx context.Context, handles []any, timeout time.Duration) (first error) {
+	verdicts := make([]pluginapi.Verdict, len(handles))
+	for i, h := range handles {
+		verdicts[i] = pluginapi.Verdict{Handle: h, Kind: core.VerdictExtend, Hold: timeout}
+	}
+	r.session.Settle(ctx, verdicts, func(_ int, err error) { first = cmp.Or(first, err) })
+	return first
+}
+
+// backlog also starts Read again if the redrive policy has changed, so that the host checks its own.
+func (r *reader) backlog(ctx context.Context) (unread, unacked int, err error) {
+	if time.Since(r.state.readAt) >= stateLifetime {
+		state, err := r.session.client.queueState(ctx, r.queue)
+		if err != nil {
+			return 0, 0, err
+		}
+		r.state = state
+	}
+	if r.state.redrive != r.redrive {
+		r.sub.Fail(errRedriveChanged)
+	}
+	return r.state.unread, r.state.unacked, nil
+}

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	pollAction   = "ReceiveMessage"
+	deleteAction = "DeleteMessageBatch"
+	hideAction   = "ChangeMessageVisibilityBatch"
+)
+
+var oneRequest = pluginapi.Room{Messages: 10, Bytes: 1 << 20}
+
+func (s *stub) subscribe(name string, lease time.Duration) pluginapi.Subscription {
+	sub, err := s.connect().Subscribe(s.Context(), registration(s, name, lease))
+	check(s, err)
+	s.Cleanup(func() { sub.Close(context.Background()) })
+	return sub
+}
+
+func (s *stub) receive(sub pluginapi.Subscription) []pluginapi.Delivery {
+	ctx, cancel := context.WithTimeout(s.Context(), waittest.Timeout)
+	defer cancel()
+	batch, err := sub.Receive(ctx, oneRequest)
+	check(s, err)
+	return batch.Deliveries
+}
+
+// settle delivers the messages a, b, c and so on, and applies verdicts whose handles are their indexes.
+func (s *stub) settle(verdicts ...pluginapi.Verdict) []pluginapi.Result {
+	sub := s.subscribe("q", time.Hour)
+	s.offer(strings.Split("abcdef", "")...)
+	deliveries := s.receive(sub)
+	for i, v := range verdicts {
+		verdicts[i].Handle = deliveries[v.Handle.(int)].Handle
+	}
+	return sub.Settle(s.Context(), verdicts)
+}
+
+// changes lists the entries' receipt handles, each with its visibility timeout if it has one.
+func (c call) changes() (all []string) {
+	for _, e := range c.Entries {
+		if e.VisibilityTimeout != nil {
+			e.ReceiptHandle += fmt.Sprint(" ", *e.VisibilityTimeout)
+		}
+		all = append(all, e.ReceiptHandle)
+	}
+	return all
+}
+
+// serve starts a host that acks the messages of the queue q.
+func (s *stub) serve() *servicetest.Service {
+	service := servicetest.New(s.T)
+	service.Handle(service.Endpoint("aws", host.Plugin{InProcess: New()}, s.settings).Subscription("q"), servicetest.Always(nil), host.Workers(64))
+	service.Start()
+	s.Cleanup(service.Stop)
+	return service
+}
+
+func TestIdleSubscriptionKeepsOneLongPoll(t *testing.T) {
+	t.Parallel()
+	s := newStub(t)
+	service := s.serve()
+	s.offer()
+	if c := s.await(pollAction, 2); c.WaitTimeSeconds != 20 || c.MaxNumberOfMessages != 10 || c.VisibilityTimeout != 30 {
+		t.Errorf("got %+v, want a wait of 20 s for 10 messages with a timeout of 30 s", c)
+	}
+	service.Stop()
+	var got []string
+	for _, c := range s.calls {
+		got = append(got, c.action)
+	}
+	servicetest.Expect(t, "requests", got, "GetQueueUrl", "GetQueueUrl", "GetQueueAttributes", pollAction, pollAction)
+}
+
+func TestBacklogIsReadOnceAMinute(t *testing.T) {
+	s := newStub(t)
+	s.always("GetQueueAttributes", object{"Attributes": object{"ApproximateNumberOfMessages": "7", "ApproximateNumberOfMessagesNotVisible": "2"}})
+	cfg, err := loadConfig(t.Context(), &s.settings)
+	check(t, err)
+	r := reader{session: &session{client: newClient(cfg)}, queue: address{name: "q"}}
+	for _, step := range []struct {
+		after    time.Duration
+		requests int
+	}{{0, 1}, {30 * time.Second, 1}, {30 * time.Second, 2}} {
+		r.state.readAt = r.state.readAt.Add(-step.after)
+		unread, unacked, err := r.backlog(t.Context())
+		check(t, err)
+		if requests := len(s.seen("GetQueueAttributes")); unread != 7 || unacked != 2 || requests != step.requests {
+			t.Errorf("got %d and %d after %d requests, want 7 and 2 after %d", unread, unacked, requests, step.requests)
+		}
+	}
+}
+
+func TestPrefetchCoversOneSecondOfWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for interval, want := range map[time.Duration]int{time.Millisecond: 10, 300 * time.Millisecond: 3, time.Minute: 0} {
+			var p pace
+			for range 25 {
+				p.add()
+				time.Sleep(interval)
+			}
+			if got := p.lastSecond(); got != want {
+				t.Errorf("one message every %v: got %d, want %d", interval, got, want)
+			}
+		}
+	})
+}
+
+func TestPauseDoesNotCloseAPoll(t *testing.T) {
+	s := newStub(t)
+	sub := s.subscribe("q", time.Hour)
+	s.on(pollAction, func(c call) any {
+		sub.(pluginapi.Pauser).SetPaused(true)
+		return s.succeed(c)
+	})
+	s.offer("a")
+	servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(sub)), "q a")
+}
+
+func TestVerdictsShareRequests(t *testing.T) {
+	s := newStub(t)
+	s.settle(
+		pluginapi.Verdict{Handle: 0, Kind: core.VerdictExtend, Hold: time.Minute},
+		pluginapi.Verdict{Handle: 0, Kind: core.VerdictAck},
+		pluginapi.Verdict{Handle: 1, Kind: core.VerdictRequeue},
+		pluginapi.Verdict{Handle: 2, Kind: core.VerdictRequeue, Delay: 1100 * time.Millisecond},
+		pluginapi.Verdict{Handle: 3, Kind: core.VerdictExtend, Hold: time.Minute},
+		pluginapi.Verdict{Handle: 4, Kind: core.VerdictAck},
+	)
+	servicetest.Expect(t, "deleted", s.await(deleteAction, 1).changes(), "a", "e")
+	servicetest.Expect(t, "hidden", s.await(hideAction, 1).changes(), "b 0", "c 2", "d 60")
+}
+
+func TestRequeueEndsWithinTwelveHoursOfTheReceive(t *testing.T) {
+	s := newStub(t)
+	s.settle(pluginapi.Verdict{Handle: 0, Kind: core.VerdictRequeue, Delay: 12*time.Hour - 1})
+	if got := *s.await(hideAction, 1).Entries[0].VisibilityTimeout; got >= 43_200 || got < 42_000 {
+		t.Errorf("got %d s, want just under 43,200", got)
+	}
+}
+
+func TestExtensionOfAnExpiredLeaseIsStale(t *testing.T) {
+	for code, want := range map[string]pluginapi.ResultStatus{
+		"AWS.SimpleQueueService.MessageNotInflight": pluginapi.ResultStale,
+		"ReceiptHandleIsInvalid":                    pluginapi.ResultStale,
+		"InvalidParameterValue":                     pluginapi.ResultStale,
+		"InternalError":                             pluginapi.ResultFailed,
+	} {
+		s := newStub(t)
+		s.on(hideAction, failEntries(map[string]string{"a": code}))
+		if got := s.settle(pluginapi.Verdict{Handle: 0, Kind: core.VerdictExtend, Hold: time.Minute})[0]; got.Status != want {
+			t.Errorf("%s: got %v, want %v", code, got, want)
+		}
+	}
+}
+
+func TestFailedEntryOfADeleteIsSentAgain(t *testing.T) {
+	s := newStub(t)
+	s.on(deleteAction, failEntries(map[string]string{"a": "InternalError"}))
+	s.settle(pluginapi.Verdict{Handle: 0, Kind: core.VerdictAck}, pluginapi.Verdict{Handle: 1, Kind: core.VerdictAck})
+	servicetest.Expect(t, "second request", s.await(deleteAction, 2).changes(), "a")
+}
+
+func TestRejectDeletesOnlyWhatReachedTheDeadLetterQueue(t *testing.T) {
+	s := newStub(t)
+	s.setRedrivePolicy("5")
+	s.on(sendAction, failEntries(map[string]string{"a": "KmsDisabled"}))
+	results := s.settle(pluginapi.Verdict{Handle: 0, Kind: core.VerdictReject}, pluginapi.Verdict{Handle: 1, Kind: core.VerdictReject})
+	servicetest.Expect(t, "deleted", s.await(deleteAction, 1).changes(), "b")
+	expectError(t, results[0].Fault, "move to the dead-letter queue")
+}
+
+func TestShutdownHandsBackUnhandledMessages(t *testing.T) {
+	s := newStub(t)
+	sub := s.subscribe("q", time.Hour)
+	s.offer("a")
+	s.receive(sub)
+	sub.(pluginapi.IntakeStopper).StopIntake()
+	sub.(pluginapi.Finisher).Finish(t.Context(), nil)
+	servicetest.Expect(t, "hidden", s.await(hideAction, 1).changes(), "a 0")
+}
+
+func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
+	t.Parallel()
+	s := newStub(t)
+	s.on(pollAction, func(c call) any {
+		time.Sleep(time.Second) // over a tenth of the lease
+		return s.succeed(c)
+	})
+	s.on(hideAction, failEntries(map[string]string{"expired": "MessageNotInflight"}))
+	s.offer("expired", "follower")
+	s.offer("held")
+	servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(s.subscribe("q.fifo", 9*time.Second))), "q.fifo held")
+}
+
+func TestMissingPermissionMarksTheSubscriptionAsDownUntilItIsGranted(t *testing.T) {
+	t.Parallel()
+	for action, permission := range map[string]string{deleteAction: "sqs:DeleteMessage", pollAction: "sqs:ReceiveMessage"} {
+		s := newStub(t)
+		service := s.serve()
+		s.always(action, apiError{403, "AccessDenied"})
+		s.offer("a")
+		service.AwaitDown("q", permission)
+		s.on(action, nil)
+		s.offer("b")
+		service.AwaitRuns(2)
+		service.Eventually("the host is ready", service.Ready)
+	}
+}

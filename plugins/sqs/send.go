@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"context"
+	"slices"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/sns"
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+func (m *message) orderKey() string {
+	if m.dedupID == "" { // only FIFO messages have one
+		return ""
+	}
+	return m.group
+}
+
+// sendAll publishes messages and reports the result of each. Once the destination has failed, it
+// refuses the rest, so that they neither overtake nor wait for one timeout after another.
+func (c *client) sendAll(ctx context.Context, to address, messages []*message, report func(i int, err error)) {
+	send := func(batch []*message) []error { return c.sendBatch(ctx, to, batch) }
+	for next := 0; next < len(messages); {
+		errs := sendRound(messages[next:], to.requestBytes(), send)
+		for _, err := range refuseRest(errs, len(messages)-next) {
+			report(next, err)
+			next++
+		}
+	}
+}
+
+// refuseRest fills errs with refusals up to length n, if one of them blames the destination.
+func refuseRest(errs []error, n int) []error {
+	i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !blamesMessage(err) })
+	if i < 0 {
+		return errs
+	}
+	cause := errs[i]
+	if !hasCode(cause, core.FaultNotFound, core.FaultDenied, core.FaultExhausted) {
+		cause = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: cause.Error()}
+	}
+	return append(errs, allFailed(n-len(errs), cause)...)
+}
+
+func (c *client) sendBatch(ctx context.Context, to address, batch []*message) []error {
+	send := c.sendToQueue
+	if to.isTopic {
+		send = c.sendToTopic
+	}
+	errs, err := send(ctx, to, batch)
+	if err == nil {
+		return errs
+	}
+	if len(batch) == 1 || !blamesMessage(err) {
+		return allFailed(len(batch), err)
+	}
+	// AWS can refuse a whole request for one message, so find out which.
+	for len(errs) < len(batch) {
+		i := len(errs)
+		errs = append(errs, refuseRest(c.sendBatch(ctx, to, batch[i:i+1]), len(batch)-i)...)
+	}
+	return errs
+}
+
+func (c *client) sendToQueue(ctx context.Context, to address, batch []*message) ([]error, error) {
+	url, err := c.cachedURL(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	in := &sqs.SendMessageBatchInput{QueueUrl: &url}
+	for i, m := range batch {
+		in.Entries = append(in.Entries, m.toSQS(entryID(i)))
+	}
+	r := c.batchRequest("sqs:SendMessage", to, longTimeout)
+	out, err := c.sqs.SendMessageBatch(ctx, in, r.sqsOptions)
+	if err != nil {
+		return nil, r.convert(err)
+	}
+	errs := r.results(len(batch), out.Failed)
+	for _, sent := range out.Successful {
+		errs.set(sent.Id, nil)
+	}
+	return errs, nil
+}
+
+func (c *client) sendToTopic(ctx context.Context, to address, batch []*message) ([]error, error) {
+	in := &sns.PublishBatchInput{TopicArn: &to.name}
+	for i, m := range batch {
+		in.PublishBatchRequestEntries = append(in.PublishBatchRequestEntries, m.toSNS(entryID(i)))
+	}
+	r := c.batchRequest("sns:Publish", to, longTimeout)
+	out, err := c.sns.PublishBatch(ctx, in, r.snsOptions)
+	if err != nil {
+		return nil, r.convert(err)
+	}
+	errs := allFailed(len(batch), errNoResult)
+	for _, f := range out.Failed {
+		errs.set(f.Id, r.fault(aws.ToString(f.Code), aws.ToString(f.Message), f.SenderFault))
+	}
+	for _, sent := range out.Successful {
+		errs.set(sent.Id, nil)
+	}
+	return errs, nil
+}

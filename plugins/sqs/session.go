@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/aws/aws-sdk-go-v2/service/sns"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+	"github.com/longshore-go/longshore/plugins/sqs/settings"
+)
+
+// probeQueue is looked up to test the network and the credentials. It need not exist or be allowed.
+const probeQueue = "longshore-connection-test"
+
+// session implements driver.Session.
+type session struct {
+	*publisher
+
+	client *client
+	log    *slog.Logger
+	open   context.Context //nolint:containedctx // ends at Close
+	stop   context.CancelFunc
+}
+
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+	cfg, err := loadConfig(ctx, e.Settings)
+	if err != nil {
+		return nil, err
+	}
+	s := &session{client: newClient(cfg), log: e.Logger}
+	if err := s.probe(ctx); err != nil {
+		s.client.transport.CloseIdleConnections()
+		return nil, err
+	}
+	s.open, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.publisher = newPublisher(s.open, s.client)
+	return s, nil
+}
+
+func (s *session) probe(ctx context.Context) error {
+	_, err := s.client.findURL(ctx, address{name: probeQueue})
+	switch {
+	case hasCode(err, core.FaultNotFound, core.FaultDenied, core.FaultExhausted):
+		return nil
+	case errors.As(err, new(loginError)):
+		return &core.Fault{Code: core.FaultDenied, Message: err.Error()}
+	}
+	return err
+}
+
+func (s *session) FindDestination(ctx context.Context, target pluginapi.Target) error {
+	to, err := parseAddress(target.Name)
+	if err != nil {
+		return err
+	}
+	if !to.isTopic {
+		_, err := s.client.findURL(ctx, to)
+		return err
+	}
+	r := s.client.request("sns:ListSubscriptionsByTopic", to, shortTimeout)
+	out, err := s.client.sns.ListSubscriptionsByTopic(ctx, &sns.ListSubscriptionsByTopicInput{TopicArn: &to.name}, r.snsOptions)
+	switch {
+	case err != nil:
+		return r.convert(err)
+	case len(out.Subscriptions) == 0 && out.NextToken == nil:
+		return &pluginapi.Finding{Risk: true, Message: "the topic has no subscriptions, so SNS discards its messages", Fix: "subscribe a queue to it"}
+	}
+	return nil
+}
+
+// FindSource also checks for the redrive policy that Inspect has to assume.
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	queue, _, err := parseSource(source)
+	if err != nil {
+		return err
+	}
+	state, err := s.client.queueState(ctx, queue)
+	switch limit := state.redrive.maxReceives; {
+	case err != nil:
+		return err
+	case limit == 0 && !source.KeepsDeadLetters:
+		return &pluginapi.Finding{
+			Risk: true, Message: "the queue has no redrive policy, so dead letters are discarded",
+			Fix: "give it one, or give the subscription a dead-letter destination",
+		}
+	case limit > 0 && source.Attempts > limit:
+		return &pluginapi.Finding{
+			Risk: true, Message: "the attempt limit is above the maxReceiveCount of the queue's redrive policy",
+			Fix: "lower the one or raise the other",
+		}
+	}
+	return nil
+}
+
+func (s *session) Close(context.Context) error {
+	s.stop()
+	s.queue.Close()
+	s.client.transport.CloseIdleConnections()
+	return nil
+}

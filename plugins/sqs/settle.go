@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqs
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/sqs"
+	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// change is the deletion of a delivery, or its new visibility timeout.
+type change struct {
+	*handle
+	timeout time.Duration
+	fail    func(error)
+}
+
+func (change) size() int { return 0 }
+
+// orderKey keeps a crash from leaving only the older messages of a group in the queue.
+func (c change) orderKey() string {
+	if !c.reader.queue.isFIFO() {
+		return ""
+	}
+	return c.message.group
+}
+
+func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.open, cancel)()
+	last := make(map[any]int) // a verdict replaces an earlier extension of its delivery
+	for i, v := range verdicts {
+		last[v.Handle] = i
+	}
+	var deletes, rejects, timeouts []change
+	for i, v := range verdicts {
+		c := change{handle: v.Handle.(*handle), timeout: v.Hold, fail: func(err error) { fail(i, err) }}
+		if v.Kind != core.VerdictExtend {
+			c.reader.pace.add()
+		}
+		switch {
+		case last[v.Handle] != i:
+		case v.Kind == core.VerdictAck:
+			deletes = append(deletes, c)
+		case v.Kind == core.VerdictReject:
+			rejects = append(rejects, c)
+		case v.Kind == core.VerdictRequeue:
+			c.timeout = s.possibleDelay(c.handle, v.Delay)
+			timeouts = append(timeouts, c)
+		default:
+			timeouts = append(timeouts, c)
+		}
+	}
+	apply(ctx, deletes, s.client.deleteBatch)
+	apply(ctx, timeouts, s.client.hideBatch)
+	apply(ctx, s.redrive(ctx, rejects), s.client.deleteBatch)
+}
+
+// possibleDelay shortens a delay that SQS would refuse, which would bring the message back much sooner.
+func (s *session) possibleDelay(h *handle, delay time.Duration) time.Duration {
+	left := max(maxInvisible-time.Since(h.polledAt)-shortTimeout, 0)
+	if delay > left {
+		s.log.Warn("a retry will be early, because SQS hides a message for at most 12 hours; use local retries with a journal",
+			"subscription", h.reader.sub.Name, "delay", delay, "actual", left)
+	}
+	return min(delay, left)
+}
+
+// redrive copies messages to the dead-letter queue, because SQS has no reject. It returns those that
+// arrived. SQS moves the others itself, once they have used up their receives.
+func (s *session) redrive(ctx context.Context, rejects []change) (copied []change) {
+	if len(rejects) == 0 {
+		return nil
+	}
+	target := rejects[0].reader.redrive.target
+	messages := make([]*message, len(rejects))
+	for i, c := range rejects {
+		messages[i] = new(c.message)
+		if target.isFIFO() {
+			messages[i].dedupID = c.id
+		}
+	}
+	s.client.sendAll(ctx, target, messages, func(i int, err error) {
+		if err != nil {
+			rejects[i].fail(fmt.Errorf("move to the dead-letter queue: %w", err))
+			return
+		}
+		copied = append(copied, rejects[i])
+	})
+	return copied
+}
+
+// apply sends changes in batches, and reports their failures.
+func apply(ctx context.Context, changes []change, send func(context.Context, []change) []error) {
+	for len(changes) > 0 {
+		errs := sendRound(changes, 0, func(batch []change) []error { return send(ctx, batch) })
+		errs = refuseRest(errs, len(changes))
+		for i, err := range errs {
+			if blamesMessage(err) { // the receipt handle has expired
+				err = fmt.Errorf("%w: %w", driver.ErrStale, err)
+			}
+			changes[i].fail(err)
+		}
+		changes = changes[len(errs):]
+	}
+}
+
+func (c *client) deleteBatch(ctx context.Context, batch []change) []error {
+	from := batch[0].reader
+	in := &sqs.DeleteMessageBatchInput{QueueUrl: &from.url}
+	for i, d := range batch {
+		in.Entries = append(in.Entries, types.DeleteMessageBatchRequestEntry{Id: entryID(i), ReceiptHandle: &d.receipt})
+	}
+	r := c.batchRequest("sqs:DeleteMessage", from.queue, shortTimeout)
+	out, err := c.sqs.DeleteMessageBatch(ctx, in, r.sqsOptions)
+	if err != nil {
+		err = r.convert(err)
+		if hasCode(err, core.FaultDenied) {
+			from.sub.SetProblem(err)
+		}
+		return allFailed(len(batch), err)
+	}
+	from.sub.SetProblem(nil)
+	errs := r.results(len(batch), out.Failed)
+	for _, deleted := range out.Successful {
+		errs.set(deleted.Id, nil)
+	}
+	return errs
+}
+
+func (c *client) hideBatch(ctx context.Context, batch []change) []error {
+	from := batch[0].reader
+	in := &sqs.ChangeMessageVisibilityBatchInput{QueueUrl: &from.url}
+	for i, d := range batch {
+		in.Entries = append(in.Entries, types.ChangeMessageVisibilityBatchRequestEntry{
+			Id: entryID(i), ReceiptHandle: &d.receipt, VisibilityTimeout: seconds(d.timeout),
+		})
+	}
+	r := c.batchRequest("sqs:ChangeMessageVisibility", from.queue, shortTimeout)
+	out, err := c.sqs.ChangeMessageVisibilityBatch(ctx, in, r.sqsOptions)
+	if err != nil {
+		return allFailed(len(batch), r.convert(err))
+	}
+	errs := r.results(len(batch), out.Failed)
+	for _, changed := range out.Successful {
+		errs.set(changed.Id, nil)
+	}
+	return errs
+}
