@@ -157,6 +157,15 @@ func (s *Subscription) fetchOnce(g *gap, fetch fetchFunc) (found bool, err error
 // Read's context ends.
 func (s *Subscription) Stopping() <-chan struct{} { return s.reader.stopping.Done() }
 
+// Unsettled returns how many of the deliveries given to Put are neither settled nor void. Call it
+// only from fetch.
+func (s *Subscription) Unsettled() int {
+	buf := s.reader.buffer
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	return buf.ledger.unsettled
+}
+
 // OnDemand sets the function that is called when the host starts and stops wanting messages. Set it
 // if the client receives messages outside fetch, as with a prefetch. Call OnDemand before Poll.
 //

@@ -194,3 +194,22 @@ func TestRequestsReachTheSession(t *testing.T) {
 		}
 	})
 }
+
+func TestSessionLearnsOfADeadLetterDestinationDespiteLocalRetries(t *testing.T) {
+	for _, want := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &broker{t: t}
+			publishing := core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes}
+			serve(t, driver.Driver[struct{}]{Capabilities: leased, Publishing: publishing}, b, func(_ *host.Host, e *host.Endpoint) {
+				rules := []host.Rule{host.LocalRetries(), host.MaxAttempts(3)}
+				if want {
+					rules = append(rules, host.DeadLetterTo(e.To("dead")))
+				}
+				host.Handle(e.Subscription("in"), func(context.Context, *host.Message[[]byte]) error { return nil }, rules...)
+			})
+			if got := b.reading.KeepsDeadLetters; got != want {
+				t.Errorf("got %v, want %v", got, want)
+			}
+		})
+	}
+}

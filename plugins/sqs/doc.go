@@ -9,7 +9,7 @@
 // acks, and prefetches as many messages as the host has finished in the last second, up to one request.
 //
 // AWS can hand messages to a long poll that its client has closed. They then stay invisible, and use
-// up a receive. The transport closes a poll only at shutdown or after a failure.
+// up a receive. The transport closes a poll only after a failure, or to shut down an idle subscription.
 //
 // There is no connection to watch. Dial makes one request, and the session fails when SQS stops
 // answering or refuses the credentials. Dialing again reloads them. An outage of SNS or of another

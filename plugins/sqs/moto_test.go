@@ -102,34 +102,41 @@ func TestMessagesPassToAndFromBoto3Unchanged(t *testing.T) {
 	expect("\x00\xff a:b=c")
 }
 
-func TestTopicReachesQueuesWithAndWithoutAnEnvelope(t *testing.T) {
-	eachKind(t, func(t *testing.T, suffix string) {
-		f := newFixture(t)
-		create := &sns.CreateTopicInput{Name: new(rand.Text() + suffix)}
-		if suffix != "" {
-			create.Attributes = map[string]string{"FifoTopic": "true"}
-		}
-		created, err := moto.SNS(f.url).CreateTopic(t.Context(), create)
-		check(t, err)
-		var queues []func(string)
-		for _, raw := range []string{"true", "false"} {
-			name, _ := f.queue(suffix, nil)
-			_, err := moto.SNS(f.url).Subscribe(t.Context(), &sns.SubscribeInput{
-				TopicArn: created.TopicArn, Protocol: new("sqs"), Endpoint: new(moto.QueueARN(name)),
-				Attributes: map[string]string{"RawMessageDelivery": raw},
-			})
-			check(t, err)
-			queues = append(queues, f.collect(f.aws.Subscription(name, host.Options(settings.SubscribeOptions{UnwrapSNS: true}))))
-		}
-		send := f.sender(*created.TopicArn)
-		f.start()
-		for _, payload := range []string{`{"a": "ü&+"}`, "\x00"} {
-			send(payload, host.WithKey("a b"), host.WithHeader("bytes", "\xff"))
-			for _, expect := range queues {
-				expect(payload + " bytes=\xff partition-key=a b")
-			}
-		}
+// topic creates a topic with one subscribed queue.
+func (f *fixture) topic(suffix, rawDelivery string) (arn, queue string) {
+	queue, _ = f.queue(suffix, nil)
+	create := &sns.CreateTopicInput{Name: &queue}
+	if suffix != "" {
+		create.Attributes = map[string]string{"FifoTopic": "true"}
+	}
+	created, err := moto.SNS(f.url).CreateTopic(f.t.Context(), create)
+	check(f.t, err)
+	_, err = moto.SNS(f.url).Subscribe(f.t.Context(), &sns.SubscribeInput{
+		TopicArn: created.TopicArn, Protocol: new("sqs"), Endpoint: new(moto.QueueARN(queue)),
+		Attributes: map[string]string{"RawMessageDelivery": rawDelivery},
 	})
+	check(f.t, err)
+	return *created.TopicArn, queue
+}
+
+func TestTopicReachesItsQueueWithAndWithoutAnEnvelope(t *testing.T) {
+	t.Parallel()
+	// moto loses a raw delivery that has a Binary attribute, whichever client sends it.
+	for raw, header := range map[string]string{"true": "text", "false": "\xff"} {
+		t.Run("raw="+raw, func(t *testing.T) {
+			eachKind(t, func(t *testing.T, suffix string) {
+				f := newFixture(t)
+				arn, queue := f.topic(suffix, raw)
+				expect := f.collect(f.aws.Subscription(queue, host.Options(settings.SubscribeOptions{UnwrapSNS: true})))
+				send := f.sender(arn)
+				f.start()
+				for _, payload := range []string{`{"a": "ü&+"}`, "\x00"} {
+					send(payload, host.WithKey("a b"), host.WithHeader("h", header))
+					expect(payload + " h=" + header + " partition-key=a b")
+				}
+			})
+		})
+	}
 }
 
 func TestFailingMessageEndsInTheQueueOfTheRedrivePolicy(t *testing.T) {

@@ -22,9 +22,9 @@ import (
 const (
 	// stateLifetime is how long the backlog and the redrive policy are cached.
 	stateLifetime = time.Minute
-	// pollGrace is how long a poll may run before a shutdown closes it. If the queue has messages,
-	// the poll returns sooner, and they are handed back.
-	pollGrace = time.Second
+	// busyPoll is how long a poll waits while the subscription has work. A shutdown lets such a poll
+	// end by itself, because a closed one would take the messages that are handed back.
+	busyPoll = time.Second
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
 	groupAttribute = types.MessageSystemAttributeNameMessageGroupId
@@ -107,7 +107,11 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	closer := time.AfterFunc(pollGrace, func() {
+	wait, grace := maxPoll, time.Duration(0)
+	if r.sub.Unsettled() > 0 || r.pace.lastSecond() > 0 {
+		wait, grace = busyPoll, 2*busyPoll
+	}
+	closer := time.AfterFunc(grace, func() {
 		select {
 		case <-r.sub.Stopping():
 			cancel()
@@ -119,7 +123,7 @@ func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 		QueueUrl:                    &r.url,
 		MaxNumberOfMessages:         int32(limit),
 		VisibilityTimeout:           seconds(r.sub.Capabilities.MaxHold),
-		WaitTimeSeconds:             seconds(maxPoll),
+		WaitTimeSeconds:             seconds(wait),
 		MessageAttributeNames:       []string{"All"},
 		MessageSystemAttributeNames: []types.MessageSystemAttributeName{countAttribute, groupAttribute, sentAttribute},
 	}

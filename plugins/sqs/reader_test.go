@@ -185,14 +185,25 @@ func TestRejectDeletesOnlyWhatReachedTheDeadLetterQueue(t *testing.T) {
 	expectError(t, results[0].Fault, "move to the dead-letter queue")
 }
 
-func TestShutdownHandsBackUnhandledMessages(t *testing.T) {
+func TestShutdownLetsABusyPollEndBeforeItHandsMessagesBack(t *testing.T) {
 	s := newStub(t)
 	sub := s.subscribe("q", time.Hour)
 	s.offer("a")
 	s.receive(sub)
+	receiving, stop := context.WithCancel(t.Context())
+	defer stop()
+	s.on(pollAction, func(c call) any {
+		stop()
+		return s.succeed(c)
+	})
+	sub.Receive(receiving, oneRequest)
 	sub.(pluginapi.IntakeStopper).StopIntake()
+	s.offer("b")
 	sub.(pluginapi.Finisher).Finish(t.Context(), nil)
-	servicetest.Expect(t, "hidden", s.await(hideAction, 1).changes(), "a 0")
+	servicetest.Expect(t, "hidden", s.await(hideAction, 1).changes(), "a 0", "b 0")
+	if wait := s.await(pollAction, 2).WaitTimeSeconds; wait != 1 {
+		t.Errorf("the second poll waits %d s, want 1", wait)
+	}
 }
 
 func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
