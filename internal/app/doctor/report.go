@@ -63,7 +63,7 @@ func (r *Report) Err(strict bool) error {
 	case r.Failed > 0:
 		return &rewordedError{"the service cannot start; fix the failed checks", &host.StartError{}}
 	case strict && slices.ContainsFunc(r.Checks, isMissingSource):
-		return &rewordedError{"a subscription's topic or queue does not exist; fix it and any other risks", &host.StartError{}}
+		return &rewordedError{"a subscription's topic or queue does not exist or is misconfigured; fix it and any other risks", &host.StartError{}}
 	case strict && slices.ContainsFunc(r.Checks, isMissingDestination):
 		return &rewordedError{"a destination does not exist or cannot take messages; fix it and any other risks", &host.StartError{}}
 	case strict && r.Risks > 0:
