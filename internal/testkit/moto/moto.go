@@ -37,8 +37,14 @@ const (
 //go:embed server.py
 var server string
 
-// Setup is a [daemon.Setup]. The server's URL is the endpoint of both SQS and SNS.
-func Setup(s *daemon.Server) error {
+// Setup is a [daemon.Setup]. The server's URL is the endpoint of both SQS and SNS. A long poll
+// outlives its connection, so it can take messages that nobody receives.
+func Setup(s *daemon.Server) error { return setup(s) }
+
+// SetupDroppingClosedPolls is like [Setup], but a long poll ends with its connection.
+func SetupDroppingClosedPolls(s *daemon.Server) error { return setup(s, "DROP_CLOSED_POLLS=1") }
+
+func setup(s *daemon.Server, env ...string) error {
 	python, err := Python()
 	if err != nil {
 		return err
@@ -51,7 +57,7 @@ func Setup(s *daemon.Server) error {
 	s.Command = func() *exec.Cmd {
 		cmd := exec.Command(python, "-c", server, "--host", "127.0.0.1", "--port", strconv.Itoa(port))
 		cmd.Dir = s.Dir
-		cmd.Env = Env(s.URL)
+		cmd.Env = append(Env(s.URL), env...)
 		return cmd
 	}
 	s.Ready = func(ctx context.Context) error {
