@@ -134,7 +134,7 @@ func ReplaceEach(brokers map[string]*Broker) host.Option {
 func (b *Broker) substitute(p host.Plugin, s any, source ...core.Capabilities) (host.Plugin, any) {
 	fake := newTransport(b, source)
 	spec := specOf(p)
-	fake.eventPrefix, fake.ordersOnRequest = spec.CloudEventsPrefix, fallback.For(spec.Name).OrdersOnRequest
+	fake.eventPrefix, fake.replaced = spec.CloudEventsPrefix, fallback.For(spec.Name)
 	plugin := host.Plugin{Name: transportName, InProcess: fake, Optional: p.Optional}
 	if _, err := pluginapi.EncodeSettings(s); err != nil {
 		return plugin, s // keep settings that cannot be encoded, so that startup reports them
@@ -173,13 +173,14 @@ func (b *Broker) Destination(name string, p core.Publishing) {
 
 // settings returns the memory transport's settings. source is the default for
 // subscriptions that Broker.Source has not configured.
-func (b *Broker) settings(source []core.Capabilities, ordersOnRequest bool) settings.Settings {
+func (b *Broker) settings(source []core.Capabilities, replaced fallback.Transport) settings.Settings {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(source) == 0 {
 		source = []core.Capabilities{Queue()}
 	}
-	s := settings.Settings{Address: "in process"}.WithSource(Rest, settings.Source{OrdersOnRequest: ordersOnRequest}).With(Rest, source...)
+	rest := settings.Source{OrdersOnRequest: replaced.OrdersOnRequest, OrderedSuffix: replaced.OrderedSuffix}
+	s := settings.Settings{Address: "in process"}.WithSource(Rest, rest).With(Rest, source...)
 	for name, profiles := range b.sources {
 		s = s.With(name, profiles...)
 	}

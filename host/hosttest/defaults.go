@@ -25,8 +25,8 @@ type HostBuilder interface {
 // Subscriptions get the usual capabilities of their transport, unless [Broker.Source] sets others:
 // [Kafka], [NATS], [RabbitMQ], [CountingTopic] for Pulsar, [Session] for MQTT, [Group] for files,
 // [Stream] for pipes and ZeroMQ, and [Queue] for any other. PostgreSQL is like [NATS], but has
-// OrdersKeys if the handler has KeepOrder. An in-process transport can declare its own, in
-// [pluginapi.Spec.Typical].
+// OrdersKeys if the handler has KeepOrder. An SQS queue has a redrive policy, and OrdersKeys if its
+// name ends in ".fifo". An in-process transport can declare its own, in [pluginapi.Spec.Typical].
 //
 // The journal has the retries, dead letters, scheduled messages, inbox and outbox of the PostgreSQL
 // journal, but cannot run SQL. A query on pgjournal.InboxTx or InboxSQLTx fails the test. To use a

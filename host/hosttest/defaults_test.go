@@ -18,14 +18,14 @@ func TestReplacedTransportKeepsItsTypicalCapabilities(t *testing.T) {
 		plugin host.Plugin
 		want   core.Capabilities
 	}{
-		"declared":            {inProcess("sqs", new(CountingLease())), CountingLease()},
+		"declared":            {inProcess("other", new(CountingLease())), CountingLease()},
 		"bundled, in process": {inProcess("nats", nil), NATS()},
 		"kafka":               {host.Plugin{Name: "kafka"}, Kafka()},
 		"file":                {host.Plugin{Name: "file"}, Group()},
 		"mqtt":                {host.Plugin{Name: "mqtt"}, Session()},
 		"pulsar":              {host.Plugin{Name: "pulsar"}, CountingTopic()},
 		"zmq":                 {host.Plugin{Name: "zmq"}, Stream()},
-		"unknown":             {host.Plugin{Name: "sqs"}, Queue()},
+		"unknown":             {host.Plugin{Name: "other"}, Queue()},
 	} {
 		if got := usualSource(tt.plugin); got != tt.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, tt.want)

@@ -48,6 +48,7 @@
 //	other log with offsets       Log
 //	Redis Streams example        CountingLease, unordered; MaxHold is its hold
 //	SQS and similar              CountingLease; MaxHold is the visibility timeout
+//	SQS FIFO                     the same, with OrdersKeys
 //	lease without requeue        Lease
 //	other queue                  Queue, or CountingQueue if the broker counts
 //	queue with delayed requeue   DelayQueue

@@ -5,6 +5,7 @@ package hosttest
 import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/internal/fallback"
 	"github.com/longshore-go/longshore/internal/memory/transport"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -19,8 +20,8 @@ type fakeTransport struct {
 	memory *transport.Transport
 	source []core.Capabilities
 
-	eventPrefix     *string // the CloudEvents prefix of the replaced transport, if known
-	ordersOnRequest bool    // the replaced transport orders keys only with KeepOrder
+	eventPrefix *string            // the CloudEvents prefix of the replaced transport, if known
+	replaced    fallback.Transport // says when the replaced transport orders keys
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)
@@ -42,7 +43,7 @@ func (t *fakeTransport) Describe() pluginapi.Spec {
 
 // Configure ignores the endpoint's settings and uses the broker's.
 func (t *fakeTransport) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	return t.memory.ConfigureWith(t.broker.settings(t.source, t.ordersOnRequest), s)
+	return t.memory.ConfigureWith(t.broker.settings(t.source, t.replaced), s)
 }
 
 // Began implements process.GenerationObserver.

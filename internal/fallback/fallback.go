@@ -22,6 +22,7 @@ type Transport struct {
 	Tools             *transportpb.Tools
 	Typical           *core.Capabilities // what package hosttest imitates
 	OrdersOnRequest   bool               // Typical has OrdersKeys only for subscriptions with KeepOrder
+	OrderedSuffix     string             // Typical has OrdersKeys only for names that end in this
 
 	drops           bool
 	falseDuplicates bool

@@ -70,6 +70,8 @@ func For(name string) Transport {
 				WatchFix: "name EXCHANGE/KEY to watch through a temporary queue",
 			},
 		}
+	case "sqs":
+		return Transport{Typical: new(sqs()), OrderedSuffix: ".fifo"}
 	case "zmq":
 		return Transport{
 			Typical: new(stream()),

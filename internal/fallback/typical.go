@@ -52,6 +52,15 @@ func postgres() core.Capabilities {
 	}
 }
 
+// sqs is a queue with a redrive policy whose limit is never reached.
+func sqs() core.Capabilities {
+	return core.Capabilities{
+		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 12 * time.Hour, Reject: core.RejectDeadLetters,
+		Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second, Extend: true,
+		Counts: core.CountNative, Overcounts: true, Durable: true, Address: own, OrdersKeys: true,
+	}
+}
+
 func sharedTopic() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Unsettled: core.UnsettledOnDisconnect, Durable: true,

@@ -20,9 +20,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/rabbitmq"
+	"github.com/longshore-go/longshore/plugins/sqs"
 )
 
 type values = map[string]any
+
+var offlineSQS = values{"endpoint": "http://127.0.0.1:1", "region": "us-east-1", "access_key_id": "a", "secret_access_key": "unused"}
 
 func TestTransportsNameTheirRisksOnce(t *testing.T) {
 	var (
@@ -54,6 +57,8 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		{rabbitmq.New(), "a", url("amqp"), nil, "", nil},
 		{rabbitmq.New(), "a", url("amqp"), values{"queue_type": "classic"}, "", nil},
 		{rabbitmq.New(), "a/b", url("amqp"), temporary, "", []string{"temporary"}},
+		{sqs.New(), "a", offlineSQS, nil, "dead", nil},
+		{sqs.New(), "a.fifo", offlineSQS, nil, "", nil},
 		{pulsar.New(), "a", cluster, nil, "dead", nil},
 		{pulsar.New(), "a", cluster, values{"temporary": true, "trust_chunks": true}, "", []string{"temporary", "trust_chunks"}},
 		{pulsar.New(), "non-persistent://public/default/a", cluster, nil, "", []string{"name"}},
@@ -122,6 +127,9 @@ func TestSubscriptionsThatShareAGroupAreARisk(t *testing.T) {
 		{rabbitmq.New(), "url", [2]subscription{{"amqp://localhost:1", "g", nil}, {"amqp://u:pw@localhost:1", "x/a", g}}, []subscription{
 			{"amqp://localhost:3", "g", nil}, {"amqp://localhost:1/vhost", "g", nil}, {"amqp://localhost:1", "x/a", other},
 			{"amqp://localhost:1", "x/a", temporary}, {"amqp://localhost:1", "x/a", temporary},
+		}},
+		{sqs.New(), "endpoint", [2]subscription{{"http://localhost:1", "a", nil}, {"http://localhost:1", "a", nil}}, []subscription{
+			{"http://localhost:3", "a", nil}, {"http://localhost:1", "b", nil}, {"http://localhost:1", "a.fifo", nil},
 		}},
 		{pulsar.New(), "url", [2]subscription{{"pulsar://localhost:1", "a", s}, {"pulsar://localhost:1", "public/default/a", s}}, []subscription{
 			{"pulsar://localhost:3", "a", s}, {"pulsar://localhost:1", "b", s}, {"pulsar://localhost:1", "a", values{"subscription": "other"}},

@@ -44,6 +44,8 @@ type Source struct {
 	Started []Profile `json:"started,omitempty" doc:"Narrower capability sets reported once subscribed."`
 	// OrdersOnRequest limits the profiles' OrdersKeys to subscriptions with KeepOrder.
 	OrdersOnRequest bool `json:"orders_on_request,omitempty" doc:"Orders keys only with KeepOrder."`
+	// OrderedSuffix limits the profiles' OrdersKeys to subscriptions whose name ends in it.
+	OrderedSuffix string `json:"ordered_suffix,omitempty" doc:"Orders keys only for names with this suffix."`
 	// Raw skips the pluginapi.Cumulative wrapper, so cumulative acks reach the broker
 	// unchanged.
 	Raw bool `json:"raw,omitempty" doc:"Bypass the SDK's helpers."`

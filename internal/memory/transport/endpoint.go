@@ -65,7 +65,7 @@ func capabilities(r pluginapi.Registration, src settings.Source, ps []settings.P
 	cs := make([]core.Capabilities, len(ps))
 	for i, p := range ps {
 		cs[i], _ = p.Capabilities(r.Name, "")
-		if src.OrdersOnRequest && !r.KeepOrder {
+		if src.OrdersOnRequest && !r.KeepOrder || !strings.HasSuffix(r.Name, src.OrderedSuffix) {
 			cs[i].OrdersKeys = false
 		}
 	}
