@@ -21,7 +21,7 @@ export GORACE ?= atexit_sleep_ms=0
 export RAPID_SEED ?= 1
 
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
-PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres)
+PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres sqs)
 # Separate Go modules.
 EXAMPLES := ./examples/custom-transport ./examples/database-sql ./examples/redis-transport
 MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)
@@ -103,7 +103,7 @@ test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
 	$(if $(MAIN_PKG),$(PURETEST) $(if $(PKG),,$(WAITING)) $(MAIN_PKG))
 	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
-	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
 
 .PHONY: test-integration
 test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
@@ -136,7 +136,7 @@ lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration te
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
 	$(PYTHON)/ruff check --no-cache examples/python-worker
 	$(PYTHON)/mypy --strict --cache-dir .cache/mypy examples/python-worker
-	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata plugins/pulsar/testdata plugins/rabbitmq/testdata
+	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata plugins/pulsar/testdata plugins/rabbitmq/testdata plugins/sqs/testdata internal/testkit/moto
 
 .PHONY: lint-manifest
 lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kubernetes manifest against its schema
@@ -185,7 +185,7 @@ BURST      ?= 20000
 FAULTS     ?= 20
 # PostgreSQL is the run with three replicas. It has FAULTS rounds and no share of KILLS.
 # PostgresQueue is the transport postgres.
-SERVERS    := MQTT Pulsar NATS RabbitMQ Kafka PostgresQueue PostgreSQL
+SERVERS    := MQTT Pulsar NATS RabbitMQ Kafka SQS PostgresQueue PostgreSQL
 TRANSPORTS ?= Pipe File ZeroMQ $(SERVERS)
 UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS),none))
 

@@ -58,6 +58,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 		{name: "kafka-logins", goOnly: true},
 		{name: "nats"},
 		{name: "rabbitmq"},
+		{name: "sqs"},
 		{name: "pulsar"},
 		{name: "mqtt"},
 		{name: "file"},
@@ -85,12 +86,13 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	writeFile(t, dir, "ship", "#!/bin/sh\n")
 	run(t, dir, "chmod +x ship; go build")
 
+	const aws = "AWS_EC2_METADATA_DISABLED=true " // it also gives the SQS page's "AWS_*" something to match
 	for _, p := range pages {
 		t.Run(p.name, func(t *testing.T) {
 			doctor := fmt.Sprintf("doctor --offline --strict=%t ", !p.noAcks)
-			run(t, dir, "PAGE="+p.name+" ./shop "+doctor)
+			run(t, dir, aws+"PAGE="+p.name+" ./shop "+doctor)
 			if !p.goOnly {
-				run(t, dir, "./longshore "+doctor+p.name+".yaml")
+				run(t, dir, aws+"./longshore "+doctor+p.name+".yaml")
 			}
 		})
 	}

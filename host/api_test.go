@@ -83,25 +83,27 @@ func TestWhatAServiceLinks(t *testing.T) {
 	}
 }
 
-// Package service links pgx for its journal, but must not link the transport.
-func TestOnlyThePostgresPluginLinksItsTransport(t *testing.T) {
-	const transport = module + "plugins/postgres"
-	if slices.Contains(linked(t, "cmd/longshore", "host/...", "plugins/postgres/settings"), transport) {
-		t.Errorf("%s is linked", transport)
-	}
-	for _, dep := range linked(t, "plugins/postgres/settings") {
-		if strings.Contains(dep, "pgx") {
-			t.Errorf("the settings link %s", dep)
+// Package service links pgx for its journal, and the Kafka plugin links the AWS SDK for its IAM login.
+func TestOnlyItsPluginLinksATransport(t *testing.T) {
+	for banned, folders := range map[string][]string{
+		"plugins/(postgres|sqs)$": {"cmd/longshore", "host/...", "plugins/postgres/settings", "plugins/sqs/settings"},
+		"pgx":                     {"plugins/postgres/settings"},
+		"github.com/aws/":         {"cmd/longshore", "host/...", "pluginapi/...", "plugins/sqs/settings"},
+		"service/(sqs|sns)$":      {"plugins/kafka/..."},
+	} {
+		deps := linked(t, folders...)
+		if i := slices.IndexFunc(deps, regexp.MustCompile(banned).MatchString); i >= 0 {
+			t.Errorf("one of %v links %s", folders, deps[i])
 		}
 	}
 }
 
-func TestThePostgresPluginUsesOnlyWhatAThirdPartyCan(t *testing.T) {
+func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
 	all, err := imports()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, pkg := range linked(t, "plugins/postgres/...") {
+	for _, pkg := range linked(t, "plugins/postgres/...", "plugins/sqs/...") {
 		for _, i := range all[pkg] {
 			if strings.HasPrefix(pkg, module+"plugins/") && strings.HasPrefix(i, module) && strings.Contains(i, "/internal") {
 				t.Errorf("%s imports %s", pkg, i)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Installs the Debian packages that the integration tests need, builds the
-# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ, Apicurio and the
+# SeaStreamer client and downloads Pulsar, HiveMQ, Kafka, RabbitMQ, Apicurio, moto and the
 # Python peers. Without apt-get it lists the missing packages and fails.
 # The argument "chaos" adds the programs that drop packets.
 set -euo pipefail

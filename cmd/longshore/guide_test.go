@@ -14,7 +14,7 @@ import (
 // have the default that it gives.
 func TestGuidesMatchDescribedSettings(t *testing.T) {
 	t.Parallel()
-	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30, "kafka": 12, "nats": 12, "rabbitmq": 12, "postgres": 7}
+	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30, "kafka": 12, "nats": 12, "rabbitmq": 12, "postgres": 7, "sqs": 7}
 	for _, transport := range transports {
 		t.Run(transport, func(t *testing.T) {
 			page, guide := transportPage(transport), readTransportPage(t, transport)

@@ -33,6 +33,7 @@ type transportSetup struct {
 const (
 	mqttClean      = `{"url": "mqtt://127.0.0.1", "client_id": "a"}`
 	mqttPersistent = `{"url": "mqtt://127.0.0.1", "client_id": "a", "clean_start": false, "session_expiry": "1h"}`
+	sqsLocal       = `{"endpoint": "http://127.0.0.1:1", "region": "us-east-1", "access_key_id": "a", "secret_access_key": "unused"}`
 	pulsarLocal    = `{"url": "pulsar://127.0.0.1", "default_subscription": "a"}`
 )
 
@@ -57,6 +58,7 @@ var transportSetups = map[string][]transportSetup{
 	"kafka":    {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
 	"nats":     {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},
 	"postgres": {{label: "Consumer group", settings: `{"url": "postgres://127.0.0.1"}`, options: `{"group": "a"}`}},
+	"sqs":      {{label: "Standard queue", settings: sqsLocal}},
 	"rabbitmq": {
 		{label: "Quorum queue", settings: `{"url": "amqp://127.0.0.1"}`, model: new(hosttest.RabbitMQ())},
 		{label: "Classic queue", settings: `{"url": "amqp://127.0.0.1", "queue_type": "classic"}`},

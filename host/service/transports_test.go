@@ -17,6 +17,7 @@ import (
 func TestBundledTransportsAcceptTheDefaults(t *testing.T) {
 	type object = map[string]any
 	file, pulsar := object{"path": filepath.Join(t.TempDir(), "orders.ss")}, object{"url": "pulsar://127.0.0.1:1"}
+	sqs := object{"endpoint": "http://127.0.0.1:1", "region": "us-east-1", "access_key_id": "a", "secret_access_key": "unused"}
 	for name, tt := range map[string]struct {
 		settings, options object
 		retries           string
@@ -32,6 +33,7 @@ func TestBundledTransportsAcceptTheDefaults(t *testing.T) {
 		"rabbitmq":           {object{"url": "amqp://127.0.0.1:1"}, object{}, "local"},
 		"nats":               {object{"url": "nats://127.0.0.1:1"}, object{"group": "g"}, "native"},
 		"postgres":           {object{"url": "postgres://127.0.0.1:1"}, object{"group": "g"}, "native"},
+		"sqs":                {sqs, object{}, "local"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			transport := strings.Fields(name)[0]

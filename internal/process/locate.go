@@ -119,7 +119,7 @@ func (e *LocateError) Fix() string {
 const Module = "github.com/longshore-go/longshore"
 
 // BundledNames lists the transports in [Module].
-const BundledNames = "file, kafka, mqtt, nats, pipe, postgres, pulsar, rabbitmq, zmq"
+const BundledNames = "file, kafka, mqtt, nats, pipe, postgres, pulsar, rabbitmq, sqs, zmq"
 
 // Bundled returns the directory of a transport's main package within [Module].
 func Bundled(name string) (dir string, ok bool) {

@@ -14,7 +14,7 @@ import (
 
 // otherBrokers matches the modules of all brokers but Kafka, and the Kubernetes client
 // that comes with Pulsar's.
-var otherBrokers = regexp.MustCompile(`(?i)pulsar|k8s\.io|mqtt|paho|nats-io|rabbitmq|amqp|zeromq|redis`)
+var otherBrokers = regexp.MustCompile(`(?i)pulsar|k8s\.io|mqtt|paho|nats-io|rabbitmq|amqp|zeromq|redis|service/s[qn]s`)
 
 // go mod tidy follows the tests of every package that a program imports, directly or not.
 // This service imports every public package, except the other transports themselves.
