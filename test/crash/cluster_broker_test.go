@@ -16,6 +16,9 @@ type clusterBroker struct {
 	withKey     func(key string) host.SendOption
 	awaitEmpty  func(topic, group string) // waits until a group has acked all messages
 	crashes     bool                      // with the database, so a publish can fail
+
+	// Where payments are published, and where the peer reads them. Both default to their topic.
+	paymentsTo, peerPayments string
 }
 
 func onPulsar(c *cluster) clusterBroker {

@@ -107,7 +107,8 @@ func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 		return err
 	}
 	publish := func(opts ...host.SendOption) error {
-		return host.PublishTx(c.ctx, c.journal.Tx(tx), core.Destination{Endpoint: "source", Name: c.config.Prefix + paymentsTopic}, id, opts...)
+		opts = append(opts, c.config.outboxOptions()...)
+		return host.PublishTx(c.ctx, c.journal.Tx(tx), core.Destination{Endpoint: "source", Name: c.broker.paymentsTo}, id, opts...)
 	}
 	var err error
 	sameID := host.WithHeader(core.IDHeader, strconv.Itoa(id))
@@ -148,15 +149,15 @@ func (c *cluster) drain() {
 	c.t.Helper()
 	const outboxIsEmpty = "SELECT NOT EXISTS (SELECT FROM longshore.outbox)"
 	check(c.t, c.poll(outboxIsEmpty))
-	c.broker.awaitEmpty(c.config.Prefix+jobsTopic, serviceName)
-	c.broker.awaitEmpty(c.config.Prefix+paymentsTopic, serviceName)
+	c.broker.awaitEmpty(c.config.topic(jobsTopic), serviceName)
+	c.broker.awaitEmpty(c.config.topic(paymentsTopic), serviceName)
 	c.await("an empty journal", func() bool {
 		stats, err := c.journal.LocalStats(c.ctx)
 		return err == nil && len(stats) == 0
 	})
 	check(c.t, c.poll(outboxIsEmpty))
-	c.broker.awaitEmpty(c.config.Prefix+paymentsTopic, peerGroup)
-	c.broker.awaitEmpty(c.config.Prefix+receiptsTopic, peerGroup)
+	c.broker.awaitEmpty(c.broker.peerPayments, peerGroup)
+	c.broker.awaitEmpty(c.config.topic(receiptsTopic), peerGroup)
 }
 
 // audit checks and reports what became of the messages.
@@ -204,7 +205,7 @@ func (c *cluster) readDeadLetters() {
 			id, err := strconv.Atoi(string(l.Message.Payload))
 			check(c.t, err)
 			page.After = l.ID
-			if l.Subscription == c.config.Prefix+jobsTopic {
+			if l.Subscription == c.config.topic(jobsTopic) {
 				c.jobs.record(0, eventDead, id)
 			} else {
 				c.payments.record(0, eventDead, id)

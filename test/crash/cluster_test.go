@@ -91,6 +91,8 @@ func newCluster(t *testing.T, newBroker func(*cluster) clusterBroker) *cluster {
 	c.payments = ledger{mode: local, workload: mixed, guarantees: atLeastOnce, inbox: true}
 	c.config = replica{Prefix: fmt.Sprintf("cluster%d-", clusters.Add(1)), Database: c.server.Database(t), Dir: tempdir.Short(t)}
 	c.broker = newBroker(c)
+	c.broker.paymentsTo = cmp.Or(c.broker.paymentsTo, c.config.topic(paymentsTopic))
+	c.broker.peerPayments = cmp.Or(c.broker.peerPayments, c.config.topic(paymentsTopic))
 	c.ctx, c.cancel = context.WithCancelCause(t.Context())
 	c.pool = postgres.Pool(t, c.config.Database)
 	_, err := c.pool.Exec(c.ctx, booksSchema)
@@ -127,15 +129,15 @@ func (c *cluster) close() {
 func (c *cluster) startPeer() {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("peer", c.config.Plugin, c.config.Settings)
-	c.sender = host.To[int](h, e.To(c.config.Prefix+jobsTopic))
+	c.sender = host.To[int](h, e.To(c.config.topic(jobsTopic)))
 	inOrder := host.Options(c.broker.peerOptions)
-	host.Handle(e.Subscription(c.config.Prefix+paymentsTopic, inOrder), func(_ context.Context, m *host.Message[int]) error {
+	host.Handle(e.Subscription(c.broker.peerPayments, inOrder), func(_ context.Context, m *host.Message[int]) error {
 		c.locked(func() {
 			c.payments.add(history.Event{Kind: history.Arrived, Message: messageName(m.Value), ID: m.Header(core.IDHeader)})
 		})
 		return nil
 	})
-	host.Handle(e.Subscription(c.config.Prefix+receiptsTopic, inOrder), func(_ context.Context, m *host.Message[receipt]) error {
+	host.Handle(e.Subscription(c.config.topic(receiptsTopic), inOrder), func(_ context.Context, m *host.Message[receipt]) error {
 		c.locked(func() {
 			c.payments.add(history.Event{Kind: history.Arrived, Message: m.Value.name(), ID: m.Header(core.IDHeader)})
 			c.receipts++

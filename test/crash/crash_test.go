@@ -46,6 +46,9 @@ type source struct {
 	partitioned bool   // order is kept only among messages with the same partition-key
 	keepsOrder  bool   // one instance keeps key order through restarts, although Explain cannot tell
 	restart     func() // shuts the round's own broker down, and starts it again
+
+	// create, if set, creates a round's topic and returns its full name.
+	create func(name string, m mode) string
 }
 
 func TestMain(m *testing.M) {
@@ -136,6 +139,9 @@ func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
 	defer os.RemoveAll(dir)
 	config.Source, config.FilePlugin, config.Dir = s.newSource(t), plugin(t, "file"), dir
 	config.Source.Topic = fmt.Sprint("jobs", s.topics.Add(1))
+	if create := config.Source.create; create != nil {
+		config.Source.Topic = create(config.Source.Topic, config.Mode)
+	}
 	r := newRound(t, config)
 	defer func() {
 		r.close()

@@ -23,22 +23,24 @@
 // stable IDs, and others must not arrive. The run reports how long takeovers took.
 //
 // The same run is repeated on the transport postgres, with its topics in the journal's database.
+// It is also repeated on SQS FIFO queues, with an SNS topic for the outbox.
 //
 // Two replicas on PostgreSQL and NATS cancel 10,000 named messages as they fall due, and are killed
 // in turn. A message must be sent if and only if no cancel has won, and never early.
 //
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
-// under load, and the broker is restarted and killed. No message may be lost.
+// under load, and the broker is restarted and killed. No message may be lost. SQS has the same
+// run without the broker's faults, because moto, which imitates it, keeps its queues in memory.
 //
 // Mosquitto is shut down and restarted under load, with persistence, while the service runs and
 // while it is down. No message may be lost. The load stays within the broker's default queue limit.
 //
 // "go test" makes a few kills. For a long run, with the totals of each transport:
 //
-//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka PostgresQueue PostgreSQL"
+//	make crash KILLS=2000 SEED=1 BURST=20000 FAULTS=20 TRANSPORTS="Pipe File ZeroMQ MQTT Pulsar NATS RabbitMQ Kafka SQS PostgresQueue PostgreSQL"
 //
-// PostgresQueue selects all runs on the transport postgres, and PostgreSQL the other runs with
-// replicas. FAULTS is the number of random faults for replicas, in each group and for Mosquitto.
+// PostgresQueue selects all runs on the transport postgres, and PostgreSQL the replicas on Pulsar and
+// NATS. FAULTS is the number of random faults for replicas, in each group and for Mosquitto.
 // The seed selects the kill points, but process scheduling still varies between runs.
 // Mosquitto is not killed, because it then loses confirmed messages. Pulsar is not killed either, and
 // SIGKILL does not simulate a power failure.

@@ -31,12 +31,13 @@ type groupPlan struct {
 	faults []groupFault
 }
 
-var consumerGroup = groupPlan{name: "group", size: 3, faults: []groupFault{
+var memberFaults = []groupFault{
 	func(g *group, in *instance) { g.leave(in, syscall.SIGINT); g.awaitProgress(); g.join(in) },
 	func(g *group, in *instance) { g.leave(in, syscall.SIGKILL); g.join(in) },
 	(*group).killPlugin,
-	func(g *group, _ *instance) { g.restartBroker() },
-}}
+}
+
+var consumerGroup = groupPlan{name: "group", size: 3, faults: append(memberFaults, func(g *group, _ *instance) { g.restartBroker() })}
 
 // group is a round whose service has one or more instances, each with a journal of its own.
 type group struct {

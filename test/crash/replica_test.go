@@ -31,7 +31,7 @@ func init() { children[replicaEnv] = runReplica }
 const (
 	serviceName = "crash"
 
-	// The topics, after the replica's prefix.
+	// The topics, without the replica's prefix and suffix.
 	jobsTopic     = "jobs"     // handled in the order of each key
 	paymentsTopic = "payments" // from the test's outbox to the inbox
 	receiptsTopic = "receipts" // from the inbox's transactions
@@ -79,10 +79,21 @@ type replica struct {
 	Plugin   host.Plugin
 	Settings object
 	Prefix   string // of the topics
+	Suffix   string
 	Database string
 	Dir      string
 
 	JobOptions, PaymentOptions object // of the subscriptions
+	OutboxKey                  string // for a broker that orders only the messages of one key
+}
+
+func (r replica) topic(name string) string { return r.Prefix + name + r.Suffix }
+
+func (r replica) outboxOptions() []host.SendOption {
+	if r.OutboxKey == "" {
+		return nil
+	}
+	return []host.SendOption{host.WithKey(r.OutboxKey)}
 }
 
 // runningReplica is the service of a child process. As its journal, it adds traps and reports the
@@ -126,7 +137,7 @@ func (r *runningReplica) newHost() *host.Host {
 
 	// The broker gives a key to another consumer only once the previous one has acked or lost its
 	// messages. The order through stored retries is then up to the journal.
-	jobs := source.Subscription(r.Prefix+jobsTopic, host.Options(r.JobOptions))
+	jobs := source.Subscription(r.topic(jobsTopic), host.Options(r.JobOptions))
 	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
 	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
 		r.events.report(eventStarted, m.Value)
@@ -135,8 +146,8 @@ func (r *runningReplica) newHost() *host.Host {
 	}, s.rules(h)...)
 
 	// Duplicates can run at the same time on different replicas.
-	payments := source.Subscription(r.Prefix+paymentsTopic, host.Options(r.PaymentOptions))
-	r.receipts = host.To[receipt](h, source.To(r.Prefix+receiptsTopic))
+	payments := source.Subscription(r.topic(paymentsTopic), host.Options(r.PaymentOptions))
+	r.receipts = host.To[receipt](h, source.To(r.topic(receiptsTopic)))
 	host.Handle(payments, r.book, host.Inbox(), host.Publishes(r.receipts),
 		host.Workers(workers), host.LocalRetries(), host.MaxAttempts(s.MaxAttempts), host.StoreDeadLetters())
 	return h
@@ -148,7 +159,7 @@ func (r *runningReplica) book(ctx context.Context, m *host.Message[int]) error {
 	if err := pgjournal.InboxTx(ctx).QueryRow(ctx, bookPayment, m.Value).Scan(&booked.Number); err != nil {
 		return err
 	}
-	if err := r.receipts.PublishWith(m, booked); err != nil {
+	if err := r.receipts.PublishWith(m, booked, r.outboxOptions()...); err != nil {
 		return err
 	}
 	r.reach(true, inInbox, m.Value)

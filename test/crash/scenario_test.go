@@ -26,13 +26,13 @@ func (s *suite) testScenarios(t *testing.T) {
 		run("BurstOfCopiesIsNotLost", defaultMode, postponedOnce, 3, testBurst)
 	}
 	run("AttemptLimitHoldsAcrossRestarts", local, postponedThrice, 3, testAttemptLimit)
-	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka", "PostgresQueue") { // the others do not redeliver
+	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka", "PostgresQueue", "SQS") { // the others do not redeliver
 		run("CrashingMessageIsDeadLetteredAlone", defaultMode, succeeding, 3, testCrashingMessage)
 	}
 	if on("Pipe", "MQTT") { // a stored retry no longer depends on its transport
 		run("CrashingRetryIsDeadLetteredAlone", local, postponedOnce, 3, testCrashingRetry)
 	}
-	if on("File", "Pulsar", "NATS", "RabbitMQ", "PostgresQueue") { // the others do not count deliveries
+	if on("File", "Pulsar", "NATS", "RabbitMQ", "PostgresQueue", "SQS") { // the others do not count deliveries
 		run("PrefetchedMessagesKeepTheirOnlyAttempt", defaultMode, succeeding, 1, testPrefetched)
 	}
 }
