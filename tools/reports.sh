@@ -5,6 +5,7 @@
 # Subscription options are in tools/conformance/options/. It starts its own brokers.
 set -euo pipefail
 PATH=$PATH:/usr/sbin
+export AWS_EC2_METADATA_DISABLED=true
 dir=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
 scratch=$(mktemp -d)
@@ -83,6 +84,8 @@ for settings in tools/conformance/*.yaml; do
 		args+=(--collect 'bin/longshore-pulsar-outside collect' --broker "${url#*://}")
 		args+=(--create "tools/conformance/hook.sh pulsar-create $admin" --refuse "tools/conformance/hook.sh pulsar-refuse $admin")
 	fi
+	[ "${name%%-*}" != sqs ] || args+=(--env AWS_EC2_METADATA_DISABLED)
+	[ "$name" != sqs-fifo ] || args+=(--subscription 'conform-{case}.fifo')
 	if grep -q BROKER_URL "$settings"; then
 		broker "${name%%-*}" bin/longshore-broker "${name%%-*}"
 		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"

@@ -35,6 +35,8 @@ var hooks = map[string]func(context.Context, destination) error{
 	"kafka create":    createTopic,
 	"kafka refuse":    limitTopic,
 	"postgres refuse": limitPostgresTopic,
+	"sqs create":      createSQSQueue,
+	"sqs refuse":      limitSQSQueue,
 }
 
 // destination is a name that the suite passes to a command, with the plugin's settings.
@@ -42,6 +44,7 @@ type destination struct {
 	name      string
 	URL       string `json:"url"`
 	Brokers   string `json:"brokers"`
+	Endpoint  string `json:"endpoint"`
 	QueueType string `json:"queue_type"`
 }
 

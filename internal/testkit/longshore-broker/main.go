@@ -2,7 +2,7 @@
 
 //go:build integration
 
-// Command longshore-broker runs a NATS, RabbitMQ, Kafka or PostgreSQL test broker until SIGINT or
+// Command longshore-broker runs a NATS, RabbitMQ, Kafka, PostgreSQL or SQS test broker until SIGINT or
 // SIGTERM, and prints its address. With the second argument "create" or "refuse", it is instead the
 // command for that flag of "longshore conform".
 package main
@@ -18,6 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/moto"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
@@ -26,6 +27,7 @@ var setups = map[string]daemon.Setup{
 	"nats":     natsbroker.Config{}.Setup,
 	"rabbitmq": rabbitmqbroker.Config{}.Setup,
 	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some of them
+	"sqs":      moto.SetupDroppingClosedPolls,           // so that the totals do not vary
 }
 
 func main() {
@@ -45,7 +47,7 @@ func run(args []string) (err error) {
 		return servePostgres(ctx)
 	}
 	if len(args) != 1 || setups[args[0]] == nil {
-		return errors.New("usage: longshore-broker nats|rabbitmq|kafka|postgres [create|refuse]")
+		return errors.New("usage: longshore-broker nats|rabbitmq|kafka|postgres|sqs [create|refuse]")
 	}
 	s, err := daemon.New(setups[args[0]])
 	if err != nil {
