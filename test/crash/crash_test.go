@@ -19,8 +19,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
+const defaultKills = 24
+
 var (
-	killCount = flag.Int("kills", 24, "kills for each transport")
+	killCount = flag.Int("kills", defaultKills, "kills for each transport")
 	seed      = flag.Uint64("seed", 1, "seed for the kill points")
 	burstSize = flag.Int("burst", 100, "retries that fall due together, on top of twice the broker's queue limit")
 )
@@ -94,6 +96,7 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 // suite is the tests of one transport.
 type suite struct {
 	transport string
+	kills     int
 	newSource func(*testing.T) source
 	topics    atomic.Int64
 
@@ -108,7 +111,7 @@ func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 
 // newSuite returns a suite that logs its totals when t ends.
 func newSuite(t *testing.T, newSource func(*testing.T) source) *suite {
-	s := &suite{transport: strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), newSource: newSource}
+	s := &suite{transport: strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), kills: *killCount, newSource: newSource}
 	t.Cleanup(func() {
 		t.Logf("%s, seed %d: %d kills, %v", s.transport, *seed, s.sum.kills, s.sum)
 		if s.sum.safe == 0 {

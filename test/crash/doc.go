@@ -29,8 +29,8 @@
 // in turn. A message must be sent if and only if no cancel has won, and never early.
 //
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
-// under load, and the broker is restarted and killed. No message may be lost. SQS has the same
-// run without the broker's faults, because moto, which imitates it, keeps its queues in memory.
+// under load, and the broker is restarted and killed. No message may be lost. Long runs do this on SQS
+// too, without the broker's faults, because moto, which imitates it, keeps its queues in memory.
 //
 // Mosquitto is shut down and restarted under load, with persistence, while the service runs and
 // while it is down. No message may be lost. The load stays within the broker's default queue limit.

@@ -48,15 +48,15 @@ var pairings = []struct {
 
 // testKills divides the kills into rounds under load, each with one mode and one victim.
 func (s *suite) testKills(t *testing.T) {
-	if *killCount < minRounds {
-		t.Fatalf("%d kills are too few: use at least %d for each transport", *killCount, minRounds)
+	if s.kills < minRounds {
+		t.Fatalf("%d kills are too few: use at least %d for each transport", s.kills, minRounds)
 	}
-	rounds := max(minRounds, (*killCount+killsPerRound-1)/killsPerRound)
+	rounds := max(minRounds, (s.kills+killsPerRound-1)/killsPerRound)
 	for i := range rounds {
 		p := pairings[i%len(pairings)]
 		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
 		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
-			r.killUnderLoad((*killCount + i) / rounds)
+			r.killUnderLoad((s.kills + i) / rounds)
 			// A broker also counts deliveries that no handler has seen, so only a journal's count is exact.
 			if r.mode.storesLocally() {
 				r.locked(func() { r.checkEndings(r.t) })
