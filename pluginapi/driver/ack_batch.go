@@ -20,7 +20,7 @@ const ackLinger = 100 * time.Millisecond
 //
 // A smaller batch is sent 100 ms after its latest ack, before any other verdict, at shutdown, and
 // when no delivery is left to join it. After a crash, the messages of waiting acks are redelivered.
-// The host does not learn that an ack failed, so report a lasting cause with [Subscription.SetProblem].
+// The host does not learn that an ack failed, so report a lasting cause with [Subscription.Fail].
 func (s *Subscription) BatchAcks(size int) { s.ackBatch = size }
 
 func (s *Subscription) batchesAcks() bool { return s.ackBatch > 1 && s.reader.leased() }

@@ -55,3 +55,11 @@ func (r *reader) extendAll(ctx context.Context) {
 	buf.mu.Unlock()
 	(&stream{reader: r}).settle(ctx, verdicts)
 }
+
+// warnOfExtension logs a failed extension, at most once in a lease. buf.settling is held.
+func (buf *receiveBuffer) warnOfExtension(err error) {
+	if time.Since(buf.extensionWarnedAt) >= buf.caps.MaxHold {
+		buf.extensionWarnedAt = time.Now()
+		buf.log.Warn("a lease was not extended, so its message may be redelivered", "error", err)
+	}
+}

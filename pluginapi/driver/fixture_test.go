@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -65,6 +66,7 @@ type broker struct {
 	link     pluginapi.LinkState
 	problem  error // of the subscription
 	lost     pluginapi.LossCounter
+	log      servicetest.Log
 }
 
 // fetch is the body of one fetch call.
@@ -99,7 +101,7 @@ func runWith(t *testing.T, caps core.Capabilities, setup func(*broker), test fun
 				return nil
 			},
 		}
-		e, err := d.Transport().Configure(pluginapi.Settings{Lost: &b.lost})
+		e, err := d.Transport().Configure(pluginapi.Settings{Lost: &b.lost, Logger: b.log.Logger()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -200,3 +200,15 @@ func TestKeyOrderSurvivesAnAckThatIsLostWithoutAnError(t *testing.T) {
 		b.wantCalls("ack a1", "ack a1")
 	})
 }
+
+func TestFailedExtensionsAreLoggedOnceInALease(t *testing.T) {
+	run(t, leased, func(t *testing.T, b *broker) {
+		b.deliver("a1", "a2")
+		b.set(&b.settleErr, errBroken)
+		b.settle(extendByAMinute, "a1", pluginapi.ResultFailed)
+		b.settle(extendByAMinute, "a2", pluginapi.ResultFailed)
+		if lines := b.log.Lines("WARN", "not extended", errBroken.Error()); len(lines) != 1 {
+			t.Errorf("got %q, want one warning", lines)
+		}
+	})
+}

@@ -35,6 +35,8 @@ type receiveBuffer struct {
 
 	// settling is held during Session.Settle, so that a revoke can wait for it. Lock it before mu.
 	settling callLock
+	// extensionWarnedAt is when a failed extension was last logged. settling guards it.
+	extensionWarnedAt time.Time
 
 	mu     sync.Mutex
 	ledger ledger

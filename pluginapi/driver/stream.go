@@ -116,6 +116,9 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 	callSettle(ctx, session, s.verdicts, func(i int, err error) {
 		s.failingSince = failingSince
 		record(i, s.failure(s.verdicts[i].Kind, err), err)
+		if s.verdicts[i].Kind == core.VerdictExtend {
+			s.buffer.warnOfExtension(err)
+		}
 		s.recoverFrom(err, session)
 	})
 }
