@@ -39,6 +39,11 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 		m.body = base64.StdEncoding.EncodeToString(out.Message.Payload)
 		m.attributes[encodingAttribute] = attribute{stringType, base64Encoding}
 	}
+	// A filter policy cannot see a packed header, so SNS would drop the message without an error.
+	if n, room := len(out.Message.Headers), maxAttributes-len(m.attributes); to.isTopic && n > room {
+		return m, &core.Fault{Code: core.FaultTooLarge, Message: fmt.Sprintf(
+			"publish to %s: the message has %d headers, and a topic has room for %d with this payload; send fewer", to.name, n, room)}
+	}
 	m.addHeaders(out.Message.Headers)
 	m.restoreTypes(out.Carry)
 	if to.isFIFO() {

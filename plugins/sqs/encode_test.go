@@ -57,6 +57,15 @@ func TestOnlyHeadersThatAWSRefusesArePacked(t *testing.T) {
 	}
 }
 
+func TestTopicRefusesSurplusHeadersInsteadOfHidingThemFromFilters(t *testing.T) {
+	for payload, want := range map[string]bool{"text": false, "\x00": true} {
+		out := servicetest.Message(topic, payload, strings.Split("a1b1c1d1e1f1g1h1i1j1", "")...)
+		if _, err := encode(&out, address{isTopic: true}); hasCode(err, core.FaultTooLarge) != want {
+			t.Errorf("%q with ten headers: got %v, want refused %v", payload, err, want)
+		}
+	}
+}
+
 func TestSizeLimitIncludesTheAttributes(t *testing.T) {
 	out := servicetest.Message("q", strings.Repeat("x", 1_048_576-len("nStringv")), "n", "v")
 	mustEncode(t, standard, out)

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-var errNotSQS = errors.New("the response is not one of SQS")
+var errNotSQS = errors.New("the server does not speak the SQS protocol")
 
-// loginError means that AWS refused the credentials. It is no fault, so the driver dials again.
+// loginError means that AWS refused the credentials. It is a plain error, so the driver dials again.
 type loginError string
 
 func (e loginError) Error() string { return string(e) }

@@ -4,16 +4,11 @@ package sqs
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
-
-	"github.com/longshore-go/longshore/core"
 )
 
 // queueState holds the attributes of a queue.
@@ -22,12 +17,6 @@ type queueState struct {
 	unread, unacked int
 	redrive         redrivePolicy
 	readAt          time.Time
-}
-
-// redrivePolicy is zero if the queue has none.
-type redrivePolicy struct {
-	target      address
-	maxReceives uint32
 }
 
 func (c *client) queueState(ctx context.Context, queue address) (state queueState, err error) {
@@ -50,21 +39,4 @@ func (c *client) queueState(ctx context.Context, queue address) (state queueStat
 	state.unacked, _ = strconv.Atoi(out.Attributes[string(unacked)])
 	state.redrive, err = parseRedrivePolicy(out.Attributes[string(redrive)])
 	return state, err
-}
-
-func parseRedrivePolicy(text string) (redrivePolicy, error) {
-	if text == "" {
-		return redrivePolicy{}, nil
-	}
-	policy := struct {
-		DeadLetterTargetARN string
-		MaxReceiveCount     json.Number // a number or a string
-	}{MaxReceiveCount: "10"} // AWS's default
-	jsonErr := json.Unmarshal([]byte(text), &policy)
-	target, targetErr := parseAddress(policy.DeadLetterTargetARN)
-	count, countErr := strconv.ParseUint(policy.MaxReceiveCount.String(), 10, 32)
-	if errors.Join(jsonErr, targetErr, countErr) != nil {
-		return redrivePolicy{}, &core.Fault{Code: core.FaultInvalid, Message: fmt.Sprintf("cannot read the queue's redrive policy %q; correct or remove it", text)}
-	}
-	return redrivePolicy{target: target, maxReceives: uint32(count)}, nil
 }

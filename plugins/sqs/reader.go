@@ -64,6 +64,12 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if err != nil {
 		return err
 	}
+	if err := s.client.checkPermissions(ctx, queue, state.url); err != nil {
+		return err
+	}
+	if f := state.redrive.checkCount(); f != nil && sub.Opened.IsZero() {
+		s.log.Warn(f.Error(), "subscription", sub.Name)
+	}
 	sub.Capabilities.MaxDeliveries = state.redrive.maxReceives
 	if state.redrive.maxReceives == 0 {
 		sub.Capabilities.Reject = core.RejectNone
@@ -128,7 +134,7 @@ func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 		MessageSystemAttributeNames: []types.MessageSystemAttributeName{countAttribute, groupAttribute, sentAttribute},
 	}
 	if r.queue.isFIFO() {
-		in.ReceiveRequestAttemptId = new(rand.Text()) // a retry then gets the messages of a lost response
+		in.ReceiveRequestAttemptId = new(rand.Text()) // after a broken connection, the SDK's retry gets the same messages
 	}
 	request := r.session.client.request("sqs:ReceiveMessage", r.queue, longTimeout)
 	out, err := r.session.client.sqs.ReceiveMessage(ctx, in, request.sqsOptions)
@@ -164,7 +170,7 @@ func (r *reader) hide(ctx context.Context, handles []any, timeout time.Duration)
 	return first
 }
 
-// backlog also starts Read again if the redrive policy has changed, so that the host checks its own.
+// backlog also starts Read again if the redrive policy has changed. The host then checks its attempt limit.
 func (r *reader) backlog(ctx context.Context) (unread, unacked int, err error) {
 	if time.Since(r.state.readAt) >= stateLifetime {
 		state, err := r.session.client.queueState(ctx, r.queue)

@@ -84,7 +84,7 @@ func TestIdleSubscriptionKeepsOneLongPoll(t *testing.T) {
 	for _, c := range s.calls {
 		got = append(got, c.action)
 	}
-	servicetest.Expect(t, "requests", got, "GetQueueUrl", "GetQueueUrl", "GetQueueAttributes", pollAction, pollAction)
+	servicetest.Expect(t, "requests", got, "GetQueueUrl", "GetQueueUrl", "GetQueueAttributes", deleteAction, hideAction, pollAction, pollAction)
 }
 
 func TestBacklogIsReadOnceAMinute(t *testing.T) {
@@ -219,17 +219,24 @@ func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
 	servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(s.subscribe("q.fifo", 9*time.Second))), "q.fifo held")
 }
 
+func TestSubscriptionDoesNotOpenWithoutPermissionToExtendLeases(t *testing.T) {
+	s := newStub(t)
+	s.always(hideAction, apiError{403, "AccessDenied"})
+	_, err := s.connect().Subscribe(t.Context(), registration(t, "q", time.Hour))
+	expectError(t, err, "sqs:ChangeMessageVisibility")
+}
+
 func TestMissingPermissionMarksTheSubscriptionAsDownUntilItIsGranted(t *testing.T) {
 	t.Parallel()
 	for action, permission := range map[string]string{deleteAction: "sqs:DeleteMessage", pollAction: "sqs:ReceiveMessage"} {
 		s := newStub(t)
 		service := s.serve()
+		s.await(pollAction, 1)
 		s.always(action, apiError{403, "AccessDenied"})
 		s.offer("a")
 		service.AwaitDown("q", permission)
 		s.on(action, nil)
-		s.offer("b")
-		service.AwaitRuns(2)
+		service.AwaitRuns(1)
 		service.Eventually("the host is ready", service.Ready)
 	}
 }

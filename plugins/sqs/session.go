@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/sqs/settings"
 )
 
-// probeQueue is looked up to test the network and the credentials. It need not exist or be allowed.
-const probeQueue = "longshore-connection-test"
+// probeName is the queue or receipt handle in a request that only tests access.
+const probeName = "longshore-connection-test"
 
 // session implements driver.Session.
 type session struct {
@@ -44,7 +44,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 }
 
 func (s *session) probe(ctx context.Context) error {
-	_, err := s.client.findURL(ctx, address{name: probeQueue})
+	_, err := s.client.findURL(ctx, address{name: probeName})
 	switch {
 	case hasCode(err, core.FaultNotFound, core.FaultDenied, core.FaultExhausted):
 		return nil
@@ -81,21 +81,13 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 		return err
 	}
 	state, err := s.client.queueState(ctx, queue)
-	switch limit := state.redrive.maxReceives; {
-	case err != nil:
+	if err != nil {
 		return err
-	case limit == 0 && !source.KeepsDeadLetters:
-		return &pluginapi.Finding{
-			Risk: true, Message: "the queue has no redrive policy, so dead letters are discarded",
-			Fix: "give it one, or give the subscription a dead-letter destination",
-		}
-	case limit > 0 && source.Attempts > limit:
-		return &pluginapi.Finding{
-			Risk: true, Message: "the attempt limit is above the maxReceiveCount of the queue's redrive policy",
-			Fix: "lower the one or raise the other",
-		}
 	}
-	return nil
+	if f := state.redrive.check(source); f != nil {
+		return f
+	}
+	return s.client.checkPermissions(ctx, queue, state.url)
 }
 
 func (s *session) Close(context.Context) error {

@@ -89,7 +89,7 @@ func TestFailedDialNamesItsCause(t *testing.T) {
 		"set it or AWS_REGION":        func(s *stub) { s.settings.Region = "" },
 		"AWS refused the credentials": func(s *stub) { s.always("GetQueueUrl", apiError{403, "SignatureDoesNotMatch"}) },
 		"check the network":           func(s *stub) { s.always("GetQueueUrl", hangUp{}) },
-		"not one of SQS":              func(s *stub) { s.always("GetQueueUrl", object{}) },
+		"SQS protocol":                func(s *stub) { s.always("GetQueueUrl", object{}) },
 		`"AWS_*"`:                     useChain(""),
 		"check the profile":           useChain("missing"),
 		"credential_process failed":   useChain("broken"),
@@ -164,7 +164,9 @@ func TestDoctorChecksTheRedrivePolicy(t *testing.T) {
 	s.setRedrivePolicy(`"5"`)
 	check(t, finder.FindSource(t.Context(), source))
 	s.setRedrivePolicy("4")
-	expectError(t, finder.FindSource(t.Context(), source), "maxReceiveCount")
+	expectError(t, finder.FindSource(t.Context(), source), "limit of 5 is above")
+	source.Attempts = 0
+	expectError(t, finder.FindSource(t.Context(), source), "raise it to at least 5")
 }
 
 func registration(t testing.TB, name string, lease time.Duration) pluginapi.Registration {

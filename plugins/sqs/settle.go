@@ -15,6 +15,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
+// redriveTimeout is short, because lease extensions wait meanwhile.
+const redriveTimeout = 5 * time.Second
+
 // change is the deletion of a delivery, or its new visibility timeout.
 type change struct {
 	*handle
@@ -80,6 +83,8 @@ func (s *session) redrive(ctx context.Context, rejects []change) (copied []chang
 	if len(rejects) == 0 {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, redriveTimeout)
+	defer cancel()
 	target := rejects[0].reader.redrive.target
 	messages := make([]*message, len(rejects))
 	for i, c := range rejects {
@@ -107,10 +112,25 @@ func apply(ctx context.Context, changes []change, send func(context.Context, []c
 			if blamesMessage(err) { // the receipt handle has expired
 				err = fmt.Errorf("%w: %w", driver.ErrStale, err)
 			}
+			if hasCode(err, core.FaultDenied) { // receiving more would only use up receives
+				changes[i].reader.sub.Fail(err)
+			}
 			changes[i].fail(err)
 		}
 		changes = changes[len(errs):]
 	}
+}
+
+// checkPermissions fails if the IAM policy does not allow settling. SQS checks that before it
+// refuses the invalid receipt handle.
+func (c *client) checkPermissions(ctx context.Context, queue address, url string) error {
+	probe := []change{{handle: &handle{reader: &reader{queue: queue, url: url}, receipt: probeName}}}
+	for _, err := range append(c.deleteBatch(ctx, probe), c.hideBatch(ctx, probe)...) {
+		if hasCode(err, core.FaultDenied) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (c *client) deleteBatch(ctx context.Context, batch []change) []error {
@@ -122,13 +142,8 @@ func (c *client) deleteBatch(ctx context.Context, batch []change) []error {
 	r := c.batchRequest("sqs:DeleteMessage", from.queue, shortTimeout)
 	out, err := c.sqs.DeleteMessageBatch(ctx, in, r.sqsOptions)
 	if err != nil {
-		err = r.convert(err)
-		if hasCode(err, core.FaultDenied) {
-			from.sub.SetProblem(err)
-		}
-		return allFailed(len(batch), err)
+		return allFailed(len(batch), r.convert(err))
 	}
-	from.sub.SetProblem(nil)
 	errs := r.results(len(batch), out.Failed)
 	for _, deleted := range out.Successful {
 		errs.set(deleted.Id, nil)

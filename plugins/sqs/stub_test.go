@@ -103,10 +103,13 @@ func (s *stub) on(action string, answer func(call) any) {
 
 func (s *stub) always(action string, answer any) { s.on(action, func(call) any { return answer }) }
 
+// seen returns the calls of an action, without those of checkPermissions.
 func (s *stub) seen(action string) []call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.calls), func(c call) bool { return c.action != action })
+	return slices.DeleteFunc(slices.Clone(s.calls), func(c call) bool {
+		return c.action != action || len(c.Entries) > 0 && c.Entries[0].ReceiptHandle == probeName
+	})
 }
 
 // await returns the nth call of an action.

@@ -106,6 +106,9 @@ func checkDestination(_ *settings.Settings, name string, p *core.Publishing) err
 	to, err := parseAddress(name)
 	p.MaxBytes = binaryCapacity(to.requestBytes())
 	p.Dedups = to.isFIFO()
+	if to.isTopic {
+		p.MaxHeaders = maxAttributes // see encode
+	}
 	if to.isTopic || to.isFIFO() {
 		p.MaxDelay = 0
 	}
