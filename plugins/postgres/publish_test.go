@@ -194,3 +194,10 @@ func expectReceipt(t *testing.T, receipt <-chan pluginapi.Receipt, status plugin
 		t.Fatalf("got the status %v and %v, want %v and a transient fault with %q", r.Status, r.Fault, status, text)
 	}
 }
+
+func TestSQLPublishLimitsItsHeaders(t *testing.T) {
+	f := newFixture(t)
+	const publish = "SELECT publish('t', 'x', headers => jsonb_object_agg(i, i)) FROM generate_series"
+	f.db.exec(publish + "(1, 1000) i")
+	f.db.expectError(publish+"(1, 1001) i", "54000", "over 1000 headers")
+}

@@ -84,6 +84,7 @@ CREATE FUNCTION publish(
 ) RETURNS boolean LANGUAGE plpgsql SET search_path = longshore_queue, pg_temp AS $$
 DECLARE
 	max_bytes CONSTANT integer := 16 << 20;
+	max_headers CONSTANT integer := 1000; -- the time to build the list is quadratic
 	body bytea;
 	list bytea[] := '{}';
 	size bigint;
@@ -107,6 +108,8 @@ BEGIN
 		IF header.name = '' OR header.value IS NULL THEN
 			RAISE invalid_parameter_value USING MESSAGE =
 				format('the header %s has no name or a null value: remove it', to_json(header.name));
+		ELSIF cardinality(list) = 2 * max_headers THEN
+			RAISE program_limit_exceeded USING MESSAGE = format('the message has over %s headers: move them to the payload', max_headers);
 		ELSIF lower(header.name) = 'partition-key' THEN
 			key := header.value;
 		END IF;
