@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -222,4 +223,22 @@ func TestScheduledMessagesAreImportedAndSkippedWhileLocked(t *testing.T) {
 	}
 	expect(t, 1, "Cancelled 3 scheduled messages.\nSkipped 1 scheduled message", "scheduled", "cancel", file, "--all", "--yes")
 	checkScheduled(t, url, "name:reminder") // its service is known by this message alone
+}
+
+func TestStoppedServiceIsFoundByItsScheduledMessages(t *testing.T) {
+	url := postgres.New(t, "fsync=off").Database(t)
+	pool := postgres.Pool(t, url)
+	j, err := pgjournal.Open(t.Context(), pool, "orders")
+	if err != nil {
+		t.Fatal(err)
+	}
+	scheduletest.Add(t, j, core.Destination{Endpoint: "in", Name: "events"}, map[string]string{"reminder-7": "pay"})
+	if err := j.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	// A service that has never relayed an outbox has no such row.
+	if _, err := pool.Exec(t.Context(), "DELETE FROM longshore.relays"); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, 0, "reminder-7", "scheduled", "list", url)
 }

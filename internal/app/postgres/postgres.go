@@ -69,8 +69,8 @@ func (j *Journal) Close() error {
 }
 
 // Services returns the sorted names of the services that have a replica or have stored a retry or
-// dead letter. others have only used the outbox, so their names may be mistyped. It ignores
-// c.Service, and does not change the schema.
+// dead letter. others have only used the outbox or scheduled messages, so their names may be
+// mistyped. It ignores c.Service, and does not change the schema.
 func Services(ctx context.Context, c storage.Config) (names, others []string, err error) {
 	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // for its checks of the server, schema and role
 	if errors.Is(err, pgjournal.ErrNeedsMigration) {
@@ -88,7 +88,11 @@ func Services(ctx context.Context, c storage.Config) (names, others []string, er
 		), known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
 		SELECT ARRAY(SELECT service FROM known ORDER BY 1),
 			ARRAY(SELECT service FROM outboxes WHERE service IS NOT NULL UNION SELECT service FROM longshore.relays EXCEPT SELECT service FROM known ORDER BY 1)`
-	if err = j.pool.QueryRow(ctx, query).Scan(&names, &others); err != nil {
+	err = j.pool.QueryRow(ctx, query).Scan(&names, &others)
+	if err == nil {
+		others, err = withSchedulers(ctx, j.pool, names, others)
+	}
+	if err != nil {
 		err = fmt.Errorf("list the services: %w", err)
 	}
 	return names, others, errors.Join(err, j.Close())
@@ -130,4 +134,21 @@ func CheckMigration(ctx context.Context, c storage.Config) error {
 		return errors.New(`the schema needs a migration, and this role lacks the CREATE privilege: run "longshore journal migrate" as a role that has it`)
 	}
 	return nil
+}
+
+// withSchedulers adds to others the services that have named messages, unless they are known.
+func withSchedulers(ctx context.Context, pool *pgxpool.Pool, known, others []string) ([]string, error) {
+	var hasTable bool // schemas before version 4 lack it
+	err := pool.QueryRow(ctx, "SELECT to_regclass('longshore.scheduled') IS NOT NULL").Scan(&hasTable)
+	if err != nil || !hasTable {
+		return others, err
+	}
+	const query = `WITH RECURSIVE schedulers (service) AS (
+			SELECT min(service) FROM longshore.scheduled
+			UNION ALL
+			SELECT (SELECT min(service) FROM longshore.scheduled WHERE service > s.service) FROM schedulers s WHERE s.service IS NOT NULL
+		)
+		SELECT ARRAY(SELECT service FROM schedulers WHERE service IS NOT NULL UNION SELECT unnest($2::text[]) EXCEPT SELECT unnest($1::text[]) ORDER BY 1)`
+	err = pool.QueryRow(ctx, query, known, others).Scan(&others)
+	return others, err
 }
