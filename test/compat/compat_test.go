@@ -25,6 +25,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -37,6 +38,7 @@ var transports = strings.Split(process.BundledNames, ", ")
 
 func TestMain(m *testing.M) {
 	programtest.HideInstalled()
+	paralleltest.AtMost(8) // the tests of journals spend much of their time waiting for polls
 	programs := []string{"./cmd/longshore"}
 	for _, name := range transports {
 		programs = append(programs, "./plugins/"+name+"/longshore-transport-"+name)

@@ -16,7 +16,9 @@ import (
 )
 
 func TestDeadLetterExportsImportWholeAndReplay(t *testing.T) {
+	t.Parallel()
 	each(t, "releases/*/export.jsonl", func(t *testing.T, path string) {
+		t.Parallel()
 		checkExport(t, filepath.Dir(path))
 	})
 }
@@ -24,7 +26,7 @@ func TestDeadLetterExportsImportWholeAndReplay(t *testing.T) {
 func checkExport(t *testing.T, release string) {
 	export := filepath.Join(release, "export.jsonl")
 	want := parseExport(t, read(t, export))
-	wantExport(t, copySQLite(t, release), want)
+	wantExport(t, copySQLite(t, filepath.Join(release, "sqlite.db")), want)
 
 	path := filepath.Join(t.TempDir(), "new.db")
 	j, admin := openSQLite(t, path)

@@ -82,6 +82,17 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 	// This has the source and id of a marked event, but other data.
 	s.deliver("event", sampleEvent("other data", "2").With(core.IDHeader, "message 7"))
 	s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
+
+	if filepath.Base(release) != "0885b0ed" { // its event marks lack the data, so they skip nothing
+		s.deliver("event", resentEvent("second send"))
+		s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
+	}
+}
+
+// resentEvent returns an event that only its stored event mark can identify. It is not part of
+// [shop.deliverMarked], which would write that mark again in today's format.
+func resentEvent(messageID string) hosttest.Message {
+	return sampleEvent("resent", "5").With("ce_subject", "till 1").With(core.IDHeader, messageID)
 }
 
 func sampleEvent(data, id string) hosttest.Message {

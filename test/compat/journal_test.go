@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
@@ -21,13 +22,26 @@ import (
 )
 
 func TestSQLiteJournalsListAndRunTheirStoredWork(t *testing.T) {
+	t.Parallel()
 	each(t, "releases/*/sqlite.db", func(t *testing.T, path string) {
+		t.Parallel()
 		checkSQLite(t, filepath.Dir(path))
+	})
+	each(t, "releases/*/named-sqlite.db", func(t *testing.T, path string) {
+		t.Parallel()
+		checkNamedSQLite(t, filepath.Dir(path))
 	})
 }
 
+func checkNamedSQLite(t *testing.T, release string) {
+	path := copySQLite(t, filepath.Join(release, "named-sqlite.db"))
+	j, admin := openSQLite(t, path)
+	wantListing(t, path, filepath.Join(release, "named-sqlite.json"))
+	newShop(t, j, admin).resumeNamed()
+}
+
 func checkSQLite(t *testing.T, release string) {
-	path := copySQLite(t, release)
+	path := copySQLite(t, filepath.Join(release, "sqlite.db"))
 	listing := filepath.Join(release, "sqlite.json")
 	wantListing(t, path, listing)
 	migrated, _ := openSQLite(t, path)
@@ -40,10 +54,10 @@ func checkSQLite(t *testing.T, release string) {
 	s.wantEmptyJournal()
 }
 
-func copySQLite(t *testing.T, release string) string {
+func copySQLite(t *testing.T, stored string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "sqlite.db")
-	check(t, os.WriteFile(path, read(t, filepath.Join(release, "sqlite.db")), 0o600))
+	check(t, os.WriteFile(path, read(t, stored), 0o600))
 	return path
 }
 
@@ -94,6 +108,28 @@ func (s *shop) resume() {
 	check(t, err)
 	s.wantCalls("bob", "bob 1, attempt 1", "bob 2, attempt 1", "bob 3, attempt 1", "bob 4, attempt 1")
 	s.wantCalls("orders", "order 3, attempt 1", "order 1, attempt 1", "order 2 edited, attempt 1")
+}
+
+// resumeNamed starts the shop on a stored journal, and cancels, replaces and sends its named messages.
+func (s *shop) resumeNamed() {
+	t := s.t
+	hosttest.Start(t, s.host)
+	cancelled, err := s.host.CancelScheduled(t.Context(), "to-cancel")
+	check(t, err)
+	if !cancelled {
+		t.Error("the cancel found nothing")
+	}
+	_, err = s.reminders.Publish(t.Context(), []byte("replacement"), host.WithScheduleName("to-replace"), host.WithSendAt(time.Now()))
+	check(t, err)
+	s.wantPublished("reminders", "replacement")
+
+	_, err = s.admin.RunNow(t.Context(), scheduled)
+	check(t, err)
+	s.wantEmptyJournal()
+	kept := s.wantPublished("reminders", "replacement", "for-zoë")[1]
+	if got, want := kept.Header("Signature"), "\x00\xff"; got != want {
+		t.Errorf("got the signature %q, want %q", got, want)
+	}
 }
 
 func (s *shop) wantEmptyJournal() {

@@ -23,10 +23,23 @@ import (
 )
 
 func TestPostgreSQLJournalsListAndRunTheirStoredWork(t *testing.T) {
+	t.Parallel()
 	server := postgres.New(t, "fsync=off")
 	each(t, "releases/*/postgres.sql", func(t *testing.T, path string) {
+		t.Parallel()
 		checkPostgres(t, server, filepath.Dir(path))
 	})
+	each(t, "releases/*/named-postgres.sql", func(t *testing.T, path string) {
+		t.Parallel()
+		checkNamedPostgres(t, server, filepath.Dir(path))
+	})
+}
+
+func checkNamedPostgres(t *testing.T, server *postgres.Server, release string) {
+	url := restore(t, server, filepath.Join(release, "named-postgres.sql"))
+	j := openPostgres(t, postgres.Pool(t, url))
+	wantListing(t, url, filepath.Join(release, "named-postgres.json"))
+	newShop(t, j, j.Admin()).resumeNamed()
 }
 
 func checkPostgres(t *testing.T, server *postgres.Server, release string) {
@@ -90,9 +103,15 @@ func restore(t *testing.T, server *postgres.Server, dump string) string {
 // addWriter creates a role that may only read and write the journal's current tables, and returns its URL.
 func addWriter(t *testing.T, url string) string {
 	t.Helper()
-	role := "writer_" + strings.ToLower(rand.Text())
-	_, err := postgres.Pool(t, url).Exec(t.Context(), fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'x'; GRANT USAGE ON SCHEMA longshore TO %[1]s;
-		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore TO %[1]s`, role))
+	return addRole(t, url, `GRANT USAGE ON SCHEMA longshore TO %[1]s;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore TO %[1]s`)
+}
+
+// addRole creates a role, and returns its URL. In grants, %[1]s stands for its name.
+func addRole(t *testing.T, url, grants string) string {
+	t.Helper()
+	role := "role_" + strings.ToLower(rand.Text())
+	_, err := postgres.Pool(t, url).Exec(t.Context(), fmt.Sprintf("CREATE ROLE %[1]s LOGIN PASSWORD 'x'; "+grants, role))
 	check(t, err)
 	return strings.Replace(url, "postgres@", role+":x@", 1)
 }

@@ -44,10 +44,13 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 	recordReport(t, release)
 	recordDescriptions(t, release)
 	writeJSON(t, filepath.Join(release, "kafka.json"), newKafkaCluster(t).leaveCommits())
+	recordSQS(t, release)
 	t.Run("SQLite", func(t *testing.T) {
 		recordSQLite(t, release)
 		checkSQLite(t, release)
 		checkExport(t, release)
+		recordNamedSQLite(t, release)
+		checkNamedSQLite(t, release)
 	})
 	t.Run("PostgreSQL", func(t *testing.T) {
 		server := postgres.New(t, "fsync=off")
@@ -55,6 +58,9 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 		checkPostgres(t, server, release)
 		recordInbox(t, server, release)
 		checkInbox(t, server, release)
+		recordNamedPostgres(t, server, release)
+		checkNamedPostgres(t, server, release)
+		recordQueue(t, server, release)
 	})
 }
 
@@ -96,6 +102,17 @@ func recordDescriptions(t *testing.T, release string) {
 	for _, name := range transports {
 		write(t, filepath.Join(dir, name+".json"), describe(t, name))
 	}
+}
+
+func recordSQS(t *testing.T, release string) {
+	records := make(map[string]sqsRecord)
+	for sample, m := range sqsSamples() {
+		t.Run("SQS/"+sample, func(t *testing.T) {
+			sent := sendToSQS(t, m)
+			records[sample] = sqsRecord{m.Message.Name, sent, receiveFromSQS(t, m.Message.Name, sent)}
+		})
+	}
+	writeJSON(t, filepath.Join(release, "sqs.json"), records)
 }
 
 func recordSQLite(t *testing.T, release string) {
@@ -146,6 +163,28 @@ func recordPostgres(t *testing.T, server *postgres.Server, release string) {
 	recordListing(t, url, commands, filepath.Join(release, "postgres.json"))
 }
 
+func recordNamedSQLite(t *testing.T, release string) {
+	path := filepath.Join(t.TempDir(), "sqlite.db")
+	j, admin := openSQLite(t, path)
+	commands := newShop(t, j, admin).leaveNamed()
+	check(t, admin.Close())
+	check(t, j.Close())
+	write(t, filepath.Join(release, "named-sqlite.db"), read(t, path))
+	recordListing(t, path, commands, filepath.Join(release, "named-sqlite.json"))
+}
+
+func recordNamedPostgres(t *testing.T, server *postgres.Server, release string) {
+	url := server.Database(t)
+	j := openPostgres(t, postgres.Pool(t, url))
+	commands := newShop(t, j, j.Admin()).leaveNamed()
+	for i := range commands {
+		commands[i] += " --service shop" // release e1704c4b does not find a service that has only named messages
+	}
+	check(t, j.Close(t.Context()))
+	recordDump(t, url, filepath.Join(release, "named-postgres.sql"))
+	recordListing(t, url, commands, filepath.Join(release, "named-postgres.json"))
+}
+
 // recordInbox stores a journal that has an inbox mark of every kind.
 func recordInbox(t *testing.T, server *postgres.Server, release string) {
 	url := server.Database(t)
@@ -160,6 +199,7 @@ func recordInbox(t *testing.T, server *postgres.Server, release string) {
 	}
 	service := hosttest.Start(t, s.host)
 	s.deliverMarked()
+	s.deliver("event", resentEvent("first send"))
 	check(t, service.Stop())
 	check(t, j.Close(t.Context()))
 	recordDump(t, url, filepath.Join(release, "inbox.sql"))
@@ -221,6 +261,22 @@ func (s *shop) leaveWork(beforeShutdown func()) {
 	check(t, s.admin.(journal.Editor).EditDeadLetter(t.Context(), edited, sampleHeaders, []byte("order 2 edited")))
 	check(t, s.admin.CancelReplay(t.Context(), s.requestReplay(edited)))
 	s.requestReplay(awaitingReplay)
+}
+
+// leaveNamed stores the messages that [shop.resumeNamed] expects, and returns the commands that print them.
+func (s *shop) leaveNamed() (commands []string) {
+	service := hosttest.Start(s.t, s.host)
+	for _, name := range []string{"to-cancel", "to-replace", "for-zoë"} {
+		_, err := s.reminders.Publish(s.t.Context(), []byte(name),
+			host.WithScheduleName(name), host.WithDelay(century), host.WithHeader("Signature", "\x00\xff"))
+		check(s.t, err)
+	}
+	check(s.t, service.Stop())
+	commands = []string{"scheduled list"}
+	for _, entry := range s.entries(scheduled) {
+		commands = append(commands, "scheduled show "+entry.ID)
+	}
+	return commands
 }
 
 // storeDeadLetter lets an order use up its attempts, and returns the ID of its dead letter.

@@ -37,11 +37,11 @@ subscriptions:
 
 // This test has a build tag of its own, because it compiles a release from the git history.
 func TestReplicaOfAnEarlierReleaseLeavesNamedMessagesAlone(t *testing.T) {
-	ctx, old := t.Context(), buildRelease(t, releaseWithoutNames)
+	ctx, old := t.Context(), buildRelease(t, releaseWithoutNames, "pipe")
 	url := postgres.New(t, "fsync=off").Database(t)
 	command(t, filepath.Join(old, "longshore"), "journal", "migrate", url)
 	writerURL := addWriter(t, url)
-	replica := startReplica(t, old, writerURL)
+	replica := startReplica(t, old, fmt.Sprintf(replicaFile, writerURL))
 
 	_, _, err := pgjournal.Migrate(ctx, postgres.Pool(t, url))
 	check(t, err)
@@ -81,13 +81,16 @@ func TestReplicaOfAnEarlierReleaseLeavesNamedMessagesAlone(t *testing.T) {
 	s.wantEmptyJournal()
 }
 
-// buildRelease returns a directory with a release's CLI and pipe plugin.
-func buildRelease(t *testing.T, release string) string {
+// buildRelease returns a directory with a release's CLI and one of its plugins.
+func buildRelease(t *testing.T, release, transport string) string {
 	source, programs := t.TempDir(), t.TempDir()
 	archive := filepath.Join(source, "release.tar")
 	command(t, "git", "-C", "../..", "archive", "-o", archive, release)
 	command(t, "tar", "-xf", archive, "-C", source)
-	command(t, "go", "build", "-C", source, "-gcflags=-N -l", "-ldflags=-s -w", "-o", programs, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe")
+	// With the compiler settings of today's programs, the dependencies come from the build cache.
+	t.Setenv("CGO_ENABLED", "0")
+	plugin := "./plugins/" + transport + "/longshore-transport-" + transport
+	command(t, "go", "build", "-C", source, "-ldflags=-s -w", "-o", programs, "./cmd/longshore", plugin)
 	return programs
 }
 
@@ -98,8 +101,8 @@ func command(t *testing.T, name string, args ...string) {
 	}
 }
 
-func startReplica(t *testing.T, programs, url string) *daemon.Server {
-	stdin, keepOpen, err := os.Pipe() // the service ends with its input
+func startReplica(t *testing.T, programs, service string) *daemon.Server {
+	stdin, keepOpen, err := os.Pipe() // a service on pipes ends with its input
 	check(t, err)
 	t.Cleanup(func() {
 		keepOpen.Close()
@@ -113,6 +116,6 @@ func startReplica(t *testing.T, programs, url string) *daemon.Server {
 			cmd.Stdin = stdin
 			return cmd
 		}
-		return os.WriteFile(file, fmt.Appendf(nil, replicaFile, url), 0o600)
+		return os.WriteFile(file, []byte(service), 0o600)
 	})
 }

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration && history
+
+package compat_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// previousRelease is the tag or commit of the latest baseline.
+const previousRelease = "e1704c4b"
+
+// rolloutFile is a replica whose journal and queue share a database. Its small window leaves
+// messages for the other replica. Its retries wait until the test runs them.
+const rolloutFile = `
+journal: {postgres: %[1]q, service: shop}
+endpoints:
+  bus: {transport: postgres, settings: {url: %[1]q}}
+subscriptions:
+  - from: bus
+    name: orders
+    options: {group: shipping}
+    http: {url: %[2]q}
+    forward: {to: bus, name: shipped}
+    window: {messages: 2}
+    retry: local
+    backoff: {first: 24h, max: 24h, jitter: 0}
+    max_attempts: 10
+    dead_letter: {store: true}
+`
+
+// Each round attempts all remaining orders once. Some succeed, and the others wait in the journal.
+func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
+	const rounds, ordersPerRound = 4, 10
+	programs := buildRelease(t, previousRelease, "postgres")
+	url := postgres.New(t, "fsync=off").Database(t)
+	handler := new(roundHandler)
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+
+	// The previous release creates both schemas, and keeps running while today's build migrates them.
+	previous := startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL+"/previous"))
+	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
+	q := openQueue(t, url)
+	admin := openPostgres(t, q.pool).Admin()
+	awaitRound := func(round int) {
+		waittest.Until(t, fmt.Sprint("round ", round, " has ended"), func() bool {
+			entries, err := admin.List(t.Context(), retries, "", rounds*ordersPerRound)
+			check(t, err)
+			isDue := func(e journal.Entry) bool { return time.Until(e.Due) < time.Hour }
+			return len(entries) == (rounds-round)*ordersPerRound && !slices.ContainsFunc(entries, isDue) &&
+				q.rows("SELECT messages FROM longshore_queue.status WHERE topic = 'orders'") == "(0)"
+		})
+	}
+	runRetries := func(round, replicas int) {
+		handler.startRound(round, replicas)
+		_, err := admin.RunNow(t.Context(), retries)
+		check(t, err)
+		awaitRound(round)
+	}
+
+	// Both replicas read the queue, and then both run retries.
+	handler.startRound(1, 2)
+	var want []string
+	for n := range rounds * ordersPerRound {
+		payload := fmt.Sprintf("order %02d for round %d", n, n%rounds+1)
+		q.publish(servicetest.Message("orders", payload))
+		want = append(want, payload)
+	}
+	awaitRound(1)
+	runRetries(2, 2)
+
+	// Each replica takes over the other's retries: in a rollback, and when the rollout ends.
+	check(t, today.Process.Stop())
+	runRetries(3, 1)
+	check(t, today.Start())
+	check(t, previous.Process.Stop())
+	runRetries(4, 1)
+
+	q.wantRows("SELECT messages FROM longshore_queue.status WHERE topic = 'shipped'", fmt.Sprintf("(%d)", len(want)))
+	shipped := q.join("shipped", "test")
+	var got []string
+	for range want {
+		got = append(got, string(q.next(shipped).Message.Payload))
+	}
+	slices.Sort(got)
+	servicetest.Expect(t, "shipped orders", got, want...)
+}
+
+// roundHandler echoes the orders of the current round, and fails the others. It answers only
+// once each running replica has called it, so that no replica can do a round alone.
+type roundHandler struct {
+	mu       sync.Mutex
+	round    int
+	replicas int
+	callers  map[string]bool
+	allCame  chan struct{}
+}
+
+func (h *roundHandler) startRound(round, replicas int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.round = round
+	h.replicas = replicas
+	h.callers = make(map[string]bool)
+	h.allCame = make(chan struct{})
+}
+
+func (h *roundHandler) arrive(replica string) (round int, allCame <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	isNew := !h.callers[replica]
+	h.callers[replica] = true
+	if isNew && len(h.callers) == h.replicas {
+		close(h.allCame)
+	}
+	return h.round, h.allCame
+}
+
+func (h *roundHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	payload, err := io.ReadAll(r.Body)
+	round, allCame := h.arrive(r.URL.Path)
+	select {
+	case <-allCame:
+	case <-r.Context().Done():
+	}
+	if err != nil || !strings.HasSuffix(string(payload), fmt.Sprint("round ", round)) {
+		w.WriteHeader(http.StatusInternalServerError)
+	}
+	w.Write(payload)
+}
