@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,14 +21,18 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
+// cheapPassword is the password "x", hashed with one iteration instead of 4,096. The server refuses a
+// connection only after its login. On a busy machine, so many full logins make heartbeats time out.
+const cheapPassword = "SCRAM-SHA-256$1:c2FsdA==$LzZnpJx9nyllHcButE6xdMfvR0D6Q/nY1+IfZB/t0N0=:DHjdQWhf2UfGb66KdZjVrwxEI6+FrasCnM9Yoswga4o="
+
 func acked(n *node) uint64 { return n.Health().Endpoints[0].Subscriptions[0].Counters.Acked }
 
 // limitedRole returns a superuser's pool, and a pool of 16 for a new role that owns the ledger.
 func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, role string) {
 	admin = newLedger(t)
 	role = "role_of_" + admin.Config().ConnConfig.Database
-	execute(t, admin, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'x' CONNECTION LIMIT %[2]d;
-		GRANT CREATE ON DATABASE %[3]s TO %[1]s; ALTER TABLE ledger OWNER TO %[1]s`, role, connections, admin.Config().ConnConfig.Database))
+	execute(t, admin, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD '%[4]s' CONNECTION LIMIT %[2]d;
+		GRANT CREATE ON DATABASE %[3]s TO %[1]s; ALTER TABLE ledger OWNER TO %[1]s`, role, connections, admin.Config().ConnConfig.Database, cheapPassword))
 	url := strings.Replace(admin.Config().ConnString(), "postgres@", role+":x@", 1)
 	return admin, postgres.Pool(t, url+"&pool_max_conns=16"), role
 }
@@ -35,8 +40,9 @@ func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, r
 // busyNode is a replica with 16 inbox workers that never run out of messages.
 type busyNode struct {
 	*node
-	running, most atomic.Int32 // handlers
-	unready       atomic.Pointer[string]
+	running atomic.Int32 // handlers
+	gate    sync.Mutex   // handlers wait while the test holds it
+	unready atomic.Pointer[string]
 }
 
 func startBusyNode(t *testing.T, pool *pgxpool.Pool, name string) *busyNode {
@@ -44,9 +50,7 @@ func startBusyNode(t *testing.T, pool *pgxpool.Pool, name string) *busyNode {
 	var sent atomic.Int64
 	send := func() { n.broker.Deliver("orders", identified(fmt.Sprint(name, sent.Add(1)), "x")) }
 	n.start(func(ctx context.Context, _ *rawMessage) error {
-		if running := n.running.Add(1); running > n.most.Load() {
-			n.most.Store(running)
-		}
+		n.running.Add(1)
 		defer n.running.Add(-1)
 		if t.Context().Err() != nil {
 			return nil
@@ -54,13 +58,24 @@ func startBusyNode(t *testing.T, pool *pgxpool.Pool, name string) *busyNode {
 		if h := n.Health(); !h.Ready {
 			n.unready.Store(&h.Reason)
 		}
+		n.gate.Lock()
 		send()
+		n.gate.Unlock()
 		return errorOf(InboxTx(ctx).Exec(ctx, "SELECT pg_sleep(0.1)"))
 	}, host.Inbox(), host.Workers(16), host.MaxAttempts(1), host.StoreDeadLetters())
 	for range 32 {
 		send()
 	}
 	return n
+}
+
+// awaitAllWorkers blocks the handlers until all 16 have a connection. On a busy machine, they might
+// otherwise never run at the same moment.
+func (n *busyNode) awaitAllWorkers() {
+	n.t.Helper()
+	n.gate.Lock()
+	defer n.gate.Unlock()
+	waittest.Until(n.t, "all workers run", func() bool { return n.running.Load() == 16 })
 }
 
 // expectSteady waits until the replica has handled messages during three more heartbeats.
@@ -92,14 +107,35 @@ func TestInboxGivesWayWhenTheRoleRunsOutOfConnections(t *testing.T) {
 	a.expectSteady()
 
 	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT -1")
-	waittest.Until(t, "all workers run again", func() bool { return a.most.Load() == 16 })
+	a.awaitAllWorkers()
+}
+
+func TestInboxMakesRoomForAQueryOutsideATransaction(t *testing.T) {
+	t.Parallel()
+	const connections = 6
+	admin, pool, role := limitedRole(t, -1)
+	d := open(t, pool, "shop").db
+	var conns []*pgxpool.Conn
+	for range connections {
+		conn, err := d.inbox.Acquire(t.Context())
+		succeed(t, err)
+		conns = append(conns, conn)
+	}
+	for _, conn := range conns {
+		conn.Release()
+	}
+	execute(t, admin, fmt.Sprintf("ALTER ROLE %s CONNECTION LIMIT %d", role, connections))
+	d.pool.Reset()
+
+	_, err := d.hasSchedule(t.Context())
+	succeed(t, err)
 }
 
 func TestInboxMakesRoomForAReplicaThatTheServerRefuses(t *testing.T) {
 	t.Parallel()
 	admin, pool, role := limitedRole(t, -1)
 	a := startBusyNode(t, pool, "a")
-	waittest.Until(t, "all workers run", func() bool { return a.most.Load() == 16 })
+	a.awaitAllWorkers()
 	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // a has all that it needs, so it is never refused
 	startBusyNode(t, pool, "b").expectSteady()
 	a.expectSteady()

@@ -30,6 +30,11 @@ type pool struct {
 	makeRoom func() // called by use when the server has too many connections
 }
 
+// rowFunc adapts a function to pgx.Row.
+type rowFunc func(dest ...any) error
+
+func (f rowFunc) Scan(dest ...any) error { return f(dest...) }
+
 // newPrimaryPool returns a pool that connects only to the primary. It changes c.
 func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinder) (_ *pool, err error) {
 	p := &pool{makeRoom: func() {}}
@@ -51,6 +56,14 @@ func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinde
 	}
 	p.Pool, err = pgxpool.NewWithConfig(ctx, c)
 	return p, err
+}
+
+// QueryRow replaces the method of pgxpool, which fails at once if the server has too many
+// connections. The query runs when the row is scanned.
+func (p *pool) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
+	return rowFunc(func(dest ...any) error {
+		return p.use(ctx, func(conn *pgx.Conn) error { return conn.QueryRow(ctx, sql, args...).Scan(dest...) })
+	})
 }
 
 // use calls f with a connection. It fails if f has committed without the standby's confirmation.
