@@ -31,6 +31,12 @@ linters:
           files: ["!$test", "!**/internal/testkit/**", "!**/bench/**"]
           deny:
             - {pkg: github.com/longshore-go/longshore/internal/testkit, desc: product code must not import test kits}
+        test-libraries:
+          files: ["!**/test/thirdparty/**", "!**/bench/watermill/**"]
+          deny:
+            - {pkg: github.com/IBM/sarama, desc: "users would inherit it, so move the test to test/thirdparty"}
+            - {pkg: github.com/cloudevents, desc: "users would inherit it, so move the test to test/thirdparty"}
+            - {pkg: github.com/nats-io/nats-server, desc: "users would inherit it, so use internal/testkit/natsbroker"}
         core:
           files: ["**/core/*.go", "!$test"]
           list-mode: strict

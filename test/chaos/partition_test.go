@@ -63,7 +63,7 @@ func TestKeysKeepTheirOrderThroughPartitions(t *testing.T) {
 	}
 	chosenBrokers := choose(t, *clusterNames, brokers)
 	// Build first, because Go cannot download modules inside the namespace.
-	programtest.Path(t, "./internal/testkit/natsbroker/nats-test-server")
+	programtest.Path(t, "./test/thirdparty/nats-test-server")
 	for _, b := range chosenBrokers {
 		buildPlugin(t, b)
 	}

@@ -32,7 +32,7 @@ type Config struct {
 
 // Setup is a [daemon.Setup]. The URL is nats://127.0.0.1:PORT, even with TLS.
 func (c Config) Setup(s *daemon.Server) error {
-	if err := programtest.BuildInto(s.Dir, "./internal/testkit/natsbroker/"+program); err != nil {
+	if err := programtest.BuildInto(s.Dir, "./test/thirdparty/"+program); err != nil {
 		return err
 	}
 	port, err := s.Port()

@@ -18,6 +18,13 @@ import (
 	"testing"
 )
 
+const (
+	// runEnv names the variable that identifies one run of make test. Its test binaries share their builds.
+	runEnv = "PROGRAMTEST_RUN"
+	// thirdParty is the nested module that has test servers. Build its programs one at a time.
+	thirdParty = "./test/thirdparty/"
+)
+
 // built has the builds of this test binary. Each runs once, because even a go build with nothing
 // to do takes most of a second.
 var built sync.Map // import paths -> func() (dir string, err error)
@@ -91,6 +98,10 @@ func build(importPaths ...string) (dir string, err error) {
 	if err != nil {
 		return "", err
 	}
+	run := os.Getenv(runEnv)
+	if builtInRun(run, dir, importPaths) {
+		return dir, nil
+	}
 	// go build skips linking if its output is up to date, but it does not always
 	// replace the file atomically. So it writes to a subdirectory, and tests run a hard
 	// link to its output.
@@ -108,13 +119,7 @@ func build(importPaths ...string) (dir string, err error) {
 	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
 		return "", fmt.Errorf("build %v: lock %s: %w", importPaths, dir, err)
 	}
-	// Some helper programs have the integration tag. No product code depends on it.
-	cmd := exec.Command("go", append([]string{"build", "-tags=integration", "-ldflags=-s -w", "-o", linked + string(filepath.Separator)}, importPaths...)...)
-	cmd.Dir = root
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the Makefile sets this too, so both share a build cache
-	// Compiling and linking are faster with fewer garbage collections.
-	cmd.Env = append(cmd.Env, "GOGC=off", "GOMEMLIMIT=1GiB")
-	if out, err := cmd.CombinedOutput(); err != nil {
+	if out, err := buildCommand(root, linked, importPaths).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %v: %w\n%s", importPaths, err, out)
 	}
 	for _, p := range importPaths {
@@ -122,8 +127,42 @@ func build(importPaths ...string) (dir string, err error) {
 		if err := replaceAtomically(filepath.Join(linked, name), filepath.Join(dir, name)); err != nil {
 			return "", fmt.Errorf("build %s: %w", p, err)
 		}
+		if err := os.WriteFile(runFile(dir, p), []byte(run), 0o600); err != nil {
+			return "", fmt.Errorf("build %s: %w", p, err)
+		}
 	}
 	return dir, nil
+}
+
+func buildCommand(root, outputDir string, importPaths []string) *exec.Cmd {
+	if program, ok := strings.CutPrefix(importPaths[0], thirdParty); ok {
+		root = filepath.Join(root, thirdParty)
+		importPaths = []string{"./" + program}
+	}
+	// Some helper programs have the integration tag. No product code depends on it.
+	cmd := exec.Command("go", "build", "-tags=integration", "-ldflags=-s -w", "-o", outputDir+string(filepath.Separator))
+	cmd.Args = append(cmd.Args, importPaths...)
+	cmd.Dir = root
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // the Makefile sets this too, so both share a build cache
+	// Compiling and linking are faster with fewer garbage collections.
+	cmd.Env = append(cmd.Env, "GOGC=off", "GOMEMLIMIT=1GiB")
+	return cmd
+}
+
+// builtInRun reports whether the test binaries of a run have already built all of the programs.
+func builtInRun(run, dir string, importPaths []string) bool {
+	for _, p := range importPaths {
+		last, err := os.ReadFile(runFile(dir, p))
+		if err != nil || run == "" || string(last) != run {
+			return false
+		}
+	}
+	return true
+}
+
+// runFile returns the file that names the last run that built a program.
+func runFile(dir, importPath string) string {
+	return filepath.Join(dir, "linked", filepath.Base(importPath)+".run")
 }
 
 // replaceAtomically makes path a hard link to source, or a copy of it. Programs that

@@ -22,6 +22,7 @@ func TestPath(t *testing.T) {
 	}
 	t.Setenv("GOCACHE", strings.TrimSpace(string(out))) // which would follow the next one
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv(runEnv, "first")
 	path := Path(t, small)
 	first := stat(t, path)
 	if filepath.Base(path) != "longshore-mqtt-outside" || first.Mode()&0o100 == 0 {
@@ -34,6 +35,7 @@ func TestPath(t *testing.T) {
 		}
 		return stat(t, path)
 	}
+	t.Setenv(runEnv, "second")
 	if !os.SameFile(first, again()) {
 		t.Error("it is linked again")
 	}
@@ -49,7 +51,11 @@ func TestPath(t *testing.T) {
 		t.Fatal(err)
 	}
 	stale := stat(t, linked)
-	if now := again(); os.SameFile(stale, now) || now.Size() != first.Size() {
+	if !os.SameFile(first, again()) {
+		t.Error("the program was built twice in one run")
+	}
+	t.Setenv(runEnv, "third")
+	if now := again(); os.SameFile(first, now) || os.SameFile(stale, now) || now.Size() != first.Size() {
 		t.Errorf("got %d bytes, want %d of a program that is linked anew", now.Size(), first.Size())
 	}
 	folder := t.TempDir()
