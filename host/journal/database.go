@@ -50,6 +50,7 @@ type database struct {
 	conn       *sql.Conn // nil after close
 	statements map[string]*sql.Stmt
 	durability durability
+	migrated   bool // a host has migrated the file, and its lock keeps the version from changing
 }
 
 // connect opens the file at an absolute path.

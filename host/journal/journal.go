@@ -89,6 +89,7 @@ func open(path string) (*Journal, error) {
 	if err := retryWhileBusy(context.Background(), j.initialize); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
+	j.db.migrated = true
 	return j, nil
 }
 

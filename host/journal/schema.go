@@ -157,6 +157,9 @@ const (
 // version returns the schema version, which is 0 for an empty database. It refuses other
 // applications' databases and newer journals.
 func (d *database) version() (int, error) {
+	if d.migrated {
+		return schemaVersion, nil // the query costs more than the polls that need it
+	}
 	var id, version, objects int
 	err := d.queryRow(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
 		FROM pragma_application_id, pragma_user_version`, nil, &id, &version, &objects)
