@@ -104,10 +104,11 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 2000
 		r := newLocalRig(t, acksOnly(), false)
-		var claims, reads atomic.Int64
+		var claims, reads, readsBetweenClaims atomic.Int64 // reads after the last claim are not busy ones
 		r.wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
 			if c == memjournal.CallClaim {
 				claims.Add(1)
+				readsBetweenClaims.Store(reads.Load())
 			} else if c == memjournal.CallStats && claims.Load() > 0 {
 				reads.Add(1)
 			}
@@ -119,8 +120,8 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 		r.send(slices.Repeat([]string{"a!1"}, messages)...)
 		runs := r.after(time.Minute + time.Second)
 		r.expect("true 0", len(runs) == 2*messages, r.Health().Endpoints[0].Subscriptions[0].LocalRetries)
-		if reads.Load() >= claims.Load() {
-			t.Errorf("read the stats %d times for %d claims, want fewer", reads.Load(), claims.Load())
+		if got, gaps := readsBetweenClaims.Load(), claims.Load()-1; got >= gaps {
+			t.Errorf("read the stats %d times in %d gaps between claims, want fewer", got, gaps)
 		}
 	})
 }

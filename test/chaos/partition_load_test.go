@@ -68,9 +68,11 @@ func newKeyedLoad(t *testing.T, client orderedClient, names topics, databaseURL 
 	l.journal, err = pgjournal.Open(t.Context(), l.pool, serviceName)
 	check(t, err)
 	t.Cleanup(func() { l.journal.Close(context.Background()) })
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout) // replaces the NATS client's short default
+	defer cancel()
 	for _, f := range flows {
 		l.ledgers[f] = newFlowLedger(f)
-		check(t, client.create(t.Context(), names.of(f)))
+		check(t, client.create(ctx, names.of(f)))
 	}
 	background(t, l.readArrivals)
 	return l

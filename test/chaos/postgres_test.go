@@ -7,6 +7,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ import (
 	transport "github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// postgresPoll is the time between the queries of the test's own readers.
+// postgresPoll is the average time between the queries of the test's own readers.
 const postgresPoll = 100 * time.Millisecond
 
 // postgresBroker is the transport postgres. The bare client has a plain table as its queue.
@@ -45,24 +46,26 @@ func dialPostgres(ctx context.Context, url string) (*pgx.Conn, error) {
 	return pgx.ConnectConfig(ctx, config)
 }
 
-// pollPostgres repeats a query, and passes the numbers that it returns to found.
-func pollPostgres(ctx context.Context, url, query, topic string, found func(id int)) error {
+// pollPostgres repeats a query, and passes the values that it returns to found. Its pauses are
+// random, because at a fixed pace one reader could always come just before another and take every row.
+func pollPostgres[T any](ctx context.Context, url, query, topic string, found func(T)) error {
 	conn, err := dialPostgres(ctx, url)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(ctx)
-	for pace := time.Tick(postgresPoll); ; <-pace {
+	for {
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		rows, _ := conn.Query(limited, query, topic) // CollectRows returns the error
-		ids, err := pgx.CollectRows(rows, pgx.RowTo[int])
+		values, err := pgx.CollectRows(rows, pgx.RowTo[T])
 		cancel()
 		if err != nil {
 			return err
 		}
-		for _, id := range ids {
-			found(id)
+		for _, value := range values {
+			found(value)
 		}
+		time.Sleep(rand.N(2 * postgresPoll))
 	}
 }
 
@@ -110,9 +113,17 @@ func (postgresBroker) dial(url string, t topics) (producer, error) {
 	}}, nil
 }
 
+// read deletes nothing, because a query that times out would lose its rows.
 func (postgresBroker) read(ctx context.Context, url string, t topics, found func(int)) error {
-	const take = "DELETE FROM longshore_queue.messages WHERE topic = $1 RETURNING encode(payload, 'escape')::int"
-	return pollPostgres(ctx, url, take, t.destination(serviceTeam), found)
+	const list = "SELECT ARRAY[id, encode(payload, 'escape')::int] FROM longshore_queue.messages WHERE topic = $1"
+	seen := map[int]bool{} // by row, so that a duplicate message is found twice
+	return pollPostgres(ctx, url, list, t.destination(serviceTeam), func(pair []int) {
+		row, message := pair[0], pair[1]
+		if !seen[row] {
+			seen[row] = true
+			found(message)
+		}
+	})
 }
 
 func (postgresBroker) configure(j job) (object, string, object) {

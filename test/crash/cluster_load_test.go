@@ -7,7 +7,6 @@ package crash
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -133,15 +132,13 @@ func (c *cluster) catchUp() {
 			c.locked(func() { c.t.Log("the first unfinished job is", c.jobs.describe(next)) })
 		}
 	}()
-	c.await("the jobs to finish", func() bool {
-		for next < jobs && (c.jobs.messages[next].released || !c.jobs.messages[next].accepted) {
-			next++
-		}
-		return next == jobs
-	})
-	c.await("the payments' receipts", func() bool {
-		return !slices.ContainsFunc(slices.Collect(maps.Keys(c.unbooked)), func(id int) bool { return id < payments })
-	})
+	// Each message has its own timeout, because a busy machine needs longer for the whole backlog.
+	for ; next < jobs; next++ {
+		c.await("the jobs to finish", func() bool { return c.jobs.messages[next].released || !c.jobs.messages[next].accepted })
+	}
+	for id := range payments {
+		c.await("the payments' receipts", func() bool { return !c.unbooked[id] })
+	}
 }
 
 // drain waits until no message is left anywhere, in the order in which a payment travels.

@@ -111,11 +111,11 @@ func (g *group) startLoad() (stop func()) {
 	for range senders {
 		g.tasks.Go(func() {
 			defer func() { finished <- struct{}{} }()
-			for pace := time.Tick(10 * time.Millisecond); g.ctx.Err() == nil; <-pace {
+			for g.ctx.Err() == nil {
 				select {
 				case <-stopped:
 					return
-				default:
+				case <-time.After(g.sendPause()):
 					var full bool
 					g.locked(func() { full = g.queueIsFull() })
 					if !full {
@@ -132,6 +132,17 @@ func (g *group) startLoad() (stop func()) {
 		}
 		g.locked(func() { g.loading = false })
 	}
+}
+
+// sendPause returns the time between a sender's messages. The load slows down while the service is
+// far behind. Otherwise a slow machine would get more work, and might never catch up.
+func (g *group) sendPause() time.Duration {
+	var backlog int
+	g.locked(func() { backlog = len(g.messages) - g.newest })
+	if backlog > 8*window {
+		return 500 * time.Millisecond
+	}
+	return 10 * time.Millisecond
 }
 
 // queueIsFull reports whether the load must wait, to stay within the broker's queue limit. Half of

@@ -34,6 +34,8 @@ func TestDialingSideReconnects(t *testing.T) {
 			}
 		}
 		waittest.Until(t, fmt.Sprintf("round %d has come", r), func() bool { n, _ := runs.total(); return n == (r+1)*each })
+		// The host keeps only the latest link state, so it can miss a connection that ends at once.
+		waittest.Until(t, "the connection is logged", func() bool { return len(s.log.containing("INFO", "connection is up")) == r+1 })
 		if r%2 == 0 {
 			p.terminate()
 		} else {

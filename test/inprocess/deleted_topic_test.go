@@ -7,6 +7,7 @@ package inprocess
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -36,6 +37,7 @@ type topics struct {
 	remove   func(name string)
 	send     func(name, payload string)
 	count    func(name string) int
+	read     func(name string, n int) (payloads []string) // the first n
 }
 
 func kafkaTopics(t *testing.T) topics {
@@ -64,6 +66,20 @@ func kafkaTopics(t *testing.T) topics {
 			end, _ := offsets.Lookup(name, 0)
 			return int(end.Offset)
 		},
+		read: func(name string, n int) (payloads []string) {
+			reader, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.ConsumeTopics(name))
+			succeed(t, err)
+			defer reader.Close()
+			ctx, cancel := context.WithTimeout(ctx, waittest.Timeout)
+			defer cancel()
+			for len(payloads) < n {
+				for _, r := range reader.PollRecords(ctx, n-len(payloads)).Records() {
+					payloads = append(payloads, string(r.Value))
+				}
+				succeed(t, ctx.Err())
+			}
+			return payloads
+		},
 	}
 }
 
@@ -86,6 +102,16 @@ func natsTopics(t *testing.T) topics {
 			stream, err := js.Stream(ctx, name)
 			succeed(t, err)
 			return int(stream.CachedInfo().State.Msgs)
+		},
+		read: func(name string, n int) (payloads []string) {
+			stream, err := js.Stream(ctx, name)
+			succeed(t, err)
+			for i := range uint64(n) {
+				m, err := stream.GetMsg(ctx, i+1)
+				succeed(t, err)
+				payloads = append(payloads, string(m.Data))
+			}
+			return payloads
 		},
 	}
 }
@@ -132,8 +158,16 @@ func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 			waittest.Count(t, "messages in the healthy topic", total-failing, func() int { return broker.count("healthy") })
 			broker.create("deleted")
 			waittest.Until(t, "the journal is empty", func() bool { return h.Health().Waiting == 0 })
-			if got := broker.count("deleted"); got != failing {
-				t.Errorf("got %d messages in the recreated topic, want %d", got, failing)
+			stored := broker.read("deleted", broker.count("deleted"))
+			slices.Sort(stored)
+			distinct := len(slices.Compact(stored))
+			if distinct != failing {
+				t.Errorf("got %d distinct messages in the recreated topic, want %d", distinct, failing)
+			}
+			// On an overloaded machine a ping can time out. The publishes in flight are then sent again.
+			reconnected := len(log.Lines("WARN", "no connection")) > 0
+			if duplicates := len(stored) - distinct; duplicates > 0 && !reconnected {
+				t.Errorf("got %d duplicates without a lost connection; the warnings are %q", duplicates, log.Lines("WARN"))
 			}
 			if blamed := log.Lines("L-ERR"); len(blamed) > 0 {
 				t.Errorf("got %q, want no failed attempt", blamed)

@@ -27,13 +27,19 @@ func TestRollingDeployRepeatsNoMessage(t *testing.T) {
 		return len(runs)
 	}
 	// topUp keeps a backlog, so that each step of the deploy finds running and prefetched messages.
+	// It counts only once, because on a busy machine the handlers can be as fast as the producer.
 	var produced int
 	topUp := func() {
-		for produced-handled() < 200 {
+		batches := make(map[int32][]string)
+		for target := handled() + 200; produced < target; {
 			for i, key := range keys {
-				c.produce(int32(i%partitions), fmt.Sprintf("%c%d", key, produced))
+				partition := int32(i % partitions)
+				batches[partition] = append(batches[partition], fmt.Sprintf("%c%d", key, produced))
 				produced++
 			}
+		}
+		for partition, values := range batches {
+			c.produce(partition, values...)
 		}
 	}
 	start := func() *servicetest.Service {
