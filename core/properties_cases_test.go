@@ -107,8 +107,7 @@ var (
 func everyDecision(step int) iter.Seq[*decision] {
 	sets := validSets()
 	return func(yield func(*decision) bool) {
-		n := 0
-		take := func() bool { n++; return n%step == 0 }
+		take := everyNth(step)
 		var s decision
 		for _, caps := range sets {
 			for _, p := range everyPolicy() {
@@ -229,5 +228,19 @@ func resultsOf(a core.Action) []core.Result {
 		return ofParks
 	default:
 		return onlyDone
+	}
+}
+
+// everyNth returns a function that is true at every nth call. It avoids a division, because it is
+// called hundreds of millions of times.
+func everyNth(n int) func() bool {
+	calls := 0
+	return func() bool {
+		calls++
+		if calls < n {
+			return false
+		}
+		calls = 0
+		return true
 	}
 }

@@ -102,8 +102,7 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 
 // No plan is longer than there is room for, whatever opens it.
 func TestPropertyPlansFit(t *testing.T) {
-	longest, n, by := uint8(0), 0, step()
-	take := func() bool { n++; return n%by == 0 }
+	longest, take := uint8(0), everyNth(step())
 	var plan core.Plan
 	for _, s := range validSets() {
 		for _, p := range everyPolicy() {

@@ -74,7 +74,7 @@ func TestRecipes(t *testing.T) {
 		if err := os.CopyFS(dir, os.DirFS("testdata/recipes")); err != nil {
 			t.Fatal(err)
 		}
-		run(t, dir, "go test -vet=off", "PASS")
+		run(t, dir, "go test -vet=off -cpu 1", "PASS") // hours of fake time pass faster on one thread
 	})
 	t.Run("watermill handler compiles", func(t *testing.T) {
 		dir := t.TempDir()

@@ -24,7 +24,7 @@ func TestSourceThatFansOutRetriesLocallyUnlessItCountsRequeues(t *testing.T) {
 			withAndWithoutJournal(t, tt.source, func(_ *testing.T, r *localRig) {
 				r.start(failsAsNamed, host.MaxAttempts(3), every(time.Minute))
 				r.send("a!2")
-				r.expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s] []", r.after(time.Hour), r.broker.Published("orders"))
+				r.expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s] []", r.after(10*time.Minute), r.broker.Published("orders"))
 				r.expect(tt.verdicts, len(r.broker.Verdicts("orders")))
 			})
 		})
@@ -37,7 +37,7 @@ func TestUnlimitedRetriesDoNotUseUpTheBrokersDeliveryLimit(t *testing.T) {
 	withAndWithoutJournal(t, source, func(_ *testing.T, r *localRig) {
 		r.start(failsAsNamed, every(time.Minute))
 		r.send("a!2")
-		r.expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s]", r.after(time.Hour))
+		r.expect("[a!2#1@0s a!2#2@1m0s a!2#3@2m0s]", r.after(10*time.Minute))
 		r.expect("1", len(r.broker.Verdicts("orders")))
 	})
 }

@@ -194,8 +194,8 @@ func TestOneCrashDoesNotShrinkBatches(t *testing.T) {
 
 func TestLastChanceOfAMessageWaitsForRunningHandlers(t *testing.T) {
 	for slow, want := range map[time.Duration]string{
-		time.Minute: "[slow#1@0s accused#1@1m0s later#1@1m1s]",
-		time.Hour:   "[slow#1@0s accused#1@5m0s later#1@5m1s]",
+		time.Minute:      "[slow#1@0s accused#1@1m0s later#1@1m1s]",
+		10 * time.Minute: "[slow#1@0s accused#1@5m0s later#1@5m1s]",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newLocalRig(t, acksOnly(), true)
@@ -210,7 +210,7 @@ func TestLastChanceOfAMessageWaitsForRunningHandlers(t *testing.T) {
 			for _, payload := range []string{"slow", "accused", "later"} {
 				r.send(payload)
 			}
-			r.expect(want, r.after(2*time.Hour))
+			r.expect(want, r.after(slow+10*time.Minute))
 		})
 	}
 }

@@ -36,6 +36,8 @@ type Options struct {
 	// that program to simulate a host crash. If Host is nil, cases that need it are not
 	// run.
 	Host func() (command []string, err error)
+	// NoChecksum leaves the plugin's checksum out of the report. It costs more than most cases do.
+	NoChecksum bool
 }
 
 const (
@@ -99,6 +101,11 @@ func Run(ctx context.Context, s Subject, o Options) (*Report, error) {
 	if report.Plugin, err = describePlugin(info); err != nil {
 		return nil, err
 	}
+	if !o.NoChecksum {
+		if report.Plugin.Checksum, err = process.Checksum(info.Subject.Path); err != nil {
+			return nil, err
+		}
+	}
 	r := &runner{ctx: ctx, info: info, options: o, runID: runID}
 	cases := slices.DeleteFunc(Cases(), func(c Case) bool { return o.Only != nil && !o.Only(c.ID) })
 	if err := r.checkSetup(cases); err != nil && ctx.Err() == nil {
@@ -123,15 +130,12 @@ func newRunID() (string, error) {
 
 func describePlugin(info *PluginInfo) (Plugin, error) {
 	s := info.Subject
-	sum, err := process.Checksum(s.Path)
-	if err != nil {
-		return Plugin{}, err
-	}
 	p := Plugin{
-		Name: info.Describe.GetName(), Version: info.Describe.GetVersion(), Path: s.Path, Checksum: sum,
+		Name: info.Describe.GetName(), Version: info.Describe.GetVersion(), Path: s.Path,
 		Protocol: handshake.Version, Digest: Digest(info.Profiles, info.Publishing),
 		Subscription: s.Subscription, Destination: s.Destination, Profiles: info.Profiles, Publishing: info.Publishing,
 	}
+	var err error
 	if p.Settings, err = redactedObject(s.Settings, info.Describe.GetSettingsSchema()); err != nil {
 		return Plugin{}, err
 	}

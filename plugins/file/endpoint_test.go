@@ -236,6 +236,7 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 		{"another endpoint's copies", pluginapi.Usage{Destinations: []pluginapi.Target{{Name: "k", Purpose: pluginapi.PurposeRetry}}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel() // each refusal waits for the lock
 			// One who writes already shows whether the lock is wanted.
 			path := newPath(t)
 			holder := open(t, settings.Settings{Path: path}, writerUsage("k"))

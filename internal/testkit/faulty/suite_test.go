@@ -64,7 +64,8 @@ func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []co
 			prepared()
 			return len(cases) == 0 || slices.Contains(cases, id)
 		},
-		Host: func() ([]string, error) { return []string{host}, nil },
+		Host:       func() ([]string, error) { return []string{host}, nil },
+		NoChecksum: true,
 	})
 	if err != nil {
 		t.Fatal(err)
