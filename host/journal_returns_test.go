@@ -26,7 +26,7 @@ func (q mqttQueues) Describe() pluginapi.Spec {
 
 func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 	for name, hold := range map[string]func(q *queues, orders *host.Subscription){
-		"paused":       func(_ *queues, orders *host.Subscription) { orders.Pause(); time.AfterFunc(time.Hour, orders.Resume) },
+		"paused":       func(_ *queues, orders *host.Subscription) { orders.Pause(); time.AfterFunc(longWait(), orders.Resume) },
 		"busy":         func(q *queues, _ *host.Subscription) { q.put("orders", "slow") },
 		"sibling busy": func(q *queues, _ *host.Subscription) { q.put("other", "slow") },
 	} {
@@ -45,7 +45,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 				in := s.Endpoint("in", host.Plugin{InProcess: mqttQueues{q}}, nil)
 				handler := func(ctx context.Context, m *rawMessage) error {
 					if string(m.Value) == "slow" {
-						time.Sleep(time.Hour)
+						time.Sleep(longWait())
 						return nil
 					}
 					return retryOnceAfter(time.Second)(ctx, m)
@@ -65,7 +65,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 						t.Fatalf("got %d copies and %d rows, want %d and %d", copies.Load(), got, published, rows)
 					}
 				}
-				expect(time.Hour, 1, 1)
+				expect(longWait(), 1, 1)
 				expect(6*time.Second, 2, 0)
 			})
 		})

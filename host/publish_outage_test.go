@@ -143,7 +143,7 @@ func TestWaitingForADestinationCostsNoAttempt(t *testing.T) {
 					o.serve(t)
 					begin(o)
 					want := o.put(1500)
-					time.Sleep(time.Hour)
+					time.Sleep(longWait())
 					if c := o.counters(); c.InWork != c.Received || c.InWork > 1024 {
 						t.Errorf("during the outage: %+v, want at most a window, all in flight", c)
 					}
@@ -268,4 +268,13 @@ func TestALostDestinationEndsTheWait(t *testing.T) {
 			})
 		})
 	}
+}
+
+// longWait is a span of fake time in which a test expects no change. The host's polls make each
+// minute of it expensive under the race detector.
+func longWait() time.Duration {
+	if testing.Short() {
+		return 5 * time.Minute
+	}
+	return time.Hour
 }

@@ -23,6 +23,9 @@ const (
 )
 
 func TestAnExportIsImportedWholeOrNotAtAll(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs an export of the largest size; make test runs it")
+	}
 	from, to := newFixture(t), newFixture(t)
 	m := core.Message{Name: "old", Payload: []byte("\xff\r\n"), Headers: core.Headers{{Name: "Authorization", Value: []byte("hunter2")}}}
 	from.storeMessages(slices.Repeat([]core.Message{m}, maxPageSize+1)...)

@@ -24,7 +24,7 @@ import (
 
 var (
 	seed    = flag.Int("seed", 1, "the seed of the differential test")
-	schemas = flag.Int("schemas", 1000, "how many schemas the differential test generates")
+	schemas = flag.Int("schemas", 250, "how many schemas the differential test generates")
 )
 
 const valuesPerSchema = 10

@@ -48,6 +48,9 @@ func TestAFullDelayQueueIsReportedAndDoesNotBlockShutdown(t *testing.T) {
 }
 
 func TestLocalRetriesInAJournalAreNotLimitedByTheDelayQueue(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs more retries than the delay queue holds; make test runs it")
+	}
 	t.Parallel()
 	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
 	if err != nil {

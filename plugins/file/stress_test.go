@@ -13,6 +13,9 @@ import (
 )
 
 func TestLargestMessage(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs messages of the largest size; make test runs it")
+	}
 	b := open(t, settings.Settings{Path: newPath(t)}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)

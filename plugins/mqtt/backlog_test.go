@@ -110,7 +110,11 @@ func (b *backlog) finish(each func(retry bool)) {
 
 func TestBurstOfDueRetriesLosesNone(t *testing.T) {
 	t.Parallel()
-	newBacklog(t, 20_000).finish(func(bool) {})
+	retries := 20_000
+	if testing.Short() {
+		retries = 3_000 // still three times the broker's queue limit
+	}
+	newBacklog(t, retries).finish(func(bool) {})
 }
 
 func TestShutdownDuringABurstDuplicatesNoRetry(t *testing.T) {

@@ -72,6 +72,9 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 // A payload of the protocol's largest size passes in its envelope; one byte more
 // is reported, and so is a line beyond any limit. Lines behind them are read.
 func TestLargestMessages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs messages of the largest size; make test runs it")
+	}
 	const limit = 64 << 20
 	sequence := len("stream-sequence") + 1
 	enveloped := func(n int) []byte { // no header, then n bytes, of which two and each three more are four digits

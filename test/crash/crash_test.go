@@ -112,6 +112,9 @@ func testGuarantees(t *testing.T, newSource func(*testing.T) source) {
 // newSuite returns a suite that logs its totals when t ends.
 func newSuite(t *testing.T, newSource func(*testing.T) source) *suite {
 	s := &suite{transport: strings.TrimPrefix(t.Name(), "TestGuaranteesHoldOn"), kills: *killCount, newSource: newSource}
+	if testing.Short() {
+		s.kills = minRounds
+	}
 	t.Cleanup(func() {
 		t.Logf("%s, seed %d: %d kills, %v", s.transport, *seed, s.sum.kills, s.sum)
 		if s.sum.safe == 0 {

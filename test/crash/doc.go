@@ -25,7 +25,7 @@
 // The same run is repeated on the transport postgres, with its topics in the journal's database.
 // It is also repeated on SQS FIFO queues, with an SNS topic for the outbox.
 //
-// Two replicas on PostgreSQL and NATS cancel 10,000 named messages as they fall due, and are killed
+// Two replicas on PostgreSQL and NATS cancel thousands of named messages as they fall due, and are killed
 // in turn. A message must be sent if and only if no cancel has won, and never early.
 //
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash

@@ -56,7 +56,7 @@ func (s *suite) testKills(t *testing.T) {
 		p := pairings[i%len(pairings)]
 		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
 		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
-			r.killUnderLoad((s.kills + i) / rounds)
+			r.killUnderLoad((s.kills+i)/rounds, s.firstPoint(i))
 			// A broker also counts deliveries that no handler has seen, so only a journal's count is exact.
 			if r.mode.storesLocally() {
 				r.locked(func() { r.checkEndings(r.t) })
@@ -65,13 +65,22 @@ func (s *suite) testKills(t *testing.T) {
 	}
 }
 
-func (r *round) killUnderLoad(kills int) {
+// firstPoint returns the index of a round's first kill point. With one kill in each round, the
+// transports share out the points that a default run covers.
+func (s *suite) firstPoint(round int) int {
+	if s.kills > minRounds {
+		return 0
+	}
+	return (len(s.transport) + round) % (defaultKills / minRounds)
+}
+
+func (r *round) killUnderLoad(kills, firstPoint int) {
 	points := handlerPoints
 	if r.copies || r.mode.storesLocally() {
 		points = slices.Concat(journalPoints, handlerPoints)
 	}
 	for i := range kills {
-		r.service.Points = append(r.service.Points, points[i%len(points)])
+		r.service.Points = append(r.service.Points, points[(firstPoint+i)%len(points)])
 	}
 	r.start(r.supervise)
 	recovered := make(chan struct{})

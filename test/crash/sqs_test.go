@@ -36,11 +36,8 @@ func TestGuaranteesHoldOnSQS(t *testing.T) {
 			},
 		}
 	})
-	// moto is slow, so the short run has one kill in each round, and leaves takeovers to the replicas.
-	if s.kills == defaultKills {
-		s.kills = minRounds
-	}
 	s.testAlone(t)
+	// moto is slow, so the short run leaves takeovers to the replicas.
 	if *faultRounds > 0 {
 		s.testGroup(t, groupPlan{name: "group", size: 3, faults: memberFaults}, nil) // a restart would empty moto
 	}

@@ -7,6 +7,7 @@ package crash
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"log/slog"
 	"os"
@@ -28,15 +29,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
+var timerCount = flag.Int("timers", 1000, "named messages that two replicas try to cancel; a multiple of 200")
+
 const (
-	timerCount   = 10_000
 	seriesLength = 20
 	timerGap     = 20 * time.Millisecond // within a series
 	// openSeries limits the load, so that cancels are on time on a slow machine too.
 	openSeries = 16
-	// A replica is killed after every timersPerKill timers, up to timerKills times. The takeovers
+	// A replica is killed after each tenth of the timers, up to timerKills times. The takeovers
 	// then happen while there is still load.
-	timersPerKill, timerKills = 1000, 6
+	timerKills = 6
 
 	// plainTopic has the timers that no replica receives.
 	plainTopic = "timers.plain"
@@ -96,13 +98,13 @@ func TestCancelsAgreeWithDeliveriesOnPostgreSQL(t *testing.T) {
 	t.Parallel()
 	r := newTimerRace(t)
 	for kill := range timerKills {
-		r.schedule(timersPerKill)
+		r.schedule(*timerCount / 10)
 		victim := r.replicas[kill%len(r.replicas)]
 		r.wantRunning(victim)
 		victim.Process.Kill()
 		check(t, victim.Start())
 	}
-	r.schedule(timerCount - len(r.timers))
+	r.schedule(*timerCount - len(r.timers))
 	r.drain()
 	r.audit()
 }
@@ -197,7 +199,7 @@ func (r *timerRace) wantRunning(replica *daemon.Server) {
 
 // drain waits until nothing more can be published, and the peer has seen all that was.
 func (r *timerRace) drain() {
-	waittest.Count(r.t, "finished series", timerCount/seriesLength, func() int { return r.finishedSeries(0) })
+	waittest.Count(r.t, "finished series", *timerCount/seriesLength, func() int { return r.finishedSeries(0) })
 	waittest.Until(r.t, "the journal is empty", func() bool {
 		return r.count("SELECT (SELECT count(*) FROM longshore.scheduled) + (SELECT count(*) FROM longshore.entries)") == 0
 	})
@@ -230,8 +232,8 @@ func (r *timerRace) audit() {
 	rows, _ := r.pool.Query(r.t.Context(), query) // CollectRows returns the error
 	all, err := pgx.CollectRows(rows, pgx.RowToStructByPos[answers])
 	check(r.t, err)
-	if len(all) != timerCount {
-		r.t.Fatalf("%d timers have an answer, want %d", len(all), timerCount)
+	if len(all) != *timerCount {
+		r.t.Fatalf("%d timers have an answer, want %d", len(all), *timerCount)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

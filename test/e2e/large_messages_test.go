@@ -54,6 +54,9 @@ func digest(m core.Message) string {
 // byte-equal from plugin to host and back. Above the limit one message is
 // refused by name, size and limit; the streams stay, and the next one passes.
 func TestLargeMessages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs messages of the largest size; make test runs it")
+	}
 	t.Parallel()
 	fits := []core.Message{
 		largeMessage(5<<20, 0, 0), largeMessage(10, 3000, 350-5), largeMessage(maxMessageSize-10*(5+95), 10, 95),

@@ -123,6 +123,9 @@ func TestReplyIsFoundAfterProgressOutput(t *testing.T) {
 }
 
 func TestErrorNamesTheLimitThatAReplyExceeds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs messages of the largest size; make test runs it")
+	}
 	const repeat = `repeat() { dd if=/dev/zero bs=$1 count=$2 2>/dev/null | tr '\0' $3; }; next; printf %s "${line%%,*},\"payload\":"; `
 	for script, want := range map[string]string{
 		`dd if=/dev/zero bs=1048576 count=129`:       "exceeds the limit of 134217728 bytes",

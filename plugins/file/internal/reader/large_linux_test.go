@@ -14,6 +14,9 @@ import (
 // TestStartsInSixteenGiB starts in a file of 16 GiB and reads little more of it
 // than the record that it delivers.
 func TestStartsInSixteenGiB(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs messages of the largest size; make test runs it")
+	}
 	const payload, most = 64 << 20, 16 << 20
 	large, _, at := formattest.Large(256)
 	path := pathOf(t)

@@ -115,6 +115,9 @@ func longFile(t testing.TB, path string, keys int, size int64, o Options) map[st
 
 // The first publish after reopening a long file reads its end, not all of it.
 func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs long files; make test runs it")
+	}
 	const size = 40 << 20
 	for _, tt := range []struct {
 		keys int
@@ -141,6 +144,9 @@ func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
 }
 
 func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs long files; make test runs it")
+	}
 	const keys, size = 300, 3 << 20
 	for name, change := range map[string]func(t *testing.T, path string) error{
 		"missing":  func(_ *testing.T, path string) error { return os.Remove(path + keyIndexSuffix) },

@@ -92,7 +92,11 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 // saw the rejection then, it would store that rest without the rejected records.
 func TestBatchThatIsRejectedEarlyFailsTheRestOfALongChain(t *testing.T) {
 	t.Parallel()
-	const chains, length = 3, 50_000
+	const chains = 3
+	length := 50_000
+	if testing.Short() {
+		length = 5_000
+	}
 	c := newCluster(t, 1)
 	conn := c.connect(c.settings(), new(servicetest.Log))
 	messages := slices.Repeat([]pluginapi.Outgoing{servicetest.Message(topic, "small")}, length)

@@ -77,7 +77,11 @@ func (c *cluster) eventHubsSettings() settings.Settings {
 
 func TestRequestsForSeveralPartitionsFitTheLimitOfEventHubs(t *testing.T) {
 	t.Parallel()
-	const requestLimit, total = 1_046_528, 5000
+	const requestLimit = 1_046_528
+	total := 5000
+	if testing.Short() {
+		total = 500
+	}
 	c := newCluster(t, 4)
 	c.ControlKey(kmsg.Produce.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
@@ -100,7 +104,7 @@ func TestRequestsForSeveralPartitionsFitTheLimitOfEventHubs(t *testing.T) {
 			t.Fatal(r.Fault)
 		}
 	}
-	if got := c.stored(); got != total {
+	if got := c.stored(); got != int64(total) {
 		t.Errorf("got %d records, want %d", got, total)
 	}
 }
