@@ -12,6 +12,8 @@ FUZZTIME ?= 15s
 # Only the race detector needs cgo. Everything else is built without it, so all
 # other targets share their compiled packages.
 PURE := CGO_ENABLED=0
+# Compiling and linking are faster with fewer garbage collections.
+LESS_GC := GOGC=400
 # The Pulsar client in the integration tests has C code that is slow to optimise.
 export CGO_CFLAGS ?= -O0
 # A race-enabled program sleeps for a second at exit to catch late goroutines.
@@ -23,17 +25,23 @@ export RAPID_SEED ?= 1
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
 PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres sqs)
 # Separate Go modules.
-EXAMPLES := ./examples/custom-transport ./examples/database-sql ./examples/redis-transport
-MODULES  := ./bench/river ./bench/watermill $(EXAMPLES)
+TESTED_MODULES := ./examples/custom-transport ./examples/database-sql ./examples/redis-transport ./test/thirdparty
+MODULES        := ./bench/river ./bench/watermill $(TESTED_MODULES)
 
-# `make lint` runs vet. Results are never cached, because Go's test cache does not
-# notice a change in the programs that tests build.
 TESTFLAGS := -vet=off -count=1 -timeout 30m
+
+# These large libraries compile in half the time without optimisation and debug information. The checks
+# and the go commands in their tests must all use the same flags, or they would compile them twice.
+# For that reason the list has no library that make demo builds.
+UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io sigs.k8s.io github.com/bufbuild/protocompile \
+	github.com/nats-io/nats-server github.com/redis github.com/IBM github.com/cloudevents gorm.io
+CHECK_FLAGS := -ldflags=-s $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
+test test-integration needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
 
 # $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build
 # cache, which all checkouts share. actionlint has a module of its own, so that its
 # dependencies do not change those of the other tools.
-tool   = "$$($(PURE) $(GO) -C $(or $(2),tools) tool -n $(1))"
+tool   = "$$($(PURE) $(LESS_GC) $(GO) -C $(or $(2),tools) tool -n $(1))"
 BUF    = $(call tool,buf)
 RUFF   := 0.17.8
 MYPY   := 2.5.0
@@ -47,7 +55,7 @@ help: ## list the targets
 .PHONY: build
 build: ## build the CLI and the transport plugins into bin/
 	@mkdir -p $(BIN)
-	$(PURE) $(GO) build -o $(BIN)/ $(PROGRAMS)
+	$(PURE) $(LESS_GC) $(GO) build -o $(BIN)/ $(PROGRAMS)
 
 .PHONY: install
 install: ## install the CLI and the transport plugins into GOBIN (default ~/go/bin)
@@ -64,7 +72,7 @@ dist: ## build release archives and checksums for PLATFORMS into bin/dist/
 .PHONY: demo
 demo: ## run one handler on three transports, with a plugin crash
 	@mkdir -p $(BIN)
-	$(PURE) $(GO) build -o $(BIN)/ ./cmd/longshore $(call plugins,file zmq mqtt)
+	$(PURE) $(LESS_GC) $(GO) build -o $(BIN)/ ./cmd/longshore $(call plugins,file zmq mqtt)
 	$(BIN)/longshore demo
 
 .PHONY: shop
@@ -85,30 +93,17 @@ kafka: ## run a temporary Kafka for the tutorial's last step (needs Java and Mav
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/longshore-shop
 	@$(BIN)/longshore-shop -kafka $(BIN)/kafka.env
 
-# Most of a first run goes on compiling and linking, which are faster with fewer garbage
-# collections. The tests themselves keep Go's defaults, because some measure memory.
-# Four packages run at once even on two cores, because their tests mostly wait.
-PURETEST = $(PURE) GOGC=off GOMEMLIMIT=1GiB $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' $(TESTFLAGS) -p 4
-RACETEST = $(GO) test -race -tags integration $(TESTFLAGS) -p 4
-
-# PKG may name packages of the main module, and example modules.
-MAIN_PKG    = $(if $(PKG),$(filter-out $(EXAMPLES),$(PKG)),./...)
-EXAMPLE_PKG = $(filter $(or $(PKG),%),$(EXAMPLES))
-
-# These packages spend long waiting for timeouts. They start first, so that others use the cores meanwhile.
-WAITING := ./internal/testkit/faulty ./plugins/... ./test/...
+TEST = GO='$(GO)' TESTED_MODULES='$(TESTED_MODULES)' ./tools/test.sh
 
 .PHONY: test
 test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
-	$(if $(MAIN_PKG),$(PURETEST) $(if $(PKG),,$(WAITING)) $(MAIN_PKG))
-	@set -e; for m in $(EXAMPLE_PKG); do (cd $$m && $(PURETEST) ./...); done
-	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./headerlint)
+	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./...)
+	@$(TEST) default $(PKG)
 	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
 
 .PHONY: test-integration
-test-integration: needs ## run both tiers under the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
-	$(if $(MAIN_PKG),$(RACETEST) $(MAIN_PKG))
-	@set -ex; for m in $(EXAMPLE_PKG); do (cd $$m && $(RACETEST) ./...); done
+test-integration: needs ## test with real servers and the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
+	@$(TEST) integration $(PKG)
 	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs reports)
 
 .PHONY: needs
@@ -127,7 +122,7 @@ check: lint fresh vuln ## run lint, fresh and vuln
 .PHONY: lint
 lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration tests too), headerlint, actionlint and buf lint
 	@set -e; lint=$(call tool,golangci-lint); for m in . $(MODULES) ./tools; do \
-		echo "golangci-lint $$m"; (cd $$m && $(PURE) "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
+		echo "golangci-lint $$m"; (cd $$m && $(PURE) $(LESS_GC) GOMEMLIMIT=6GiB "$$lint" run -c $(CURDIR)/.golangci.yml ./...); done
 	$(PURE) $(GO) -C tools run ./headerlint $(CURDIR)
 	$(BUF) lint
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
@@ -166,6 +161,10 @@ generate: ## regenerate protocol code and the service file schema
 baseline: ## record the API, protocol and stored files of RELEASE, a tag or commit (needs PostgreSQL)
 	@GO='$(GO)' ./tools/baseline.sh $(BUF) '$(RELEASE)'
 
+.PHONY: release-check
+release-check: ## run the long checks and print one table; PARTS="crash chaos" runs some
+	@GO='$(GO)' ./tools/release-check.sh $(BIN)/release-check $(PARTS)
+
 RUNS ?= 50
 
 .PHONY: soak
@@ -193,7 +192,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS)
 crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use any of Pipe File ZeroMQ $(SERVERS)))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
-		-seed $(or $(SEED),1) -burst $(BURST) -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+		-seed $(or $(SEED),1) -burst $(BURST) -timers 10000 -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all
 # How many partitions are tested at once. Each needs about a sixth of a core.
@@ -225,6 +224,10 @@ bench: ## run the benchmarks that match BENCH (see docs/reference/performance.md
 	@grep -q '^ok' $(BIN)/bench.txt
 	@grep -q '^Benchmark' $(BIN)/bench.txt || { echo "no benchmark matches BENCH: see docs/reference/performance.md" >&2; exit 1; }
 	$(call tool,benchstat) -table .name -row /case -col /variant -ignore /round,/broker $(BIN)/bench.txt
+
+.PHONY: bench-smoke
+bench-smoke: ## check that the benchmarks still run; its figures mean nothing
+	@$(MAKE) --no-print-directory bench ROUNDS=1 SCALE=0.01
 
 .PHONY: fuzz
 fuzz: ## run each fuzz target for FUZZTIME

@@ -5,12 +5,13 @@
 set -uo pipefail
 cd "$(dirname "$0")/.."
 [ -x "$1" ] || { echo "govulncheck was not built: see the error above" >&2; exit 1; }
-out=$(CGO_ENABLED=0 "$1" ./... 2>&1)
-status=$?
-if [ "$status" != 0 ] && [ "$status" != 3 ]; then
-	echo "vulnerability database not reachable, not checked: $(tail -n 1 <<<"$out")"
+# Ask for the database first, because a scan analyses all of the code before it needs one.
+if [[ $("$1" -version 2>&1) != *'DB updated'* ]]; then
+	echo "vulnerability database not reachable, not checked"
 	exit 0
 fi
+out=$(CGO_ENABLED=0 "$1" ./... 2>&1)
+status=$?
 echo "$out"
 found=$(sed -n 's/^Vulnerability #[0-9]*: //p' <<<"$out")
 [ -n "$found" ] || exit "$status"

@@ -31,9 +31,13 @@ jobs:
       - run: make demo
       - run: make test
 
+  release-check:
+    if: github.ref_type == 'tag'
+    uses: ./.github/workflows/release-check.yml
+
   release:
     if: github.ref_type == 'tag'
-    needs: test
+    needs: [test, release-check]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:

@@ -1,0 +1,24 @@
+name: release-check
+on:
+  schedule:
+    - cron: '17 2 * * 0'
+  workflow_call:
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  release-check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # earlier releases are built from the history
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          check-latest: true
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      # The network partitions need root.
+      - run: sudo --preserve-env env "PATH=$PATH" make release-check

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# release-check.sh DIR [PART...] runs the long checks, writes their logs to DIR and prints one table.
+# A part that fails does not stop the others. Run it through make release-check.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+logs=$1
+shift
+go=${GO:-go}
+all='simulate volume replica postgres-14 postgres-18 crash chaos'
+not_installed=77 # the exit status of a part that cannot run on this machine
+
+go_test() {
+	CGO_ENABLED=0 "$go" test -vet=off -count=1 -timeout 1h "$@"
+}
+
+on_postgres() { # VERSION
+	local bin=/usr/lib/postgresql/$1/bin
+	if [ ! -x "$bin/initdb" ]; then
+		bin=$scratch/$1/bin
+		micromamba create -q -y -p "$scratch/$1" --override-channels -c conda-forge "postgresql=$1" || return "$not_installed"
+	fi
+	"$bin/postgres" --version &&
+		make needs &&
+		PATH=$bin:$PATH go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/pgprepare ./test/compat
+}
+
+run_part() {
+	case $1 in
+	volume)
+		make needs &&
+			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&
+			go_test -tags integration ./plugins/mqtt
+		;;
+	replica) make needs && go_test -tags integration,history -run Replica ./test/compat ;;
+	postgres-*) on_postgres "${1#postgres-}" ;;
+	*) make "$1" ;;
+	esac
+}
+
+[ $# -gt 0 ] || set -- $all
+for part; do
+	if [[ " $all " != *" $part "* ]]; then
+		echo "unknown part \"$part\": set PARTS to any of $all" >&2
+		exit 2
+	fi
+done
+
+mkdir -p "$logs"
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+chmod a+rx "$scratch" # if the tests run as root, PostgreSQL runs as nobody
+
+row='%-12s  %-24s  %8s  %s'
+table=("$(printf "$row" Part Result Time Log)")
+passed=0
+failed=0
+for part; do
+	echo "== $part"
+	began=$SECONDS
+	if run_part "$part" 2>&1 | tee "$logs/$part.log"; then
+		result=passed
+		passed=$((passed + 1))
+	elif [ $? = "$not_installed" ]; then
+		result='NOT RUN: did not install'
+	else
+		result=FAILED
+		failed=$((failed + 1))
+	fi
+	table+=("$(printf "$row" "$part" "$result" "$((SECONDS - began)) s" "$logs/$part.log")")
+done
+echo
+printf '%s\n' "${table[@]}"
+[ "$failed" = 0 ] && [ "$passed" -gt 0 ]

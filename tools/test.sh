@@ -1,0 +1,64 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: Apache-2.0
+# test.sh default|integration [PACKAGE...] runs one tier of the tests, and prints its ten slowest
+# packages. A package may also be one of the nested modules in $TESTED_MODULES. Run it through make.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+tier=$1
+shift
+go=${GO:-go}
+
+# make lint runs vet. Results are never cached, because Go's test cache does not notice a change in
+# the programs that tests build. Four packages run at once even on two cores, because tests often wait.
+flags=(-vet=off -count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
+
+# The packages that take longest, or mostly wait, start first so that none is left to run alone.
+if [ "$tier" = default ]; then
+	everything=(./host ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
+	export CGO_ENABLED=0 LINK_CACHE=$PWD/.cache/tests
+else
+	everything=(./test/crash ./plugins/... ./host ./examples ./test/... ./host/... ./...)
+	flags+=(-tags integration -race -short -exec "'$PWD/tools/testexec.sh'")
+	# SQLite is translated from C, and is many times slower with the detector's checks.
+	# Its driver and the journal keep them.
+	for library in sqlite/lib libc/... memory; do
+		flags+=("-gcflags=modernc.org/$library=-race=false -d=checkptr=0 -dwarf=false")
+	done
+fi
+
+log=$(mktemp)
+trap 'rm -f "$log"' EXIT
+export PROGRAMTEST_RUN=$log.$$ # see package programtest
+status=0
+
+if [ $# = 0 ]; then
+	set -- "${everything[@]}" $TESTED_MODULES
+	# Compile the product first. Tests that build programs would otherwise each do that at the same time.
+	CGO_ENABLED=0 GOGC=400 "$go" list -export ./... >/dev/null
+fi
+packages=()
+modules=
+for argument; do
+	if [[ " $TESTED_MODULES " = *" $argument "* ]]; then
+		modules+=" $argument"
+	else
+		packages+=("$argument")
+	fi
+done
+if [ ${#packages[@]} -gt 0 ]; then
+	"$go" test -C . "${flags[@]}" "${packages[@]}" | tee -a "$log" || status=1
+fi
+# The nested modules have one package each, so they run side by side.
+if [ -n "$modules" ]; then
+	printf '%s\n' $modules | xargs -P 4 -I {} "$go" test -C {} "${flags[@]}" ./... | tee -a "$log" || status=1
+fi
+
+printf '\nSlowest packages of the %s tier:\n' "$tier"
+awk '/^(ok  |FAIL)\t/ { printf "%6.0f s  %s\n", $3, $2 }' "$log" | sort -rn | sed -n 1,10p
+if [ "$status" != 0 ]; then
+	printf '\nFailed:\n'
+	# A program that crashes or leaks goroutines names no failed test.
+	grep -E '^( *--- FAIL|FAIL.|panic:|fatal error:|SIG[A-Z]+:|signal:|exit status|found unexpected goroutines)|ThreadSanitizer' "$log" ||
+		echo 'go test; see its error above'
+fi
+exit "$status"
