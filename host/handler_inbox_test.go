@@ -70,7 +70,7 @@ func TestEndlessInboxWaitIsShownAndStopsNoOtherSubscription(t *testing.T) {
 				r.run(t)
 				fault.Store(true)
 				r.broker.Deliver("orders", hosttest.Text("x").With(core.IDHeader, "1"))
-				r.after(time.Hour)
+				r.after(longWait())
 
 				r.broker.Deliver("other", hosttest.Text("y"))
 				r.after(time.Second)

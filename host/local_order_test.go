@@ -156,7 +156,7 @@ func TestKeepOrderIsRefusedWithBatches(t *testing.T) {
 // host restarts. A message may finish twice, but never for the first time before an earlier one of its key.
 func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 	const keys, perKey = 4, 150
-	for seed := range uint64(4) {
+	for seed := range sized[uint64](4, 1) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			withAndWithoutJournal(t, acksOnly(), func(t *testing.T, r *localRig) {
 				var mu sync.Mutex

@@ -51,14 +51,14 @@ func TestPublishesWaitInOrderForAFailingDestination(t *testing.T) {
 					handle(o)
 					o.serve(t)
 					end := begin(o.out)
-					want := o.put(1100)
+					want := o.put(sized(1100, 100))
 					time.Sleep(3 * time.Minute)
 					end()
 					time.Sleep(10 * time.Second)
 					if got := o.published(); fmt.Sprint(got) != fmt.Sprint(want) {
 						t.Errorf("got %v, want each message once and in order", got)
 					}
-					if c := o.counters(); c.Acked != 1100 || o.runs.Load() != 1100 {
+					if c := o.counters(); int(c.Acked) != len(want) || int(o.runs.Load()) != len(want) {
 						t.Errorf("got %d runs and %+v, want each message run and acked once", o.runs.Load(), c)
 					}
 					warned, recovered := o.log.lines("WARN", "L-DESTINATION", "next"), o.log.lines("INFO", "L-DESTINATION")

@@ -161,7 +161,7 @@ func TestManyFailingDestinationsAreASteadyStallWithFewLogLines(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFullStreams(t, "orders")
-				way.start(f, subjects("orders", way.destinations))
+				way.start(f, subjects("orders", sized(way.destinations, 100)))
 				if got := f.stallsAfter(80 * time.Second); !strings.Contains(got, "destination out//orders.") {
 					t.Errorf("got the stalls %.300q, want one of a destination", got)
 				}

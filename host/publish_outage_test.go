@@ -272,9 +272,12 @@ func TestALostDestinationEndsTheWait(t *testing.T) {
 
 // longWait is a span of fake time in which a test expects no change. The host's polls make each
 // minute of it expensive under the race detector.
-func longWait() time.Duration {
+func longWait() time.Duration { return sized(time.Hour, 5*time.Minute) }
+
+// sized returns a test's full count or duration, or the smaller one for the race detector's -short run.
+func sized[T int | uint64 | time.Duration](full, short T) T {
 	if testing.Short() {
-		return 5 * time.Minute
+		return min(full, short)
 	}
-	return time.Hour
+	return full
 }
