@@ -35,7 +35,7 @@ TESTFLAGS := -vet=off -count=1 -timeout 30m
 # For that reason the list has no library that make demo builds.
 UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io sigs.k8s.io github.com/bufbuild/protocompile \
 	github.com/nats-io/nats-server github.com/redis github.com/IBM github.com/cloudevents gorm.io
-CHECK_FLAGS := -ldflags=-s $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
+CHECK_FLAGS := -ldflags=-s -vet=off $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
 test test-integration needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
 
 # $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build

@@ -51,6 +51,16 @@ func TestTierFailsIfAnyModuleFails(t *testing.T) {
 	wantRun(t, 0, `10 s  nested\n$`, "./test.sh", "default", "./nested")
 }
 
+func TestIntegrationTierLeavesOutPackagesWithoutConcurrency(t *testing.T) {
+	fakeProgram(t, "go", `case $1 in
+		list) for dir in host internal/suggest docs; do echo "$PWD/$dir"; done ;;
+		test) echo "$@" ;;
+		esac`)
+	t.Setenv("GO", "go")
+	t.Setenv("TESTED_MODULES", "")
+	wantRun(t, 0, `=false \./host \./docs\n`, "./test.sh", "integration")
+}
+
 func TestIntegrationTierAdaptsToEachPackage(t *testing.T) {
 	script, err := filepath.Abs("testexec.sh")
 	check(t, err)

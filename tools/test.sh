@@ -3,7 +3,8 @@
 # test.sh default|integration [PACKAGE...] runs one tier of the tests, and prints its ten slowest
 # packages. A package may also be one of the nested modules in $TESTED_MODULES. Run it through make.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd -P "$(dirname "$0")/.."
+root=$PWD
 tier=$1
 shift
 go=${GO:-go}
@@ -17,7 +18,7 @@ if [ "$tier" = default ]; then
 	everything=(./host ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
 	export CGO_ENABLED=0 LINK_CACHE=$PWD/.cache/tests
 else
-	everything=(./test/crash ./plugins/... ./host ./examples ./test/... ./host/... ./...)
+	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host ./examples/... ./test/... ./host/... ./...)
 	flags+=(-tags integration -race -short -exec "'$PWD/tools/testexec.sh'")
 	# SQLite is translated from C, and is many times slower with the detector's checks.
 	# Its driver and the journal keep them.
@@ -31,7 +32,21 @@ trap 'rm -f "$log"' EXIT
 export PROGRAMTEST_RUN=$log.$$ # see package programtest
 status=0
 
+# The race detector has nothing to find in a package without concurrency, and the default tier has run its tests.
+integration_packages() {
+	local dir concurrency='^[[:space:]]*go [[:alpha:](]|<-|"(sync|sync/atomic|context)"|\.Context\(\)|\.Go\(|AfterFunc'
+	"$go" list -tags integration,race -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' "$@" | while read -r dir; do
+		if grep -qE "^//go:build .*integration|$concurrency" "$dir"/*.go; then
+			echo ".${dir#"$root"}"
+		fi
+	done
+}
+
 if [ $# = 0 ]; then
+	if [ "$tier" = integration ]; then
+		selected=$(integration_packages "${everything[@]}")
+		everything=($selected)
+	fi
 	set -- "${everything[@]}" $TESTED_MODULES
 	# Compile the product first. Tests that build programs would otherwise each do that at the same time.
 	CGO_ENABLED=0 GOGC=400 "$go" list -export ./... >/dev/null
