@@ -87,7 +87,9 @@ for settings in tools/conformance/*.yaml; do
 	[ "${name%%-*}" != sqs ] || args+=(--env AWS_EC2_METADATA_DISABLED)
 	[ "$name" != sqs-fifo ] || args+=(--subscription 'conform-{case}.fifo')
 	if grep -q BROKER_URL "$settings"; then
-		broker "${name%%-*}" bin/longshore-broker "${name%%-*}"
+		server=${name%%-*}
+		[ "$server" != sqs ] || server=$name # a shared moto answers so slowly that leases expire
+		broker "$server" bin/longshore-broker "${name%%-*}"
 		sed "s|BROKER_URL|$url|" "$settings" >"$scratch/$name.yaml"
 		args[1]=$scratch/$name.yaml
 		address=${url#*://}

@@ -106,7 +106,9 @@ func caseAcksInRandomOrder(t *Trial) {
 		d := acked[i]
 		switch {
 		case r.Status == frame.SettleDone:
-			settled = append(settled, d.Key)
+			if s.removedInTime(d) {
+				settled = append(settled, d.Key)
+			}
 		case r.Status == frame.SettleStale && s.mayBeStale(d):
 		default:
 			t.Errorf("ACK of delivery %d, number %d of %d in random order, returned %s instead of DONE%s", d.ID, i+1, len(runs), statusName(r.Status), faultSuffix(r.Fault))

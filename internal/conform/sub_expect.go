@@ -136,14 +136,26 @@ func (d *Delivery) mayHaveExpired() bool {
 	return hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
 }
 
-// expectResult sends a verdict for d and reports whether it gets the wanted status. Any
-// other status fails the case, unless a lease expiry or rewind voided d first. For a
-// voided delivery, STALE is allowed, and so is DONE for an ack.
+// removedInTime reports whether an ACK or REJECT of d that has just returned DONE was
+// certainly within its lease. DONE only means that the verdict was sent, so after a late
+// one the broker may deliver the message again.
+func (s *Sub) removedInTime(d *Delivery) bool {
+	if d.mayHaveExpired() {
+		s.t.Notef("a verdict returned DONE when its lease may have expired, so its effect was not checked")
+		return false
+	}
+	return true
+}
+
+// expectResult sends a verdict for d and reports whether it gets the wanted status in
+// time. Any other status fails the case, unless a lease expiry or rewind voided d first.
+// For a voided delivery, STALE is allowed, and so is DONE for an ack.
 func (s *Sub) expectResult(d *Delivery, run frame.VerdictRun, want frame.SettleStatus) bool {
 	run.First, run.Count = d.ID, 1
 	r := s.SettleOne(run)
 	if r.Status == want {
-		return true
+		removes := want == frame.SettleDone && (run.Kind == core.VerdictAck || run.Kind == core.VerdictReject)
+		return !removes || s.removedInTime(d)
 	}
 	if r.Status == frame.SettleStale && s.mayBeStale(d) || r.Status == frame.SettleDone && run.Kind == core.VerdictAck && s.isVoid(d) {
 		s.t.Notef("a delivery was voided before its %s took effect", verdictName(&run))

@@ -3,6 +3,7 @@
 package faulty
 
 import (
+	"sync/atomic"
 	"time"
 
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -24,5 +25,19 @@ func leaseDefects() []Defect {
 			apply: func(c *Behavior) { c.Void = func(*pb.Void) *pb.Void { return nil } }},
 		{Name: "lazy-requeue", Description: "delays a requeue by a full lease", Case: "settle/requeue", Hold: 4 * time.Second,
 			apply: func(c *Behavior) { c.LazyRequeue = true }},
+	}
+}
+
+// delayFirstRemoval makes the first ACK or REJECT take a second to reach the broker. A lease
+// that is no longer than that has expired by then, so the message returns.
+func delayFirstRemoval(c *Behavior) {
+	var delayed atomic.Bool
+	c.Effect = func(kind pb.VerdictKind) pb.VerdictKind {
+		removes := kind == pb.VerdictKind_VERDICT_KIND_ACK || kind == pb.VerdictKind_VERDICT_KIND_REJECT
+		if !removes || delayed.Swap(true) {
+			return kind
+		}
+		time.Sleep(time.Second)
+		return pb.VerdictKind_VERDICT_KIND_REQUEUE
 	}
 }

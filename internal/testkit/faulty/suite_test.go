@@ -105,6 +105,11 @@ func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 	passes(t, faulty.Defect{NeedsRewind: true}, "settle/rewind", "settle/requeue", "settle/requeue-delayed", "settle/results-in-order", "settle/identity")
 }
 
+func TestVerdictThatArrivesAfterItsLeaseIsNoFault(t *testing.T) {
+	t.Parallel()
+	passes(t, faulty.Defect{Name: "late-verdict", Hold: time.Second}, "settle/ack", "settle/reject", "settle/random-order")
+}
+
 func TestCorrectVariantsPass(t *testing.T) {
 	t.Parallel()
 	for name, cases := range map[string][]string{
