@@ -102,6 +102,19 @@ func TestMessagesPassToAndFromBoto3Unchanged(t *testing.T) {
 	expect("\x00\xff a:b=c")
 }
 
+func TestFIFOQueueDropsADuplicateOfADeletedMessage(t *testing.T) {
+	f := newFixture(t)
+	queue, _ := f.queue(".fifo", nil)
+	expect, send := f.collect(f.aws.Subscription(queue)), f.sender(queue)
+	f.start()
+	// Each later message of the key arrives only after the earlier ones are deleted.
+	for _, payload := range []string{"a", "b", "c"} {
+		send("a", host.WithKey("k"), host.WithDedupID("a"))
+		send(payload, host.WithKey("k"), host.WithDedupID(payload))
+		expect(payload + " partition-key=k")
+	}
+}
+
 // topic creates a topic with one subscribed queue.
 func (f *fixture) topic(suffix, rawDelivery string) (arn, queue string) {
 	queue, _ = f.queue(suffix, nil)

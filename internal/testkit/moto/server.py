@@ -3,7 +3,8 @@
 
 moto changes a queue without a lock, so it can lose a message or deliver it twice. It also
 misjudges which FIFO groups are locked: a long poll misses changes, and a group whose
-messages all time out resumes at the last one.
+messages all time out resumes at the last one. And it forgets a deduplication ID when the
+message is deleted, while SQS remembers it for five minutes.
 
 It is also made fast enough for deep queues, at the price of ignoring retention periods.
 """
@@ -24,6 +25,7 @@ from moto.sqs import models
 lock = threading.RLock()
 changed = collections.defaultdict(lambda: threading.Condition(lock))  # by queue name
 receive_once = models.SQSBackend.receive_message
+add_message = models.Queue.add_message
 
 
 def clock():
@@ -69,6 +71,16 @@ def long_poll(self, queue_name, count, wait_seconds, *args):
     return []
 
 
+def add_unless_duplicate(queue: models.Queue, message: models.Message) -> None:
+    if queue.fifo_queue and message.deduplication_id:
+        expiries: dict[str, float] = vars(queue).setdefault("deduplication_expiries", {})
+        now = time.monotonic()
+        if now < expiries.get(message.deduplication_id, now):
+            return
+        expiries[message.deduplication_id] = now + models.DEDUPLICATION_TIME_IN_SECONDS
+    add_message(queue, message)
+
+
 def uncached(call):
     def refreshed(self, queue_name, *args):
         with lock:
@@ -90,6 +102,7 @@ models.generate_receipt_handle = secrets.token_hex
 dispatcher = server.DomainDispatcherApplication
 dispatcher.get_backend_for_host = functools.cache(dispatcher.get_backend_for_host)
 
+models.Queue.add_message = add_unless_duplicate
 models.SQSBackend.receive_message = long_poll
 for single in ("send_message", "delete_message", "change_message_visibility"):
     for name in (single, single + "_batch"):
