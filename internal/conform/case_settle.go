@@ -106,9 +106,7 @@ func caseAcksInRandomOrder(t *Trial) {
 		d := acked[i]
 		switch {
 		case r.Status == frame.SettleDone:
-			if s.removedInTime(d) {
-				settled = append(settled, d.Key)
-			}
+			settled = append(settled, d.Key)
 		case r.Status == frame.SettleStale && s.mayBeStale(d):
 		default:
 			t.Errorf("ACK of delivery %d, number %d of %d in random order, returned %s instead of DONE%s", d.ID, i+1, len(runs), statusName(r.Status), faultSuffix(r.Fault))

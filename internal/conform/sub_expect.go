@@ -136,26 +136,14 @@ func (d *Delivery) mayHaveExpired() bool {
 	return hasLease(d.Caps) && time.Since(d.At) > d.Caps.MaxHold/2
 }
 
-// removedInTime reports whether an ACK or REJECT of d that has just returned DONE was
-// certainly within its lease. DONE only means that the verdict was sent, so after a late
-// one the broker may deliver the message again.
-func (s *Sub) removedInTime(d *Delivery) bool {
-	if d.mayHaveExpired() {
-		s.t.Notef("a verdict returned DONE when its lease may have expired, so its effect was not checked")
-		return false
-	}
-	return true
-}
-
-// expectResult sends a verdict for d and reports whether it gets the wanted status in
-// time. Any other status fails the case, unless a lease expiry or rewind voided d first.
-// For a voided delivery, STALE is allowed, and so is DONE for an ack.
+// expectResult sends a verdict for d and reports whether it gets the wanted status. Any
+// other status fails the case, unless a lease expiry or rewind voided d first. For a
+// voided delivery, STALE is allowed, and so is DONE for an ack.
 func (s *Sub) expectResult(d *Delivery, run frame.VerdictRun, want frame.SettleStatus) bool {
 	run.First, run.Count = d.ID, 1
 	r := s.SettleOne(run)
 	if r.Status == want {
-		removes := want == frame.SettleDone && (run.Kind == core.VerdictAck || run.Kind == core.VerdictReject)
-		return !removes || s.removedInTime(d)
+		return true
 	}
 	if r.Status == frame.SettleStale && s.mayBeStale(d) || r.Status == frame.SettleDone && run.Kind == core.VerdictAck && s.isVoid(d) {
 		s.t.Notef("a delivery was voided before its %s took effect", verdictName(&run))
@@ -220,7 +208,37 @@ func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 			seen = append(seen, d.Key)
 		}
 	}
-	if len(seen) > 0 {
+	if seen = s.t.withoutLateRemovals(seen, len(keys)); len(seen) > 0 {
 		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), reason)
 	}
+}
+
+// recordLateRemoval remembers an ACK or REJECT that returned DONE when its lease may have been
+// over. DONE only means that the verdict was sent, so the broker may deliver the message again.
+// The caller holds s.mu.
+func (s *Sub) recordLateRemoval(v *verdict) {
+	removes := v.kind == core.VerdictAck || v.kind == core.VerdictReject
+	if !removes || v.result.Status != frame.SettleDone || v.id == 0 || v.id > uint64(len(s.received)) {
+		return
+	}
+	if d := s.received[v.id-1]; d.mayHaveExpired() {
+		s.t.lateRemovals.Store(d.Key, true)
+	}
+}
+
+// withoutLateRemovals returns the redelivered keys that no late verdict explains. If late
+// verdicts let all the watched messages return, the case ends as not proved.
+func (t *Trial) withoutLateRemovals(redelivered []string, watched int) []string {
+	unexplained := slices.DeleteFunc(slices.Clone(redelivered), func(key string) bool {
+		_, late := t.lateRemovals.Load(key)
+		return late
+	})
+	switch explained := len(redelivered) - len(unexplained); explained {
+	case 0:
+	case watched:
+		t.Skipf("every message returned, but each verdict took over half of max_hold; use a longer lease or a faster broker")
+	default:
+		t.Notef("%d of %d messages returned after a verdict that took over half of max_hold", explained, watched)
+	}
+	return unexplained
 }

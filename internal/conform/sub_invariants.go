@@ -227,6 +227,7 @@ func (s *Sub) handleResult(r frame.SettleResult) {
 		}
 		v := s.verdicts[s.firstPending+at]
 		v.resolved, v.result = true, r
+		s.recordLateRemoval(v)
 		if r.Status == frame.SettleDone && !v.wantResult && !v.voided {
 			s.t.failf(fixResults, "got the result DONE for delivery %d, although its verdict did not set want_result", id)
 		}

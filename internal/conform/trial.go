@@ -40,6 +40,8 @@ type Trial struct {
 	killed       atomic.Bool   // the case has killed a plugin process
 	// payloadHashes maps the key of each test message to the SHA-256 of its payload.
 	payloadHashes sync.Map
+	// lateRemovals is the set of keys whose ACK or REJECT may have outlasted its lease.
+	lateRemovals sync.Map
 
 	mu            sync.Mutex
 	failures      []string

@@ -33,7 +33,8 @@ func correctVariants() []Defect {
 		{Name: "group-handover", apply: handingOver(func(c *Behavior) { c.Confirm = answers(confirmed()) })},
 		{Name: "header-map", apply: func(c *Behavior) { c.Deliver, c.Inspect = sortHeaders, hideHeaderOrder }},
 		{Name: "delivery-limit", apply: limitDeliveries(3, 3)},
-		{Name: "late-verdict", apply: delayFirstRemoval},
+		{Name: "late-verdict", apply: delayRemovals(1)},
+		{Name: "late-verdicts", apply: delayRemovals(4)},
 	}
 }
 

@@ -28,16 +28,18 @@ func leaseDefects() []Defect {
 	}
 }
 
-// delayFirstRemoval makes the first ACK or REJECT take a second to reach the broker. A lease
+// delayRemovals makes the first n ACKs or REJECTs each take a second to reach the broker. A lease
 // that is no longer than that has expired by then, so the message returns.
-func delayFirstRemoval(c *Behavior) {
-	var delayed atomic.Bool
-	c.Effect = func(kind pb.VerdictKind) pb.VerdictKind {
-		removes := kind == pb.VerdictKind_VERDICT_KIND_ACK || kind == pb.VerdictKind_VERDICT_KIND_REJECT
-		if !removes || delayed.Swap(true) {
-			return kind
+func delayRemovals(n int64) func(*Behavior) {
+	return func(c *Behavior) {
+		var removals atomic.Int64
+		c.Effect = func(kind pb.VerdictKind) pb.VerdictKind {
+			removes := kind == pb.VerdictKind_VERDICT_KIND_ACK || kind == pb.VerdictKind_VERDICT_KIND_REJECT
+			if !removes || removals.Add(1) > n {
+				return kind
+			}
+			time.Sleep(time.Second)
+			return pb.VerdictKind_VERDICT_KIND_REQUEUE
 		}
-		time.Sleep(time.Second)
-		return pb.VerdictKind_VERDICT_KIND_REQUEUE
 	}
 }

@@ -107,7 +107,15 @@ func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 
 func TestVerdictThatArrivesAfterItsLeaseIsNoFault(t *testing.T) {
 	t.Parallel()
-	passes(t, faulty.Defect{Name: "late-verdict", Hold: time.Second}, "settle/ack", "settle/reject", "settle/random-order")
+	passes(t, faulty.Defect{Name: "late-verdict", Hold: time.Second}, "settle/ack", "settle/reject", "settle/random-order", "stop/verdicts-after")
+}
+
+func TestCaseIsNotProvedIfLateVerdictsLetEveryMessageReturn(t *testing.T) {
+	t.Parallel()
+	s := subject(t, faulty.Defect{Name: "late-verdicts", Hold: time.Second})
+	if r := run(t, s, func() {}, "settle/reject")[0]; r.Status != conform.NotRun || !strings.Contains(r.Reason, "longer lease") {
+		t.Errorf("got %v: %s %q, want a case that is not proved and advises a longer lease", r.Status, r.Reason, r.Faults)
+	}
 }
 
 func TestCorrectVariantsPass(t *testing.T) {
