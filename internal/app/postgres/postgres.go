@@ -81,21 +81,36 @@ func Services(ctx context.Context, c storage.Config) (names, others []string, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	const query = `WITH RECURSIVE outboxes (service) AS (
-			SELECT min(service) FROM longshore.outbox
-			UNION ALL
-			SELECT (SELECT min(service) FROM longshore.outbox WHERE service > o.service) FROM outboxes o WHERE o.service IS NOT NULL
-		), known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
-		SELECT ARRAY(SELECT service FROM known ORDER BY 1),
-			ARRAY(SELECT service FROM outboxes WHERE service IS NOT NULL UNION SELECT service FROM longshore.relays EXCEPT SELECT service FROM known ORDER BY 1)`
-	err = j.pool.QueryRow(ctx, query).Scan(&names, &others)
-	if err == nil {
-		others, err = withSchedulers(ctx, j.pool, names, others)
-	}
+	names, others, err = listServices(ctx, j.pool)
 	if err != nil {
 		err = fmt.Errorf("list the services: %w", err)
 	}
 	return names, others, errors.Join(err, j.Close())
+}
+
+func listServices(ctx context.Context, pool *pgxpool.Pool) (names, others []string, err error) {
+	var hasScheduled bool // schemas before version 4 lack the table
+	if err := pool.QueryRow(ctx, "SELECT to_regclass('longshore.scheduled') IS NOT NULL").Scan(&hasScheduled); err != nil {
+		return nil, nil, err
+	}
+	senders := "SELECT service FROM longshore.relays UNION " + servicesIn("longshore.outbox")
+	if hasScheduled {
+		senders += " UNION " + servicesIn("longshore.scheduled")
+	}
+	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
+		SELECT ARRAY(SELECT service FROM known ORDER BY 1), ARRAY(` + senders + ` EXCEPT SELECT service FROM known ORDER BY 1)`
+	err = pool.QueryRow(ctx, query).Scan(&names, &others)
+	return names, others, err
+}
+
+// servicesIn returns a query for the services in a large table. Unlike DISTINCT, it reads only one
+// index entry for each.
+func servicesIn(table string) string {
+	return `(WITH RECURSIVE found (service) AS (
+			SELECT min(service) FROM ` + table + `
+			UNION ALL
+			SELECT (SELECT min(service) FROM ` + table + ` WHERE service > f.service) FROM found f WHERE f.service IS NOT NULL
+		) SELECT service FROM found WHERE service IS NOT NULL)`
 }
 
 // Migrate updates the schema, and returns its versions before and after.
@@ -134,21 +149,4 @@ func CheckMigration(ctx context.Context, c storage.Config) error {
 		return errors.New(`the schema needs a migration, and this role lacks the CREATE privilege: run "longshore journal migrate" as a role that has it`)
 	}
 	return nil
-}
-
-// withSchedulers adds to others the services that have named messages, unless they are known.
-func withSchedulers(ctx context.Context, pool *pgxpool.Pool, known, others []string) ([]string, error) {
-	var hasTable bool // schemas before version 4 lack it
-	err := pool.QueryRow(ctx, "SELECT to_regclass('longshore.scheduled') IS NOT NULL").Scan(&hasTable)
-	if err != nil || !hasTable {
-		return others, err
-	}
-	const query = `WITH RECURSIVE schedulers (service) AS (
-			SELECT min(service) FROM longshore.scheduled
-			UNION ALL
-			SELECT (SELECT min(service) FROM longshore.scheduled WHERE service > s.service) FROM schedulers s WHERE s.service IS NOT NULL
-		)
-		SELECT ARRAY(SELECT service FROM schedulers WHERE service IS NOT NULL UNION SELECT unnest($2::text[]) EXCEPT SELECT unnest($1::text[]) ORDER BY 1)`
-	err = pool.QueryRow(ctx, query, known, others).Scan(&others)
-	return others, err
 }
