@@ -33,8 +33,10 @@ TESTFLAGS := -vet=off -count=1 -timeout 30m
 # These large libraries compile in half the time without optimisation and debug information. The checks
 # and the go commands in their tests must all use the same flags, or they would compile them twice.
 # For that reason the list has no library that make demo builds.
-UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io sigs.k8s.io github.com/bufbuild/protocompile \
-	github.com/nats-io/nats-server github.com/redis github.com/IBM github.com/cloudevents gorm.io
+UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io sigs.k8s.io \
+	github.com/nats-io/nats-server github.com/redis github.com/IBM github.com/cloudevents gorm.io \
+	github.com/bufbuild buf.build cel.dev github.com/tetratelabs github.com/quic-go
+# make lint runs vet.
 CHECK_FLAGS := -ldflags=-s -vet=off $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
 test test-integration needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
 

@@ -9,9 +9,9 @@ tier=$1
 shift
 go=${GO:-go}
 
-# make lint runs vet. Results are never cached, because Go's test cache does not notice a change in
-# the programs that tests build. Four packages run at once even on two cores, because tests often wait.
-flags=(-vet=off -count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
+# Results are never cached, because Go's test cache does not notice a change in the programs that
+# tests build. Four packages run at once even on two cores, because tests often wait.
+flags=(-count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
 
 # The packages that take longest, or mostly wait, start first so that none is left to run alone.
 if [ "$tier" = default ]; then
