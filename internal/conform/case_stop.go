@@ -193,7 +193,8 @@ func (t *Trial) checkLedger(l *ledger) {
 			redeliveredKeys = append(redeliveredKeys, k)
 		}
 	}
-	if redeliveredKeys = t.withoutLateRemovals(redeliveredKeys, len(l.settled)); len(redeliveredKeys) > 0 {
+	redeliveredKeys = t.withoutLateRemovals(redeliveredKeys, len(l.settled))
+	if len(redeliveredKeys) > 0 {
 		t.Errorf("%d of %d messages were redelivered after a restart although their ACK returned DONE: %s", len(redeliveredKeys), len(l.settled), abbreviate(redeliveredKeys))
 	}
 	t.Notef("%d messages sent, %d settled, %d left for the next process (%d of them already delivered once); %d duplicate deliveries", len(l.fed), len(l.settled), outstanding, len(l.unsettled), l.duplicates)

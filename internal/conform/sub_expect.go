@@ -208,7 +208,8 @@ func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 			seen = append(seen, d.Key)
 		}
 	}
-	if seen = s.t.withoutLateRemovals(seen, len(keys)); len(seen) > 0 {
+	seen = s.t.withoutLateRemovals(seen, len(keys))
+	if len(seen) > 0 {
 		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), reason)
 	}
 }
