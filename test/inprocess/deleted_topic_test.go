@@ -164,7 +164,7 @@ func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 			if distinct != failing {
 				t.Errorf("got %d distinct messages in the recreated topic, want %d", distinct, failing)
 			}
-			// On an overloaded machine a ping can time out. The publishes in flight are then sent again.
+			// If the server stalls for ten seconds, a ping times out. The publishes in flight are then sent again.
 			reconnected := len(log.Lines("WARN", "no connection")) > 0
 			if duplicates := len(stored) - distinct; duplicates > 0 && !reconnected {
 				t.Errorf("got %d duplicates without a lost connection; the warnings are %q", duplicates, log.Lines("WARN"))
