@@ -157,10 +157,12 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	all, first := runs.total()
 	c := s.counters("jobs")
 	t.Logf("%d runs of %d messages; told: %d at the plugin, %d own; cut off %+v; counters %+v", all, first, peers, own, cut, c)
-	// A message is done, or told to be lost by the plugin, or one of what was cut
+	if c.Dropped != c.Lost || cut.Lost > int(c.Lost) {
+		t.Errorf("got %d dropped messages and %d lost by the shutdown, want all among the %d counted as lost", c.Dropped, cut.Lost, c.Lost)
+	}
+	// A message is acked, or told to be lost by the host or the plugin, or one of what was cut
 	// off, or its copy is.
-	done := int(c.Acked + c.Dropped)
-	if sum := done + peers + own + cut.Unhandled + cut.Handlers + cut.Cancelled + cut.Lost + cut.Copies; sum != n {
+	if sum := int(c.Acked+c.Lost) + peers + own + cut.Unhandled + cut.Handlers + cut.Cancelled + cut.Copies; sum != n {
 		t.Errorf("%d are accounted for, of %d", sum, n)
 	}
 }
