@@ -125,7 +125,7 @@ func (a *Abandoned) counts() string {
 	}{
 		{a.Handlers, "handlers did not return"}, {a.Cancelled, "handlers were cancelled"},
 		{a.Unhandled, "deliveries were not handled and are lost"},
-		{a.Settlements, "settlements were interrupted"}, {a.Lost, "of them lost a message"},
+		{a.Settlements, "settlements were interrupted"}, {a.Lost, "messages were lost during settlement"},
 		{a.Copies, "waiting copies are lost"}, {a.Publishes, "publishes have no receipt"}, {a.Hooks, "hooks were not called or did not return"},
 	} {
 		if c.n > 0 {
