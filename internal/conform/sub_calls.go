@@ -137,10 +137,10 @@ func (s *Sub) Settle(runs ...frame.VerdictRun) []*verdict {
 			v := &verdict{id: id, kind: r.Kind, wantResult: r.WantResult}
 			s.verdicts = append(s.verdicts, v)
 			sent = append(sent, v)
-			if id == 0 || id > uint64(len(s.received)) {
+			d := s.deliveryByID(id)
+			if d == nil {
 				continue
 			}
-			d := s.received[id-1]
 			v.voided = d.void
 			if r.Kind != core.VerdictExtend && !d.hasVerdict {
 				d.hasVerdict = true
@@ -309,4 +309,12 @@ func (s *Sub) takeQueued() []*Delivery {
 	ds := s.queue
 	s.queue = nil
 	return ds
+}
+
+// deliveryByID returns nil if the plugin has sent no such delivery. The caller holds s.mu.
+func (s *Sub) deliveryByID(id uint64) *Delivery {
+	if id == 0 || id > uint64(len(s.received)) {
+		return nil
+	}
+	return s.received[id-1]
 }

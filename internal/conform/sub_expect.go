@@ -219,10 +219,10 @@ func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
 // The caller holds s.mu.
 func (s *Sub) recordLateRemoval(v *verdict) {
 	removes := v.kind == core.VerdictAck || v.kind == core.VerdictReject
-	if !removes || v.result.Status != frame.SettleDone || v.id == 0 || v.id > uint64(len(s.received)) {
+	if !removes || v.result.Status != frame.SettleDone {
 		return
 	}
-	if d := s.received[v.id-1]; d.mayHaveExpired() {
+	if d := s.deliveryByID(v.id); d != nil && d.mayHaveExpired() {
 		s.t.lateRemovals.Store(d.Key, true)
 	}
 }

@@ -49,7 +49,7 @@ func (s *Sub) handleSought(r *transportpb.Sought) {
 // holds s.mu.
 func (s *Sub) markVoid(selected func(d *Delivery) bool, returns bool) {
 	for _, v := range s.verdicts[s.firstPending:] {
-		if v.id > 0 && v.id <= uint64(len(s.received)) && selected(s.received[v.id-1]) {
+		if d := s.deliveryByID(v.id); d != nil && selected(d) {
 			v.voided = true
 		}
 	}
