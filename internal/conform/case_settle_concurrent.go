@@ -139,7 +139,9 @@ func caseIndependentSubscriptions(t *Trial) {
 		if s == first {
 			keys = otherKeys
 		}
-		s.forbidKeys(s.deliveries(), keys, "they belong to the other subscription")
+		if misrouted := deliveredKeys(s.deliveries(), keys); len(misrouted) > 0 {
+			t.Errorf("%d of %d messages were delivered although they belong to the other subscription: %s", len(misrouted), len(keys), abbreviate(misrouted))
+		}
 	}
 	other.End()
 	more := first.feedAndTake(n) // the first subscription still works

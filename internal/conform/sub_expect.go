@@ -200,18 +200,24 @@ func (s *Sub) expectAbsent(keys []string, reason string) {
 	s.dismiss(more...)
 }
 
-// forbidKeys fails the case if any of the deliveries has one of the keys.
+// forbidKeys fails the case if any of the deliveries has one of the keys, unless a late
+// verdict explains it.
 func (s *Sub) forbidKeys(ds []*Delivery, keys []string, reason string) {
+	seen := s.t.withoutLateRemovals(deliveredKeys(ds, keys), len(keys))
+	if len(seen) > 0 {
+		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), reason)
+	}
+}
+
+// deliveredKeys returns those of the keys that occur in the deliveries.
+func deliveredKeys(ds []*Delivery, keys []string) []string {
 	var seen []string
 	for _, d := range ds {
 		if slices.Contains(keys, d.Key) && !slices.Contains(seen, d.Key) {
 			seen = append(seen, d.Key)
 		}
 	}
-	seen = s.t.withoutLateRemovals(seen, len(keys))
-	if len(seen) > 0 {
-		s.t.Errorf("%d of %d messages were delivered when they should not have been: %s; %s", len(seen), len(keys), abbreviate(seen), reason)
-	}
+	return seen
 }
 
 // recordLateRemoval remembers an ACK or REJECT that returned DONE when its lease may have been
