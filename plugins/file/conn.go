@@ -19,6 +19,7 @@ import (
 type conn struct {
 	path      string // absolute path of the stream, with symbolic links resolved
 	groupsDir string // directory of the group position files
+	noNotify  bool
 	log       *slog.Logger
 	lost      *pluginapi.LossCounter
 	output    *output
@@ -41,7 +42,7 @@ func (c *conn) sharedReader() (*reader.Reader, error) {
 	if r := c.reader.Load(); r != nil {
 		return r, nil
 	}
-	r, err := reader.New(c.path, reader.Options{Logger: c.log})
+	r, err := reader.New(c.path, reader.Options{Logger: c.log, NoNotify: c.noNotify})
 	if err != nil {
 		return nil, faultOf("open "+c.path+" to read", err)
 	}

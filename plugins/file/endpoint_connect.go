@@ -29,7 +29,10 @@ func (e *endpoint) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, 
 	if err != nil {
 		return nil, resolveFault(op, e.settings.Path, err)
 	}
-	c := &conn{path: path, groupsDir: path + groupsSuffix, log: e.log, lost: e.lost, resume: newResumeState(resume, e.log)}
+	c := &conn{
+		path: path, groupsDir: path + groupsSuffix, noNotify: e.transport.noNotify,
+		log: e.log, lost: e.lost, resume: newResumeState(resume, e.log),
+	}
 	if e.settings.Groups != "" {
 		if c.groupsDir, err = filepath.Abs(e.settings.Groups); err != nil {
 			return nil, faultOf(op, err)

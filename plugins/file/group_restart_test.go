@@ -10,12 +10,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
@@ -112,31 +114,34 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 			t.Parallel()
 			path := newPath(t)
 			recreateFile(t, path, 3)
-			end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
-			s := newService(t, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
-			host.Handle(s.prefetch("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
-				begun <- struct{}{}
-				if string(m.Value) == "1" {
-					return tt.handle(ctx, end)
-				}
-				<-hold // those behind it are not begun
-				return nil
-			}, host.MaxAttempts(9), host.SnoozeLimit(9, time.Hour), host.DeadLetterTo(s.in.To("dead")))
-			s.Start()
-			s.received(3)
-			<-begun
 			want := []string{fmt.Sprintf("1 %d", tt.next), "2 1", "3 1"}
-			if tt.limit == 0 {
-				<-begun // the second one, which is acked
-				want = []string{want[0], want[2]}
-			}
-			s.beginShutdown()
-			close(hold)
-			err := s.Wait()
-			close(end)
-			if abandoned := (*host.AbandonedError)(nil); errors.As(err, &abandoned) != (tt.limit > 0) {
-				t.Errorf("the host ended with %v\n%s", err, s.Log)
-			}
+			// Time is fake, because a plugin has only a moment to save its position after the limit.
+			synctest.Test(t, func(t *testing.T) {
+				end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
+				s := newServiceOn(t, host.Plugin{InProcess: file.New(file.Polling)}, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
+				host.Handle(s.prefetch("orders", billing), func(ctx context.Context, m *host.Message[[]byte]) error {
+					begun <- struct{}{}
+					if string(m.Value) == "1" {
+						return tt.handle(ctx, end)
+					}
+					<-hold // those behind it are not begun
+					return nil
+				}, host.MaxAttempts(9), host.SnoozeLimit(9, time.Hour), host.DeadLetterTo(s.in.To("dead")))
+				s.Start()
+				s.received(3)
+				<-begun
+				if tt.limit == 0 {
+					<-begun // the second one, which is acked
+					want = []string{want[0], want[2]}
+				}
+				s.beginShutdown()
+				close(hold)
+				err := s.Wait()
+				close(end)
+				if abandoned := (*host.AbandonedError)(nil); errors.As(err, &abandoned) != (tt.limit > 0) {
+					t.Errorf("the host ended with %v\n%s", err, s.Log)
+				}
+			})
 			b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 			sub := b.subscribe("orders", billing)
 			b.wants(sub, want...)

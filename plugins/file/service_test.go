@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// service is a host with the file plugin as a process.
+// service is a host with the file plugin, by default as a process.
 type service struct {
 	*servicetest.Service
 	t    *testing.T
@@ -39,6 +39,12 @@ func pluginPath(t *testing.T) string {
 // new one.
 func newService(t *testing.T, set settings.Settings, opts ...host.Option) *service {
 	t.Helper()
+	return newServiceOn(t, host.Plugin{Name: "file", Path: pluginPath(t)}, set, opts...)
+}
+
+// newServiceOn is newService with another plugin.
+func newServiceOn(t *testing.T, plugin host.Plugin, set settings.Settings, opts ...host.Option) *service {
+	t.Helper()
 	if set.Path == "" {
 		set.Path = newPath(t)
 	}
@@ -46,7 +52,7 @@ func newService(t *testing.T, set settings.Settings, opts ...host.Option) *servi
 		Service: servicetest.New(t, opts...), t: t, path: set.Path,
 		publishers: map[string]*host.Publisher[core.Message]{},
 	}
-	s.in = s.Endpoint("in", host.Plugin{Name: "file", Path: pluginPath(t)}, set)
+	s.in = s.Endpoint("in", plugin, set)
 	return s
 }
 

@@ -39,7 +39,8 @@ func Clock(now func() time.Time) Option {
 
 // Transport is the stream file transport.
 type Transport struct {
-	now func() time.Time
+	now      func() time.Time
+	noNotify bool // set by tests, because waiting for file system notifications stops fake time
 }
 
 // New returns the transport.
