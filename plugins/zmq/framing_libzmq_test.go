@@ -137,8 +137,8 @@ zmq.proxy(front, back)
 }
 
 // Small messages all fit into the reader's socket buffer; large ones back up to us.
+// This test runs alone, because a stall of the process would outlast the time to live of its pings.
 func TestHeartbeatKeepsBackloggedReader(t *testing.T) {
-	t.Parallel()
 	for _, size := range []int{10, 10 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			t.Parallel()

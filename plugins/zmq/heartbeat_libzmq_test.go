@@ -30,8 +30,9 @@ func rawQueue(address string) settings.Settings {
 	return framed(settings.FramingRaw, binds(settings.PatternQueue, address))
 }
 
+// This test runs alone. Under the race detector, the conformance tests stall the process for longer
+// than the sender's timeout.
 func TestBackloggedIPCSenderWithHeartbeatsStaysConnected(t *testing.T) {
-	t.Parallel()
 	b := connect(t, rawQueue("ipc://"+tempdir.Short(t)+"/s"), reading("jobs"))
 	zmqtest.Python(t, backlogSender, b.address(), "300", "3500").Expect("connected")
 	b.take(b.subscribe("jobs"), 300)
