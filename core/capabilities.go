@@ -110,6 +110,10 @@ type Capabilities struct {
 	// While a message is unacked, no other consumer gets a later one of its key, and redelivery
 	// starts at the oldest. The key must be in the partition-key header.
 	OrdersKeys bool
+	// Refunds means that a requeue can leave its delivery out of the count. A replica then returns
+	// the messages that it has not started within an ack timeout. With OrdersKeys, a key's unacked
+	// messages must all come from one read, so that none is still on its way when the others return.
+	Refunds bool
 }
 
 // Confirm says what a destination guarantees when it confirms a publish.

@@ -44,6 +44,8 @@ func (c Capabilities) Wider(bound Capabilities) string {
 		return "Exclusive"
 	case c.OrdersKeys && !bound.OrdersKeys:
 		return "OrdersKeys"
+	case c.Refunds && !bound.Refunds:
+		return "Refunds"
 	}
 	return ""
 }

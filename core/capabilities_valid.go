@@ -64,6 +64,8 @@ func (c Capabilities) checkLimits() *CapabilityError {
 		return &CapabilityError{"ContinuesCount", "Counts is none", "set it only if the source counts deliveries"}
 	case c.OrdersKeys && c.Unsettled == UnsettledLost:
 		return &CapabilityError{"OrdersKeys", "Unsettled is lost", "set it only if the source redelivers unacked messages"}
+	case c.Refunds && (c.Requeue == RequeueNone || c.Counts == CountNone || !c.Extend):
+		return &CapabilityError{"Refunds", "Requeue, Counts or Extend is missing", "set it only if the source has all three"}
 	case c.FansOut && c.Address != "":
 		return &CapabilityError{"Address", "FansOut is set, so copies would reach other groups", "leave it empty"}
 	case c.Rewinds && c.Requeue == RequeueNone:

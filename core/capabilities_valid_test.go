@@ -38,6 +38,7 @@ func TestCapabilitiesValid(t *testing.T) {
 		{"too high a count without one", core.Capabilities{Ack: core.AckSingle, Overcounts: true}, "Overcounts"},
 		{"a delivery limit without a count", core.Capabilities{Ack: core.AckSingle, MaxDeliveries: 21}, "MaxDeliveries"},
 		{"a continued count without one", core.Capabilities{Ack: core.AckSingle, ContinuesCount: true}, "ContinuesCount"},
+		{"refunds without a count", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Refunds: true}, "Refunds"},
 		{"key order without redelivery", core.Capabilities{Ack: core.AckSingle, OrdersKeys: true}, "OrdersKeys"},
 		{"an own address that fans out", core.Capabilities{Address: "orders", FansOut: true}, "Address"},
 		{"a requeue that rewinds", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Order: core.OrderPerScope, Rewinds: true}, ""},

@@ -158,7 +158,7 @@ func (s *server) openSubscription(stream link.ServerSubscribeStream, start *tran
 		sendErr:       make(chan error, 1),
 		unregistered:  make(chan struct{}),
 	}
-	sub.ctx, sub.cancel = context.WithCancel(stream.Context())
+	sub.ctx, sub.cancel = context.WithCancel(context.WithValue(stream.Context(), heartbeatsKey{}, &s.supervision.beats))
 	if err := s.register(sub.ctx, reg.ID, sub); err != nil {
 		sub.cancel()
 		return nil, err

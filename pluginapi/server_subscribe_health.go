@@ -86,7 +86,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	h.stats, h.problem = stats, problem
 	m := &transportpb.SubscriptionStats{
 		Registration: h.id, Uncommitted: uint64(max(stats.Uncommitted, 0)), Problem: problem,
-		Stall: reasonText(stats.Stall), BacklogIndirect: stats.BacklogIndirect,
+		Stall: reasonText(stats.Stall), Warning: reasonText(stats.Warning), BacklogIndirect: stats.BacklogIndirect,
 	}
 	if stats.HasBacklog {
 		m.Backlog = new(uint64(max(stats.Backlog, 0)))

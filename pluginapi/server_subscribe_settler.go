@@ -193,7 +193,7 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 		e.Settling = run.Kind != core.VerdictExtend
 		s.verdicts = append(s.verdicts, Verdict{
 			Handle: e.Handle, Kind: run.Kind, Delay: run.Delay, Hold: run.Hold, Reason: run.Reason,
-			id: id,
+			Refund: run.Refund, id: id,
 		})
 	}
 	s.pendingResults = append(s.pendingResults, out)
@@ -403,6 +403,8 @@ func checkRequeue(c *core.Capabilities, run *frame.VerdictRun) *core.Fault {
 	switch {
 	case c.Requeue == core.RequeueNone:
 		return newFault(core.FaultUnsupported, "requeue: this transport cannot requeue messages")
+	case run.Refund && !c.Refunds:
+		return newFault(core.FaultUnsupported, "requeue: this transport cannot refund a delivery")
 	case run.Delay == 0:
 		return nil
 	case run.Delay < 0:

@@ -32,9 +32,10 @@ const lossInterval = 100 * time.Millisecond
 // health and the number of lost messages. The stream never calls the transport, so
 // heartbeats are answered even if the transport hangs.
 type supervision struct {
-	log  *slog.Logger
-	wake chan struct{}
-	lost LossCounter
+	log   *slog.Logger
+	wake  chan struct{}
+	lost  LossCounter
+	beats heartbeats
 
 	mu               sync.Mutex
 	streamOpen       bool
@@ -173,6 +174,7 @@ func (s *server) readSupervise(stream link.ServerSuperviseStream) error {
 		}
 		switch p := r.GetPart().(type) {
 		case *transportpb.SuperviseRequest_Beat:
+			sup.beats.record()
 			sup.mu.Lock()
 			sup.heartbeatPending, sup.heartbeat = true, p.Beat
 			sup.mu.Unlock()

@@ -401,6 +401,7 @@ type Verdict struct {
 	Delay  time.Duration // how long a requeue waits before redelivery
 	Hold   time.Duration // how long an extend keeps the delivery from timing out
 	Reason string        // why the message is rejected
+	Refund bool          // the requeued delivery must not count; see [core.Capabilities.Refunds]
 
 	id uint64 // delivery id; [Held] needs it to report the verdict's result after Settle returns
 }

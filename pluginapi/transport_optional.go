@@ -194,4 +194,7 @@ type Stats struct {
 	// Stall says why new messages are held back although the subscription works, and ends with the
 	// fix. The host reports a stall once it has been set for a minute, and stays ready.
 	Stall string
+	// Warning says what is wrong with the source although messages arrive, and ends with the fix. The
+	// host lists it among its problems, and stays ready.
+	Warning string
 }

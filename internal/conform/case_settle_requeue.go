@@ -15,7 +15,7 @@ func requeueCases() []Case {
 	return []Case{
 		{
 			ID: "settle/requeue", Section: sectionVerdicts,
-			Claim:   "Each REQUEUE redelivers the message unchanged and increments a native delivery count.",
+			Claim:   "Each REQUEUE redelivers the message unchanged and increments a native delivery count, unless it is a refund.",
 			Fix:     "On REQUEUE, have the source redeliver the message immediately, or do not declare requeue.",
 			Applies: allConditions(ifSubscribes, ifAnyProfile("requeue support", canRequeue)), Needs: needFeed, Run: caseRequeueRedelivers,
 		},
@@ -101,9 +101,32 @@ func caseRequeueRedelivers(t *Trial) {
 		t.Errorf("an immediate REQUEUE took at least %v: messages were redelivered only because max_hold (%v) expired",
 			soonest.Round(time.Millisecond), hold)
 	}
-	done := s.expectDone(core.VerdictAck, ds...)
+	done := s.expectDone(core.VerdictAck, s.checkRefunds(ds)...)
 	s.expectAbsent(keysOf(done), "their ACK returned DONE")
 	s.shutDown()
+}
+
+// checkRefunds refunds the deliveries whose profile allows that, and returns ds with their redeliveries.
+func (s *Sub) checkRefunds(ds []*Delivery) (current []*Delivery) {
+	var refunded []*Delivery
+	for _, d := range ds {
+		if !d.Caps.Refunds {
+			current = append(current, d)
+		} else if s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Refund: true}, frame.SettleDone) {
+			refunded = append(refunded, d)
+		}
+	}
+	if len(refunded) == 0 {
+		return current
+	}
+	redeliveries := s.expectRedelivery(refunded, nil, "")
+	for i, d := range redeliveries {
+		if d != nil && d.Attempt != refunded[i].Attempt && !refunded[i].mayHaveExpired() {
+			s.t.failf("Leave a refunded delivery out of the count, or do not declare refunds.",
+				"message %s was redelivered with attempt %d after a refund of attempt %d", d.Key, d.Attempt, refunded[i].Attempt)
+		}
+	}
+	return append(current, nonNil(redeliveries)...)
 }
 
 func caseDeliveryLimit(t *Trial) {

@@ -59,6 +59,9 @@ func Digest(profiles []core.Capabilities, publishing *core.Publishing) string {
 		if c.OrdersKeys {
 			lines[i] += " orders_keys=true"
 		}
+		if c.Refunds {
+			lines[i] += " refunds=true"
+		}
 	}
 	slices.Sort(lines)
 	lines = append([]string{"longshore capabilities 1"}, slices.Compact(lines)...)

@@ -34,6 +34,7 @@ func Capabilities(d *transportpb.DescribeResponse) []string {
 		add("reject", c.Reject != core.RejectNone)
 		add("reject-dead-letters", c.Reject == core.RejectDeadLetters)
 		add("delivery-count", c.Counts != core.CountNone)
+		add("delivery-refund", c.Refunds)
 		add("own-address", c.Address != "")
 		add("redelivery", c.Unsettled != core.UnsettledLost)
 		add("durable", c.Durable)

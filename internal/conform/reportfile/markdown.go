@@ -119,6 +119,9 @@ func (r *Report) writeProfiles(b *strings.Builder) {
 		if p.MaxDeliveries > 0 {
 			counts += fmt.Sprintf(", discards a message after %d", p.MaxDeliveries)
 		}
+		if p.Refunds {
+			counts += ", refunds unstarted deliveries"
+		}
 		address := yesNo(p.Address)
 		if p.FansOut {
 			address += ", a copy would reach other consumer groups"

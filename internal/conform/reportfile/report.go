@@ -77,6 +77,7 @@ type Profile struct {
 	Exclusive      bool `json:"exclusive,omitempty"`       // no other consumer competes for the messages
 	ContinuesCount bool `json:"continues_count,omitempty"` // the count continues from the retry count header
 	OrdersKeys     bool `json:"orders_keys,omitempty"`     // the broker keeps each key's order
+	Refunds        bool `json:"refunds,omitempty"`         // an unstarted message can go back uncounted
 }
 
 // Publishing holds the destination's capabilities.
@@ -153,7 +154,7 @@ func newProfile(c *core.Capabilities) Profile {
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: core.Duration(c.MaxDelay), MaxHold: core.Duration(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, Address: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable, Order: c.Order,
 		Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
-		Exclusive: c.Exclusive, ContinuesCount: c.ContinuesCount, OrdersKeys: c.OrdersKeys,
+		Exclusive: c.Exclusive, ContinuesCount: c.ContinuesCount, OrdersKeys: c.OrdersKeys, Refunds: c.Refunds,
 	}
 }
 

@@ -15,6 +15,8 @@ func leaseDefects() []Defect {
 	return []Defect{
 		{Name: "extend-ignored", Description: "answers DONE to EXTEND but does not extend the lease", Case: "settle/extend", Hold: 30 * time.Second,
 			apply: func(c *Behavior) { c.IgnoresExtend, c.ActualHold = true, time.Second }},
+		{Name: "counts-refunds", Description: "declares refunds but counts a refunded delivery", Case: "settle/requeue", Hold: time.Minute,
+			apply: editCapabilities(func(p *pb.Capabilities) { p.Refunds = true })},
 		{Name: "any-hold", Description: "accepts a hold beyond max_hold", Case: "honesty/max-hold", Hold: time.Minute,
 			apply: func(c *Behavior) { c.AcceptsAnyHold = true }},
 		{Name: "short-hold", Description: "ends a lease long before max_hold", Case: "unsettled/after-timeout", Hold: time.Minute,

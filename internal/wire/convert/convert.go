@@ -70,6 +70,7 @@ func FromCapabilities(c core.Capabilities) *transportpb.Capabilities {
 		Exclusive:      c.Exclusive,
 		ContinuesCount: c.ContinuesCount,
 		OrdersKeys:     c.OrdersKeys,
+		Refunds:        c.Refunds,
 	}
 }
 
@@ -96,6 +97,7 @@ func ToCapabilities(p *transportpb.Capabilities) core.Capabilities {
 		Exclusive:      p.GetExclusive(),
 		ContinuesCount: p.GetContinuesCount(),
 		OrdersKeys:     p.GetOrdersKeys(),
+		Refunds:        p.GetRefunds(),
 	}
 }
 

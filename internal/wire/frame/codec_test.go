@@ -75,7 +75,7 @@ var (
 		return VerdictRun{First: numbers.Draw(t, "first"), Count: numbers.Draw(t, "count"),
 			Kind:  core.VerdictKind(rapid.IntRange(0, int(core.VerdictExtend)).Draw(t, "kind")),
 			Delay: times.Draw(t, "delay"), Hold: times.Draw(t, "hold"), Reason: texts.Draw(t, "reason"),
-			WantResult: rapid.Bool().Draw(t, "want")}
+			WantResult: rapid.Bool().Draw(t, "want"), Refund: rapid.Bool().Draw(t, "refund")}
 	})
 	results = rapid.Custom(func(t *rapid.T) SettleResult {
 		return SettleResult{First: numbers.Draw(t, "first"), Count: numbers.Draw(t, "count"),

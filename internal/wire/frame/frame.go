@@ -48,6 +48,7 @@ type VerdictRun struct {
 	Hold       time.Duration
 	Reason     string
 	WantResult bool
+	Refund     bool
 }
 
 // SubscribeResponse is a message from the plugin on a Subscribe stream. Exactly one

@@ -72,7 +72,7 @@ func genRequest(r *SubscribeRequest) *pb.SubscribeRequest {
 		s := &pb.Settle{}
 		for _, v := range r.Settle {
 			s.Runs = append(s.Runs, &pb.VerdictRun{First: v.First, Count: v.Count, Kind: pb.VerdictKind(v.Kind),
-				Delay: int64(v.Delay), Hold: int64(v.Hold), Reason: v.Reason, WantResult: v.WantResult})
+				Delay: int64(v.Delay), Hold: int64(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund})
 		}
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Settle{Settle: s}}
 	case r.Seek != nil:
@@ -93,7 +93,7 @@ func plainRequest(g *pb.SubscribeRequest) *SubscribeRequest {
 	for _, v := range g.GetSettle().GetRuns() {
 		r.Settle = append(r.Settle, VerdictRun{First: v.First, Count: v.Count,
 			Kind: core.VerdictKind(known(int32(v.Kind), int32(core.VerdictExtend))), Delay: time.Duration(v.Delay),
-			Hold: time.Duration(v.Hold), Reason: v.Reason, WantResult: v.WantResult})
+			Hold: time.Duration(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund})
 	}
 	return r
 }

@@ -83,7 +83,7 @@ func (e *SubscribeRequestEncoder) Append(b []byte) []byte {
 
 func sizeVerdictRun(v *VerdictRun) int {
 	return sizeUint(v.First) + sizeUint(v.Count) + sizeUint(uint64(v.Kind)) + sizeUint(uint64(v.Delay)) +
-		sizeUint(uint64(v.Hold)) + sizeBytes(len(v.Reason)) + sizeBool(v.WantResult)
+		sizeUint(uint64(v.Hold)) + sizeBytes(len(v.Reason)) + sizeBool(v.WantResult) + sizeBool(v.Refund)
 }
 
 func appendVerdictRun(b []byte, v *VerdictRun) []byte {
@@ -94,7 +94,8 @@ func appendVerdictRun(b []byte, v *VerdictRun) []byte {
 	b = appendUint(b, 4, uint64(v.Delay))
 	b = appendUint(b, 5, uint64(v.Hold))
 	b = appendString(b, 6, v.Reason)
-	return appendBool(b, 7, v.WantResult)
+	b = appendBool(b, 7, v.WantResult)
+	return appendBool(b, 8, v.Refund)
 }
 
 // SubscribeRequestDecoder decodes SubscribeRequests, reusing its memory between calls.
@@ -217,6 +218,9 @@ func readVerdictRun(b []byte, v *VerdictRun) error {
 		case 7<<3 | wireVarint:
 			n, err = m.varint()
 			v.WantResult = n != 0
+		case 8<<3 | wireVarint:
+			n, err = m.varint()
+			v.Refund = n != 0
 		default:
 			err = m.skip(tag)
 		}

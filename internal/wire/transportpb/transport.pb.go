@@ -1130,7 +1130,10 @@ type Capabilities struct {
 	ContinuesCount bool `protobuf:"varint,18,opt,name=continues_count,json=continuesCount,proto3" json:"continues_count,omitempty"`
 	// The broker keeps each key's order itself. While a message is unacked, no other
 	// consumer gets a later one of its key, and redelivery starts at the oldest.
-	OrdersKeys    bool `protobuf:"varint,19,opt,name=orders_keys,json=ordersKeys,proto3" json:"orders_keys,omitempty"`
+	OrdersKeys bool `protobuf:"varint,19,opt,name=orders_keys,json=ordersKeys,proto3" json:"orders_keys,omitempty"`
+	// A requeue can leave its delivery out of the count; see VerdictRun.refund. With
+	// orders_keys, a key's unsettled messages must all come from one read.
+	Refunds       bool `protobuf:"varint,20,opt,name=refunds,proto3" json:"refunds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1294,6 +1297,13 @@ func (x *Capabilities) GetContinuesCount() bool {
 func (x *Capabilities) GetOrdersKeys() bool {
 	if x != nil {
 		return x.OrdersKeys
+	}
+	return false
+}
+
+func (x *Capabilities) GetRefunds() bool {
+	if x != nil {
+		return x.Refunds
 	}
 	return false
 }
@@ -3178,7 +3188,10 @@ type VerdictRun struct {
 	// Reason for a reject, one line.
 	Reason string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Send a result even if it is DONE.
-	WantResult    bool `protobuf:"varint,7,opt,name=want_result,json=wantResult,proto3" json:"want_result,omitempty"`
+	WantResult bool `protobuf:"varint,7,opt,name=want_result,json=wantResult,proto3" json:"want_result,omitempty"`
+	// No handler has started the delivery, so this requeue must not count it. Sent
+	// only if the profile has refunds.
+	Refund        bool `protobuf:"varint,8,opt,name=refund,proto3" json:"refund,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3258,6 +3271,13 @@ func (x *VerdictRun) GetReason() string {
 func (x *VerdictRun) GetWantResult() bool {
 	if x != nil {
 		return x.WantResult
+	}
+	return false
+}
+
+func (x *VerdictRun) GetRefund() bool {
+	if x != nil {
+		return x.Refund
 	}
 	return false
 }
@@ -5587,8 +5607,11 @@ type SubscriptionStats struct {
 	// The part of the backlog that the broker has delivered to the group, including
 	// messages that wait for a delayed redelivery. 0 if unknown.
 	BacklogUnacked uint64 `protobuf:"varint,7,opt,name=backlog_unacked,json=backlogUnacked,proto3" json:"backlog_unacked,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// What is wrong with the source although messages arrive, in one line that ends
+	// with the fix. The host lists it among its problems, and stays ready.
+	Warning       string `protobuf:"bytes,8,opt,name=warning,proto3" json:"warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
@@ -5670,6 +5693,13 @@ func (x *SubscriptionStats) GetBacklogUnacked() uint64 {
 	return 0
 }
 
+func (x *SubscriptionStats) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
 
 const file_longshore_transport_v1_transport_proto_rawDesc = "" +
@@ -5681,7 +5711,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aMessage\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x128\n" +
 	"\aheaders\x18\x02 \x03(\v2\x1e.longshore.transport.v1.HeaderR\aheaders\x12\x18\n" +
-	"\apayload\x18\x03 \x01(\fR\apayload\"\xf5\x05\n" +
+	"\apayload\x18\x03 \x01(\fR\apayload\"\x8f\x06\n" +
 	"\fCapabilities\x121\n" +
 	"\x03ack\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.AckModeR\x03ack\x12=\n" +
 	"\arequeue\x18\x02 \x01(\x0e2#.longshore.transport.v1.RequeueModeR\arequeue\x12\x1b\n" +
@@ -5705,7 +5735,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\texclusive\x18\x11 \x01(\bR\texclusive\x12'\n" +
 	"\x0fcontinues_count\x18\x12 \x01(\bR\x0econtinuesCount\x12\x1f\n" +
 	"\vorders_keys\x18\x13 \x01(\bR\n" +
-	"ordersKeys\"\xe9\x03\n" +
+	"ordersKeys\x12\x18\n" +
+	"\arefunds\x18\x14 \x01(\bR\arefunds\"\xe9\x03\n" +
 	"\n" +
 	"Publishing\x12;\n" +
 	"\bconfirms\x18\x01 \x01(\x0e2\x1f.longshore.transport.v1.ConfirmR\bconfirms\x12;\n" +
@@ -5860,7 +5891,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0faccepts_problem\x18\x03 \x01(\bR\x0eacceptsProblem\":\n" +
 	"\x06Credit\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x04R\bmessages\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xd4\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xec\x01\n" +
 	"\n" +
 	"VerdictRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
@@ -5870,7 +5901,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04hold\x18\x05 \x01(\x03R\x04hold\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vwant_result\x18\a \x01(\bR\n" +
-	"wantResult\"@\n" +
+	"wantResult\x12\x16\n" +
+	"\x06refund\x18\b \x01(\bR\x06refund\"@\n" +
 	"\x06Settle\x126\n" +
 	"\x04runs\x18\x01 \x03(\v2\".longshore.transport.v1.VerdictRunR\x04runs\"j\n" +
 	"\x04Seek\x128\n" +
@@ -6014,7 +6046,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\x88\x02\n" +
+	"\x04part\"\xa2\x02\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
@@ -6022,7 +6054,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aproblem\x18\x04 \x01(\tR\aproblem\x12\x14\n" +
 	"\x05stall\x18\x05 \x01(\tR\x05stall\x12)\n" +
 	"\x10backlog_indirect\x18\x06 \x01(\bR\x0fbacklogIndirect\x12'\n" +
-	"\x0fbacklog_unacked\x18\a \x01(\x04R\x0ebacklogUnackedB\n" +
+	"\x0fbacklog_unacked\x18\a \x01(\x04R\x0ebacklogUnacked\x12\x18\n" +
+	"\awarning\x18\b \x01(\tR\awarningB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +

@@ -57,6 +57,7 @@ type Source struct {
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty"` // the broker discards a message after this many
 	FansOut       bool   `json:"fans_out,omitempty"`       // a copy would reach other consumer groups
 	OrdersKeys    bool   `json:"orders_keys,omitempty"`    // the broker keeps each key's order
+	Refunds       bool   `json:"refunds,omitempty"`        // an unstarted message can go back uncounted
 }
 
 // Destination is a set of publishing capabilities.
@@ -108,7 +109,7 @@ func source(c core.Capabilities) Source {
 		Ack: c.Ack, Requeue: c.Requeue, MaxDelay: formatLimit(c.MaxDelay), MaxHold: formatLimit(c.MaxHold), Extend: c.Extend,
 		Reject: c.Reject, Counts: c.Counts, Recounts: c.Recounts, OwnAddress: c.Address != "", Unsettled: c.Unsettled, Durable: c.Durable,
 		Order: c.Order, Rewinds: c.Rewinds, Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut,
-		OrdersKeys: c.OrdersKeys,
+		OrdersKeys: c.OrdersKeys, Refunds: c.Refunds,
 	}
 }
 

@@ -114,6 +114,9 @@ func (c Source) phrases() []string {
 	if c.Durable {
 		phrases = append(phrases, "survives broker restarts")
 	}
+	if c.Refunds {
+		phrases = append(phrases, "takes unstarted messages back uncounted")
+	}
 	if c.OrdersKeys {
 		phrases = append(phrases, "keeps each key's order")
 	}
