@@ -42,19 +42,27 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	l := &buf.ledger
-	cannotWait := func(v pluginapi.Verdict) bool { return v.Kind != core.VerdictAck || v.Handle.(*entry).void() }
+	cannotWait := func(v pluginapi.Verdict) bool {
+		e := v.Handle.(*entry)
+		return v.Kind != core.VerdictAck || l.ordersKeys && !l.stillOwns(e) || e.void()
+	}
 	if slices.ContainsFunc(vs, cannotWait) {
 		return nil, false
 	}
-	acks := l.takeUnsent()
+	acks := buf.takeUnsentLocked()
+	joining := l.unsettled - len(vs)
+	if l.ordersKeys { // their waiting acks still count as unsettled
+		joining -= len(acks)
+	}
 	for _, v := range vs {
 		e := v.Handle.(*entry)
 		v.Handle = e.handle
-		l.acks.remember(e.identity, v)
-		acks = append(acks, unsentAck{verdict: v, revokes: l.revokes})
+		if !e.expired { // an earlier ack of its key may just have been dropped
+			acks = append(acks, l.deferAck(e, v))
+		}
 	}
 	n := len(acks)
-	if l.unsettled > len(vs) {
+	if joining > 0 {
 		n -= n % size
 	}
 	l.acks.unsent = acks[n:]

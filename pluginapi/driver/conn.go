@@ -55,6 +55,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	}
 	reader := newReader(c.reading, c.link, r, source.Capabilities)
 	reader.retries = c.retriesReads
+	reader.hostSilent = func() bool { return pluginapi.HostSilent(ctx) }
 	c.mu.Lock()
 	if c.reading.Err() != nil {
 		c.mu.Unlock()

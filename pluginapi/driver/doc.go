@@ -53,6 +53,9 @@
 // and even after its lease. If a message with its Identity is redelivered anyway, that gets the same
 // verdict without reaching the host. Other sources never get an ack twice.
 //
+// With OrdersKeys, an ack is instead passed to Settle only within its lease, and waits for the earlier
+// ones of its key. If it never succeeds, its message and the key's later ones run again.
+//
 // [Subscription.OnHandBack] returns leased messages at shutdown, and [Subscription.OnUnacked] sorts
 // redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches]. For
 // one that bills each request, see [Subscription.BatchAcks].

@@ -101,7 +101,8 @@ type Session interface {
 	// gets only the last delivery of a scope that has no unacked delivery before it.
 	//
 	// Before it returns, Settle calls fail for each verdict that did not succeed. Pass
-	// [ErrStale] if the broker no longer has the delivery. A nil error is ignored.
+	// [ErrStale] if the broker no longer has the delivery. A nil error is ignored. With OrdersKeys,
+	// an ack or reject must not succeed while an earlier message of its key stays at the broker.
 	Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(i int, err error))
 
 	// Send publishes msgs in order and calls done once for each, from any goroutine, before

@@ -16,14 +16,20 @@ import (
 const extensionsPerLease = 10
 
 // extendBuffered extends the leases of the deliveries that the host has had no room for, until ctx
-// ends. A pause would otherwise cost each a delivery, which may be its last.
+// ends. A pause would otherwise cost each a delivery, which may be its last. If the source refunds
+// deliveries, it returns them instead, well before the host returns the earlier ones of their keys.
 func (r *reader) extendBuffered(ctx context.Context) {
 	buf, s := r.buffer, &stream{reader: r}
 	interval := max(buf.caps.MaxHold/extensionsPerLease, time.Millisecond)
 	for backoff.Sleep(ctx, interval) {
 		// Lock first, so that no extension follows the host's verdict for the same delivery.
 		buf.settling.Lock()
-		s.settle(ctx, buf.extensions(buf.caps.MaxHold-interval)) // MaxHold is an exclusive limit
+		switch {
+		case buf.caps.Refunds:
+			s.settle(ctx, buf.refunds(interval))
+		case !r.hostSilent():
+			s.settle(ctx, buf.extensions(buf.caps.MaxHold-interval)) // MaxHold is an exclusive limit
+		}
 		buf.settling.Unlock()
 	}
 }
@@ -39,6 +45,25 @@ func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdic
 	return verdicts
 }
 
+// refunds empties the buffer if its oldest delivery has waited for age, and returns a refund for each.
+func (buf *receiveBuffer) refunds(age time.Duration) (verdicts []pluginapi.Verdict) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	if len(buf.next.Deliveries) == 0 || time.Since(buf.filledAt) < age {
+		return nil
+	}
+	for _, d := range buf.next.Deliveries {
+		verdicts = append(verdicts, refund(d.Handle))
+	}
+	clear(buf.next.Deliveries)
+	buf.next.Deliveries = buf.memory
+	return verdicts
+}
+
+func refund(handle any) pluginapi.Verdict {
+	return pluginapi.Verdict{Handle: handle, Kind: core.VerdictRequeue, Refund: true}
+}
+
 // extendAll makes up for the extensions that failed in an outage. The host's next ones could be too late.
 func (r *reader) extendAll(ctx context.Context) {
 	buf := r.buffer
@@ -48,7 +73,7 @@ func (r *reader) extendAll(ctx context.Context) {
 	var verdicts []pluginapi.Verdict
 	buf.mu.Lock()
 	for _, e := range buf.ledger.leased() {
-		if !e.released {
+		if e.inWork() {
 			verdicts = append(verdicts, pluginapi.Verdict{Handle: e, Kind: core.VerdictExtend, Hold: hold})
 		}
 	}

@@ -3,6 +3,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/longshore-go/longshore/pluginapi"
@@ -14,6 +15,7 @@ import (
 //
 // handBack is called once, after the last fetch and verdict. It gets the handles of the deliveries
 // that the host has released or never started, oldest first. There may be none. Its error is logged.
+// With Refunds, the deliveries that were never started go to Settle instead, as refunded requeues.
 func (s *Subscription) OnHandBack(handBack func(ctx context.Context, handles []any) error) {
 	s.handBack = handBack
 }
@@ -29,30 +31,55 @@ func (s leasedStream) Finish(ctx context.Context, held []any) {
 	}
 	defer session.release()
 	buf, sub := s.buffer, s.current.Load()
-	handsBack := sub != nil && sub.handBack != nil && buf.awaitIdle(ctx) == nil
+	handsBack := sub != nil && (sub.handBack != nil || buf.caps.Refunds) && buf.awaitIdle(ctx) == nil
 	buf.settling.Lock()
 	defer buf.settling.Unlock()
 	buf.resendAcks(ctx, session)
 	if !handsBack {
 		return
 	}
-	handles := buf.takeUnsettled(held)
-	if err := callDriver(buf.log, "OnHandBack", func() error { return sub.handBack(ctx, handles) }); err != nil {
-		buf.log.Warn("messages were not handed back; they return when their leases expire", "count", len(handles), "error", err)
+	handles, refunds := buf.takeUnsettled(held)
+	var failure error
+	callSettle(ctx, session, refunds, func(_ int, err error) { failure = err })
+	if sub.handBack != nil {
+		failure = cmp.Or(callDriver(buf.log, "OnHandBack", func() error { return sub.handBack(ctx, handles) }), failure)
+	}
+	if failure != nil {
+		buf.log.Warn("messages were not handed back; they return when their leases expire", "count", len(handles)+len(refunds), "error", failure)
 	}
 }
 
-// takeUnsettled forgets all deliveries, and returns the driver's handles of those that are not in held.
-func (buf *receiveBuffer) takeUnsettled(held []any) (handles []any) {
+// takeUnsettled forgets all deliveries. For each one that is not in held, it returns the driver's
+// handle or a refund.
+func (buf *receiveBuffer) takeUnsettled(held []any) (handles []any, refunds []pluginapi.Verdict) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	for _, h := range held {
 		buf.ledger.finish(h.(*entry))
 	}
 	for _, e := range buf.ledger.leased() {
-		handles = append(handles, e.handle)
+		if buf.caps.Refunds && e.inWork() {
+			refunds = append(refunds, refund(e.handle))
+		} else {
+			handles = append(handles, e.handle)
+		}
 		buf.ledger.finish(e)
 	}
+	buf.warnOfLastDeliveries()
 	buf.next.Deliveries = nil // or extendBuffered would lease them again
-	return handles
+	return handles, refunds
+}
+
+// warnOfLastDeliveries logs the buffered messages that the source will not deliver again. The host
+// has never seen them, so it can neither store them nor warn. buf.mu is held.
+func (buf *receiveBuffer) warnOfLastDeliveries() {
+	limit, count := buf.caps.MaxDeliveries, 0
+	for i := range buf.next.Deliveries {
+		if limit > 0 && !buf.caps.Refunds && buf.next.Deliveries[i].Attempt >= limit {
+			count++
+		}
+	}
+	if count > 0 {
+		buf.log.Warn("unstarted messages have reached the broker's delivery limit, so it gives them up; raise that limit", "count", count, "limit", limit)
+	}
 }

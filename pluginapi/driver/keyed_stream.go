@@ -31,7 +31,7 @@ func (s keyedStream) ConfirmOwnership(context.Context) (time.Duration, error) {
 	now, validFor := time.Now(), l.sureTime()
 	for lease := range l.leases {
 		for _, e := range lease.entries {
-			if e.lease == lease && !e.released {
+			if e.lease == lease && e.inWork() {
 				validFor = min(validFor, lease.sureUntil.Sub(now))
 			}
 		}
@@ -69,4 +69,35 @@ func (l *ledger) expireFollowers(e *entry) {
 			return
 		}
 	}
+}
+
+// stillOwns reports whether e's lease is sure to last. If it is not, it voids e.
+func (l *ledger) stillOwns(e *entry) bool {
+	if e.lease != nil && time.Now().After(e.lease.sureUntil) {
+		l.expireEntry(e)
+	}
+	return e.lease != nil
+}
+
+// withholdAcks removes the acks from s.verdicts that could leave an older message as the last of
+// its key. Those behind an unsent ack of their key wait for it. vs is the SDK's list.
+func (s *stream) withholdAcks(vs []pluginapi.Verdict) {
+	buf := s.buffer
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	kept := 0
+	for i, v := range s.verdicts {
+		index := s.indexes[i]
+		switch e := vs[index].Handle.(*entry); {
+		case isFinal(v.Kind) && !buf.ledger.stillOwns(e):
+			s.results[index].Status = pluginapi.ResultStale
+		case isFinal(v.Kind) && buf.ledger.acks.hasUnsent(e.key):
+			buf.queueAck(buf.ledger.deferAck(e, v))
+		default:
+			s.verdicts[kept], s.indexes[kept] = v, index
+			kept++
+		}
+	}
+	clear(s.verdicts[kept:])
+	s.verdicts, s.indexes = s.verdicts[:kept], s.indexes[:kept]
 }

@@ -17,7 +17,8 @@ import (
 type ledger struct {
 	cumulative bool
 	ordered    bool          // see Subscription.OnUnacked
-	locksKeys  bool          // see keyedStream
+	ordersKeys bool          // the source locks a key while its messages are leased
+	locksKeys  bool          // the host relies on that; see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 
@@ -25,7 +26,7 @@ type ledger struct {
 	unsettled  int                 // deliveries that are not yet settled at the broker
 	leases     map[*lease]struct{} // leases that have not ended
 	identities map[string]*entry   // unsettled deliveries on a lease, by Delivery.Identity
-	newest     map[string]*entry   // with locksKeys, the last unsettled delivery of each key
+	newest     map[string]*entry   // with ordersKeys, the last unsettled delivery of each key
 	revokes    int                 // counts the calls of revoke and revokeAll
 	added      uint64              // counts the deliveries
 	acks       lostAcks
@@ -50,11 +51,12 @@ type entry struct {
 	number        int // position in the scope, from 1; set to 0 by finish
 	lease         *lease
 	identity      string
-	key           string // set only with locksKeys
+	key           string // set only with ordersKeys
 	nextOfKey     *entry
 	serial        uint64 // position among all deliveries
 	taken         bool   // Receive has returned it
 	released      bool   // it gets no verdict, but can be handed back while its lease lasts
+	acking        bool   // with ordersKeys, its ack is unsent, so it stays on its lease
 	rewound       bool   // it must run again, because an earlier message will
 	expired       bool
 	revokesBefore int // the value of ledger.revokes when the entry expired
@@ -73,18 +75,21 @@ func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
 	l := ledger{cumulative: caps.Ack == core.AckCumulative, onExpiry: onExpiry, scopes: make(map[string]*scope)}
 	if caps.Unsettled == core.UnsettledOnTimeout {
 		l.leaseTime, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
-		l.newest = make(map[string]*entry)
+		l.ordersKeys, l.newest = caps.OrdersKeys, make(map[string]*entry)
 	}
 	return l
 }
 
 func (e *entry) void() bool { return e.expired || e.scope.revoked }
 
+// inWork reports whether the host may still start or settle a delivery that is on a lease.
+func (e *entry) inWork() bool { return !e.released && !e.acking }
+
 // accepts reports whether a verdict may go to the broker. An ack may go even after the
-// lease has expired, since it can prevent a redelivery. After a revoke it may not,
-// because its handle could now refer to another message.
+// lease has expired, since it can prevent a redelivery, unless that is needed for key order.
+// After a revoke it may not, because its handle could now refer to another message.
 func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
-	return !l.revoked(e) && (!e.expired || kind == core.VerdictAck && !e.rewound)
+	return !l.revoked(e) && (!e.expired || kind == core.VerdictAck && !e.rewound && !l.ordersKeys)
 }
 
 func (l *ledger) revoked(e *entry) bool {
@@ -121,7 +126,7 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))
 	}
-	if l.locksKeys { // after identify, so that no redelivery follows the delivery that it voids
+	if l.ordersKeys { // after identify, so that no redelivery follows the delivery that it voids
 		l.linkKeys(deliveries)
 	}
 }
@@ -145,7 +150,9 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sen
 		l.acks.remember(e.identity, *v) // a dead connection or a failover can lose an ack without an error
 	}
 	switch {
-	case e.scope.revoked:
+	case e.scope.revoked, e.acking:
+	case l.ordersKeys && isFinal(v.Kind) && !done && e.lease != nil:
+		l.expireEntry(e) // it will run again, so the later messages of its key must too
 	case status == pluginapi.ResultFailed: // the delivery stays unsettled until Read restarts or its lease expires
 	case e.expired:
 		if newer := l.identities[e.identity]; done && isFinal(v.Kind) && newer != nil {
@@ -217,7 +224,7 @@ func (l *ledger) revokeAll(returns bool) {
 	clear(l.leases)
 	clear(l.identities)
 	clear(l.newest)
-	l.unsettled, l.acks = 0, lostAcks{}
+	l.unsettled, l.acks = 0, lostAcks{forgetful: l.acks.forgetful}
 }
 
 func (l *ledger) hasVoids() bool { return len(l.voids)+len(l.expired) > 0 }
@@ -286,6 +293,9 @@ func (l *ledger) expireEntry(e *entry) {
 	if e.released {
 		return
 	}
-	e.expired, e.revokesBefore, l.expired = true, l.revokes, append(l.expired, e)
+	e.expired, e.revokesBefore = true, l.revokes
+	if !e.acking { // otherwise the host is done with it
+		l.expired = append(l.expired, e)
+	}
 	l.expireFollowers(e)
 }

@@ -15,8 +15,8 @@ import (
 
 const (
 	resendInterval = time.Second
-	// maxResends ends the resends of an ack whose handle no longer works. The time without a
-	// session uses none.
+	// maxResends ends the resends of an ack whose handle no longer works, unless its lease does
+	// that. The time without a session uses none.
 	maxResends = 10
 	// minRemembered is at least how many acks are remembered. It is several windows.
 	minRemembered = 1 << 14
@@ -26,19 +26,30 @@ const (
 // ack was lost. Rejects count as acks. It serves only sources with leases, whose handles outlive a
 // session. Other sources redeliver the later messages too.
 //
+// If the source orders keys, another replica may repeat an older message once a lease has ended, and
+// the later ones must then run again. Such an ack lasts only as long as its lease.
+//
 // The mutex of the receiveBuffer guards it.
 type lostAcks struct {
 	unsent []unsentAck // oldest first; bounded because nothing is fetched without a session
 	// recent and older hold the acks that may not have arrived, by Delivery.Identity.
 	recent, older map[string]pluginapi.Verdict
+	forgetful     bool // nothing is remembered
 }
 
 type unsentAck struct {
 	verdict pluginapi.Verdict // with the driver's handle
+	entry   *entry            // nil unless it is acking
+	failed  bool              // it has been sent, and may have arrived
 	resends int
 	counted time.Time // when resends last grew
 	revokes int       // of the ledger; after another revoke, the handle could refer to another message
 }
+
+// NeverAckUnseen passes every redelivery to the host, even if the host has finished its message and
+// only the ack was lost. Use it if the broker can refuse an ack so that a message runs again. OrdersKeys
+// implies it. Call it before Poll.
+func (s *Subscription) NeverAckUnseen() { s.neverAckUnseen = true }
 
 func isFinal(kind core.VerdictKind) bool {
 	return kind == core.VerdictAck || kind == core.VerdictReject
@@ -50,7 +61,7 @@ func worthResending(err error) bool {
 }
 
 func (a *lostAcks) remember(identity string, v pluginapi.Verdict) {
-	if identity == "" {
+	if identity == "" || a.forgetful {
 		return
 	}
 	if a.recent == nil || len(a.recent) == minRemembered {
@@ -74,13 +85,29 @@ func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) 
 	return v, ok
 }
 
-// ackLater takes over the ack of e, which failed with cause. v has the driver's handle.
+// hasUnsent reports whether an ack of a key is waiting.
+func (a *lostAcks) hasUnsent(key string) bool {
+	return key != "" && slices.ContainsFunc(a.unsent, func(u unsentAck) bool { return u.entry.key == key })
+}
+
+// deferAck takes over the ack of e from the host. v has the driver's handle.
+func (l *ledger) deferAck(e *entry, v pluginapi.Verdict) unsentAck {
+	l.acks.remember(e.identity, v)
+	a := unsentAck{verdict: v, revokes: l.revokes}
+	if l.ordersKeys {
+		a.entry, e.acking = e, true
+	}
+	return a
+}
+
+// ackLater queues the ack of e, which failed with cause. v has the driver's handle.
 func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
 	buf.mu.Lock()
 	first := len(buf.ledger.acks.unsent) == 0
 	if !buf.ledger.revoked(e) {
-		buf.ledger.acks.remember(e.identity, v)
-		buf.queueAck(v)
+		a := buf.ledger.deferAck(e, v)
+		a.failed = true
+		buf.queueAck(a)
 	}
 	buf.mu.Unlock()
 	if first {
@@ -89,9 +116,8 @@ func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
 }
 
 // queueAck queues an ack for resendAcks. buf.mu is held.
-func (buf *receiveBuffer) queueAck(v pluginapi.Verdict) {
-	l := &buf.ledger
-	l.acks.unsent = append(l.acks.unsent, unsentAck{verdict: v, revokes: l.revokes})
+func (buf *receiveBuffer) queueAck(a unsentAck) {
+	buf.ledger.acks.unsent = append(buf.ledger.acks.unsent, a)
 	signal(buf.toResend)
 }
 
@@ -104,7 +130,7 @@ func (buf *receiveBuffer) appendUnfinished(deliveries []pluginapi.Delivery) {
 	}
 	for i := range deliveries {
 		if v, finished := buf.ledger.acks.recall(&deliveries[i]); finished {
-			buf.queueAck(v)
+			buf.queueAck(unsentAck{verdict: v, revokes: buf.ledger.revokes})
 		} else {
 			buf.next.Deliveries = append(buf.next.Deliveries, deliveries[i])
 		}
@@ -145,36 +171,62 @@ func (buf *receiveBuffer) sendAcks(ctx context.Context, session *session, acks [
 	}
 	errs := make([]error, len(acks))
 	callSettle(ctx, session, verdicts, func(i int, err error) { errs[i] = err })
+	if abandoned := buf.recordResends(acks, errs); len(abandoned) > 0 {
+		buf.log.Warn("acks failed; expect duplicates", "count", len(abandoned), "error", abandoned[0])
+	}
+}
+
+// recordResends applies the results of sendAcks, and returns the errors of the acks that it gives up.
+func (buf *receiveBuffer) recordResends(acks []unsentAck, errs []error) (abandoned []error) {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	l := &buf.ledger
 	var left []unsentAck
-	var abandoned []error
 	for i, a := range acks {
 		if time.Since(a.counted) >= resendInterval { // every Settle resends too, and must not use them up
 			a.resends++
 			a.counted = time.Now()
 		}
-		if worthResending(errs[i]) && a.resends < maxResends {
+		// Nobody else can have the message within its lease, so a stale resend had arrived before.
+		arrived := errs[i] == nil || a.entry != nil && a.failed && errors.Is(errs[i], ErrStale)
+		switch {
+		case arrived && a.entry != nil:
+			l.finish(a.entry)
+		case arrived:
+		case worthResending(errs[i]) && (a.resends < maxResends || a.entry != nil):
+			a.failed = true
 			left = append(left, a)
-		} else if errs[i] != nil {
+		default:
 			abandoned = append(abandoned, errs[i])
+			if a.entry != nil && a.entry.lease != nil {
+				l.expireEntry(a.entry)
+				signal(buf.toReceive)
+			}
 		}
 	}
-	if len(abandoned) > 0 {
-		buf.log.Warn("acks failed; expect duplicates on other replicas", "count", len(abandoned), "error", abandoned[0])
-	}
 	if len(left) > 0 {
-		buf.update(func() { buf.ledger.acks.unsent = append(left, buf.ledger.acks.unsent...) })
+		l.acks.unsent = append(left, l.acks.unsent...)
 		signal(buf.toResend)
 	}
+	return abandoned
 }
 
 func (buf *receiveBuffer) takeUnsent() []unsentAck {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
-	return buf.ledger.takeUnsent()
+	return buf.takeUnsentLocked()
 }
 
-func (l *ledger) takeUnsent() []unsentAck {
-	acks := l.acks.unsent
+// takeUnsentLocked empties the queue, and returns the acks that may still be sent.
+func (buf *receiveBuffer) takeUnsentLocked() []unsentAck {
+	l := &buf.ledger
+	acks := slices.DeleteFunc(l.acks.unsent, func(a unsentAck) bool { return a.revokes != l.revokes })
 	l.acks.unsent = nil
-	return slices.DeleteFunc(acks, func(a unsentAck) bool { return a.revokes != l.revokes })
+	queued := len(acks)
+	acks = slices.DeleteFunc(acks, func(a unsentAck) bool { return a.entry != nil && !l.stillOwns(a.entry) })
+	if dropped := queued - len(acks); dropped > 0 {
+		buf.log.Warn("acks were not sent within their leases; their messages run again, to keep key order", "count", dropped)
+		signal(buf.toReceive)
+	}
+	return acks
 }

@@ -20,7 +20,8 @@ type reader struct {
 	link         *link
 	registration pluginapi.Registration
 	inspected    core.Capabilities
-	retries      bool // Driver.RetriesReads
+	retries      bool        // Driver.RetriesReads
+	hostSilent   func() bool // see pluginapi.HostSilent
 
 	ctx     context.Context //nolint:containedctx // ends when the subscription closes
 	stop    context.CancelFunc
@@ -125,6 +126,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 		r.buffer, r.openedAt = newReceiveBuffer(sub.Capabilities, r.registration, r.link.log), time.Now()
 		r.confirms = sub.confirm != nil
 		r.buffer.ledger.ordered = sub.restoresOrder()
+		r.buffer.ledger.acks.forgetful = sub.neverAckUnseen || r.buffer.ledger.ordersKeys
 	}
 	r.mu.Unlock()
 	r.buffer.update(func() { clear(r.buffer.leaving) }) // the previous Read may have ended during a handover

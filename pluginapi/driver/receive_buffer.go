@@ -48,6 +48,7 @@ type receiveBuffer struct {
 	paused bool                 // reading is paused at maxUncommitted, and that was logged
 
 	hostPaused bool
+	filledAt   time.Time // when next.Deliveries last stopped being empty
 
 	gap         *gap      // nil unless earlier messages may be missing
 	sharedUntil time.Time // see Subscription.Skipped
@@ -75,7 +76,7 @@ func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slo
 	buf.toFlush = make(chan struct{}, 1)
 	buf.settling = make(callLock, 1)
 	buf.ledger = newLedger(caps, buf.expire)
-	buf.ledger.locksKeys = r.KeepOrder && caps.OrdersKeys && caps.Unsettled == core.UnsettledOnTimeout && caps.Extend
+	buf.ledger.locksKeys = r.KeepOrder && buf.ledger.ordersKeys && caps.Extend
 	buf.leaving = make(map[string]bool)
 	if caps.Ack == core.AckCumulative {
 		buf.maxUncommitted = max(minUncommitted, uncommittedWindows*r.MaxWindow)
@@ -254,6 +255,9 @@ func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
 	}
 	buf.update(func() {
 		first, expired := len(buf.next.Deliveries), len(buf.ledger.expired)
+		if first == 0 {
+			buf.filledAt = time.Now()
+		}
 		buf.appendUnfinished(deliveries)
 		if cap(buf.next.Deliveries) > cap(buf.memory) {
 			buf.memory = buf.next.Deliveries[:0]

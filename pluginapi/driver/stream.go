@@ -47,6 +47,7 @@ func (s *stream) SetPaused(paused bool) { s.buffer.setPaused(paused) }
 func (s *stream) Stats() pluginapi.Stats {
 	stats := pluginapi.Stats{Uncommitted: s.buffer.uncommitted()}
 	if sub := s.current.Load(); sub != nil {
+		stats.Warning, _ = sub.warning.Load().(string)
 		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
 			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.unread+b.unacked, b.unacked, true
 		}
@@ -111,6 +112,9 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 		return
 	}
 	s.buffer.resendAcks(ctx, session) // first, so that a crash cannot leave only the earlier messages unacked
+	if s.buffer.ledger.ordersKeys {
+		s.withholdAcks(vs)
+	}
 	failingSince := cmp.Or(s.failingSince, time.Now())
 	s.failingSince = time.Time{}
 	callSettle(ctx, session, s.verdicts, func(i int, err error) {
@@ -125,6 +129,9 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 
 // callSettle calls Session.Settle, and calls fail for each verdict that has an error.
 func callSettle(ctx context.Context, session *session, verdicts []pluginapi.Verdict, fail func(int, error)) {
+	if len(verdicts) == 0 {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout) // a revoke may be waiting for this call
 	defer cancel()
 	err := callDriver(session.log, "Settle", func() error {

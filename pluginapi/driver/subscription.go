@@ -20,6 +20,8 @@ const (
 	emptyFetchInterval = 5 * time.Millisecond
 	// recoveryTime is how long Poll must last before an idle subscription counts as healthy again.
 	recoveryTime = 500 * time.Millisecond
+	// silencePoll is the time between looks at a host that has gone silent.
+	silencePoll = 250 * time.Millisecond
 	// backlogInterval is the time between requests for the backlog, and the timeout of each.
 	backlogInterval = 5 * time.Second
 	// backlogLifetime is how long a backlog stays known. By then the next request has outlasted its
@@ -50,6 +52,9 @@ type Subscription struct {
 	countUnacked func(context.Context) (int, error)
 	fetchLimit   int
 	ackBatch     int
+
+	neverAckUnseen bool
+	warning        atomic.Value // a string
 
 	onDemand func(wanted bool) error
 	wanted   bool // the last argument of onDemand
@@ -112,6 +117,10 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		}
 		if err := s.setDemand(wanted); err != nil {
 			return err
+		}
+		if r.leased() && r.hostSilent() { // its expired leases make room, which would only be filled again
+			backoff.Sleep(s.ctx, silencePoll)
+			continue
 		}
 		if g := buf.currentGap(); g != nil && wanted {
 			if err := s.searchGap(g, fetch); err != nil {
@@ -192,8 +201,8 @@ func (s *Subscription) setDemand(wanted bool) error {
 // Handle is any value that Settle needs. Set Scope for cumulative acks and for Revoke. With
 // [core.UnsettledOnTimeout], a lease of MaxHold starts now. Set Identity there, so that
 // a redelivery voids the earlier delivery. With Extend, the lease is extended while the delivery
-// waits for room in the host. With OrdersKeys, the broker's lease must have begun at most a tenth
-// of MaxHold ago.
+// waits for room in the host, and with Refunds the delivery is requeued instead. With OrdersKeys, the
+// broker's lease must have begun at most a tenth of MaxHold ago.
 func (s *Subscription) Put(deliveries ...pluginapi.Delivery) { s.reader.buffer.put(deliveries) }
 
 // Revoke voids the deliveries of a scope that the broker is taking away, as in a rebalance.
@@ -248,6 +257,11 @@ func (s *Subscription) Fail(err error) { s.cancel(err) }
 // err clears the problem, and so does a later Read that succeeds. Other subscriptions and
 // publishes are not affected. It may be called from any goroutine.
 func (s *Subscription) SetProblem(err error) { s.reader.setProblem(s, err) }
+
+// SetWarning lists something that is wrong with the source among the host's problems, until it is
+// called with "" or Read ends. The text ends with the fix. Unlike with SetProblem, the host stays ready.
+// It may be called from any goroutine.
+func (s *Subscription) SetWarning(text string) { s.warning.Store(text) }
 
 // Report tells the host of an error that concerns no delivery. Call it only from fetch.
 func (s *Subscription) Report(r pluginapi.Report) { s.reader.buffer.report(r) }
