@@ -18,6 +18,7 @@ type Rules struct {
 	MaxSnoozeTime  time.Duration
 	PublishTimeout time.Duration
 	Journal        bool // a journal keeps local retries
+	LocalRetries   bool // the host counts the attempts, and never leaves giving up to the source
 	RetriesInPlace bool // a message stays unacked between its attempts
 }
 
@@ -38,6 +39,7 @@ type Source struct {
 	DropsOverflow bool          // it discards new messages if the host is slow to take them
 	AckTimeout    time.Duration // 0 if there is none, or if the host extends it
 	MaxDeliveries uint32        // it discards a message after this many; 0 for no limit
+	CountsReturn  bool          // this delivery counts even if it goes back unhandled
 	OwnAddress    bool          // a message can be published to this subscription alone
 }
 

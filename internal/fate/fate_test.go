@@ -54,6 +54,27 @@ func TestFailureIsRetriedUntilALimitGivesItUp(t *testing.T) {
 	}
 }
 
+func TestShutdownStoresAMessageNearTheDeliveryLimitIfTheJournalCanGiveItUp(t *testing.T) {
+	counting := Source{Redelivers: true, MaxDeliveries: 5, CountsReturn: true}
+	for name, tt := range map[string]struct {
+		rules      Rules
+		source     Source
+		deliveries uint32
+		want       Action
+	}{
+		"local retries":          {Rules{Journal: true, LocalRetries: true}, counting, 3, WaitInJournal},
+		"dead letters":           {Rules{Journal: true, DeadLetter: true}, counting, 3, WaitInJournal},
+		"far from the limit":     {Rules{Journal: true, LocalRetries: true}, counting, 2, WaitAtSource},
+		"no journal":             {Rules{LocalRetries: true}, counting, 3, WaitAtSource},
+		"the source gives it up": {Rules{Journal: true}, counting, 3, WaitAtSource},
+		"returning is free":      {Rules{Journal: true, LocalRetries: true}, Source{Redelivers: true, MaxDeliveries: 5}, 3, WaitAtSource},
+	} {
+		if got := Decide(&tt.rules, &tt.source, &Case{Blame: BlameNobody, Leaving: true, Deliveries: tt.deliveries}); got.Action != tt.want {
+			t.Errorf("%s: got %v, want %v", name, got.Action, tt.want)
+		}
+	}
+}
+
 func TestWhereAMessageWaits(t *testing.T) {
 	for name, tt := range map[string]struct {
 		rules  Rules

@@ -24,6 +24,8 @@ func wait(r *Rules, s *Source, c *Case) Fate {
 	switch {
 	case c.Blame == BlameMessage, c.Blame == BlamePermanent:
 		return Fate{}
+	case c.Leaving && s.Redelivers && needsRescue(r, s, c):
+		return Fate{Action: WaitInJournal}
 	case c.Leaving && s.Redelivers: // this ends the wait at once, so no limit applies
 		return Fate{Action: WaitAtSource}
 	case c.Blame == BlameNobody:
@@ -89,10 +91,20 @@ func refuge(r *Rules, s *Source, c *Case) Action {
 	return None
 }
 
+// needsRescue reports whether a few more restarts would make the source discard the message, and the
+// journal can take it. It cannot if only the source has a place for the dead letter.
+func needsRescue(r *Rules, s *Source, c *Case) bool {
+	return s.CountsReturn && hasFewDeliveries(s, c) && r.Journal && (r.LocalRetries || r.DeadLetter)
+}
+
 // nearDeliveryLimit reports whether a few more ack timeouts would make the source discard the
 // message, which a new copy at its own address would prevent.
 func nearDeliveryLimit(s *Source, c *Case) bool {
-	return s.MaxDeliveries > 0 && s.OwnAddress && s.AckTimeout > 0 && uint64(c.Deliveries)+spareDeliveries >= uint64(s.MaxDeliveries)
+	return s.OwnAddress && s.AckTimeout > 0 && hasFewDeliveries(s, c)
+}
+
+func hasFewDeliveries(s *Source, c *Case) bool {
+	return s.MaxDeliveries > 0 && uint64(c.Deliveries)+spareDeliveries >= uint64(s.MaxDeliveries)
 }
 
 // outageDelay returns the delay before the next try, which grows with the wait so far.

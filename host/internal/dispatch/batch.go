@@ -103,6 +103,11 @@ func (w *worker) addToBatch() (took bool) {
 		return false
 	}
 	d.mu.Unlock()
+	if w.job.diverted {
+		w.divert()
+		d.mu.Lock()
+		return true
+	}
 	var result settlement.HandlerResult
 	joins := w.open()
 	if joins {

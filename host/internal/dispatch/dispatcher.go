@@ -128,6 +128,9 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 		return
 	}
 	d.executor.Enter(p)
+	if p == settlement.Draining {
+		d.markRescues()
+	}
 	if p >= settlement.Cancelled {
 		d.cancel()
 		d.executor.Source.ExpireUnwatched()
@@ -230,7 +233,8 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 		return job{}, false
 	}
 	j, ok := d.queue.pop(keys)
-	for ok && d.c.KeepOrder && j.item.Origin != stream.FromPlugin && !j.ownsKey && d.discard(j) { // its line has stopped
+	// An earlier message of its key may have failed in the journal, or gone back to the broker.
+	for ok && d.c.KeepOrder && (j.item.Origin != stream.FromPlugin || j.item.Rescued) && !j.ownsKey && d.discard(j) {
 		d.queue.release(keys)
 		j, ok = d.queue.pop(keys)
 	}
@@ -251,6 +255,7 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 		d.queue.offer(j.key)
 		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}
+	j.diverted = j.diverted || j.item.Rescued
 	if !j.diverted && !j.item.Handled() {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
 		d.breaker.startProbe(s, j.item)

@@ -29,7 +29,8 @@ type job struct {
 	lookup *local.Lookup
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	ownsKey bool
-	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key.
+	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key,
+	// or because it is rescued.
 	diverted bool
 	// nearLimit means that a few more ack timeouts would make the source discard the message.
 	nearLimit bool
@@ -243,6 +244,14 @@ func (q *queue) drop(j job) {
 	} else {
 		q.unref(j.key)
 	}
+}
+
+// each calls visit for every job, in no fixed order.
+func (q *queue) each(visit func(job)) {
+	q.removeFunc(func(j job) bool {
+		visit(j)
+		return false
+	})
 }
 
 func (q *queue) removeFunc(match func(job) bool) {

@@ -83,9 +83,7 @@ func (w *worker) run() {
 	}
 	for w.next() {
 		if w.job.diverted {
-			if !w.s.Divert() {
-				w.s = w.d.executor.Get()
-			}
+			w.divert()
 			continue
 		}
 		var result settlement.HandlerResult
@@ -99,6 +97,13 @@ func (w *worker) run() {
 			w.call = callNone
 		}
 		w.finishCall(&result)
+	}
+}
+
+// divert must be called without the lock.
+func (w *worker) divert() {
+	if !w.s.Divert() {
+		w.s = w.d.executor.Get()
 	}
 }
 

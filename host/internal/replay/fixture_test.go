@@ -97,6 +97,7 @@ func number(id string) int {
 }
 
 func (*fixture) Prepare(*frame.Deliveries) {}
+func (*fixture) ReturnUnstarted()          {}
 func (*fixture) Wake()                     {}
 
 func (f *fixture) Enqueue(items []*stream.Item) {

@@ -40,9 +40,12 @@ func (x ending) finish() (reusable bool) {
 		s.item.GiveBack()
 	}
 	result, isLost := r.classify(&s.decision, s.item != nil && s.item.Returns())
-	if s.item != nil && s.item.Leaving() && (r.interruption != uninterrupted || r.verdict == core.ActRelease || r.final.Kind == core.VerdictRelease) {
-		s.item.LeaveToNextOwner()
-		e.Dispatcher.Sweep(nil)
+	if s.item != nil && (r.interruption != uninterrupted || r.verdict == core.ActRelease || r.final.Kind == core.VerdictRelease) {
+		e.noteHandBack(s.item, s.deliveries)
+		if s.item.Leaving() {
+			s.item.LeaveToNextOwner()
+			e.Dispatcher.Sweep(nil)
+		}
 	}
 	s.recycleItem()
 	e.tally.add(result, isLost)

@@ -146,6 +146,7 @@ type Executor struct {
 	storing   int           // of those, the ones that wait for the write of a local retry
 	tally     tally
 	abandoned Abandoned
+	handBacks handBacks
 	ownership ownershipWatch
 	outages   outageWatch
 	backlogs  backlogs

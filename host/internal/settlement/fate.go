@@ -16,7 +16,7 @@ func (o *Options) rules() fate.Rules {
 	return fate.Rules{
 		MaxAttempts: o.Policy.MaxAttempts, MaxElapsed: o.MaxElapsed, DeadLetter: o.Policy.DeadLetter,
 		MaxSnoozes: o.SnoozeLimit, MaxSnoozeTime: o.SnoozeTotal, PublishTimeout: o.PublishTimeout, Journal: o.Local != nil,
-		RetriesInPlace: o.Policy.Local && o.RetryTo.Local && !o.RetryTo.Store,
+		LocalRetries: o.Policy.Local, RetriesInPlace: o.Policy.Local && o.RetryTo.Local && !o.RetryTo.Store,
 	}
 }
 
@@ -27,7 +27,7 @@ func (a *attempt) fateOf(c fate.Case) fate.Fate {
 	c.Snoozes, c.SnoozeTime = d.Snoozes, a.SnoozeTime
 	source := fate.Source{
 		Redelivers: a.item.Returns(), DropsOverflow: a.e.o.DropsOverflow, AckTimeout: stream.AckTimeout(a.caps),
-		MaxDeliveries: a.caps.MaxDeliveries, OwnAddress: a.caps.Address != "" && !a.caps.FansOut,
+		MaxDeliveries: a.caps.MaxDeliveries, OwnAddress: a.caps.Address != "" && !a.caps.FansOut, CountsReturn: countsReturn(a.item),
 	}
 	switch {
 	case a.stored():

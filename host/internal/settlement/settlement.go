@@ -128,7 +128,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
-// Divert stores a delivery whose key is blocked, without running its handler. If there is no
+// Divert stores a delivery that is rescued or whose key is blocked, without running its handler. If there is no
 // journal, the message goes back to its queue. The result is that of Settle.
 func (s *Settlement) Divert() (reusable bool) {
 	s.Open()
@@ -140,8 +140,11 @@ func (s *Settlement) Divert() (reusable bool) {
 		return false
 	}
 	past := new(stream.Past)
-	if s.caps.Counts == core.CountNone {
+	switch {
+	case s.caps.Counts == core.CountNone:
 		past.Attempts = s.Delivery.Attempt.Copies
+	case !s.e.rules.LocalRetries: // the source has counted its attempts
+		past.Attempts = max(s.Delivery.Number, 1) - 1
 	}
 	return mover{s}.store(past)
 }

@@ -19,7 +19,7 @@ type Phase uint32
 // The phases, in order.
 const (
 	Running   Phase = iota
-	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started
+	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started or stored
 	Cancelled       // handlers' contexts have ended; only a success still counts
 	Closed          // nothing waits any more
 )
@@ -74,6 +74,7 @@ func (e *Executor) noteCancelled(item *stream.Item) {
 // Abandon gives up on all active settlements and returns what shutdown has cut off.
 // Lost is complete only once the lock has been released; see TakeLost.
 func (e *Executor) Abandon() Abandoned {
+	e.warnOfHandBacks()
 	a := e.abandoned
 	e.abandoned = Abandoned{Lost: a.Lost}
 	a.Endpoint, a.Subscription = e.Sender.Endpoint, e.Sender.Subscription
@@ -109,7 +110,7 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 	case item.Leaving():
 		return item.LeftToNextOwner()
 	}
-	return phase == Draining && item.Returns()
+	return phase == Draining && item.Returns() && !e.canRescue(item)
 }
 
 // Discard ends an unwanted item. One that the broker redelivers gets no verdict, which
@@ -125,6 +126,7 @@ func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 		item.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
 	}
 	if !seen {
+		e.noteHandBack(item, item.Delivery().Attempt)
 		if item.Counted() {
 			e.tally.add(result, false)
 		}
@@ -132,7 +134,8 @@ func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 		e.Lock.Notify()
 		return
 	}
-	s := e.Get() // a handler has seen it, so Options.Finished must too
+	e.noteHandBack(item, 0) // at once, because its key is about to be free
+	s := e.Get()            // a handler has seen it, so Options.Finished must too
 	s.Begin(item)
 	e.Lock.After(func() {
 		s.Open()

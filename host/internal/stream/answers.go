@@ -90,8 +90,11 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 			delete(a.stray, id)
 		}
 	case i.extensions > 0:
-		// Answers come in verdict order. A failed extension shows up later, as a Void or
+		// Answers come in verdict order. A stale extension shows up later, as a Void or
 		// a stale verdict.
+		if r.Status == frame.SettleFailed {
+			i.extendAgain()
+		}
 		i.extensions--
 		if i.extensions == 0 && !i.awaited {
 			a.forget(i)

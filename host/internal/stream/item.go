@@ -33,6 +33,8 @@ type Item struct {
 	Past *Past
 	// OrderKey is empty unless the order of its key is kept.
 	OrderKey string
+	// Rescued means that shutdown stores the message, because the source might not deliver it again.
+	Rescued bool
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
@@ -213,7 +215,7 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(core.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
-	i.revoked, i.taken, i.settled = false, false, false
+	i.Rescued, i.revoked, i.taken, i.settled = false, false, false, false
 	c.source.free = append(c.source.free, i)
 }
 

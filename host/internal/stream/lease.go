@@ -17,6 +17,8 @@ const (
 	maxExtensions = 3
 	// earlyShare lets leases that are due within a sixteenth of their length join a batch.
 	earlyShare = 16
+	// retryShare repeats a failed extension after an eighth of the time that is then left.
+	retryShare = 16
 )
 
 // leases is the one timer that extends the leases of all of a source's items, each
@@ -62,6 +64,9 @@ func (s *Source) extendLeases() {
 	if c == nil || c.state != connOpen {
 		return
 	}
+	if first := c.window.first; first != nil && first.Overstays() {
+		c.sink.ReturnUnstarted()
+	}
 	for i := c.window.first; i != nil; i = i.next {
 		if i.extendAt == 0 || !i.credited || s.leases.watchedOnly && i.Watcher == nil {
 			continue
@@ -77,3 +82,23 @@ func (s *Source) extendLeases() {
 		s.extendBy(i.Received.Add(i.extendAt))
 	}
 }
+
+// extendAgain repeats a failed extension soon. The next regular one would come as the lease ends.
+func (i *Item) extendAgain() {
+	i.extendAt = min(i.extendAt, time.Since(i.Received)+extension(i.Caps)/retryShare)
+	i.conn.source.extendBy(i.Received.Add(i.extendAt))
+}
+
+// Overstays reports whether the item has been here for about one lease, and its source refunds
+// deliveries. That is true from its second extension on.
+func (i *Item) Overstays() bool {
+	return i.Caps.Refunds && time.Since(i.Received) > extension(i.Caps)*3/4
+}
+
+// Refundable reports whether Refund may be called, provided that no handler has started the item.
+func (i *Item) Refundable() bool {
+	return i.Caps.Refunds && i.Origin == FromPlugin && i.Past == nil && i.Void() == core.VoidLive
+}
+
+// Refund returns the message to the source, which does not count this delivery.
+func (i *Item) Refund() { i.Settle(frame.VerdictRun{Kind: core.VerdictRequeue, Refund: true}) }

@@ -76,6 +76,8 @@ type Sink interface {
 	// drops the items that the broker will redeliver. It also stops the work on items that
 	// are moving to another replica.
 	Sweep(mark func(*Item))
+	// ReturnUnstarted refunds the items that overstay without having been started.
+	ReturnUnstarted()
 	// Wake reports that a seek or the subscription has ended, or that ownership has changed.
 	Wake()
 }
