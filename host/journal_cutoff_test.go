@@ -25,6 +25,7 @@ type cutOffGroup struct {
 	*memory.Broker
 	first *service
 	cut   blocker
+	away  blocker // cuts off all replicas
 }
 
 func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rules ...host.Rule) *cutOffGroup {
@@ -34,7 +35,7 @@ func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rule
 	})
 	for i := range replicas {
 		s := newService(host.WithJournal(db.Open(fmt.Sprint(i), func(_ context.Context, _ memjournal.Call, transact func()) error {
-			if i == 0 && g.cut.Load() {
+			if i == 0 && g.cut.Load() || g.away.Load() {
 				return errStuck
 			}
 			transact()
@@ -102,6 +103,19 @@ func TestReplicaWithoutItsJournalLeavesTheGroupUntilThatIsStable(t *testing.T) {
 			t.Errorf("not ready after rejoining: %s", health.Reason)
 		}
 	})
+}
+
+func TestReplicasRejoinAtOnceIfNoneKeptWorking(t *testing.T) {
+	// After a short outage, the second to return cannot tell whether the first has kept working.
+	for outage, consumers := range map[time.Duration]int{9 * time.Second: 1, 12 * time.Second: 2, time.Minute: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			g := startCutOffGroup(t, 2, hosttest.Kafka(), host.ByKey(), host.KeepOrder())
+			g.away.Store(true)
+			g.expectAfter(t, outage, 0, 1)
+			g.away.heal()
+			g.expectAfter(t, 2*time.Second, consumers, 1)
+		})
+	}
 }
 
 func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testing.T) {
