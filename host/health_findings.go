@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
@@ -82,6 +83,9 @@ func (f *finder) findInJournal(stored *durable.Status) {
 			lock.HoldsUp = f.subscriptions((*servedSubscription).hasInbox)
 		}
 		f.add(lock)
+	}
+	if stored.Shortage != nil {
+		f.add(diagnosis.Finding{Kind: diagnosis.PoolShort, Detail: stored.Shortage.Error()})
 	}
 	if h.Parked > 0 {
 		f.add(diagnosis.Finding{Kind: diagnosis.Parked, Count: h.Parked, Messages: diagnosis.InParked})
@@ -186,6 +190,9 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	}
 	if h.State == SubscriptionDown && !state.StaysAway {
 		add(diagnosis.Finding{Kind: diagnosis.SubscriptionDown, Since: h.Since, Error: h.Reason})
+	}
+	if warning := s.stream.Stats().GetWarning(); warning != "" {
+		add(diagnosis.Finding{Kind: diagnosis.SourceWarning, Detail: errtext.Screenful(warning)})
 	}
 	if h.Paused {
 		add(diagnosis.Finding{Kind: diagnosis.Paused})

@@ -63,10 +63,9 @@ func (a admin) changeNamed(ctx context.Context, s stored.Selection, change named
 		statement, c := a.namedStatement(s, after, change)
 		var changed, found int
 		if err := a.read(ctx, func() error {
-			return a.d.transact(ctx, 0, func(b *pgx.Batch) {
+			return a.d.transactDurably(ctx, 0, func(b *pgx.Batch) {
 				b.Queue(stablePlans)
 				b.Queue(statement, c.args...).QueryRow(scanInto(&changed, &found, scanText(&after)))
-				b.Queue(awaitStandby)
 			})
 		}); err != nil {
 			return total, err

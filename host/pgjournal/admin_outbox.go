@@ -230,10 +230,9 @@ func redirected(message []byte, name string) []byte {
 
 // changeOutbox runs an UPDATE or DELETE, and returns the number of its rows.
 func (a admin) changeOutbox(ctx context.Context, statement string, c *condition) (n int, err error) {
-	if err := a.d.transact(ctx, 0, func(b *pgx.Batch) {
+	if err := a.d.transactDurably(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(stablePlans)
 		b.Queue("WITH changed AS ("+statement+" RETURNING 1) SELECT count(*) FROM changed", c.args...).QueryRow(scanInto(&n))
-		b.Queue(awaitStandby)
 	}); err != nil {
 		return 0, a.d.wrapError(err)
 	}

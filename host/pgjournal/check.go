@@ -29,11 +29,12 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 	var pid, version int
 	var replication replication
 	var counters observation
+	var cachesIDs bool
 	if err := j.db.transact(ctx, 0, func(b *pgx.Batch) {
 		j.db.readReplicas(b, &live)
 		replication.read(b)
 		observe(b, &counters, false)
-		b.Queue("SELECT max(version) FROM longshore.migrations").QueryRow(scanInto(&version))
+		b.Queue("SELECT max(version), " + outboxCachesIDs + " FROM longshore.migrations").QueryRow(scanInto(&version, &cachesIDs))
 		queueEach(b, `SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND usesysid IS NOT NULL AND coalesce(backend_xmin, backend_xid) IS NOT NULL
 			AND (xact_start < now() - $1::interval OR greatest(age(backend_xmin), age(backend_xid)) > $2) AND pid <> pg_backend_pid()
 			ORDER BY age(backend_xid) DESC NULLS LAST, xact_start LIMIT 1`, []any{oldTransaction, oldTransactionAge}, []any{&pid}, func() {
@@ -46,10 +47,14 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 	if warning := replication.warning(); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	if version < len(migrations) {
+	switch {
+	case cachesIDs:
+		warnings = append(warnings, "the outbox's sequence has a CACHE above 1, so its messages can overtake each other, and a backup slows it down: "+
+			`run "ALTER SEQUENCE longshore.outbox_id_seq CACHE 1" as its owner`)
+	case version < len(migrations):
 		warnings = append(warnings, fmt.Sprintf(`the schema has version %d, but the latest is %d, and scheduling a message by name needs version 4: `+
 			`run "longshore journal migrate", or start the service with migrations on, as the owner of the tables`, version, len(migrations)))
-	} else if counters.epoch == (outboxEpoch{}) {
+	case counters.epoch == (outboxEpoch{}):
 		warnings = append(warnings, "this role cannot read the outbox's sequences, so a backup slows the outbox down: "+
 			`run "GRANT SELECT ON SEQUENCE longshore.outbox_id_seq, longshore.outbox_moves TO PUBLIC" as their owner`)
 	}

@@ -14,28 +14,30 @@ import (
 
 // sweepInterval is how often a replica releases entries that the database shows as
 // claimed by it, but that it has no record of. Such claims arise when a claim commits
-// although its call failed, or when a failover undoes a release.
+// although its call failed, when a failover undoes a release, or when the fence refuses a result.
 const sweepInterval = 5 * time.Second
 
 const clearClaim = "owner = NULL, lease = NULL"
 
 // claims tracks the entries that the host has claimed and has not yet written a result
-// for. database.writeLock guards the map.
+// for. database.writeLock guards all but nextSweep.
 type claims struct {
 	byID      map[int64]claim
+	server    int64                     // the server start of the latest claim
 	nextSweep atomic.Pointer[time.Time] // nil until the first claim
 }
 
 type claim struct {
-	owner int64 // this replica's ID when it made the claim; the ID changes after a takeover
+	owner  int64 // this replica's ID when it made the claim; the ID changes after a takeover
+	server int64 // see serverStartSQL
 	// writeFailed means that writing the entry's result returned an error. The write
 	// may have committed anyway, and the host will repeat it.
 	writeFailed bool
 }
 
 // fence keeps a write from changing entries that belong to another replica. A write may
-// change an entry that this replica has claimed and still owns. It may also change an
-// unclaimed entry, unless this replica has lost a claim on it.
+// change an entry that this replica has claimed under this server start, and still owns. It may also
+// change an unclaimed entry, unless this replica has lost a claim on it.
 type fence struct {
 	service string
 	owner   int64
@@ -45,7 +47,7 @@ type fence struct {
 
 // fenceCondition matches the entries that a write may change. Its four parameters come
 // from fence.args.
-const fenceCondition = "service = $1 AND id = ANY($2) AND CASE WHEN id = ANY($3) THEN owner = $4 ELSE owner IS NULL END"
+const fenceCondition = "service = $1 AND id = ANY($2) AND CASE WHEN id = ANY($3) THEN owner = $4 AND " + sameServerSQL + " ELSE owner IS NULL END"
 
 func (f *fence) args(ids []string, more ...any) []any {
 	allowed, claimed := []int64{}, []int64{}
@@ -53,7 +55,7 @@ func (f *fence) args(ids []string, more ...any) []any {
 		f.seenIDs = append(f.seenIDs, id)
 		if c, ok := f.claims.byID[id]; !ok {
 			allowed = append(allowed, id)
-		} else if c.owner == f.owner {
+		} else if c.owner == f.owner && c.server == f.claims.server {
 			allowed, claimed = append(allowed, id), append(claimed, id)
 		}
 	}
@@ -83,10 +85,14 @@ func (j *Journal) withWriteLock(ctx context.Context, f func(owner int64) error) 
 func (j *Journal) writeFenced(ctx context.Context, queue func(b *pgx.Batch, f *fence)) error {
 	return j.withWriteLock(ctx, func(owner int64) error {
 		f := &fence{service: j.db.service, owner: owner, claims: &j.claims}
-		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) { queue(b, f) })
+		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
+			compareServerStart(b, j.claims.server)
+			queue(b, f)
+		})
 		for _, id := range f.seenIDs {
 			if c, ok := j.claims.byID[id]; ok && err != nil {
-				j.claims.byID[id] = claim{c.owner, true}
+				c.writeFailed = true
+				j.claims.byID[id] = c
 			} else {
 				delete(j.claims.byID, id)
 			}
@@ -95,13 +101,14 @@ func (j *Journal) writeFenced(ctx context.Context, queue func(b *pgx.Batch, f *f
 	})
 }
 
-func (c *claims) add(owner int64, ids []int64) {
+func (c *claims) add(owner, server int64, ids []int64) {
+	c.server = server
 	if c.byID == nil {
 		c.byID = make(map[int64]claim)
 		c.nextSweep.CompareAndSwap(nil, new(time.Now().Add(sweepInterval)))
 	}
 	for _, id := range ids {
-		c.byID[id] = claim{owner: owner}
+		c.byID[id] = claim{owner: owner, server: server}
 	}
 }
 
@@ -138,6 +145,7 @@ func (j *Journal) claimEntries(ctx context.Context, commit claimCommit, query st
 	d := j.db
 	err = j.withWriteLock(ctx, func(owner int64) error {
 		var ids, damaged []int64
+		var server int64
 		for {
 			err := d.transactLocked(ctx, owner, func(b *pgx.Batch) {
 				if commit == mayBeLost {
@@ -147,6 +155,7 @@ func (j *Journal) claimEntries(ctx context.Context, commit claimCommit, query st
 					parkDamaged(b, owner, ids, damaged)
 				}
 				b.Queue(query, args(owner)...).QueryRow(scanInto(&ids))
+				readServerStart(b, &server)
 			})
 			if err == nil {
 				taken, damaged, err = d.readClaimed(ctx, ids)
@@ -156,7 +165,7 @@ func (j *Journal) claimEntries(ctx context.Context, commit claimCommit, query st
 				return err
 			}
 			if len(damaged) == 0 {
-				j.claims.add(owner, ids)
+				j.claims.add(owner, server, ids)
 				return nil
 			}
 		}

@@ -112,6 +112,20 @@ func (d *database) transact(ctx context.Context, owner int64, queue func(b *pgx.
 
 const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2), pg_advisory_xact_lock_shared($3)"
 
+// transactDurably is like transact, for a commit that must survive a crash or a failover. It waits
+// for a synchronous standby even if nothing changes. asyncCommit overrides all of that.
+func (d *database) transactDurably(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
+	return d.transact(ctx, owner, func(b *pgx.Batch) {
+		b.Queue("SELECT " + flushCommit)
+		queue(b)
+		b.Queue(awaitStandby)
+	})
+}
+
+// flushCommit makes a transaction wait for the disk even if synchronous_commit is off. It adds no wait
+// for a standby, which may have been absent for a long time without anybody noticing.
+const flushCommit = "set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'local'), true)"
+
 // asyncCommit lets a transaction commit without waiting for the disk.
 const asyncCommit = "SELECT set_config('synchronous_commit', 'off', true)"
 

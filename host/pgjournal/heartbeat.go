@@ -46,11 +46,10 @@ func (s sharedStore) View() *shared.View { return s.j.replica.view.Load() }
 // SetPaused implements shared.Membership.
 func (s sharedStore) SetPaused(ctx context.Context, at core.Destination, paused bool) error {
 	r, d := s.j.replica, s.j.db
-	if err := d.transact(ctx, 0, func(b *pgx.Batch) {
+	if err := d.transactDurably(ctx, 0, func(b *pgx.Batch) {
 		b.Queue(`INSERT INTO longshore.pauses AS p (service, hash, endpoint, subscription, paused) VALUES ($1, $2, $3, $4, $5)
 			ON CONFLICT (service, hash) DO UPDATE SET paused = $5, version = p.version + 1`,
 			d.service, hash(at.Endpoint, at.Name), []byte(at.Endpoint), []byte(at.Name), paused)
-		b.Queue(awaitStandby)
 	}); err != nil {
 		return d.wrapError(err)
 	}
@@ -73,6 +72,7 @@ func (r *replica) heartbeat(ctx context.Context) error {
 			view, err = r.renew(ctx, owner)
 		}
 	}
+	r.db.inbox.onHeartbeat(err == nil, err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded))
 	if err != nil {
 		view, r.lastFailureAt = new(*old), time.Now()
 		view.Err = r.db.wrapError(err)

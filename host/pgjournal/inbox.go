@@ -81,6 +81,8 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 		return nil, err
 	}
 	t := &inboxTx{db: d, replica: s.j.replica, conn: conn, raw: conn.Conn().PgConn(), tag: newTxTag(), found: make(map[string]bool, len(marks))}
+	t.pooled.socket = t.raw.Conn()
+	d.inbox.pooler.add(&t.pooled)
 	d.locks.begin(t.tag)
 	forgetTxErrors(t.raw)
 	var b pgx.Batch
@@ -94,6 +96,7 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	t.handler = handlerTx{Tx: results.Tx(), conn: conn.Conn()}
 	err = d.inbox.check(conn.Conn(), results.Close())
 	if err == nil {
+		t.pooled.begun.Store(true)
 		return t, nil
 	}
 	t.Rollback()
@@ -147,7 +150,7 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 // written to the WAL, so a duplicate's commit waits until a synchronous standby has the mark.
 const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
-	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `) setup
+	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + flushCommit + `) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"

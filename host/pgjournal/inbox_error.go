@@ -85,6 +85,9 @@ func (t *inboxTx) explain(step string, err error) error {
 	if err == nil {
 		return nil
 	}
+	if t.pooled.evicted.Load() {
+		return unavailableError{errEvicted}
+	}
 	if e := exceededTimeout(t.raw); e != nil {
 		return fmt.Errorf("the database ended the inbox transaction: %w: make the handler faster, or raise %s", e, timeoutBySQLState[e.Code])
 	}

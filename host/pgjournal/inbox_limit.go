@@ -30,8 +30,8 @@ func (d *database) limitInbox(ctx context.Context) {
 		return conn.QueryRow(ctx, countFreeConnections, int64(conn.PgConn().PID())).Scan(&free)
 	})
 	switch {
-	case errors.Is(err, pgx.ErrNoRows): // behind a pooler, only refusals show the limit
-		p.setLimit(p.currentLimit() + 1)
+	case errors.Is(err, pgx.ErrNoRows): // behind a pooler, only refusals and waits show the limit
+		p.growBehindPooler()
 	case err == nil && (free <= 0 || p.isLimited()):
 		p.setLimit(p.fairShare(free))
 	}

@@ -23,6 +23,8 @@ type inboxPool struct {
 	sqlDB     *sqlDB
 	slots     chan struct{} // has an element for each connection in use, and for each withdrawn slot
 	waited    atomic.Bool   // a transaction found no free slot since takeShortage
+	waiting   atomic.Int32  // the transactions that wait for a slot now
+	pooler    pooler
 
 	mu        sync.Mutex
 	limit     int // at least 1
@@ -81,6 +83,8 @@ func (p *inboxPool) takeSlot(ctx context.Context) error {
 	default:
 	}
 	p.waited.Store(true)
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
 	select {
 	case p.slots <- struct{}{}:
 		return nil
@@ -157,12 +161,15 @@ func (p *inboxPool) shortage() error {
 	if !p.isLimited() {
 		return nil
 	}
+	if p.pooler.present.Load() {
+		return fmt.Errorf("the connection pooler is short of connections, so the inbox uses only %d of its %d: %s", p.currentLimit(), cap(p.slots), poolerFix)
+	}
 	return fmt.Errorf("the database is short of connections, so the inbox uses only %d of its %d: %s", p.currentLimit(), cap(p.slots), connectionLimitFix)
 }
 
 // takeShortage is like shortage, but returns nil unless a transaction has waited since its last call.
 func (p *inboxPool) takeShortage() error {
-	if !p.waited.Swap(false) {
+	if !p.waited.Swap(false) && p.waiting.Load() == 0 {
 		return nil
 	}
 	return p.shortage()

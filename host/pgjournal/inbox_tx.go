@@ -70,6 +70,7 @@ type inboxTx struct {
 	conn    *stdlib.Conn   // nil once it is released
 	raw     *pgconn.PgConn // of conn
 	tag     txTag
+	pooled  pooledTx
 	handler handlerTx
 	sql     sqlHandle
 	found   map[string]bool // by hash
@@ -129,6 +130,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 }
 
 func (t *inboxTx) release() {
+	t.db.inbox.pooler.remove(&t.pooled)
 	t.db.locks.end(t.tag)
 	t.db.abandoned.addIfBroken(t.tag, t.raw)
 	t.db.inbox.release(t.conn)

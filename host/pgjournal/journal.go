@@ -22,6 +22,7 @@ type Journal struct {
 	replica   *replica
 	cursors   laneCursors
 	claims    claims
+	replayed  sync.Map // the server start under which each unrecorded letter of a replay was read, by ID
 	closeOnce sync.Once
 
 	repeating atomic.Bool // the latest WriteLocal failed
@@ -63,7 +64,11 @@ func Open(ctx context.Context, pool *pgxpool.Pool, service string, opts ...Optio
 	if err != nil {
 		return nil, err
 	}
-	if err := db.prepare(ctx, !o.noMigration); err != nil {
+	err = db.prepare(ctx, !o.noMigration)
+	if err == nil {
+		err = db.detectPooler(ctx)
+	}
+	if err != nil {
 		db.close()
 		return nil, db.wrapError(err)
 	}

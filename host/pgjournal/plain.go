@@ -18,14 +18,15 @@ import (
 
 // Store implements [host.Journal].
 func (j *Journal) Store(ctx context.Context, c host.Copy, delay time.Duration) (string, error) {
-	var id int64
+	var id, server int64
 	err := j.withWriteLock(ctx, func(owner int64) error {
 		err := j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
 			dedups := j.db.insertCopies(b, copyRows([]host.JournalEntry{{Copy: c, Due: time.Now().Add(delay)}}))
 			b.Queue("UPDATE longshore.entries SET owner = (SELECT $2::int WHERE "+isLiveSQL("$2")+"), lease = due WHERE dedup = $1 RETURNING id", dedups[0], owner).QueryRow(scanInto(&id))
+			readServerStart(b, &server)
 		})
 		if err == nil {
-			j.claims.add(owner, []int64{id})
+			j.claims.add(owner, server, []int64{id})
 		}
 		return err
 	})

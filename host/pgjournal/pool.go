@@ -117,7 +117,7 @@ func (p *pool) runTx(ctx context.Context, f func(pgx.Tx) error) error {
 			if err := f(tx); err != nil {
 				return err
 			}
-			_, err := tx.Exec(ctx, awaitStandby)
+			_, err := tx.Exec(ctx, awaitStandby+", "+flushCommit)
 			return err
 		})
 	})

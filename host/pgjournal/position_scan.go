@@ -24,11 +24,14 @@ const (
 	auditRest     = 500
 )
 
-// readCounters returns no row if the schema is older than version 4, or its grants were lost.
-const readCounters = `SELECT (extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint,
+// readCounters returns no row if the schema is older than version 4, or its grants were lost. Nor
+// does it if sessions cache IDs, which then say nothing about the order of the inserts.
+const readCounters = "SELECT " + serverStartSQL + `,
 	coalesce(pg_sequence_last_value(moves), 0), coalesce(pg_sequence_last_value(ids), 0)
 FROM to_regclass('longshore.outbox_id_seq') ids, to_regclass('longshore.outbox_moves') moves
-WHERE has_sequence_privilege(ids, 'SELECT') AND has_sequence_privilege(moves, 'SELECT')`
+WHERE has_sequence_privilege(ids, 'SELECT') AND has_sequence_privilege(moves, 'SELECT') AND NOT ` + outboxCachesIDs
+
+const outboxCachesIDs = "EXISTS (SELECT FROM pg_sequence WHERE seqrelid = to_regclass('longshore.outbox_id_seq') AND seqcache > 1)"
 
 // readWriters lists the transactions that may still add to the outbox, including prepared ones.
 // An insert takes its lock before it draws an ID, but may get its transaction ID only afterwards. A

@@ -28,6 +28,8 @@ const firstMessages = `, LATERAL (
 	FROM (SELECT id, due, message ` + aboveFloor + ` LIMIT $3) first
 ) m WHERE before < $4 ORDER BY l.lane, m.id`
 
+const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + serverStartSQL + ")"
+
 const aboveFloor = "FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane AND id > l.floor ORDER BY id"
 
 // readNextLanes reads up to $7 lanes after $5 that are not in $6, without a position. It skips from
@@ -40,11 +42,11 @@ WITH RECURSIVE lanes (lane) AS (
 	SELECT (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane > l.lane ORDER BY lane LIMIT 1)
 	FROM lanes l WHERE l.lane IS NOT NULL
 )
-SELECT l.lane, m.id, m.due, m.message
+SELECT ` + outgoingColumns + `
 FROM (SELECT lane, 0 AS floor FROM lanes WHERE lane > $5 AND lane NOT IN (SELECT unnest((SELECT $6::bigint[]))) LIMIT $7) l` + firstMessages
 
 // readGivenLanes reads the first $7 of the lanes in $5 that are not empty. $6 has their floors.
-const readGivenLanes = `SELECT l.lane, m.id, m.due, m.message FROM (
+const readGivenLanes = "SELECT " + outgoingColumns + ` FROM (
 	SELECT lane, floor FROM unnest($5::bigint[], $6::bigint[]) WITH ORDINALITY l (lane, floor, place)
 	WHERE (SELECT id ` + aboveFloor + ` LIMIT 1) IS NOT NULL ORDER BY place LIMIT $7
 ) l` + firstMessages
@@ -146,17 +148,18 @@ func firstIDs(asked []laneID, found [][]shared.Outgoing, n int) map[laneID]int64
 func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]shared.Outgoing, query string, selection ...any) {
 	var (
 		lane, id int64
+		server   int64
 		due      *int64
 		message  []byte
 	)
 	args := append([]any{d.service, []byte(endpoint), shared.MaxLaneMessages, shared.MaxLaneBytes}, selection...)
-	queueEach(b, query, args, []any{&lane, &id, &due, &message}, func() {
+	queueEach(b, query, args, []any{&lane, &id, &due, &message, &server}, func() {
 		lanes := *into
 		if len(lanes) == 0 || lanes[len(lanes)-1][0].Lane != lane {
 			lanes = append(lanes, nil)
 		}
 		o := d.decodeOutgoing(message, due)
-		o.ID, o.Lane, o.Endpoint = id, lane, endpoint
+		o.ID, o.Lane, o.Server, o.Endpoint = id, lane, server, endpoint
 		lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		*into = lanes
 	})
@@ -188,16 +191,18 @@ func entryOf(o *shared.Outgoing) host.JournalEntry {
 }
 
 // SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that
-// the next relay starts after the commit.
+// the next relay starts after the commit. It keeps messages that were read under another server start.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
 	var (
 		endpoints  [][]byte
 		lanes, ids []int64
+		servers    []int64
 		copies     []host.JournalEntry
 	)
 	for i := range done {
 		o := &done[i]
 		endpoints, lanes, ids = append(endpoints, []byte(o.Endpoint)), append(lanes, o.Lane), append(ids, o.ID)
+		servers = append(servers, o.Server)
 		if !o.Due.IsZero() {
 			copies = append(copies, entryOf(o))
 		}
@@ -209,9 +214,9 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 		d.insertCopies(b, copyRows(copies))
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
-			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[]) d (endpoint, lane, id)
-			WHERE d.endpoint = ANY(ARRAY(SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $5 AND endpoint = ANY($2) FOR SHARE))))`,
-			d.service, endpoints, lanes, ids, owner)
+			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[], $6::bigint[]) d (endpoint, lane, id, server)
+			WHERE d.server = (SELECT `+serverStartSQL+`) AND d.endpoint = ANY(ARRAY(SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $5 AND endpoint = ANY($2) FOR SHARE))))`,
+			d.service, endpoints, lanes, ids, owner, servers)
 	}
 	if len(copies) > 0 {
 		return s.j.writeUnfenced(ctx, settle)

@@ -54,6 +54,9 @@ func (j *Journal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
 			b.Queue("UPDATE longshore.queues SET replayer = NULL WHERE id = ANY($1) AND replayer = $2", toRelease, owner)
 		})
 	}
+	if err == nil && !hasReplays {
+		j.replayed.Clear()
+	}
 	if err != nil || !hasReplays {
 		return nil, err
 	}
@@ -65,6 +68,10 @@ func (j *Journal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
 // returned. It returns no letters if the replay has moved to another replica.
 func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int) (letters []dlq.Letter, err error) {
 	owner, err := j.replica.ownerID(ctx)
+	var server int64
+	if err == nil {
+		err = j.db.wrapError(j.db.transact(ctx, 0, func(b *pgx.Batch) { readServerStart(b, &server) }))
+	}
 	for err == nil && len(letters) == 0 {
 		where := j.db.newCondition(mayReplay, "replay = (SELECT id FROM longshore.replays WHERE id = $2 AND ended IS NULL) AND id + 0 > $4")
 		where.args = append(where.args, stored.ParseID(id), owner, stored.ParseID(after))
@@ -76,6 +83,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 		for i := range page {
 			if l := &page[i]; l.Err == nil {
 				letters = append(letters, l.Letter)
+				j.replayed.Store(l.ID, server)
 			} else {
 				damaged = append(damaged, l.Letter)
 			}
@@ -90,7 +98,8 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 	return letters, nil
 }
 
-// RecordReplay implements [dlq.Store]. It does nothing if the replay has moved to another replica.
+// RecordReplay implements [dlq.Store]. It does nothing if the replay has moved to another replica. A
+// letter that has succeeded stays in the replay if the server has started again since it was read.
 func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (err error) {
 	failed, rows := latestByID(p.Failed, func(l *dlq.Letter) (string, []any) {
 		details, jsonErr := json.Marshal(l.Details)
@@ -102,29 +111,56 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 	if err != nil {
 		return j.db.wrapError(err)
 	}
-	return j.withWriteLock(ctx, func(owner int64) error {
+	succeeded, server := j.readUnderLatestServer(p.Succeeded)
+	err = j.withWriteLock(ctx, func(owner int64) error {
 		args := func(more ...any) []any { return slices.Concat([]any{j.db.service, stored.ParseID(id), owner}, more) }
 		return j.db.transactLocked(ctx, owner, func(b *pgx.Batch) {
 			// Evaluate mayReplay once, for all statements below. A takeover can mark
 			// the replica dead between two of them.
 			b.Queue("SELECT set_config('longshore.may_replay', coalesce("+mayReplay+", false)::text, true)", args()...)
 			const allowed = "current_setting('longshore.may_replay')::bool AND service = $1"
-			replay, succeeded := args()[:2:2], stored.ParseIDs(p.Succeeded)
+			compareServerStart(b, server)
+			mayRemove, replay := sameServerSQL, args()[:2:2]
+			if server == 0 {
+				mayRemove = "TRUE"
+			}
 			if c := p.Checkpoint; c != nil {
 				b.Queue("UPDATE longshore.replays SET starts = $3, failed_in_a_row = $4, waiting = $5, due = $6, error = $7 WHERE id = $2 AND "+allowed,
 					append(replay, c.Starts, c.FailedInARow, p.Waiting, j.db.toDBNanos(p.Due), []byte(p.Error))...)
 			}
 			b.Queue(`UPDATE longshore.replays SET (succeeded, failed, pending) = (
-				SELECT succeeded + count(*) FILTER (WHERE id = ANY($3)), failed + count(*) FILTER (WHERE id = ANY($4)), pending - count(*) FILTER (WHERE id = ANY($4))
+				SELECT succeeded + count(*) FILTER (WHERE id = ANY($3) AND `+mayRemove+`), failed + count(*) FILTER (WHERE id = ANY($4)), pending - count(*) FILTER (WHERE id = ANY($4))
 				FROM longshore.letters WHERE id = ANY($3::bigint[] || $4::bigint[]) AND replay + 0 = $2) WHERE id = $2 AND `+allowed, append(replay, succeeded, stored.ParseIDs(failed))...)
 			queueRows(b, "UPDATE longshore.letters SET replay = nullif(replay, $2), error = u.error, details = u.details, group_id = "+groupIDSQL+`
 				FROM unnest($3::bigint[], $4::bytea[], $5::bytea[], $6::bytea[]) u (letter, pattern, error, details) WHERE id = letter AND id = ANY($3) AND `+allowed, rows, replay...)
-			b.Queue("DELETE FROM longshore.letters WHERE id = ANY($2) AND "+allowed, j.db.service, succeeded)
+			b.Queue("DELETE FROM longshore.letters WHERE id = ANY($2) AND "+mayRemove+" AND "+allowed, j.db.service, succeeded)
 			if p.Stop != "" {
 				b.Queue(endReplay+" AND "+allowed, append(replay, string(dlq.ReplayStopped), []byte(p.Stop))...)
 			}
 		})
 	})
+	if err == nil {
+		for _, id := range slices.Concat(p.Succeeded, failed) {
+			j.replayed.Delete(id)
+		}
+	}
+	return err
+}
+
+// readUnderLatestServer returns the server start under which the last of some letters was read, and
+// leaves out those that were read under another. It is 0 if ReadReplay has returned none of them.
+func (j *Journal) readUnderLatestServer(letters []string) (ids []int64, server int64) {
+	var kept []string
+	for _, id := range slices.Backward(letters) {
+		start, known := j.replayed.Load(id)
+		if known && server == 0 {
+			server = start.(int64)
+		}
+		if !known || start == server {
+			kept = append(kept, id)
+		}
+	}
+	return stored.ParseIDs(kept), server
 }
 
 const endReplay = "UPDATE longshore.replays SET ended = $3, reason = $4 WHERE service = $1 AND id = $2 AND state = 'running'"

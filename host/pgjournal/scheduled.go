@@ -78,7 +78,7 @@ func explainMissingSchedule(err error) error {
 func (s scheduleStore) Write(ctx context.Context, changes []schedule.Change) ([]bool, error) {
 	d, found := s.j.db, make([]bool, len(changes))
 	err := d.scheduleLock.with(ctx, func() error {
-		return d.transact(ctx, s.j.replica.view.Load().Lease.Owner, func(b *pgx.Batch) {
+		return d.transactDurably(ctx, s.j.replica.view.Load().Lease.Owner, func(b *pgx.Batch) {
 			b.Queue(briefLockWait)
 			for i, c := range changes {
 				if c.Message != nil {
@@ -87,7 +87,6 @@ func (s scheduleStore) Write(ctx context.Context, changes []schedule.Change) ([]
 					b.Queue(cancelScheduled, d.service, []byte(c.Name)).QueryRow(scanInto(&found[i]))
 				}
 			}
-			b.Queue(awaitStandby)
 		})
 	})
 	if isLockTimeout(err) || isConflict(err) {

@@ -46,13 +46,12 @@ func (d *database) lockMessages(b *pgx.Batch) {
 
 func (d *database) messagesLock() int64 { return hash("messages", d.service) }
 
-// transactLocked is like transact, but calls lockMessages first, and waits for a synchronous
-// standby even if nothing changes. The caller must hold d.writeLock.
+// transactLocked is like transactDurably, but calls lockMessages first. The caller must hold
+// d.writeLock.
 func (d *database) transactLocked(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
-	return d.transact(ctx, owner, func(b *pgx.Batch) {
+	return d.transactDurably(ctx, owner, func(b *pgx.Batch) {
 		d.lockMessages(b)
 		queue(b)
-		b.Queue(awaitStandby)
 	})
 }
 

@@ -53,6 +53,15 @@ func describePool(f *Finding) text {
 	}
 }
 
+// Detail is the shortage, with its fix.
+func describePoolShort(f *Finding) text {
+	return text{
+		headline: "Inbox handlers wait for database connections",
+		impact:   "Fewer handlers run at once. Their messages are safe, and use no attempts.",
+		advice:   sentence(cmp.Or(f.Detail, "raise the database's connection limit")),
+	}
+}
+
 // Detail is the work that waits.
 func describeJournalStalled(f *Finding) text {
 	return text{

@@ -78,6 +78,15 @@ func describeSubscriptionDown(f *Finding) text {
 	}
 }
 
+// Detail is the transport's warning, with its fix.
+func describeSourceWarning(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("The source of subscription %s needs attention", name(f.Subscription)),
+		impact:   "The subscription keeps reading.",
+		advice:   sentence(cmp.Or(f.Detail, "read the transport's log")),
+	}
+}
+
 func describeRegistry(f *Finding) text {
 	return text{
 		headline: "The schema registry is unavailable",

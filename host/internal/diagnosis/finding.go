@@ -38,6 +38,8 @@ const (
 	Blocked          Kind = "blocked"
 	Unacked          Kind = "unacked"
 	Discarded        Kind = "discarded"
+	PoolShort        Kind = "pool_short"
+	SourceWarning    Kind = "source"
 	Parked           Kind = "parked"
 	Orphaned         Kind = "orphaned"
 	KeysHeld         Kind = "keys_held"

@@ -122,7 +122,7 @@ func (m *membership) logDepartures(current *shared.View) {
 func (m *membership) logOverlooked(current *shared.View) {
 	if current.Overlooked > 0 {
 		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "outbox messages were found behind the relay's position, and may arrive after newer ones",
-			"messages", current.Overlooked, "fix", "let PostgreSQL assign their IDs, and keep the sequence's CACHE at 1")
+			"messages", current.Overlooked, "fix", "let PostgreSQL assign their IDs")
 	}
 }
 

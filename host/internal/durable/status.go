@@ -34,6 +34,7 @@ type Status struct {
 
 	TableBytes map[string]int64 // see shared.View; it must not be modified
 	Lock       *shared.LockWait // likewise
+	Shortage   error            // see shared.View
 }
 
 // Status returns a snapshot, without I/O.
@@ -66,6 +67,9 @@ func (r *Runtime) Status() Status {
 func (s *Status) addView(view *shared.View) {
 	s.Replicas, s.Self, s.viewFailed = view.Replicas, view.Lease.Owner, view.Err != nil
 	s.TableBytes, s.Lock = view.TableBytes, view.Lock
+	if view.Err == nil {
+		s.Shortage = view.Shortage
+	}
 	for endpoint, n := range view.Outbox {
 		if hasEndpoint(view, endpoint) {
 			s.Outbox += n

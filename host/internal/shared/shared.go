@@ -175,6 +175,7 @@ func KeyOf(m *core.Message) string { return m.Headers.Value("partition-key") }
 // Outgoing is a message in the outbox.
 type Outgoing struct {
 	ID, Lane int64 // assigned by the store
+	Server   int64 // identifies the start of the database server that it was read from
 	Endpoint string
 	Out      frame.Outgoing
 	Due      time.Time // zero unless it is delayed or parked

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// After a pooler has run out, the inbox grows by one step in each interval. The interval doubles each
+// time that it runs out again, because each time costs some handlers their work.
+const (
+	firstGrowthInterval = 15 * time.Second
+	maxGrowthInterval   = 4 * time.Minute
+)
+
+const poolerFix = "enlarge its pool (default_pool_size in PgBouncer), or lower Workers"
+
+var errEvicted = errors.New("the connection pooler ran out of server connections, so this transaction gave up its own")
+
+// pooler shares the server connections of a pooler, such as PgBouncer. That refuses nothing when they
+// run out, but makes every client wait. The heartbeats would starve, and all handlers be cancelled.
+type pooler struct {
+	present atomic.Bool
+
+	mu       sync.Mutex
+	open     []*pooledTx   // oldest first
+	suspects bool          // the latest heartbeat timed out, and the inbox made room
+	interval time.Duration // 0 unless the pooler has run out
+	growAt   time.Time
+}
+
+// pooledTx is an inbox transaction that has a server connection, or waits for one.
+type pooledTx struct {
+	socket         net.Conn
+	begun, evicted atomic.Bool
+}
+
+// detectPooler relies on the made-up process IDs that a pooler gives its clients.
+func (d *database) detectPooler(ctx context.Context) error {
+	return d.pool.use(ctx, func(conn *pgx.Conn) error {
+		var present bool
+		err := conn.QueryRow(ctx, "SELECT pg_backend_pid() <> $1::bigint", int64(conn.PgConn().PID())).Scan(&present)
+		d.inbox.pooler.present.Store(present)
+		return err
+	})
+}
+
+func (p *pooler) add(t *pooledTx) {
+	if p.present.Load() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.open = append(p.open, t)
+	}
+}
+
+func (p *pooler) remove(t *pooledTx) {
+	if p.present.Load() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.open = slices.DeleteFunc(p.open, func(other *pooledTx) bool { return other == t })
+	}
+}
+
+// onHeartbeat makes room after a heartbeat has timed out. The pooler was the cause if the next succeeds.
+func (p *inboxPool) onHeartbeat(succeeded, timedOut bool) {
+	s := &p.pooler
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.suspects && succeeded {
+		s.interval = min(max(2*s.interval, firstGrowthInterval), maxGrowthInterval)
+		s.growAt = time.Now().Add(s.interval)
+	}
+	s.suspects = timedOut && len(s.open) > 0
+	if s.suspects {
+		p.evict()
+	}
+}
+
+// evict ends the newest quarter of the transactions, and those that wait ahead of the next heartbeat.
+// The pooler's lock is held.
+func (p *inboxPool) evict() {
+	s := &p.pooler
+	kept := slices.DeleteFunc(slices.Clone(s.open), func(t *pooledTx) bool { return !t.begun.Load() })
+	limit := min(max(len(kept)*3/4, 1), p.currentLimit())
+	p.setLimit(limit)
+	kept = kept[:min(limit, len(kept))]
+	for _, t := range s.open {
+		if !slices.Contains(kept, t) {
+			t.evicted.Store(true)
+			_ = t.socket.Close() // it may be closed already
+		}
+	}
+	s.open = kept
+}
+
+// growBehindPooler raises the limit by one step, if that is due.
+func (p *inboxPool) growBehindPooler() {
+	s := &p.pooler
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case time.Now().Before(s.growAt):
+	case !p.isLimited():
+		s.interval = 0
+	default:
+		limit := p.currentLimit()
+		p.setLimit(limit + max(limit/4, 1))
+		s.growAt = time.Now().Add(s.interval)
+	}
+}
