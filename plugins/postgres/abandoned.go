@@ -16,14 +16,30 @@ const abandonedQuery = `SELECT ARRAY(
 		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
-// FindDestination warns of the topic's abandoned groups, which keep every message. Every topic exists.
+// FindDestination warns of a sequence that hides messages, and of the topic's abandoned groups, which
+// keep every message. Every topic exists.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
-	return s.findAbandoned(ctx, to.Name)
+	return s.checkTopic(ctx, to.Name)
 }
 
 // FindSource is like FindDestination.
 func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
-	return s.findAbandoned(ctx, source.Name)
+	return s.checkTopic(ctx, source.Name)
+}
+
+func (s *session) checkTopic(ctx context.Context, topic string) error {
+	if !s.schema.current.Load() {
+		return nil
+	}
+	switch cachesIDs, hasHidden, err := s.db.audit(ctx, "g.topic = $1", topic); {
+	case err != nil:
+		return fmt.Errorf("look for hidden messages: %w", err)
+	case cachesIDs:
+		return &pluginapi.Finding{Warning: true, Message: cacheWarning, Fix: cacheFix}
+	case hasHidden:
+		return &pluginapi.Finding{Warning: true, Message: resetWarning, Fix: resetFix}
+	}
+	return s.findAbandoned(ctx, topic)
 }
 
 func (s *session) logAbandoned(ctx context.Context) {
@@ -34,9 +50,6 @@ func (s *session) logAbandoned(ctx context.Context) {
 
 // findAbandoned returns a *pluginapi.Finding if there are abandoned groups.
 func (s *session) findAbandoned(ctx context.Context, topic string) error {
-	if !s.schema.current.Load() {
-		return nil
-	}
 	var groups []string
 	if err := s.db.call(ctx, abandonedQuery, []any{topic}, &groups); err != nil {
 		return fmt.Errorf("look for abandoned groups: %w", err)

@@ -134,14 +134,23 @@ func (db *database) use(ctx context.Context, f func(context.Context, *pgx.Conn) 
 	return db.convert(err)
 }
 
-// call runs a query of one row in its own transaction, and scans the row into results. The whole
-// transaction is one message of the protocol, so it never waits for the client while it holds locks.
+// call runs a query of one row in its own transaction, and scans the row into results.
 func (db *database) call(ctx context.Context, query string, args []any, results ...any) error {
+	return db.transact(ctx, func(b *pgx.Batch) { queueRow(b, query, args, results...) })
+}
+
+// transact runs the statements that queue adds. The whole transaction is one message of the
+// protocol, so it never waits for the client while it holds locks.
+func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error {
 	batch := new(pgx.Batch)
 	batch.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	batch.Queue("SET LOCAL lock_timeout = '" + lockTimeout + "'")
-	batch.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
+	queue(batch)
 	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return conn.SendBatch(ctx, batch).Close() })
+}
+
+func queueRow(b *pgx.Batch, query string, args []any, results ...any) {
+	b.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
 }
 
 func requireWritable(ctx context.Context, conn *pgconn.PgConn) error {

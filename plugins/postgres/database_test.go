@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	pgtest "github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -57,6 +58,30 @@ func TestFailoverLosesNoConfirmedMessage(t *testing.T) {
 				sub.ack(deliveries)
 			}
 		})
+	}
+}
+
+func TestMessageRunsAgainIfItsAckReachesAnotherServer(t *testing.T) {
+	t.Parallel()
+	for _, keepOrder := range []bool{false, true} {
+		primary, standby := pgtest.NewPair(t)
+		f := fixtureAt(t, pgtest.PairURL(primary, standby))
+		var rules []host.Rule
+		if keepOrder {
+			rules = []host.Rule{host.ByKey(), host.KeepOrder()}
+		}
+		promoted := make(chan struct{})
+		s := f.serve(options{Group: "g", Lease: longLease}, func(*host.Message[[]byte]) error {
+			<-promoted
+			return nil
+		}, rules...)
+		f.produce("1")
+		s.AwaitStarted(1)
+		primary.Stop()
+		standby.Promote(t)
+		close(promoted)
+		servicetest.Expect(t, "second run", s.AwaitRuns(1), "t 1 1")
+		fixtureAt(t, standby.URL("postgres")).awaitRows("SELECT count(*) FROM messages", "(0)")
 	}
 }
 

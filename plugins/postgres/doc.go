@@ -28,7 +28,7 @@
 // Keys are compared by a 64-bit hash, so two keys can, very rarely, wait for each other.
 //
 // The plugin's publishes wait for the disk even if synchronous_commit is off, because a confirmed
-// message must survive a crash. The SQL function uses the setting of its caller.
+// message must survive a crash. So does the creation of a group. The SQL functions use the setting of their caller.
 //
 // Every call has a timeout, so libpq's keepalive settings in the URL are ignored. So are gsslib,
 // gssdelegation, load_balance_hosts, sslcompression and pgx's pool settings.

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
@@ -44,15 +46,17 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.pollInterval, wake: make(chan struct{}, 1)}
 	defer s.listener.watch(r)()
 
-	var rejoining sync.WaitGroup
-	defer rejoining.Wait() // Poll ends ctx
-	rejoining.Go(func() {
+	var background sync.WaitGroup
+	defer background.Wait() // Poll ends ctx
+	background.Go(func() { s.auditCursor(ctx, r) })
+	background.Go(func() {
 		for sleep(ctx, rejoinInterval, nil) {
 			if _, err := s.join(ctx, g, true); err != nil && ctx.Err() == nil {
 				s.log.Warn("could not record that the group is in use", "topic", g.topic, "group", g.name, "error", err)
 			}
 		}
 	})
+	sub.NeverAckUnseen() // see settleQuery
 	sub.OnSplitBacklog(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error {
 		if g.temporary {
@@ -73,7 +77,11 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 func (s *session) join(ctx context.Context, g group, existed bool) (id int32, err error) {
 	var created, isFirst bool
 	const query = "SELECT * FROM longshore_queue.join_group($1, $2, $3)"
-	if err := s.db.call(ctx, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst); err != nil {
+	if err := s.db.transact(ctx, func(b *pgx.Batch) {
+		// A new group that a crash undid would miss the messages until it is created again.
+		b.Queue("SELECT set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'local'), true)")
+		queueRow(b, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst)
+	}); err != nil {
 		return 0, fmt.Errorf("join the group %q: %w", g.name, err)
 	}
 	log := s.log.With("topic", g.topic, "group", g.name)

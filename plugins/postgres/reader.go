@@ -39,13 +39,20 @@ type reader struct {
 
 // handle identifies one delivery. It stays valid through a reconnect.
 type handle struct {
-	group   int32
+	origin
 	message int64
 	token   int64 // of the claim
 }
 
+// origin is where a claim was made.
+type origin struct {
+	group  int32
+	server int64 // see serverStartSQL
+}
+
 // claimed is the result of the SQL function claim.
 type claimed struct {
+	origin
 	token     int64
 	ids       []int64
 	attempts  []uint32
@@ -70,9 +77,9 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 // claim leases messages and passes them to the driver. more means that another claim may find some.
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
-	c, began := claimed{token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
-	const query = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5)"
-	err = r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, c.token, r.lease}, &c.ids, &c.locations, &c.attempts, &more)
+	c, began := claimed{origin: origin{group: r.group}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
+	const query = "SELECT *, " + serverStartSQL + " FROM longshore_queue.claim($1, $2, $3, $4, $5)"
+	err = r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, c.token, r.lease}, &c.ids, &c.locations, &c.attempts, &more, &c.server)
 	if err != nil || len(c.ids) == 0 {
 		return false, more, err
 	}
@@ -99,7 +106,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 		payload     []byte
 	)
 	add := func() {
-		h, attempt := handle{r.group, c.ids[count], c.token}, c.attempts[count]
+		h, attempt := handle{c.origin, c.ids[count], c.token}, c.attempts[count]
 		count++
 		if !publishedAt.Valid { // somebody has deleted the message, and its delivery must not block its key
 			others = append(others, change{h, actionAck, 0})
@@ -121,7 +128,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 		return err
 	})
 	for _, id := range c.ids[count:] {
-		others = append(others, change{handle{r.group, id, c.token}, actionUndo, 0})
+		others = append(others, change{handle{c.origin, id, c.token}, actionUndo, 0})
 	}
 	r.averageSize = bytes / int64(max(len(deliveries), 1))
 	return deliveries, others, err
@@ -134,10 +141,13 @@ func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) []p
 		changes[i] = change{d.Handle.(handle), actionExtend, r.lease}
 	}
 	held, _ := r.db.settle(ctx, changes) // after an error, the leases expire
-	return slices.DeleteFunc(deliveries, func(d pluginapi.Delivery) bool { return !held[d.Handle.(handle)] })
+	return slices.DeleteFunc(deliveries, func(d pluginapi.Delivery) bool {
+		_, isHeld := held[d.Handle.(handle)]
+		return !isHeld
+	})
 }
 
-// handBack makes deliveries due at once. Their attempts stay used, because a handler may have left them.
+// handBack makes deliveries due at once. Their attempts stay used, because a handler has left them.
 func (r *reader) handBack(ctx context.Context, handles []any) error {
 	changes := make([]change, len(handles))
 	for i, h := range handles {

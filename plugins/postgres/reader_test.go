@@ -43,6 +43,15 @@ func TestLargeMessagesStayWithinTheByteWindowWithoutUsingAttempts(t *testing.T) 
 	}
 }
 
+func TestShutdownRefundsTheAttemptsOfUnstartedMessagesOnly(t *testing.T) {
+	f := newFixture(t)
+	sub := f.subscribe(f.connect(), options{Group: "g"})
+	f.produce("left", "unstarted")
+	sub.Subscription.(pluginapi.Releaser).Release([]any{sub.take(2)[0].Handle})
+	sub.Subscription.(pluginapi.Finisher).Finish(t.Context(), nil)
+	f.db.expectRows("SELECT attempt, lease FROM deliveries ORDER BY message_id", "(1,) (0,)")
+}
+
 func TestDeletedMessageDoesNotComeBackOrBlockOthers(t *testing.T) {
 	f := newFixture(t)
 	q := newQueue(f.db, "t")

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -17,8 +18,15 @@ const (
 	actionAck     = "a"
 	actionExtend  = "e"
 	actionRequeue = "r"
-	actionUndo    = "u" // requeues a message that the host never got, and refunds the attempt
+	actionUndo    = "u" // requeues a message that no handler has failed, and refunds the attempt
 )
+
+// serverStartSQL identifies one start of one server.
+const serverStartSQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint"
+
+var errOtherServer = &core.Fault{
+	Code: core.FaultConflict, Message: "PostgreSQL has restarted or failed over since the message was fetched, so it runs again at no cost in attempts",
+}
 
 // change is a verdict for one delivery.
 type change struct {
@@ -34,56 +42,70 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		switch v.Kind {
 		case core.VerdictRequeue:
 			changes[i].action, changes[i].after = actionRequeue, v.Delay
+			if v.Refund {
+				changes[i].action = actionUndo
+			}
 		case core.VerdictExtend:
 			changes[i].action, changes[i].after = actionExtend, v.Hold
 		default:
 		}
 	}
-	applied, err := s.db.settle(ctx, changes)
-	if err == nil {
-		err = driver.ErrStale
-	}
+	results, err := s.db.settle(ctx, changes)
 	for i, c := range changes {
-		if !applied[c.handle] {
-			fail(i, err)
+		result, held := results[c.handle]
+		if !held {
+			result = cmp.Or(err, driver.ErrStale)
+		}
+		if c.action == actionAck || !held {
+			fail(i, result)
 		}
 	}
 	// An ack can release a key, and a requeue can be due at once.
 	group := changes[len(changes)-1].group
-	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action == actionRequeue && c.after == 0 })
+	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action != actionAck && c.after == 0 })
 	s.listener.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
 }
 
-// settle applies changes, and returns the deliveries whose leases were still held.
-func (db *database) settle(ctx context.Context, changes []change) (applied map[handle]bool, err error) {
-	applied = make(map[handle]bool, len(changes))
+// settle applies changes, and returns a result for each delivery whose lease was still held. That is
+// nil or errOtherServer.
+func (db *database) settle(ctx context.Context, changes []change) (results map[handle]error, err error) {
+	results = make(map[handle]error, len(changes))
 	for len(changes) > 0 {
-		// The group differs only after it was removed and created again.
+		// The origin differs only after a restart, or after the group was removed and created again.
 		n := min(len(changes), maxClaim)
-		if other := slices.IndexFunc(changes[:n], func(c change) bool { return c.group != changes[0].group }); other > 0 {
+		if other := slices.IndexFunc(changes[:n], func(c change) bool { return c.origin != changes[0].origin }); other > 0 {
 			n = other
 		}
-		if err := db.settleBatch(ctx, changes[:n], applied); err != nil && !hasCode(err, core.FaultNotFound) {
-			return applied, err
+		if err := db.settleBatch(ctx, changes[:n], results); err != nil && !hasCode(err, core.FaultNotFound) {
+			return results, err
 		}
 		changes = changes[n:]
 	}
-	return applied, nil
+	return results, nil
 }
 
-func (db *database) settleBatch(ctx context.Context, changes []change, applied map[handle]bool) error {
+// settleQuery turns acks into undos unless the server has the start $6. A failover to an asynchronous
+// standby may have undone the work that they stand for.
+const settleQuery = `SELECT longshore_queue.settle($1, $2, $3, CASE WHEN same THEN $4::"char"[] ELSE array_replace($4::"char"[], 'a', 'u') END, $5), same
+	FROM (SELECT ` + serverStartSQL + ` = $6 AS same) server`
+
+func (db *database) settleBatch(ctx context.Context, changes []change, results map[handle]error) error {
 	n := len(changes)
 	ids, tokens, microseconds, actions := make([]int64, n), make([]int64, n), make([]int64, n), make([]string, n)
 	for i, c := range changes {
 		ids[i], tokens[i], microseconds[i], actions[i] = c.message, c.token, c.after.Microseconds(), c.action
 	}
 	var indexes []int
-	const query = "SELECT longshore_queue.settle($1, $2, $3, $4, $5)"
-	if err := db.call(ctx, query, []any{changes[0].group, ids, tokens, actions, microseconds}, &indexes); err != nil {
+	var sameServer bool
+	if err := db.call(ctx, settleQuery, []any{changes[0].group, ids, tokens, actions, microseconds, changes[0].server}, &indexes, &sameServer); err != nil {
 		return err
 	}
 	for _, i := range indexes {
-		applied[changes[i-1].handle] = true
+		c := changes[i-1]
+		results[c.handle] = nil
+		if c.action == actionAck && !sameServer {
+			results[c.handle] = errOtherServer
+		}
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func New() pluginapi.Transport {
 	capabilities := core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
 		Unsettled: core.UnsettledOnTimeout, MaxHold: maxLease, Extend: true,
-		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true, OrdersKeys: true,
+		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true, OrdersKeys: true, Refunds: true,
 	}
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
