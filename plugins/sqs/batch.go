@@ -41,26 +41,36 @@ func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []e
 	return slices.Concat(errs...)
 }
 
-// nextRound splits the first entries into batches that have no order key in common.
+// nextRound splits the first entries into batches.
 func nextRound[E entry](entries []E, batchBytes int) (batches [][]E) {
-	busy := make(map[string]bool)
-	mustWait := func(e E) bool { return e.orderKey() != "" && busy[e.orderKey()] }
 	for total := 0; len(entries) > 0 && len(batches) < maxConcurrent && total < maxConcurrentBytes; {
 		n, bytes := 1, entries[0].size()
 		for ; n < min(len(entries), maxEntries) && bytes+entries[n].size() <= batchBytes; n++ {
 			bytes += entries[n].size()
-		}
-		if slices.ContainsFunc(entries[:n], mustWait) {
-			break
-		}
-		for _, e := range entries[:n] {
-			busy[e.orderKey()] = true
 		}
 		batches = append(batches, entries[:n])
 		entries = entries[n:]
 		total += bytes
 	}
 	return batches
+}
+
+// turns returns the indexes of entries, in lists that have each order key at most once. A list must
+// wait for the one before, because AWS can refuse one entry of a request and accept the next.
+func turns[E entry](entries []E) (lists [][]int) {
+	seen := make(map[string]int)
+	for i, e := range entries {
+		turn := 0
+		if key := e.orderKey(); key != "" {
+			turn = seen[key]
+			seen[key]++
+		}
+		if turn == len(lists) {
+			lists = append(lists, nil)
+		}
+		lists[turn] = append(lists[turn], i)
+	}
+	return lists
 }
 
 // results holds the error of each entry of a batch, whose ID is its index.

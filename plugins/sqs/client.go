@@ -7,6 +7,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -23,6 +24,7 @@ type client struct {
 	sns       *sns.Client
 	region    string
 	transport *http.Transport
+	refusal   atomic.Pointer[loginError] // set once AWS has refused the credentials
 
 	mu   sync.Mutex
 	urls map[address]string

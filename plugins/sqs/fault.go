@@ -70,7 +70,9 @@ func (r request) convert(err error) error {
 	inOwnRegion := r.to.region == r.client.region
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		if inOwnRegion && refusesLogin(e.ErrorCode()) {
-			return loginError(fmt.Sprintf("AWS refused the credentials: %s: %s; check them and the clock", e.ErrorCode(), firstLine(e.ErrorMessage())))
+			refusal := loginError(fmt.Sprintf("AWS refused the credentials: %s: %s; check them and the clock", e.ErrorCode(), firstLine(e.ErrorMessage())))
+			r.client.refusal.Store(&refusal)
+			return refusal
 		}
 		return r.fault(e.ErrorCode(), e.ErrorMessage(), !r.attempts.lastUnsure)
 	}

@@ -28,6 +28,7 @@ const (
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
 	groupAttribute = types.MessageSystemAttributeNameMessageGroupId
+	movedAttribute = types.MessageSystemAttributeNameDeadLetterQueueSourceArn
 	sentAttribute  = types.MessageSystemAttributeNameSentTimestamp
 )
 
@@ -131,7 +132,7 @@ func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 		VisibilityTimeout:           seconds(r.sub.Capabilities.MaxHold),
 		WaitTimeSeconds:             seconds(wait),
 		MessageAttributeNames:       []string{"All"},
-		MessageSystemAttributeNames: []types.MessageSystemAttributeName{countAttribute, groupAttribute, sentAttribute},
+		MessageSystemAttributeNames: []types.MessageSystemAttributeName{countAttribute, groupAttribute, movedAttribute, sentAttribute},
 	}
 	if r.queue.isFIFO() {
 		in.ReceiveRequestAttemptId = new(rand.Text()) // after a broken connection, the SDK's retry gets the same messages
@@ -152,6 +153,9 @@ func (r *reader) delivery(received *types.Message, polledAt time.Time) pluginapi
 	}
 	count, _ := strconv.ParseUint(received.Attributes[string(countAttribute)], 10, 32)
 	d := pluginapi.Delivery{Handle: h, Identity: []byte(h.id), Attempt: uint32(max(count, 1)), Carry: m.carry()}
+	if received.Attributes[string(movedAttribute)] != "" {
+		d.Attempt = r.session.counts.attempt(h.id, d.Attempt)
+	}
 	d.Message, d.Undecodable = m.decode(r.queue)
 	d.Message.Name = r.sub.Name
 	if millis, err := strconv.ParseInt(received.Attributes[string(sentAttribute)], 10, 64); err == nil {

@@ -176,6 +176,33 @@ func TestFailedEntryOfADeleteIsSentAgain(t *testing.T) {
 	servicetest.Expect(t, "second request", s.await(deleteAction, 2).changes(), "a")
 }
 
+func TestLaterMessageOfAGroupIsDeletedOnlyAfterTheEarlierOne(t *testing.T) {
+	s := newStub(t)
+	sub := s.subscribe("q.fifo", time.Hour)
+	s.on(deleteAction, func(c call) any {
+		s.on(deleteAction, nil)
+		return failEntries(map[string]string{"a": "InternalError"})(c)
+	})
+	group := object{"MessageGroupId": "k"}
+	s.messages <- []object{{"MessageId": "a", "ReceiptHandle": "a", "Attributes": group}, {"MessageId": "b", "ReceiptHandle": "b", "Attributes": group}}
+	deliveries := s.receive(sub)
+	sub.Settle(t.Context(), []pluginapi.Verdict{{Handle: deliveries[0].Handle, Kind: core.VerdictAck}, {Handle: deliveries[1].Handle, Kind: core.VerdictAck}})
+	for i, want := range []string{"a", "a", "b"} {
+		servicetest.Expect(t, "deleted", s.await(deleteAction, i+1).changes(), want)
+	}
+}
+
+func TestAttemptsInADeadLetterQueueLeaveOutTheReceivesOfTheFirstQueue(t *testing.T) {
+	s := newStub(t)
+	sub := s.subscribe("q", time.Hour)
+	var got []string
+	for _, m := range []struct{ id, receives, from string }{{"moved", "31", "arn"}, {"moved", "32", "arn"}, {"sent", "31", ""}} {
+		s.messages <- []object{{"MessageId": m.id, "Attributes": object{"ApproximateReceiveCount": m.receives, "DeadLetterQueueSourceArn": m.from}}}
+		got = append(got, fmt.Sprint(s.receive(sub)[0].Attempt))
+	}
+	servicetest.Expect(t, "attempts", got, "1", "2", "31")
+}
+
 func TestRejectDeletesOnlyWhatReachedTheDeadLetterQueue(t *testing.T) {
 	s := newStub(t)
 	s.setRedrivePolicy("5")

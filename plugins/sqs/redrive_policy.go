@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// safeReceives lets a prefetched message pass through several replicas during a deploy.
-const safeReceives = 5
+// safeReceives lets a prefetched message pass through several replicas in each of several deploys.
+const safeReceives = 10
 
 // redrivePolicy is zero if the queue has none.
 type redrivePolicy struct {

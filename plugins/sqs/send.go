@@ -24,11 +24,20 @@ func (m *message) orderKey() string {
 // refuses the rest, so that they neither overtake nor wait for one timeout after another.
 func (c *client) sendAll(ctx context.Context, to address, messages []*message, report func(i int, err error)) {
 	send := func(batch []*message) []error { return c.sendBatch(ctx, to, batch) }
-	for next := 0; next < len(messages); {
-		errs := sendRound(messages[next:], to.requestBytes(), send)
-		for _, err := range refuseRest(errs, len(messages)-next) {
-			report(next, err)
-			next++
+	lists := turns(messages)
+	order := slices.Concat(lists...)
+	for _, list := range lists {
+		turn := make([]*message, len(list))
+		for k, i := range list {
+			turn[k] = messages[i]
+		}
+		for len(turn) > 0 && len(order) > 0 {
+			errs := sendRound(turn, to.requestBytes(), send)
+			turn = turn[len(errs):]
+			for _, err := range refuseRest(errs, len(order)) {
+				report(order[0], err)
+				order = order[1:]
+			}
 		}
 	}
 }

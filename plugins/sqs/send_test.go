@@ -10,11 +10,13 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -107,21 +109,64 @@ func TestOnlyAnOutageOfSQSBreaksTheEndpoint(t *testing.T) {
 	servicetest.Expect(t, "queue", s.publish(conn, "q", "a"), broken)
 }
 
-func TestLaterBatchesOfAGroupAreNotSentAfterAFailure(t *testing.T) {
+func TestLaterMessagesOfAGroupAreNotSentAfterAFailure(t *testing.T) {
 	s := newStub(t)
-	s.on(sendAction, failEntries(map[string]string{"j": "InternalError"}))
-	got := s.publish(s.connect(), "q.fifo", strings.Split("abcdefghijk", "")...)
-	servicetest.Expect(t, "last receipts", got[8:], confirmed, unknown, refused(core.FaultUnavailable))
-	if n := len(s.seen(sendAction)); n != 1 {
-		t.Errorf("got %d requests, want 1", n)
+	s.on(sendAction, failEntries(map[string]string{"b": "InternalError"}))
+	got := s.publish(s.connect(), "q.fifo", "a", "b", "c")
+	servicetest.Expect(t, "receipts", got, confirmed, unknown, refused(core.FaultUnavailable))
+	if n := len(s.seen(sendAction)); n != 2 {
+		t.Errorf("got %d requests, want 2", n)
+	}
+}
+
+func TestHandlersPublishesOfOneKeyKeepTheirOrderThroughAFailedEntry(t *testing.T) {
+	t.Parallel()
+	s := newStub(t)
+	var failed atomic.Bool
+	stored := make(chan string, 10)
+	s.on(sendAction, func(c call) any {
+		codes := make(map[string]string)
+		for _, e := range c.Entries {
+			if e.MessageBody == "1" && !failed.Swap(true) {
+				codes["1"] = "InternalError"
+			} else {
+				stored <- e.MessageBody
+			}
+		}
+		return failEntries(codes)(c)
+	})
+	service := servicetest.New(t)
+	aws := service.Endpoint("aws", host.Plugin{InProcess: New()}, s.settings)
+	out := host.To[[]byte](service.Host, aws.To("out.fifo"))
+	service.Handle(aws.Subscription("in.fifo"), func(m *host.Message[[]byte]) (err error) {
+		for _, payload := range []string{"0", "1", "2", "3"} {
+			err = errors.Join(err, out.PublishWith(m, []byte(payload), host.WithKey("k")))
+		}
+		return err
+	}, host.ByKey(), host.KeepOrder(), host.Publishes(out))
+	service.Start()
+	defer service.Stop()
+	s.offer("a")
+	service.AwaitRuns(1)
+	var got []string
+	for range 4 {
+		got = append(got, waittest.Receive(t, stored))
+	}
+	servicetest.Expect(t, "stored", got, "0", "1", "2", "3")
+}
+
+func TestGroupsShareRequestsButTakeTurnsWithThemselves(t *testing.T) {
+	var messages []*message
+	for _, group := range "aabca" {
+		messages = append(messages, &message{group: string(group), dedupID: "id"})
+	}
+	if got := fmt.Sprint(turns(append(messages, &message{}, &message{}))); got != "[[0 2 3 5 6] [1] [4]]" {
+		t.Errorf("got %s", got)
 	}
 }
 
 func TestRoundsStayWithinTheLimitsOfARequest(t *testing.T) {
 	sized := func(n, bytes int) []*message { return slices.Repeat([]*message{{body: strings.Repeat("x", bytes)}}, n) }
-	grouped := func(n int, group string) []*message {
-		return slices.Repeat([]*message{{group: group, dedupID: "id"}}, n)
-	}
 	for name, tt := range map[string]struct {
 		to       address
 		messages []*message
@@ -131,7 +176,6 @@ func TestRoundsStayWithinTheLimitsOfARequest(t *testing.T) {
 		"16 requests":        {address{}, sized(200, 1), slices.Repeat([]int{10}, 16)},
 		"1 MiB to a queue":   {address{}, append(sized(2, 524_288), sized(1, 1)...), []int{2, 1}},
 		"256 KiB to a topic": {address{isTopic: true}, append(sized(2, 131_072), sized(1, 1)...), []int{2, 1}},
-		"a group waits":      {address{}, slices.Concat(grouped(10, "a"), grouped(10, "b"), grouped(1, "a")), []int{10, 10}},
 	} {
 		var got []int
 		for _, batch := range nextRound(tt.messages, tt.to.requestBytes()) {

@@ -23,6 +23,7 @@ type session struct {
 	*publisher
 
 	client *client
+	counts redrivenCounts
 	log    *slog.Logger
 	open   context.Context //nolint:containedctx // ends at Close
 	stop   context.CancelFunc
@@ -52,6 +53,15 @@ func (s *session) probe(ctx context.Context) error {
 		return &core.Fault{Code: core.FaultDenied, Message: err.Error()}
 	}
 	return err
+}
+
+// Ping makes no request. It has the credentials reloaded after any refusal, even one of a verdict,
+// whose error does not end the session.
+func (s *session) Ping(context.Context) error {
+	if refusal := s.client.refusal.Load(); refusal != nil {
+		return *refusal
+	}
+	return nil
 }
 
 func (s *session) FindDestination(ctx context.Context, target pluginapi.Target) error {

@@ -108,21 +108,39 @@ func TestDialNeedsNoPermission(t *testing.T) {
 	check(t, err)
 }
 
-func TestExpiredCredentialsAreReadAgain(t *testing.T) {
+// withCredentialsFile makes the stub's settings use a file. replace writes new credentials to it,
+// and has an action refuse the old ones.
+func withCredentialsFile(t *testing.T) (s *stub, replace func(action string)) {
 	const file = "[default]\naws_secret_access_key = s\naws_access_key_id = "
 	path := setFile(t, "AWS_SHARED_CREDENTIALS_FILE", file+"old")
-	s := newStub(t)
+	s = newStub(t)
 	t.Setenv("AWS_REGION", "us-east-1")
 	s.settings = settings.Settings{Endpoint: s.settings.Endpoint}
+	return s, func(action string) {
+		check(t, os.WriteFile(path, []byte(file+"new"), 0o600))
+		s.on(action, func(c call) any {
+			if strings.Contains(c.request.Header.Get("Authorization"), "=new/") {
+				return s.succeed(c)
+			}
+			return apiError{403, "ExpiredToken"}
+		})
+	}
+}
+
+func TestExpiredCredentialsAreReadAgain(t *testing.T) {
+	s, replace := withCredentialsFile(t)
 	conn := s.connect()
-	check(t, os.WriteFile(path, []byte(file+"new"), 0o600))
-	s.on(sendAction, func(c call) any {
-		if strings.Contains(c.request.Header.Get("Authorization"), "=new/") {
-			return s.succeed(c)
-		}
-		return apiError{403, "ExpiredToken"}
-	})
+	replace(sendAction)
 	waittest.Until(t, "a publish succeeds", func() bool { return s.publish(conn, "q", "a")[0] == confirmed })
+}
+
+func TestRefusedExtensionReloadsTheCredentialsWithoutAPoll(t *testing.T) {
+	s, replace := withCredentialsFile(t)
+	sub := s.subscribe("q", time.Hour)
+	s.offer("a")
+	extend := []pluginapi.Verdict{{Handle: s.receive(sub)[0].Handle, Kind: core.VerdictExtend, Hold: time.Minute}}
+	replace(hideAction)
+	waittest.Until(t, "an extension succeeds", func() bool { return sub.Settle(t.Context(), extend)[0].Status == pluginapi.ResultDone })
 }
 
 func TestTLSUsesTheCABundleAndHTTP1(t *testing.T) {
@@ -161,12 +179,12 @@ func TestDoctorChecksTheRedrivePolicy(t *testing.T) {
 	source.KeepsDeadLetters = true
 	check(t, finder.FindSource(t.Context(), source))
 	source.Attempts = 5
-	s.setRedrivePolicy(`"5"`)
+	s.setRedrivePolicy(`"10"`)
 	check(t, finder.FindSource(t.Context(), source))
 	s.setRedrivePolicy("4")
 	expectError(t, finder.FindSource(t.Context(), source), "limit of 5 is above")
 	source.Attempts = 0
-	expectError(t, finder.FindSource(t.Context(), source), "raise it to at least 5")
+	expectError(t, finder.FindSource(t.Context(), source), "raise it to at least 10")
 }
 
 func registration(t testing.TB, name string, lease time.Duration) pluginapi.Registration {

@@ -18,16 +18,19 @@ import (
 // redriveTimeout is short, because lease extensions wait meanwhile.
 const redriveTimeout = 5 * time.Second
 
+var errBehindFailure = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "an earlier message of its group was not deleted"}
+
 // change is the deletion of a delivery, or its new visibility timeout.
 type change struct {
 	*handle
 	timeout time.Duration
+	rejects bool // the message is copied to the dead-letter queue first
 	fail    func(error)
 }
 
 func (change) size() int { return 0 }
 
-// orderKey keeps a crash from leaving only the older messages of a group in the queue.
+// orderKey keeps a crash or a failure from leaving only the older messages of a group in the queue.
 func (c change) orderKey() string {
 	if !c.reader.queue.isFIFO() {
 		return ""
@@ -43,7 +46,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	for i, v := range verdicts {
 		last[v.Handle] = i
 	}
-	var deletes, rejects, timeouts []change
+	var removals, timeouts []change
 	for i, v := range verdicts {
 		c := change{handle: v.Handle.(*handle), timeout: v.Hold, fail: func(err error) { fail(i, err) }}
 		if v.Kind != core.VerdictExtend {
@@ -51,10 +54,9 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		}
 		switch {
 		case last[v.Handle] != i:
-		case v.Kind == core.VerdictAck:
-			deletes = append(deletes, c)
-		case v.Kind == core.VerdictReject:
-			rejects = append(rejects, c)
+		case v.Kind == core.VerdictAck, v.Kind == core.VerdictReject:
+			c.rejects = v.Kind == core.VerdictReject
+			removals = append(removals, c)
 		case v.Kind == core.VerdictRequeue:
 			c.timeout = s.possibleDelay(c.handle, v.Delay)
 			timeouts = append(timeouts, c)
@@ -62,9 +64,34 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 			timeouts = append(timeouts, c)
 		}
 	}
-	apply(ctx, deletes, s.client.deleteBatch)
-	apply(ctx, timeouts, s.client.hideBatch)
-	apply(ctx, s.redrive(ctx, rejects), s.client.deleteBatch)
+	apply(ctx, timeouts, s.client.hideBatch) // first, because a long group takes many requests
+	s.remove(ctx, removals)
+}
+
+// remove deletes messages, those of a group one after another. After a failure, it keeps the rest of
+// that group.
+func (s *session) remove(ctx context.Context, removals []change) {
+	failed := make(map[string]bool) // by order key
+	for _, turn := range turns(removals) {
+		var deletes, rejects []change
+		for _, i := range turn {
+			c, key := removals[i], removals[i].orderKey()
+			c.fail = func(err error) {
+				removals[i].fail(err)
+				failed[key] = key != "" && err != nil
+			}
+			switch {
+			case failed[key]:
+				c.fail(errBehindFailure)
+			case c.rejects:
+				rejects = append(rejects, c)
+			default:
+				deletes = append(deletes, c)
+			}
+		}
+		apply(ctx, deletes, s.client.deleteBatch)
+		apply(ctx, s.redrive(ctx, rejects), s.client.deleteBatch)
+	}
 }
 
 // possibleDelay shortens a delay that SQS would refuse, which would bring the message back much sooner.
