@@ -16,7 +16,7 @@ import (
 
 var (
 	clusterNames = flag.String("clusters", "NATS", `the clusters to run, separated by spaces, or "all"`)
-	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions" or "all"`)
+	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions", "setups" or "all"`)
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 
@@ -39,9 +39,9 @@ func TestMain(m *testing.M) {
 }
 
 func TestServiceSurvivesClusterFaults(t *testing.T) {
-	chosen, _ := chooseFaults(t)
+	chosen := chooseFaults(t).faults
 	if len(chosen) == 0 {
-		t.Skip("only partitions are chosen")
+		t.Skip("no cluster fault is chosen")
 	}
 	for _, b := range choose(t, *clusterNames, brokers) {
 		t.Run(b.String(), func(t *testing.T) {
@@ -57,31 +57,41 @@ func TestServiceSurvivesClusterFaults(t *testing.T) {
 	}
 }
 
-// chooseFaults returns the faults of both kinds that the flag names.
-func chooseFaults(t *testing.T) (ofCluster []fault, ofNetwork []partition) {
+// choice has the faults of each kind that the flag names.
+type choice struct {
+	faults     []fault
+	partitions []partition
+	setups     []setup
+}
+
+func chooseFaults(t *testing.T) (c choice) {
 	t.Helper()
 	switch *faultNames {
 	case "cluster":
-		return faults, nil
+		return choice{faults: faults}
 	case "partitions":
-		return nil, partitions
+		return choice{partitions: partitions}
+	case "setups":
+		return choice{setups: setups}
 	}
-	var all []fmt.Stringer
-	for _, f := range faults {
-		all = append(all, f)
-	}
-	for _, p := range partitions {
-		all = append(all, p)
-	}
-	for _, chosen := range choose(t, *faultNames, all) {
+	for _, chosen := range choose(t, *faultNames, slices.Concat(stringers(faults), stringers(partitions), stringers(setups))) {
 		switch chosen := chosen.(type) {
 		case fault:
-			ofCluster = append(ofCluster, chosen)
+			c.faults = append(c.faults, chosen)
 		case partition:
-			ofNetwork = append(ofNetwork, chosen)
+			c.partitions = append(c.partitions, chosen)
+		case setup:
+			c.setups = append(c.setups, chosen)
 		}
 	}
-	return ofCluster, ofNetwork
+	return c
+}
+
+func stringers[T fmt.Stringer](items []T) (all []fmt.Stringer) {
+	for _, item := range items {
+		all = append(all, item)
+	}
+	return all
 }
 
 // choose returns the items with the given names.

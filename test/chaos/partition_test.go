@@ -57,7 +57,7 @@ var partitions = []partition{
 
 // The trials share their servers, and run in parallel. Each drops only its own replica's packets.
 func TestKeysKeepTheirOrderThroughPartitions(t *testing.T) {
-	_, chosen := chooseFaults(t)
+	chosen := chooseFaults(t).partitions
 	if len(chosen) == 0 {
 		t.Skip("no partition is chosen: run make chaos FAULTS=partitions")
 	}
