@@ -13,15 +13,18 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// handleAsBatch starts the node, and delivers one batch whose messages have one attempt each.
-func (n *node) handleAsBatch(each host.Handler[[]byte], payloads ...string) {
-	host.HandleBatch(n.bus.Subscription("orders"), len(payloads), time.Second, func(ctx context.Context, ms []*rawMessage) (errs []error) {
+// startWithBatches starts the node with a batch handler whose messages have one attempt each.
+func (n *node) startWithBatches(each host.Handler[[]byte], size int) {
+	host.HandleBatch(n.bus.Subscription("orders"), size, time.Second, func(ctx context.Context, ms []*rawMessage) (errs []error) {
 		for _, m := range ms {
 			errs = append(errs, each(ctx, m))
 		}
 		return errs
 	}, host.Inbox(), host.Forward(n.bus.To("done")), host.MaxAttempts(1), host.DeadLetterTo(n.bus.To("dead")))
 	n.start(nil)
+}
+
+func (n *node) deliverBatch(payloads ...string) {
 	for _, p := range payloads {
 		n.broker.Deliver("orders", identified(p, p))
 	}
@@ -39,12 +42,13 @@ func TestInboxBatchFindsTheMessageThatBreaksItsTransaction(t *testing.T) {
 			pool := newLedger(t)
 			execute(t, pool, "ALTER TABLE ledger ADD UNIQUE (entry) DEFERRABLE INITIALLY DEFERRED")
 			n := newNode(t, pool)
-			n.handleAsBatch(func(ctx context.Context, m *rawMessage) error {
+			n.startWithBatches(func(ctx context.Context, m *rawMessage) error {
 				if err := book(ctx, m); err != nil || string(m.Value) != "bad" {
 					return err
 				}
 				return errorOf(InboxTx(ctx).Exec(ctx, statement))
-			}, "a", "bad", "c", "a", "d")
+			}, 5)
+			n.deliverBatch("a", "bad", "c", "a", "d")
 			n.awaitPublished("dead", "bad")
 			waittest.Count(t, "forwards", 3, func() int { return len(n.published("done")) })
 			wantLedger(t, pool, "a c d")
@@ -56,9 +60,11 @@ func TestOverlappingInboxBatchesDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)
 	a, b := newNode(t, pool), newNode(t, pool)
+	a.startWithBatches(book, 3) // first, because a batch waits only 3 seconds for a mark
+	b.startWithBatches(book, 3)
 	middle, handler := beginMarked(t, newNode(t, pool).start(nil).journal, `"bus" "orders" id 2`)
-	a.handleAsBatch(book, "1", "2", "3")
-	b.handleAsBatch(book, "3", "2", "1")
+	a.deliverBatch("1", "2", "3")
+	b.deliverBatch("3", "2", "1")
 	var waiting, behindMiddle int
 	waittest.Until(t, "both batches wait", func() bool {
 		succeed(t, pool.QueryRow(t.Context(), `SELECT count(*), count(*) FILTER (WHERE $1 = ANY(pg_blocking_pids(pid))) FROM pg_stat_activity
