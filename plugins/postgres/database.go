@@ -41,6 +41,7 @@ type database struct {
 	pool   *pgxpool.Pool
 	open   context.Context //nolint:containedctx // ends at close
 	cancel context.CancelFunc
+	server int64 // the start of the server that answered the first ping; see serverStartSQL
 }
 
 func openDatabase(s *settings.Settings) (*database, error) {
@@ -151,6 +152,26 @@ func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error 
 
 func queueRow(b *pgx.Batch, query string, args []any, results ...any) {
 	b.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
+}
+
+// ping fails unless the first server is still the primary, so that the driver dials again. A new
+// connection can reach a promoted standby while other calls still wait for a frozen primary.
+func (db *database) ping(ctx context.Context) error {
+	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		var readOnly bool
+		var server int64
+		err := conn.QueryRow(ctx, "SELECT current_setting('transaction_read_only')::bool, "+serverStartSQL).Scan(&readOnly, &server)
+		db.server = cmp.Or(db.server, server)
+		switch {
+		case err != nil:
+			return err
+		case readOnly:
+			return errReadOnly
+		case server != db.server:
+			return errors.New("PostgreSQL has restarted or failed over")
+		}
+		return nil
+	})
 }
 
 func requireWritable(ctx context.Context, conn *pgconn.PgConn) error {

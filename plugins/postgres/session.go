@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
@@ -35,6 +33,9 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		return nil, err
 	}
 	schema, err := checkSchema(ctx, db, e.Settings.SkipMigration, e.Logger)
+	if err == nil {
+		err = db.ping(ctx)
+	}
 	if err != nil {
 		db.close()
 		return nil, err
@@ -49,10 +50,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 	return s, nil
 }
 
-// Ping also fails on a server that has become read-only, so that the next Dial finds the new primary.
-func (s *session) Ping(ctx context.Context) error {
-	return s.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return requireWritable(ctx, conn.PgConn()) })
-}
+func (s *session) Ping(ctx context.Context) error { return s.db.ping(ctx) }
 
 func (s *session) Close(context.Context) error {
 	s.stop()
