@@ -50,11 +50,12 @@ linters:
           allow:
             - github.com/longshore-go/longshore/internal/backoff
             - github.com/longshore-go/longshore/internal/deadpeer
+            - github.com/longshore-go/longshore/internal/pgclient
             - github.com/longshore-go/longshore/internal/redact
           deny:
-            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
-            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
-            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core, internal/backoff, internal/deadpeer and internal/redact"}
+            - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core and the internal packages that CONTRIBUTING.md lists"}
+            - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core and the internal packages that CONTRIBUTING.md lists"}
+            - {pkg: github.com/longshore-go/longshore/cmd, desc: "plugins import only pluginapi, core and the internal packages that CONTRIBUTING.md lists"}
         pluginapi:
           files: ["**/pluginapi/**/*.go", "!$test"]
           deny:

@@ -172,7 +172,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			leaf := inner == "internal/backoff" || inner == "internal/deadpeer" || inner == "internal/redact" && top == "plugins" || inner == "internal/fate" && top == "core"
+			leaf := inner == "internal/backoff" || inner == "internal/deadpeer" || (inner == "internal/redact" || inner == "internal/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
 			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !leaf) {
 				t.Errorf("%s imports %s", pkg, i)
 			}

@@ -29,7 +29,7 @@ type claims struct {
 
 type claim struct {
 	owner  int64 // this replica's ID when it made the claim; the ID changes after a takeover
-	server int64 // see serverStartSQL
+	server int64 // see pgclient.ServerStartSQL
 	// writeFailed means that writing the entry's result returned an error. The write
 	// may have committed anyway, and the host will repeat it.
 	writeFailed bool

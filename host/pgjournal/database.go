@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/internal/pgprepare"
 )
 
@@ -60,7 +61,7 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	if _, prepares := c.ConnConfig.Tracer.(*pgprepare.Tracer); prepares {
 		c.ConnConfig.Tracer = nil
 	}
-	c.ConnConfig.DescriptionCacheCapacity = max(c.ConnConfig.DescriptionCacheCapacity, 128)
+	pgclient.ReserveDescriptionCache(c.ConnConfig)
 	d := &database{service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1), scheduleLock: make(contextMutex, 1)}
 	d.locks.reportAfter, d.locks.began = reportLockAfter, map[txTag]time.Time{}
 	var err error
@@ -116,15 +117,11 @@ const tagTransaction = "SELECT pg_advisory_xact_lock_shared($1, $2), pg_advisory
 // for a synchronous standby even if nothing changes. asyncCommit overrides all of that.
 func (d *database) transactDurably(ctx context.Context, owner int64, queue func(b *pgx.Batch)) error {
 	return d.transact(ctx, owner, func(b *pgx.Batch) {
-		b.Queue("SELECT " + flushCommit)
+		b.Queue("SELECT " + pgclient.FlushCommitSQL)
 		queue(b)
 		b.Queue(awaitStandby)
 	})
 }
-
-// flushCommit makes a transaction wait for the disk even if synchronous_commit is off. It adds no wait
-// for a standby, which may have been absent for a long time without anybody noticing.
-const flushCommit = "set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'local'), true)"
 
 // asyncCommit lets a transaction commit without waiting for the disk.
 const asyncCommit = "SELECT set_config('synchronous_commit', 'off', true)"

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // fixBySQLState has advice for the SQLSTATE codes that a configuration or an operator can cause.
@@ -54,7 +55,7 @@ func (d *database) wrapError(err error) error {
 		err = fmt.Errorf("the database did not answer in time: %w", err)
 	}
 	c := d.pool.Config().ConnConfig
-	err = fmt.Errorf("journal %s/%s: %w", d.primary.address(&c.Config), c.Database, briefError{err, allowsPlainText(&c.Config)})
+	err = fmt.Errorf("journal %s/%s: %w", d.primary.address(&c.Config), c.Database, pgclient.OneLine(&c.Config, err))
 	return diagnosis.Explain(err, headline, fix)
 }
 
@@ -90,31 +91,6 @@ func diagnose(err error) (headline, fix string) {
 	default:
 		return "PostgreSQL refuses the journal's queries", fixBySQLState[code]
 	}
-}
-
-// tlsRefusal ends pgx's line for a server without TLS. The error has no type of its own.
-const tlsRefusal = "server refused TLS connection"
-
-// briefError puts an error message on one line. pgx writes a line for each attempt to connect,
-// and by default it tries each address twice: with TLS and without.
-type briefError struct {
-	error
-	isTLSOptional bool // a server without TLS is then not the cause
-}
-
-func (e briefError) Error() string {
-	lines := strings.Split(e.error.Error(), "\n")
-	lines = slices.DeleteFunc(lines, func(line string) bool { return e.isTLSOptional && strings.HasSuffix(line, tlsRefusal) })
-	return strings.Join(strings.Fields(strings.Join(slices.Compact(lines), " ")), " ")
-}
-
-func (e briefError) Unwrap() error { return e.error }
-
-// allowsPlainText reports whether c tries a server without TLS after TLS has failed.
-func allowsPlainText(c *pgconn.Config) bool {
-	return slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool {
-		return f.TLSConfig == nil && !strings.HasPrefix(f.Host, "/") // a Unix socket never has TLS
-	})
 }
 
 // isUnavailable reports whether err is a failure of the server or the connection, as opposed to a

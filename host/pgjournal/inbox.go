@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 const (
@@ -150,7 +151,7 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 // written to the WAL, so a duplicate's commit waits until a synchronous standby has the mark.
 const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
-	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + flushCommit + `) setup
+	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + pgclient.FlushCommitSQL + `) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"

@@ -216,7 +216,7 @@ func TestServerWithoutTLSIsBlamedOnlyIfTLSIsRequired(t *testing.T) {
 	if got := fmt.Sprint(err); !strings.Contains(got, "password authentication failed") || strings.Contains(got, "TLS") {
 		t.Errorf("got %s, want only the wrong password", got)
 	}
-	wantRefusal(t, withMode("require"), tlsRefusal)
+	wantRefusal(t, withMode("require"), "server refused TLS connection")
 }
 
 func TestDueTimesFollowTheDatabasesClock(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 const (
@@ -117,7 +119,7 @@ func (p *pool) runTx(ctx context.Context, f func(pgx.Tx) error) error {
 			if err := f(tx); err != nil {
 				return err
 			}
-			_, err := tx.Exec(ctx, awaitStandby+", "+flushCommit)
+			_, err := tx.Exec(ctx, awaitStandby+", "+pgclient.FlushCommitSQL)
 			return err
 		})
 	})

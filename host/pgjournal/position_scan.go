@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 
 // readCounters returns no row if the schema is older than version 4, or its grants were lost. Nor
 // does it if sessions cache IDs, which then say nothing about the order of the inserts.
-const readCounters = "SELECT " + serverStartSQL + `,
+const readCounters = "SELECT " + pgclient.ServerStartSQL + `,
 	coalesce(pg_sequence_last_value(moves), 0), coalesce(pg_sequence_last_value(ids), 0)
 FROM to_regclass('longshore.outbox_id_seq') ids, to_regclass('longshore.outbox_moves') moves
 WHERE has_sequence_privilege(ids, 'SELECT') AND has_sequence_privilege(moves, 'SELECT') AND NOT ` + outboxCachesIDs

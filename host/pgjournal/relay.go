@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -28,7 +29,7 @@ const firstMessages = `, LATERAL (
 	FROM (SELECT id, due, message ` + aboveFloor + ` LIMIT $3) first
 ) m WHERE before < $4 ORDER BY l.lane, m.id`
 
-const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + serverStartSQL + ")"
+const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + pgclient.ServerStartSQL + ")"
 
 const aboveFloor = "FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane AND id > l.floor ORDER BY id"
 
@@ -215,7 +216,7 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 		b.Queue(`DELETE FROM longshore.outbox WHERE ctid = ANY(ARRAY( -- one index probe each, whatever the statistics say
 			SELECT (SELECT ctid FROM longshore.outbox WHERE service = $1 AND endpoint = d.endpoint AND lane = d.lane AND id = d.id)
 			FROM unnest($2::bytea[], $3::bigint[], $4::bigint[], $6::bigint[]) d (endpoint, lane, id, server)
-			WHERE d.server = (SELECT `+serverStartSQL+`) AND d.endpoint = ANY(ARRAY(SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $5 AND endpoint = ANY($2) FOR SHARE))))`,
+			WHERE d.server = (SELECT `+pgclient.ServerStartSQL+`) AND d.endpoint = ANY(ARRAY(SELECT endpoint FROM longshore.relays WHERE service = $1 AND owner = $5 AND endpoint = ANY($2) FOR SHARE))))`,
 			d.service, endpoints, lanes, ids, owner, servers)
 	}
 	if len(copies) > 0 {

@@ -2,23 +2,24 @@
 
 package pgjournal
 
-import "github.com/jackc/pgx/v5"
+import (
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/internal/pgclient"
+)
 
 // A failover to an asynchronous standby can undo the commit of a handler or a publish, and then accept
 // the removal of its message. A message is therefore removed only under the server start that it was
 // read under. Otherwise it runs again.
 
-// serverStartSQL identifies one start of one server.
-const serverStartSQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint"
-
 // sameServerSQL is the result of compareServerStart.
 const sameServerSQL = "current_setting('longshore.same_server')::bool"
 
 func readServerStart(b *pgx.Batch, into *int64) {
-	b.Queue("SELECT " + serverStartSQL).QueryRow(scanInto(into))
+	b.Queue("SELECT " + pgclient.ServerStartSQL).QueryRow(scanInto(into))
 }
 
 // compareServerStart sets sameServerSQL for the later statements of a batch.
 func compareServerStart(b *pgx.Batch, start int64) {
-	b.Queue("SELECT set_config('longshore.same_server', ("+serverStartSQL+" = $1)::text, true)", start)
+	b.Queue("SELECT set_config('longshore.same_server', ("+pgclient.ServerStartSQL+" = $1)::text, true)", start)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // openTimeout ends the wait for a server that accepts connections but does not answer.
@@ -48,7 +49,7 @@ func Open(ctx context.Context, c storage.Config) (*Journal, error) {
 	j, err := pgjournal.Open(ctx, template, c.Service, opts...)
 	if err != nil {
 		pool.Close()
-		return nil, connectError(c.Postgres, err)
+		return nil, pgclient.HidePassword(c.Postgres, err)
 	}
 	return &Journal{j, pool}, nil
 }
@@ -121,7 +122,7 @@ func Migrate(ctx context.Context, c storage.Config) (from, to int, err error) {
 	}
 	defer pool.Close()
 	from, to, err = pgjournal.Migrate(ctx, pool)
-	return from, to, connectError(c.Postgres, err)
+	return from, to, pgclient.HidePassword(c.Postgres, err)
 }
 
 // Schema describes the journal's schema without a database. Package pgjournal implements it.

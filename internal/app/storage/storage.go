@@ -7,13 +7,17 @@ package storage
 import (
 	"fmt"
 	"os"
+	"regexp"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
+
+var hasServerKeyword = regexp.MustCompile(`(^|\s)(host|dbname)\s*=`)
 
 // Config is the location of a journal. With the zero value, there is no journal.
 type Config struct {
@@ -26,11 +30,11 @@ type Config struct {
 // Parse returns the journal at location, which is a path or a PostgreSQL connection string.
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
-	likeAddress := journalpath.IsAddress(location) || hasServerKeyword.MatchString(location) || MayHoldPassword(location)
+	likeAddress := journalpath.IsAddress(location) || hasServerKeyword.MatchString(location) || pgclient.MayHoldPassword(location)
 	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file may have any name
 		return Config{Path: location}, nil
 	}
-	if problem, fix := CheckPostgres(location); problem != "" {
+	if problem, fix := pgclient.CheckForm(location); problem != "" {
 		return Config{}, fmt.Errorf("the journal's address %s: %s", problem, fix)
 	}
 	return Config{Postgres: location, Service: service, Migrate: true}, nil

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // maxSuggestionDistance is the largest edit distance at which a command name is
@@ -37,7 +37,7 @@ func noArgs(cmd *cobra.Command, args []string) error {
 
 // quoteArg quotes an argument for an error, unless it may be a misplaced database address.
 func quoteArg(arg string) string {
-	if storage.MayHoldPassword(arg) {
+	if pgclient.MayHoldPassword(arg) {
 		return "(hidden, because it may hold a password)"
 	}
 	return strconv.Quote(arg)

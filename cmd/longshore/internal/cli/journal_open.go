@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put
@@ -69,7 +70,7 @@ func (a *App) locateJournal(cmd *cobra.Command, location string) (c storage.Conf
 	c, err = storage.Parse(location, service)
 	switch {
 	case err != nil:
-	case storage.MayHoldPassword(service):
+	case pgclient.MayHoldPassword(service):
 		err = errors.New("--service is not a name: give the service's name, and the URL as the first argument")
 	case c.Postgres != "":
 	case service != "":

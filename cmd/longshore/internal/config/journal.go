@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // Journal configures durable retries. Exactly one of Path and Postgres is set.
@@ -40,7 +41,7 @@ var serviceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$`) // the
 // never quotes s, because a user may put a URL with a password in any of these fields
 // by mistake.
 func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
-	switch problem, fix := storage.CheckPostgres(s); {
+	switch problem, fix := pgclient.CheckForm(s); {
 	case !d.shouldExpand(path):
 		return
 	case path == "journal.path" && journalpath.IsMistake(s):

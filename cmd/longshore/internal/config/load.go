@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/internal/secretfile"
 )
 
@@ -54,7 +54,7 @@ func LoadForJournal(path string, lookup func(string) (string, bool)) (*File, err
 // "service file".
 func read(path, kind string) ([]byte, error) {
 	f, err := os.Open(path)
-	if e, ok := errors.AsType[*fs.PathError](err); ok && storage.MayHoldPassword(path) {
+	if e, ok := errors.AsType[*fs.PathError](err); ok && pgclient.MayHoldPassword(path) {
 		e.Path = "a database address instead of a file"
 	}
 	if err != nil {

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package postgres
+package pgclient
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -31,16 +29,16 @@ func applyClientSettings(c *pgconn.Config) error {
 			}
 		case "gssencmode":
 			if value != "disable" && value != "prefer" {
-				return errors.New("GSSAPI encryption is not supported; replace gssencmode with sslmode=verify-full")
+				return &ParseError{"GSSAPI encryption is not supported", "replace gssencmode with sslmode=verify-full"}
 			}
 		// These have no effect here: only one host is the primary, and Go's TLS never compresses.
 		case "load_balance_hosts", "sslcompression", "gsslib", "gssdelegation":
 		// Ignoring one of these would weaken a check, or connect to another server.
 		case "hostaddr", "requiressl", "requirepeer", "sslcrl", "sslcrldir", "ssl_min_protocol_version", "ssl_max_protocol_version":
-			return fmt.Errorf("%s is not supported; remove it, and use host, sslmode and sslrootcert", name)
+			return &ParseError{name + " is not supported", "remove it, and use host, sslmode and sslrootcert"}
 		// pgx would connect to its default host instead.
 		case "host", "server", "pghost":
-			return fmt.Errorf("%s is not a setting; use postgres://USER:PASSWORD@HOST:5432/DATABASE, or host=HOST user=USER dbname=DATABASE", name)
+			return &ParseError{name + " is not a setting", "use postgres://USER:PASSWORD@HOST:5432/DATABASE, or host=HOST user=USER dbname=DATABASE"}
 		default:
 			continue
 		}
@@ -59,7 +57,7 @@ func applyKeepAlive(c *pgconn.Config) error {
 		}
 		n, err := strconv.ParseUint(value, 10, 31)
 		if err != nil {
-			return fmt.Errorf("%s is not a number; use a whole number without a unit", name)
+			return &ParseError{name + " is not a number", "use a whole number without a unit"}
 		}
 		given[name] = int(n)
 		delete(c.RuntimeParams, name)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package storage
+package pgclient
 
 import (
 	"regexp"
@@ -12,26 +12,27 @@ var (
 	// unambiguousURL matches a URL with at most one @, placed before the path and
 	// query. In other URLs the end of the password is unclear, so part of it could be
 	// read as the host or database name and appear in errors.
-	unambiguousURL   = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
-	keywordValue     = regexp.MustCompile(`^\w+\s*=`)
-	passwordSetting  = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
-	hasServerKeyword = regexp.MustCompile(`(^|\s)(host|dbname)\s*=`)
+	unambiguousURL  = regexp.MustCompile(`^postgres(ql)?://([^@/?]*@)?[^@]*$`)
+	keywordValue    = regexp.MustCompile(`^\w+\s*=`)
+	passwordSetting = regexp.MustCompile(`(?i)(password|pwd)\s*=`)
 	// assignment matches a line of a .env file that sets a variable to a connection string.
 	assignment = regexp.MustCompile(`(?s)^(?:export\s+)?[A-Z][A-Z0-9_]*\s*=\s*(["']?(?:jdbc:|[a-z0-9+]+://|(?:host|user|dbname)=).*)`)
 )
 
+const escapingAdvice = "in the user name, password and parameters, write @ as %40, / as %2F and ? as %3F"
+
 // MayHoldPassword reports whether s could be a part of a connection string with a password,
 // however malformed. Errors must not quote such a string.
 func MayHoldPassword(s string) bool {
-	return strings.Contains(s, "@") && strings.Contains(s, ":") || SetsPassword(s)
+	return strings.Contains(s, "@") && strings.Contains(s, ":") || setsPassword(s)
 }
 
-// SetsPassword reports whether s contains a setting such as password=.
-func SetsPassword(s string) bool { return passwordSetting.MatchString(s) }
+// setsPassword reports whether s contains a setting such as password=.
+func setsPassword(s string) bool { return passwordSetting.MatchString(s) }
 
-// TrimPostgres removes what is often copied along with a connection string: white space, a
+// Trim removes what is often copied along with a connection string: white space, a
 // variable's name as in DATABASE_URL=, and quotes.
-func TrimPostgres(s string) string {
+func Trim(s string) string {
 	s = strings.TrimSpace(strings.TrimPrefix(s, "\ufeff"))
 	if m := assignment.FindStringSubmatch(s); m != nil {
 		s = m[1]
@@ -42,11 +43,11 @@ func TrimPostgres(s string) string {
 	return s
 }
 
-// CheckPostgres returns what is wrong with the form of a connection string, if anything. It
-// ignores what [TrimPostgres] removes.
-func CheckPostgres(s string) (problem, fix string) {
+// CheckForm returns what is wrong with the form of a connection string, if anything. It
+// ignores what [Trim] removes.
+func CheckForm(s string) (problem, fix string) {
 	const useURL = "use postgres://USER:PASSWORD@HOST:5432/DATABASE"
-	s = TrimPostgres(s)
+	s = Trim(s)
 	switch {
 	case s == "":
 		return "is empty", useURL
@@ -54,10 +55,16 @@ func CheckPostgres(s string) (problem, fix string) {
 		return "has several lines", "keep only the URL"
 	case unambiguousURL.MatchString(s), keywordValue.MatchString(s):
 		return "", ""
-	case postgresURL.MatchString(s):
-		return "has an ambiguous @", "in the user name, password and parameters, write @ as %40, / as %2F and ? as %3F"
+	case IsAmbiguous(s):
+		return "has an ambiguous @", escapingAdvice
 	case strings.HasPrefix(s, "jdbc:"):
 		return "is a JDBC URL", "remove jdbc: and " + useURL
 	}
 	return "is not a PostgreSQL URL", useURL
+}
+
+// IsAmbiguous reports whether s is a URL in which the end of the password is unclear. It may still work.
+func IsAmbiguous(s string) bool {
+	s = Trim(s)
+	return postgresURL.MatchString(s) && !unambiguousURL.MatchString(s)
 }
