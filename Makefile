@@ -133,7 +133,7 @@ lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration te
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (needs python3 with venv)
 	$(PYTHON)/ruff check --no-cache examples/python-worker
 	$(PYTHON)/mypy --strict --cache-dir .cache/mypy examples/python-worker
-	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata plugins/pulsar/testdata plugins/rabbitmq/testdata plugins/sqs/testdata internal/testkit/moto
+	$(PYTHON)/ruff check --no-cache host/schemaregistry/testdata plugins/postgres/testdata plugins/pulsar/testdata plugins/rabbitmq/testdata plugins/sqs/testdata internal/testkit/moto
 
 .PHONY: lint-manifest
 lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kubernetes manifest against its schema
@@ -143,7 +143,7 @@ lint-manifest: $(PYTHON)/mypy ## the part of lint that checks the shop's Kuberne
 lint-web: ## the part of lint that checks the web console (needs Node.js 20 and npm)
 	@./tools/web.sh >/dev/null
 	.cache/web/node_modules/.bin/tsc -p tools/web
-	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console
+	.cache/web/node_modules/.bin/biome check --error-on-warnings --config-path tools/web host/admin/console test/console plugins/postgres/testdata
 
 .PHONY: fresh
 fresh: ## check that generated code is current and the protocol is compatible

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Installs the console's type checker, linter and browser driver, and prints their
+# Installs the console's type checker, linter and browser driver, and postgres.js, and prints their
 # node_modules directory. It is cached outside the checkout, keyed by the lock file.
 # tools/web/tsconfig.json finds it through the link .cache/web/node_modules.
 set -euo pipefail

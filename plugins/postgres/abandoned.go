@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -16,8 +17,8 @@ const abandonedQuery = `SELECT ARRAY(
 		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
-// FindDestination warns of a sequence that hides messages, and of the topic's abandoned groups, which
-// keep every message. Every topic exists.
+// FindDestination warns of a sequence that hides messages, of the topic's abandoned groups, which
+// keep every message, and of a missing migration. Every topic exists.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	return s.checkTopic(ctx, to.Name)
 }
@@ -28,18 +29,18 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 }
 
 func (s *session) checkTopic(ctx context.Context, topic string) error {
-	if !s.schema.current.Load() {
+	if !s.schema.exists() {
 		return nil
 	}
 	switch cachesIDs, hasHidden, err := s.db.audit(ctx, "g.topic = $1", topic); {
 	case err != nil:
 		return fmt.Errorf("look for hidden messages: %w", err)
 	case cachesIDs:
-		return &pluginapi.Finding{Warning: true, Message: cacheWarning, Fix: cacheFix}
+		return &pluginapi.Finding{Warning: true, Message: s.db.inSchema(cacheWarning), Fix: s.db.inSchema(cacheFix)}
 	case hasHidden:
-		return &pluginapi.Finding{Warning: true, Message: resetWarning, Fix: resetFix}
+		return &pluginapi.Finding{Warning: true, Message: s.db.inSchema(resetWarning), Fix: resetFix}
 	}
-	return s.findAbandoned(ctx, topic)
+	return cmp.Or(s.findAbandoned(ctx, topic), s.schema.checkUpgrade())
 }
 
 func (s *session) logAbandoned(ctx context.Context) {
@@ -60,6 +61,6 @@ func (s *session) findAbandoned(ctx context.Context, topic string) error {
 	return &pluginapi.Finding{
 		Warning: true,
 		Message: "unread messages are never deleted, and " + strings.Join(groups, "; "),
-		Fix:     "start a consumer, or call longshore_queue.remove_group(topic, group_name) for that row of the view longshore_queue.abandoned",
+		Fix:     s.db.inSchema("start a consumer, or call longshore_queue.remove_group(topic, group_name) for that row of the view longshore_queue.abandoned"),
 	}
 }

@@ -70,17 +70,17 @@ func (s *session) auditCursor(ctx context.Context, r *reader) {
 		rest = max(auditInterval, auditRest*time.Since(began))
 		if hasHidden {
 			err = s.db.rewind(ctx, r.group)
-			s.listener.wake(func(other *reader) bool { return other == r })
+			signal(r.wake)
 		}
 		switch {
 		case err != nil:
 			s.log.Debug("audit the group's cursor", "topic", r.sub.Name, "error", err) // claims report an outage
 		case cachesIDs:
-			r.sub.SetWarning(cacheWarning + ": " + cacheFix)
+			r.sub.SetWarning(s.db.inSchema(cacheWarning + ": " + cacheFix))
 		case hasHidden:
 			resetAt = time.Now()
-			s.log.Warn(resetWarning, "topic", r.sub.Name, "fix", resetFix)
-			r.sub.SetWarning(resetWarning + ": " + resetFix)
+			s.log.Warn(s.db.inSchema(resetWarning), "topic", r.sub.Name, "fix", resetFix)
+			r.sub.SetWarning(s.db.inSchema(resetWarning) + ": " + resetFix)
 		case time.Since(resetAt) > resetListed:
 			r.sub.SetWarning("")
 		}

@@ -14,6 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
@@ -26,43 +28,33 @@ const (
 	lockTimeout = "3s"
 )
 
-// ignoredParameters are settings of libpq that pgx would send to the server, which refuses them.
-var ignoredParameters = []string{
-	"keepalives", "keepalives_idle", "keepalives_interval", "keepalives_count", "fallback_application_name",
-	"gsslib", "gssdelegation", "load_balance_hosts", "sslcompression",
-}
-
 // cancelledWaitKey marks, in a connection's custom data, a commit that no standby has confirmed.
 const cancelledWaitKey = "cancelled_wait"
 
 // database is a pool of connections to the primary. It keeps no state in their sessions, so it
 // works through PgBouncer.
 type database struct {
+	url    core.Secret
+	schema string
 	pool   *pgxpool.Pool
 	open   context.Context //nolint:containedctx // ends at close
 	cancel context.CancelFunc
-	server int64 // the start of the server that answered the first ping; see serverStartSQL
+	server int64 // the start of the server that answered the first ping; see pgclient.ServerStartSQL
 }
 
 func openDatabase(s *settings.Settings) (*database, error) {
-	config, err := pgxpool.ParseConfig(s.URL.Reveal())
+	config, err := pgclient.Parse(s.URL.Reveal())
 	if err != nil {
 		return nil, invalidURL(err)
 	}
-	// pgx takes stray text for a key, which the server would quote. It can be part of a password.
-	for name := range config.ConnConfig.RuntimeParams {
-		if strings.ContainsAny(name, ":@/ ") {
-			return nil, invalidURL(nil)
-		}
-	}
-	db := new(database)
+	db := &database{url: s.URL, schema: cmp.Or(s.Schema, defaultSchema)}
 	db.open, db.cancel = context.WithCancel(context.Background())
 	config.MaxConns, config.MinConns, config.MinIdleConns = int32(s.MaxConnections), 0, 0 //nolint:gosec // at most 100
 	db.configure(config.ConnConfig)
 	db.pool, err = pgxpool.NewWithConfig(db.open, config)
 	if err != nil {
 		db.cancel()
-		return nil, invalidURL(err)
+		return nil, err
 	}
 	return db, nil
 }
@@ -75,12 +67,6 @@ func (db *database) configure(c *pgx.ConnConfig) {
 	c.RuntimeParams["client_encoding"] = "UTF8"
 	c.RuntimeParams["datestyle"] = "ISO" // pgx can parse no other
 	c.RuntimeParams["standard_conforming_strings"] = "on"
-	for _, name := range ignoredParameters {
-		delete(c.RuntimeParams, name)
-	}
-	if mode := c.RuntimeParams["gssencmode"]; mode != "require" {
-		delete(c.RuntimeParams, "gssencmode")
-	}
 	c.OnNotice = func(conn *pgconn.PgConn, n *pgconn.Notice) {
 		// A commit whose wait for the standby is cancelled succeeds, with only this warning.
 		if n.Routine == "SyncRepWaitForLSN" {
@@ -99,6 +85,20 @@ func (db *database) configure(c *pgx.ConnConfig) {
 		}
 		return newSocket(db.open, conn), nil
 	}
+}
+
+// inSchema puts the name of the endpoint's schema into one of this package's queries or messages.
+func (db *database) inSchema(text string) string {
+	return strings.ReplaceAll(text, defaultSchema, db.schema)
+}
+
+// connect opens a connection outside the pool.
+func (db *database) connect(ctx context.Context) (*pgx.Conn, error) {
+	config := db.pool.Config()
+	if err := config.BeforeConnect(ctx, config.ConnConfig); err != nil {
+		return nil, err
+	}
+	return pgx.ConnectConfig(ctx, config.ConnConfig)
 }
 
 // close makes running calls return, and waits for them.
@@ -147,6 +147,9 @@ func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error 
 	batch.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
 	batch.Queue("SET LOCAL lock_timeout = '" + lockTimeout + "'")
 	queue(batch)
+	for _, q := range batch.QueuedQueries {
+		q.SQL = db.inSchema(q.SQL)
+	}
 	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return conn.SendBatch(ctx, batch).Close() })
 }
 
@@ -160,7 +163,7 @@ func (db *database) ping(ctx context.Context) error {
 	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		var readOnly bool
 		var server int64
-		err := conn.QueryRow(ctx, "SELECT current_setting('transaction_read_only')::bool, "+serverStartSQL).Scan(&readOnly, &server)
+		err := conn.QueryRow(ctx, "SELECT current_setting('transaction_read_only')::bool, "+pgclient.ServerStartSQL).Scan(&readOnly, &server)
 		db.server = cmp.Or(db.server, server)
 		switch {
 		case err != nil:

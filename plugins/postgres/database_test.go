@@ -147,7 +147,7 @@ func TestWorksWithUnusualDefaultsOfTheDatabase(t *testing.T) {
 	f.publish(f.connect(), message("migrates"))
 	f.db.exec("DELETE FROM messages; ALTER TABLE cursors ADD CHECK (current_setting('transaction_isolation') = 'read committed')")
 	f.roundTrip(f.connect())
-	check(t, postgres.Sweep(t.Context(), f.settings.URL))
+	check(t, postgres.Sweep(t.Context(), f.settings))
 }
 
 func TestConnectErrorsGiveTheFixAndHideThePassword(t *testing.T) {
@@ -167,6 +167,27 @@ func TestConnectErrorsGiveTheFixAndHideThePassword(t *testing.T) {
 		f.editURL(c.edit)
 		if text := f.expectDialFault(c.code, c.text); strings.Contains(text, "hunter") || strings.Contains(text, "\n") {
 			t.Errorf("%q has the password or several lines", text)
+		}
+	}
+}
+
+func TestURLFormsOfTheJournalWork(t *testing.T) {
+	f := newFixture(t)
+	f.settings.URL = core.NewSecret(`DATABASE_URL="` + f.url() + `&description_cache_capacity=0&keepalives_idle=30"` + "\n")
+	f.roundTrip(f.connect())
+}
+
+func TestConnectErrorsHideAPasswordThatWasSplit(t *testing.T) {
+	f := newFixture(t)
+	u, err := url.Parse(f.url())
+	check(t, err)
+	for typed, want := range map[string]string{
+		"postgres://app:a@" + u.Host + "/hunter2@db/shop":                                    "ambiguous @",
+		f.url() + "&password=" + url.QueryEscape(f.db.conn.Config().Password) + "&hunter2=x": "does not know one of its settings",
+	} {
+		f.settings.URL = core.NewSecret(typed)
+		if _, err := f.dial(); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("got %v, want %q without the password", err, want)
 		}
 	}
 }

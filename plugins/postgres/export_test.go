@@ -8,13 +8,13 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
 // Sweep does what a session does once a minute.
-func Sweep(ctx context.Context, url core.Secret) error {
-	db, err := openDatabase(&settings.Settings{URL: url, MaxConnections: 1})
+func Sweep(ctx context.Context, s settings.Settings) error {
+	s.MaxConnections = 1
+	db, err := openDatabase(&s)
 	if err != nil {
 		return err
 	}

@@ -4,13 +4,11 @@ package postgres
 
 import (
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 var (
@@ -24,6 +22,7 @@ var faultBySQLState = map[string]core.Fault{
 	"28":    {Code: core.FaultDenied, Message: "check the user name, the password and the server's pg_hba.conf"},
 	"3D000": {Code: core.FaultNotFound, Message: "create the database, or correct its name"},
 	"42501": {Code: core.FaultDenied, Message: "grant the privileges in docs/reference/transports/postgres.md"},
+	"42703": {Code: core.FaultInvalid, Message: "give the queue a schema of its own"},
 	"42704": {Code: core.FaultInvalid, Message: "remove that parameter from the URL"},
 	"22P05": {Code: core.FaultInvalid, Message: "use a name that the database's encoding can store"},
 	"40":    {Code: core.FaultConflict, Transient: true, Message: "it will be repeated"},
@@ -38,11 +37,15 @@ func (db *database) convert(err error) error {
 	if err == nil {
 		return nil
 	}
-	text := db.oneLine(err)
+	shown := pgclient.HidePassword(db.url.Reveal(), err)
+	if errors.As(shown, new(*pgclient.ParseError)) {
+		return invalidURL(shown)
+	}
+	text := pgclient.OneLine(&db.pool.Config().ConnConfig.Config, shown).Error()
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		for _, key := range []string{e.Code, e.Code[:min(2, len(e.Code))]} {
 			if fault, known := faultBySQLState[key]; known {
-				fault.Message = text + ": " + fault.Message
+				fault.Message = text + ": " + db.inSchema(fault.Message)
 				return &fault
 			}
 		}
@@ -54,34 +57,17 @@ func (db *database) convert(err error) error {
 	return errors.New(text)
 }
 
-// oneLine joins the lines that pgx writes for its attempts to connect. By default it tries each
-// address with TLS and without, and the lack of TLS is then not the cause.
-func (db *database) oneLine(err error) string {
-	lines := strings.Split(err.Error(), "\n")
-	allowsPlainText := slices.ContainsFunc(db.pool.Config().ConnConfig.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
-	lines = slices.DeleteFunc(lines, func(line string) bool {
-		return allowsPlainText && strings.HasSuffix(line, "server refused TLS connection")
-	})
-	return strings.Join(strings.Fields(strings.Join(slices.Compact(lines), " ")), " ")
-}
-
 func hasCode(err error, code core.FaultCode) bool {
 	f, ok := errors.AsType[*core.Fault](err)
 	return ok && f.Code == code
 }
 
-// invalidURL omits the URL that pgx quotes, because pgx cannot find the password in a malformed one.
+// invalidURL returns the fault for a connection string that is invalid, or else err.
 func invalidURL(err error) error {
-	message := "is not a valid connection string"
-	if e, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
-		withoutURL := *e
-		withoutURL.ConnString = ""
-		_, reason, _ := strings.Cut(withoutURL.Error(), ": ")
-		if !strings.HasPrefix(reason, "failed to parse") { // those quote parts of it
-			message = fmt.Sprintf("%s (%s)", message, reason)
-		}
+	if e, ok := errors.AsType[*pgclient.ParseError](err); ok {
+		return invalid("url", "is not a valid connection string: "+e.Problem, e.Fix)
 	}
-	return invalid("url", message, "use the form postgres://user:password@host:5432/database, and percent-encode the password")
+	return err
 }
 
 // invalid returns the fault for a wrong setting, option or name.

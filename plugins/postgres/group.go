@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
@@ -43,8 +44,9 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if err != nil {
 		return err
 	}
-	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.pollInterval, wake: make(chan struct{}, 1)}
-	defer s.listener.watch(r)()
+	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.poller.interval, wake: make(chan struct{}, 1)}
+	defer s.poller.watch(r)()
+	signal(s.listener.needed)
 
 	var background sync.WaitGroup
 	defer background.Wait() // Poll ends ctx
@@ -79,7 +81,7 @@ func (s *session) join(ctx context.Context, g group, existed bool) (id int32, er
 	const query = "SELECT * FROM longshore_queue.join_group($1, $2, $3)"
 	if err := s.db.transact(ctx, func(b *pgx.Batch) {
 		// A new group that a crash undid would miss the messages until it is created again.
-		b.Queue("SELECT set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'local'), true)")
+		b.Queue("SELECT " + pgclient.FlushCommitSQL)
 		queueRow(b, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst)
 	}); err != nil {
 		return 0, fmt.Errorf("join the group %q: %w", g.name, err)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -20,41 +19,12 @@ const (
 
 var errPooled = errors.New("the connection goes through a pooler")
 
-// listener wakes idle readers when their topics are notified. Without it they are only slower.
+// listener passes the schema's notifications to the poller. Without it, readers are only slower.
 type listener struct {
 	db     *database
+	poller *poller
 	log    *slog.Logger
 	needed chan struct{} // signaled by each new reader
-
-	mu      sync.Mutex
-	readers map[*reader]struct{}
-}
-
-func newListener(db *database, log *slog.Logger) *listener {
-	return &listener{db: db, log: log, needed: make(chan struct{}, 1), readers: make(map[*reader]struct{})}
-}
-
-// watch wakes r until the returned function is called.
-func (l *listener) watch(r *reader) (stop func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.readers[r] = struct{}{}
-	signal(l.needed)
-	return func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		delete(l.readers, r)
-	}
-}
-
-func (l *listener) wake(matches func(*reader) bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for r := range l.readers {
-		if matches(r) {
-			signal(r.wake)
-		}
-	}
 }
 
 func (l *listener) run(ctx context.Context) {
@@ -68,18 +38,18 @@ func (l *listener) run(ctx context.Context) {
 			l.log.Info("subscriptions poll without notifications, because the connection goes through a pooler")
 			return
 		}
-		l.log.Debug("listen for notifications", "error", err)
+		l.log.Debug("listen for notifications", "error", l.db.convert(err))
 	}
 }
 
 func (l *listener) listen(ctx context.Context) error {
-	conn, err := pgx.ConnectConfig(ctx, l.db.pool.Config().ConnConfig)
+	conn, err := l.db.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close(l.db.open) }()
 	for {
-		if err := subscribe(ctx, conn); err != nil {
+		if err := l.subscribe(ctx, conn); err != nil {
 			return err
 		}
 		if err := l.receive(ctx, conn); err != nil {
@@ -89,7 +59,7 @@ func (l *listener) listen(ctx context.Context) error {
 }
 
 // subscribe starts to listen. Repeating it tests the connection.
-func subscribe(ctx context.Context, conn *pgx.Conn) error {
+func (l *listener) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	// A pooler makes up the process ID. LISTEN would send notifications to its other clients.
@@ -100,7 +70,7 @@ func subscribe(ctx context.Context, conn *pgx.Conn) error {
 	if pid != conn.PgConn().PID() {
 		return errPooled
 	}
-	_, err := conn.Exec(ctx, "LISTEN longshore_queue")
+	_, err := conn.Exec(ctx, "LISTEN "+l.db.schema)
 	return err
 }
 
@@ -116,14 +86,6 @@ func (l *listener) receive(ctx context.Context, conn *pgx.Conn) error {
 		case err != nil:
 			return err
 		}
-		l.wake(func(r *reader) bool { return r.sub.Name == n.Payload })
-	}
-}
-
-// signal wakes the goroutine that waits on c, which has capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
+		l.poller.notify(n.Payload)
 	}
 }

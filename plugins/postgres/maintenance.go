@@ -16,7 +16,7 @@ const (
 func (s *session) maintain(ctx context.Context) {
 	sweptTo := time.Unix(0, 0)
 	for i := 0; sleep(ctx, sweepInterval, nil); i++ {
-		if !s.schema.current.Load() {
+		if !s.schema.exists() {
 			continue
 		}
 		if i%sweepsPerHour == 0 {

@@ -64,7 +64,7 @@ type model struct {
 // smallMigration lowers the limits of the SQL functions, so that a few messages reach them.
 func smallMigration(t *testing.T) string {
 	script := postgres.MigrationSQL()
-	for name, limit := range map[string]string{"max_late": "5", "max_examined": "7", "max_run": "4"} {
+	for name, limit := range map[string]string{"max_late": "5", "max_examined": "7", "max_run": "4", "max_rereads": "3"} {
 		constant := regexp.MustCompile("(" + name + ` CONSTANT integer := )\d+`)
 		if !constant.MatchString(script) {
 			t.Fatalf("the schema has no constant %s", name)

@@ -8,10 +8,15 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"fmt"
 	"net/url"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -37,10 +42,53 @@ func TestSQLPublishDeliversPayloadsAndHeaders(t *testing.T) {
 		{`'t', $1::jsonb, headers => $2`, []any{[]int{1}, map[string]any{"a": `"\,{ü`, "b": 1, "c": ""}}, `t [1] a="\,{ü b=1 c=`},
 		{`'t', 'x', 'new', '{"partition-key": "old"}'`, nil, "t x partition-key=new"},
 		{`'t', 'x', NULL, NULL, NULL, NULL`, nil, "t x"},
+		{`'t'::name, 'x', 'k'::name`, nil, "t x partition-key=k"},
+		{`'t', 'x', 7, '{"a": 1}'`, nil, "t x a=1 partition-key=7"},
+		{`'t', 'x', key => 7::bigint, headers => json_build_object('a', 1)`, nil, "t x a=1 partition-key=7"},
+		{`'t', 'x', headers => json_build_object('a', 1)`, nil, "t x a=1"},
+		{`'t', 'x', md5('')::uuid, jsonb_build_object('a', 1)`, nil, "t x a=1 partition-key=d41d8cd9-8f00-b204-e980-0998ecf8427e"},
 	} {
 		f.db.exec("SELECT longshore_queue.publish("+c.arguments+")", c.values...)
 		got := sub.take(1)
 		servicetest.Expect(t, c.arguments, servicetest.Texts(got), c.want)
+		sub.ack(got)
+	}
+}
+
+// Drivers bind a string as text, as varchar or without a type.
+func TestSQLPublishResolvesForEveryMixOfTypes(t *testing.T) {
+	f := newFixture(t)
+	calls := 0
+	for _, start := range []string{"publish(%s, 'x'", "publish(%s, 'x'::bytea", "publish_bytes(%s, 'x'"} {
+		for _, topic := range []string{"'t'", "'t'::text", "'t'::varchar"} {
+			for _, key := range []string{"", ", key => NULL", ", key => '7'", ", key => '7'::text", ", key => '7'::varchar", ", key => 7"} {
+				for _, headers := range []string{"", ", headers => NULL", ", headers => '{}'", ", headers => '{}'::json", ", headers => '{}'::jsonb"} {
+					f.db.exec("SELECT " + fmt.Sprintf(start, topic) + key + headers + ")")
+					calls++
+				}
+			}
+		}
+	}
+	f.db.expectRows("SELECT count(*), count(DISTINCT key) FROM messages WHERE payload = 'x'", fmt.Sprintf("(%d,1)", calls))
+}
+
+func TestPythonAndNodePublishBoundBytes(t *testing.T) {
+	f := newFixture(t)
+	sub := f.subscribe(f.connect(), options{Group: "g"})
+	venv, err := programtest.Install("serializers.sh")
+	check(t, err)
+	modules, err := programtest.Install("web.sh")
+	check(t, err)
+	f.editURL(func(u *url.URL) { u.RawQuery = "" })
+	for program, script := range map[string]string{filepath.Join(venv, "bin", "python"): "publish.py", "node": "publish.mjs"} {
+		cmd := exec.CommandContext(t.Context(), program, filepath.Join("testdata", script), f.url())
+		cmd.Env = append(cmd.Environ(), "NODE_PATH="+modules)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, out)
+		}
+		got := sub.take(3)
+		servicetest.Expect(t, script, servicetest.Texts(got),
+			"t \x08\x96\x01 type=paid partition-key=7", "t uuid type=paid partition-key=00000000-0000-0000-0000-000000000001", "t none")
 		sub.ack(got)
 	}
 }
@@ -110,6 +158,21 @@ func TestPublishesNotifyTheirTopic(t *testing.T) {
 		if err != nil || n.Payload != want {
 			t.Fatalf("got %v, %v, want a notification for %s", n, err, want)
 		}
+	}
+}
+
+// PostgreSQL lets only one notifying transaction commit at a time.
+func TestOnlyOneConcurrentPublisherNotifiesWhateverItsTopic(t *testing.T) {
+	f := newFixture(t)
+	began := time.Now()
+	const publishers = 12
+	for i := range publishers {
+		f.newClient().exec(fmt.Sprintf("BEGIN; SELECT publish('topic %d', '')", i))
+	}
+	seconds := int(time.Since(began)/time.Second) + 2 // each may have a notifier
+	const locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
+	if got := value[int](f.db, locks); got < 1 || got > seconds {
+		t.Errorf("%d of %d publishers notify, want 1 to %d", got, publishers, seconds)
 	}
 }
 

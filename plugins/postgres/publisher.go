@@ -154,7 +154,7 @@ func (p *publisher) store(topic string, batch []outgoing) error {
 	err := p.schema.ensure(e.ctx)
 	if err == nil {
 		err = p.db.use(e.ctx, func(ctx context.Context, conn *pgx.Conn) error {
-			_, err := conn.Exec(ctx, storeQuery, storeArguments(topic, batch)...)
+			_, err := conn.Exec(ctx, p.db.inSchema(storeQuery), storeArguments(topic, batch)...)
 			return err
 		})
 	}

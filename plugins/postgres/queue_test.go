@@ -255,3 +255,84 @@ func TestLargeLateCommitIsDeliveredOnceAndInOrder(t *testing.T) {
 		q.expectRows(fmt.Sprintf("SELECT unread, admitted FROM backlog(%d)", q.group), "(0,1)")
 	}
 }
+
+func TestReadyMessageIsReachedSoonBehindWaitingOnes(t *testing.T) {
+	t.Parallel()
+	const waiting, maxClaims = 100_000, 200
+	for name, c := range map[string]struct {
+		ordered bool
+		delay   time.Duration
+	}{"delayed": {false, time.Hour}, "delayed, in key order": {true, time.Hour}, "blocked": {true, 0}} {
+		t.Run(name, func(t *testing.T) {
+			q := newQueue(newFixture(t).db, "t")
+			q.publish(0, []string{"slow"}, 0)
+			q.claim(c.ordered, 1, time.Hour)
+			q.exec(`SELECT store('t', array_fill('1'::bytea, n), array_fill('{}'::text, n), array_fill('slow'::bytea, n),
+				array_fill($2::interval, n), '{}', false) FROM (SELECT ARRAY[$1::integer] AS n) size`, waiting, c.delay)
+			q.publish(2, []string{"ready"}, 0)
+			for range maxClaims {
+				if all, more := q.claim(c.ordered, 1, time.Hour); len(all) > 0 && all[0].number == 2 {
+					return
+				} else if len(all) > 0 || !more {
+					t.Fatalf("a claim got %v, and more is %t", all, more)
+				}
+			}
+			t.Errorf("the ready message was not reached in %d claims", maxClaims)
+		})
+	}
+}
+
+func TestMessageBehindARecentLeaseIsReadAgainAndLeasedDirectly(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"a", "a", "b"}, 0)
+	first, _ := q.claim(true, 1, time.Hour)
+	q.claim(true, 1, time.Hour)
+	q.expectRows("SELECT message_id FROM deliveries ORDER BY 1", "(1) (3)")
+	q.expectRows(fmt.Sprintf("SELECT unread, admitted FROM backlog(%d)", q.group), "(1,2)")
+	q.settle(acks(first)...)
+	q.expectDrained(1, "[2]")
+}
+
+func TestStuckKeysDoNotHoldTheCursorBack(t *testing.T) {
+	const room, claims = 5, 60
+	q := newQueue(newFixture(t).db, "t")
+	for i := range claims {
+		stuck := fmt.Sprint("stuck ", i/10)
+		q.publish(0, []string{"stuck 0", stuck, "", "", "", "", ""}, 0)
+	}
+	for range claims - 1 {
+		q.claim(true, room, time.Hour)
+	}
+	if lag := value[int](q.client, "SELECT (SELECT max(message_id) FROM deliveries) - last_id FROM cursors"); lag > 20*room {
+		t.Errorf("the cursor is %d messages behind the latest lease", lag)
+	}
+}
+
+func TestPollFindsEveryReasonForAClaim(t *testing.T) {
+	f := newFixture(t)
+	groups := make(map[string]queue)
+	var ids []int32
+	for _, name := range []string{"idle", "unread", "due", "late", "restarted", "removed"} {
+		groups[name] = newQueue(f.db, name)
+		ids = append(ids, groups[name].group)
+	}
+	slow := newQueue(f.newClient(), "late")
+	slow.exec("BEGIN")
+	slow.publish(0, []string{""}, 0)
+	for _, q := range groups {
+		q.publish(1, []string{"k", "k"}, 0)
+		q.claim(true, 1, time.Hour)
+		q.claim(true, 1, time.Hour)
+	}
+	slow.exec("COMMIT")
+	groups["unread"].publish(0, []string{""}, 0)
+	f.db.exec("UPDATE deliveries SET due = now() WHERE group_id = $1 AND due IS NOT NULL", groups["due"].group)
+	f.db.exec("UPDATE cursors SET server_start = 'epoch' WHERE group_id = $1", groups["restarted"].group)
+	f.db.exec("SELECT remove_group('removed', 'g')")
+	f.db.exec("UPDATE cursors SET due_from = now() WHERE group_id <> $1", groups["due"].group) // however slow the test is
+	got := value[[]int32](f.db, "SELECT poll($1)", ids)
+	slices.Sort(got)
+	if want := ids[1:]; !slices.Equal(got, want) {
+		t.Errorf("got the groups %v, want %v", got, want)
+	}
+}

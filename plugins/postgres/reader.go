@@ -8,12 +8,14 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -21,7 +23,8 @@ import (
 const (
 	// maxClaim keeps a claim short, and its result small enough for the socket's buffer.
 	maxClaim = 1000
-	// minPollInterval is the wait after the first empty claim. It doubles with each further one.
+	// minPollInterval is the wait after the first empty claim. It doubles with each further one,
+	// until the poller takes over.
 	minPollInterval = 5 * time.Millisecond
 )
 
@@ -33,6 +36,7 @@ type reader struct {
 	lease        time.Duration
 	pollInterval time.Duration
 	wake         chan struct{} // signaled when messages may have become available
+	waiting      atomic.Bool   // for wake
 
 	averageSize int64 // of the last messages; 0 before the first
 }
@@ -47,7 +51,7 @@ type handle struct {
 // origin is where a claim was made.
 type origin struct {
 	group  int32
-	server int64 // see serverStartSQL
+	server int64 // see pgclient.ServerStartSQL
 }
 
 // claimed is the result of the SQL function claim.
@@ -67,18 +71,32 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 		case err != nil || found:
 			return err
 		case !more:
-			sleep(ctx, wait, r.wake)
+			r.await(ctx, wait)
 			wait = min(2*wait, r.pollInterval)
 		}
 	}
 	return nil
 }
 
+// await waits until r is woken. A wait below the poll interval also ends by itself.
+func (r *reader) await(ctx context.Context, wait time.Duration) {
+	r.waiting.Store(true)
+	defer r.waiting.Store(false)
+	if wait < r.pollInterval {
+		sleep(ctx, wait, r.wake)
+		return
+	}
+	select {
+	case <-r.wake:
+	case <-ctx.Done():
+	}
+}
+
 // claim leases messages and passes them to the driver. more means that another claim may find some.
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
 	c, began := claimed{origin: origin{group: r.group}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
-	const query = "SELECT *, " + serverStartSQL + " FROM longshore_queue.claim($1, $2, $3, $4, $5)"
+	const query = "SELECT *, " + pgclient.ServerStartSQL + " FROM longshore_queue.claim($1, $2, $3, $4, $5)"
 	err = r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, c.token, r.lease}, &c.ids, &c.locations, &c.attempts, &more, &c.server)
 	if err != nil || len(c.ids) == 0 {
 		return false, more, err
@@ -120,7 +138,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 	}
 	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		const query = "SELECT * FROM longshore_queue.read($1, $2, $3::text::tid[], $4)"
-		rows, _ := conn.Query(ctx, query, pgx.QueryExecModeCacheDescribe, r.group, c.ids, c.locations, maxBytes) // ForEachRow returns the error
+		rows, _ := conn.Query(ctx, r.db.inSchema(query), pgx.QueryExecModeCacheDescribe, r.group, c.ids, c.locations, maxBytes) // ForEachRow returns the error
 		_, err := pgx.ForEachRow(rows, []any{&publishedAt, &headers, &payload}, func() error {
 			add()
 			return nil

@@ -5,11 +5,20 @@
 package postgres_test
 
 import (
+	"bufio"
+	"bytes"
 	"fmt"
+	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
@@ -75,7 +84,7 @@ func TestLeasedMessagesAreFoundAfterTheTableIsRewritten(t *testing.T) {
 
 func TestLargeBacklogIsEstimated(t *testing.T) {
 	f := emptyFixture(t)
-	f.db.exec(strings.Replace(postgres.MigrationSQL(), "max_counted CONSTANT integer := 100000", "max_counted CONSTANT integer := 100", 1))
+	f.db.exec(strings.ReplaceAll(postgres.MigrationSQL(), "max_counted CONSTANT integer := 100000", "max_counted CONSTANT integer := 100"))
 	q := newQueue(f.db, "t")
 	q.exec("SELECT publish('t', 'x'), publish('other', 'x') FROM generate_series(1, 1000)")
 	q.expectRows(fmt.Sprintf("SELECT unread FROM backlog(%d)", q.group), "(1005)")
@@ -87,4 +96,50 @@ func TestMessagesArriveAfterTheListenerHasFailed(t *testing.T) {
 	f.awaitRows("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'LISTEN%'", "(t)")
 	f.produce("1")
 	sub.expect("1")
+}
+
+// countClaimsAndPolls makes later connections go through a proxy that counts those queries.
+func (f *fixture) countClaimsAndPolls() (claims, polls *atomic.Int64) {
+	claims, polls = new(atomic.Int64), new(atomic.Int64)
+	f.editURL(func(u *url.URL) {
+		u.Host = tcpproxy.Start(f.T, u.Host, func(from *bufio.Reader, address string) ([]byte, int, error) {
+			packet, kind, err := tcpproxy.Chunks(from, address)
+			claims.Add(int64(bytes.Count(packet, []byte(".claim("))))
+			polls.Add(int64(bytes.Count(packet, []byte(".poll("))))
+			return packet, kind, err
+		}).Address()
+	})
+	return claims, polls
+}
+
+func TestIdleSubscriptionsShareOnePoll(t *testing.T) {
+	const subscriptions, polls = 20, 20
+	f := newFixture(t)
+	claimsSeen, pollsSeen := f.countClaimsAndPolls()
+	f.settings.PollInterval = core.Duration(10 * time.Millisecond)
+	s := servicetest.New(t)
+	in := s.Endpoint("in", host.Plugin{InProcess: postgres.New()}, f.settings)
+	for i := range subscriptions {
+		s.Handle(in.Subscription(fmt.Sprint("t", i), host.Options(options{Group: "g"})), servicetest.Always(nil))
+	}
+	s.Start()
+	waittest.Until(t, "a series of polls needs fewer claims than there are polls", func() bool {
+		claimsBefore, pollsBefore := claimsSeen.Load(), pollsSeen.Load()
+		s.Eventually("the polls", func() bool { return pollsSeen.Load() >= pollsBefore+polls })
+		return claimsSeen.Load()-claimsBefore < polls
+	})
+	f.db.exec("SELECT publish('t7', 'polled', notify => false)")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t7 1 polled")
+	s.Stop()
+}
+
+// A publisher that overlaps with a notifying one sends no notification itself.
+func TestNotificationOfAnyTopicIsFollowedByAPoll(t *testing.T) {
+	f := newFixture(t)
+	_, polls := f.countClaimsAndPolls()
+	f.settings.PollInterval = core.Duration(time.Minute)
+	f.serve(options{Group: "g"}, servicetest.Always(nil)).Eventually("several polls", func() bool {
+		f.db.exec("SELECT publish('other', '')")
+		return polls.Load() >= 10
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -74,7 +75,97 @@ func TestNewerSchemaWorksUnlessItNeedsANewerPlugin(t *testing.T) {
 	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (98, 1)")
 	f.roundTrip(f.connect())
 	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (99, 99)")
-	f.expectDialFault(core.FaultUnsupported, "has version 99, but this plugin has version 1: upgrade the plugin")
+	f.expectDialFault(core.FaultUnsupported, "has version 99, but this plugin has version 2: upgrade the plugin")
+}
+
+// createVersion1 creates the schema of the first release.
+func (f *fixture) createVersion1() {
+	f.db.exec(strings.Replace(postgres.MigrationSQL(), "IF actual < 2 THEN", "IF false THEN", 1))
+}
+
+func TestOldSchemaStaysInUseIfItCannotBeUpgraded(t *testing.T) {
+	t.Parallel()
+	for name, prevent := range map[string]func(*fixture){
+		"skip_migration": func(f *fixture) { f.settings.SkipMigration = true },
+		"another owner": func(f *fixture) {
+			role := f.useNewRole()
+			f.db.exec("GRANT ALL ON SCHEMA longshore_queue TO " + role + "; GRANT ALL ON ALL TABLES IN SCHEMA longshore_queue TO " + role)
+		},
+		"refused": func(f *fixture) { f.db.exec("ALTER TABLE migrations ADD CHECK (version = 1)") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := emptyFixture(t)
+			f.createVersion1()
+			prevent(f)
+			f.settings.PollInterval = core.Duration(10 * time.Millisecond)
+			conn := f.connect()
+			f.roundTrip(conn)
+			f.db.exec("SELECT publish('t', 'polled', delay => '50 ms')")
+			f.subscribe(conn, options{Group: "g"}).expect("polled")
+			f.awaitLog("WARN", "--migrations")
+			err := conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"})
+			if found, ok := errors.AsType[*pluginapi.Finding](err); !ok || !strings.Contains(found.Message, "has version 1") {
+				t.Errorf("got %v, want a warning about the version", err)
+			}
+		})
+	}
+}
+
+// The open transaction has the locks of a backup, a publisher and a claim.
+func TestUpgradeWaitsForNoTransactionAndKeepsLeases(t *testing.T) {
+	f := emptyFixture(t)
+	f.createVersion1()
+	q := newQueue(f.newClient(), "t")
+	q.publish(1, []string{"a", "a", "b"}, 0)
+	q.exec("BEGIN")
+	first, _ := q.claim(true, 1, time.Hour)
+	q.publish(4, []string{"a"}, 0)
+	q.exec("LOCK migrations, groups, messages, deliveries, cursors, dedup_ids IN ACCESS SHARE MODE")
+	f.db.exec("SET lock_timeout = '1ms';" + postgres.MigrationSQL())
+	q.exec("COMMIT")
+	q.expectDrained(1, "[3]")
+	q.settle(acks(first)...)
+	q.expectDrained(1, "[2 4]")
+}
+
+func TestSchemaWithoutItsRowsIsNamedWithTheFix(t *testing.T) {
+	f := newFixture(t)
+	f.db.exec("TRUNCATE migrations")
+	const want = "longshore_queue.migrations is empty, as after pg_dump --schema-only: copy its rows"
+	f.expectDialFault(core.FaultInvalid, want)
+	f.db.expectError(postgres.MigrationSQL(), "P0001", want)
+}
+
+func TestEndpointsWithDifferentSchemasShareNothing(t *testing.T) {
+	f := newFixture(t)
+	production := f.subscribe(f.connect(), options{Group: "g"})
+	f.settings.Schema = "staging"
+	conn := f.connect()
+	staging := f.subscribe(conn, options{Group: "g"})
+	f.publish(conn, message("from Go"))
+	f.db.exec("SELECT staging.publish_bytes('t', 'from SQL'), longshore_queue.publish('t', 'production')")
+	production.ack(production.expect("production"))
+	check(t, production.Close(t.Context()))
+	f.db.exec("ALTER SCHEMA longshore_queue RENAME TO unreachable")
+	staging.ack(staging.expect("from Go", "from SQL"))
+	check(t, conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}))
+	check(t, postgres.Sweep(t.Context(), f.settings))
+	f.db.expectRows("SELECT messages FROM staging.status", "(0)")
+}
+
+func TestUnusableSchemaIsRefused(t *testing.T) {
+	f := emptyFixture(t)
+	f.settings.Schema = "order"
+	f.expectDialFault(core.FaultInvalid, "is a keyword of SQL")
+	f.db.exec("CREATE SCHEMA shop CREATE TABLE migrations (version integer)")
+	f.settings.Schema = "shop"
+	f.expectDialFault(core.FaultInvalid, "a schema of its own")
+	f.settings.Schema, f.settings.SkipMigration = "staging", true
+	f.expectDialFault(core.FaultNotFound, `--migrations staging"`)
+	script, err := postgres.MigrationSQLFor("staging")
+	check(t, err)
+	f.db.exec(script)
+	f.connect()
 }
 
 func TestServiceRunsWithTheDocumentedGrants(t *testing.T) {
@@ -101,7 +192,7 @@ func TestProgramPublishesWithTheDocumentedGrants(t *testing.T) {
 		GRANT INSERT ON longshore_queue.messages TO app;
 		GRANT SELECT, INSERT, UPDATE ON longshore_queue.dedup_ids TO app`, "app", role))
 	program := f.newClient()
-	program.exec("SELECT publish('t', '1')")
+	program.exec("SELECT publish_bytes('t', '1', key => 7)")
 	f.db.exec("SELECT create_group('t', 'g')")
 	program.exec("SELECT publish('t', '2', 'k', dedup_id => 'a'), publish('t', 'duplicate', dedup_id => 'a')")
 	program.expectError("SELECT remove_group('t', 'g')", "42501", "permission denied")

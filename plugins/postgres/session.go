@@ -16,12 +16,12 @@ import (
 type session struct {
 	*publisher
 
-	db           *database
-	schema       *schema
-	listener     *listener
-	log          *slog.Logger
-	instanceID   string
-	pollInterval time.Duration
+	db         *database
+	schema     *schema
+	poller     *poller
+	listener   *listener
+	log        *slog.Logger
+	instanceID string
 
 	stop       context.CancelFunc
 	background sync.WaitGroup
@@ -40,11 +40,11 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		db.close()
 		return nil, err
 	}
-	s := &session{
-		publisher: newPublisher(db, schema), db: db, schema: schema, listener: newListener(db, e.Logger),
-		log: e.Logger, instanceID: e.InstanceID, pollInterval: time.Duration(e.Settings.PollInterval),
-	}
+	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, log: e.Logger, instanceID: e.InstanceID}
+	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))
+	s.listener = &listener{db: db, poller: s.poller, log: e.Logger, needed: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.background.Go(func() { s.poller.run(ctx) })
 	s.background.Go(func() { s.listener.run(ctx) })
 	s.background.Go(func() { s.maintain(ctx) })
 	return s, nil

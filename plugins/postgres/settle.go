@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -20,9 +21,6 @@ const (
 	actionRequeue = "r"
 	actionUndo    = "u" // requeues a message that no handler has failed, and refunds the attempt
 )
-
-// serverStartSQL identifies one start of one server.
-const serverStartSQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint"
 
 var errOtherServer = &core.Fault{
 	Code: core.FaultConflict, Message: "PostgreSQL has restarted or failed over since the message was fetched, so it runs again at no cost in attempts",
@@ -63,7 +61,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	// An ack can release a key, and a requeue can be due at once.
 	group := changes[len(changes)-1].group
 	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action != actionAck && c.after == 0 })
-	s.listener.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
+	s.poller.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
 }
 
 // settle applies changes, and returns a result for each delivery whose lease was still held. That is
@@ -87,7 +85,7 @@ func (db *database) settle(ctx context.Context, changes []change) (results map[h
 // settleQuery turns acks into undos unless the server has the start $6. A failover to an asynchronous
 // standby may have undone the work that they stand for.
 const settleQuery = `SELECT longshore_queue.settle($1, $2, $3, CASE WHEN same THEN $4::"char"[] ELSE array_replace($4::"char"[], 'a', 'u') END, $5), same
-	FROM (SELECT ` + serverStartSQL + ` = $6 AS same) server`
+	FROM (SELECT ` + pgclient.ServerStartSQL + ` = $6 AS same) server`
 
 func (db *database) settleBatch(ctx context.Context, changes []change, results map[handle]error) error {
 	n := len(changes)

@@ -6,12 +6,12 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
-	"regexp"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
@@ -28,9 +28,6 @@ const (
 	maxLease = 24 * time.Hour // the maximum of the lease option
 	maxDelay = 100 * 365 * 24 * time.Hour
 )
-
-// connectionString matches the start of a URL, or of libpq's key=value form.
-var connectionString = regexp.MustCompile(`^(postgres(ql)?://|\s*\w+\s*=)`)
 
 // New returns the transport.
 func New() pluginapi.Transport {
@@ -67,8 +64,12 @@ func connectionVariables() []string {
 // checkSettings checks only the URL's form, because parsing it reads files. pgx would take an empty
 // URL to mean a local server.
 func checkSettings(s *settings.Settings) error {
-	if !connectionString.MatchString(s.URL.Reveal()) {
-		return invalidURL(nil)
+	// Services with an ambiguous URL must keep working, so their errors are hidden instead.
+	if problem, fix := pgclient.CheckForm(s.URL.Reveal()); problem != "" && !pgclient.IsAmbiguous(s.URL.Reveal()) {
+		return invalid("url", problem, fix)
+	}
+	if !isSchemaName(s.Schema) {
+		return invalid("schema", "is not a valid name", schemaNameFix)
 	}
 	return nil
 }
@@ -96,8 +97,8 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 		return invalid("group", "is required", "name the consumer group, such as group: shipping")
 	}
 	source.Group = o.Group
-	if u, err := url.Parse(s.URL.Reveal()); err == nil && u.Host != "" {
-		source.Queues = []string{fmt.Sprintf("%q", []string{strings.ToLower(u.Host), u.Path, r.Name, o.Group})}
+	if u, err := url.Parse(pgclient.Trim(s.URL.Reveal())); err == nil && u.Host != "" {
+		source.Queues = []string{fmt.Sprintf("%q", []string{strings.ToLower(u.Host), u.Path, s.Schema, r.Name, o.Group})}
 	}
 	return checkName("group", o.Group)
 }

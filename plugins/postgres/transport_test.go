@@ -36,6 +36,8 @@ func TestMalformedURLIsRefusedWithoutShowingThePassword(t *testing.T) {
 		"postgres://app:hunter2%zz@" + address + "/shop",
 		"postgres://app:hunter2@" + address + "/shop?sslmode=yes",
 		"postgres://" + address + "/shop?password=hunter2&connect_timeout=soon",
+		"postgres://" + address + "/shop&password=hunter2",
+		"dbname= password=hunter2",
 		"password='hunter2",
 		"password=two hunter2",
 		"password=two hunter2 user=app",
@@ -55,8 +57,21 @@ func TestURLOfAnotherKindIsRefusedBeforeConnecting(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = postgres.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions(raw)})
-		if err == nil || !strings.Contains(err.Error(), "use the form postgres://") || strings.Contains(err.Error(), "hunter2") {
+		if err == nil || !strings.Contains(err.Error(), "use postgres://") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: got %v, want a fault about the URL, without the password", url, err)
+		}
+	}
+}
+
+func TestSchemaNameMustBePlainAndUnused(t *testing.T) {
+	for _, name := range []string{"Staging", "a-b", "a; DROP TABLE b", "public", "longshore", "pg_queue", strings.Repeat("a", 64)} {
+		raw, err := pluginapi.EncodeSettings(map[string]string{"url": "postgres://127.0.0.1/shop", "schema": name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, settingErr := postgres.New().Configure(pluginapi.Settings{Options: pluginapi.NewOptions(raw)})
+		if _, scriptErr := postgres.MigrationSQLFor(name); settingErr == nil || scriptErr == nil {
+			t.Errorf("%q: got %v for the setting and %v for the script, want two errors", name, settingErr, scriptErr)
 		}
 	}
 }

@@ -11,14 +11,17 @@ type Settings struct {
 	// URL is the connection string, as a postgres:// URL or in libpq's key=value form. It may list
 	// several hosts, of which the transport uses the primary.
 	URL core.Secret `json:"url" required:"true" doc:"The connection string, such as postgres://app@db/shop. With several hosts, the primary is used."`
+	// Schema is the schema of the queue, longshore_queue by default. Endpoints with different schemas
+	// share no topics.
+	Schema string `json:"schema,omitempty" default:"longshore_queue" doc:"The schema of the queue. Endpoints with different schemas share no topics."`
 	// SkipMigration keeps the transport from creating or upgrading its schema.
-	SkipMigration bool `json:"skip_migration,omitempty" doc:"Fails instead of creating or upgrading the schema longshore_queue."`
+	SkipMigration bool `json:"skip_migration,omitempty" doc:"Keeps the plugin from creating or upgrading the schema."`
 	// MaxConnections limits the endpoint's connections, 4 by default. It opens one more to listen
 	// for notifications.
 	MaxConnections int `json:"max_connections,omitempty" default:"4" min:"1" max:"100" doc:"Limits the endpoint's connections. It opens one more to listen for notifications."`
-	// PollInterval is the longest time between an idle subscription's queries, 250ms by default.
+	// PollInterval is the longest time between the queries for idle subscriptions, 250ms by default.
 	// A delayed message, or one without a notification, can be that late.
-	PollInterval core.Duration `json:"poll_interval,omitempty" default:"250ms" min:"10ms" max:"1m" doc:"The longest time between an idle subscription's queries. A delayed message, or one without a notification, can be that late."`
+	PollInterval core.Duration `json:"poll_interval,omitempty" default:"250ms" min:"10ms" max:"1m" doc:"The longest time between the queries for idle subscriptions. A delayed message, or one without a notification, can be that late."`
 }
 
 // SubscribeOptions are the options of one subscription. Its name is a topic.

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// followUpDelay is the time from a notification to the poll for messages that were published
+// beside it, without one of their own.
+const followUpDelay = 25 * time.Millisecond
+
+// poller wakes a session's readers. One query finds out which of the waiting ones have messages.
+type poller struct {
+	db       *database
+	schema   *schema
+	interval time.Duration
+	notified chan struct{} // signaled by each notification
+
+	mu      sync.Mutex
+	readers map[*reader]struct{}
+}
+
+func newPoller(db *database, schema *schema, interval time.Duration) *poller {
+	return &poller{db: db, schema: schema, interval: interval, notified: make(chan struct{}, 1), readers: make(map[*reader]struct{})}
+}
+
+// watch wakes r until the returned function is called.
+func (p *poller) watch(r *reader) (stop func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.readers[r] = struct{}{}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.readers, r)
+	}
+}
+
+func (p *poller) wake(matches func(*reader) bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for r := range p.readers {
+		if matches(r) {
+			signal(r.wake)
+		}
+	}
+}
+
+// notify handles a notification for a topic.
+func (p *poller) notify(topic string) {
+	p.wake(func(r *reader) bool { return r.sub.Name == topic })
+	signal(p.notified)
+}
+
+func (p *poller) run(ctx context.Context) {
+	followUp := min(followUpDelay, p.interval)
+	for sleep(ctx, p.interval-followUp, p.notified) && sleep(ctx, followUp, nil) {
+		if waiting := p.waitingGroups(); len(waiting) > 0 {
+			due := p.poll(ctx, waiting)
+			p.wake(func(r *reader) bool { return slices.Contains(due, r.group) })
+		}
+	}
+}
+
+func (p *poller) waitingGroups() (groups []int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for r := range p.readers {
+		if r.waiting.Load() {
+			groups = append(groups, r.group)
+		}
+	}
+	return groups
+}
+
+// poll returns the groups that need a claim. After an error that is all of them, so that their
+// claims report it.
+func (p *poller) poll(ctx context.Context, groups []int32) (due []int32) {
+	if p.schema.version.Load() < versionWithPoll || p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
+		return groups
+	}
+	return due
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,82 @@
+-- The most messages that a claim reads. It keeps a claim short.
+CREATE FUNCTION max_examined() RETURNS integer LANGUAGE plpgsql IMMUTABLE AS $$
+DECLARE
+	max_examined CONSTANT integer := 4000;
+BEGIN
+	RETURN max_examined;
+END $$;
+
+-- Returns the messages that a claim must admit: all late ones, up to n that are ready, and the waiting
+-- ones up to the cursor's next position. more means that further ones may follow. has_due means that
+-- the claim also has deliveries that are due. It replaces unread, which only running claims still call.
+--
+-- A message whose key has just been leased is usually ready a few claims later. Admitting it earlier
+-- would cost two updates, so the cursor stops before it, and later claims read from there again. That
+-- ends after about max_rereads claims. A claim that finds nothing else passes all that it has read.
+--
+-- The function is STABLE, so all of its queries see one snapshot. Otherwise a message could overtake
+-- one that was committed before it was published.
+CREATE FUNCTION next_arrivals(
+	g groups, c cursors, ordered boolean, at timestamptz, n integer, has_due boolean,
+	OUT arrivals arrival[], OUT last_id bigint, OUT snapshot pg_snapshot, OUT more boolean
+) LANGUAGE plpgsql STABLE AS $$
+DECLARE
+	max_late CONSTANT integer := 1000;
+	max_rereads CONSTANT integer := 8;
+	examined integer := least(CASE WHEN has_due THEN max_rereads * n END, max_examined());
+	late arrival[] := '{}';
+	start bigint := 0;
+	ready arrival[];
+	reached bigint; -- the last message that was examined
+	waiting arrival[];
+BEGIN
+	snapshot := pg_current_snapshot();
+	-- A dump that is restored elsewhere meets other transaction IDs, so a new server starts over.
+	IF c.server_start = pg_postmaster_start_time() THEN
+		late := late_arrivals(g, c, max_late);
+		start := c.last_id;
+	END IF;
+	IF cardinality(late) = max_late THEN
+		start := (late[1]).id - 1;
+		late := '{}';
+	END IF;
+
+	-- A key is free if it has no delivery, or only a marker.
+	ready := ARRAY(
+		SELECT m::arrival FROM (
+			SELECT id, ctid, key, not_before FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examined
+		) m
+		WHERE CASE
+			WHEN m.not_before > at THEN false
+			WHEN ordered AND (SELECT message_id > 0 FROM deliveries WHERE group_id = g.id AND key = m.key ORDER BY place DESC LIMIT 1) THEN false
+			ELSE (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
+		END LIMIT n);
+	IF cardinality(ready) = n THEN
+		reached := (ready[n]).id;
+		more := true;
+	ELSE
+		SELECT coalesce(max(m.id), start), count(*) = examined INTO reached, more FROM (
+			SELECT id FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examined
+		) m;
+	END IF;
+
+	-- Stop before the first message that waits only for a recent lease.
+	IF ordered AND (has_due OR cardinality(ready) > 0) THEN
+		SELECT m.id - 1 INTO last_id FROM messages m
+		WHERE topic = g.topic AND slot = g.slot AND m.id > start AND m.id <= reached AND CASE
+			WHEN m.id IN (SELECT id FROM unnest(ready)) THEN false
+			WHEN (SELECT true FROM deliveries WHERE message_id = m.id) THEN false
+			ELSE (
+				SELECT lease IS NOT NULL AND place > c.last_place - max_rereads * n
+				FROM deliveries WHERE group_id = g.id AND key = m.key ORDER BY place DESC LIMIT 1)
+		END ORDER BY m.id LIMIT 1;
+	END IF;
+	last_id := coalesce(last_id, reached);
+	waiting := ARRAY(
+		SELECT (m.id, m.ctid, m.key, m.not_before)::arrival FROM messages m
+		WHERE topic = g.topic AND slot = g.slot AND m.id > start AND m.id <= last_id AND CASE
+			WHEN m.id IN (SELECT id FROM unnest(ready)) THEN false
+			ELSE (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
+		END ORDER BY m.id);
+	arrivals := late || ready || waiting;
+END $$;
