@@ -215,7 +215,7 @@ func TestForwardedHeaders(t *testing.T) {
 		"the runtime's own are dropped": {
 			core.Headers{
 				{Name: "a"}, {Name: "X-RustStream-Retry-Count", Value: []byte("2")}, {Name: "b"},
-				{Name: "X-Longshore-Error"}, {Name: "x-longshore-"}, {Name: "x-longshor"},
+				{Name: "X-Longshore-Error"}, {Name: "x-longshore-"}, {Name: "x-longshor"}, {Name: "sns-message-id"}, {Name: "sns-topic-arn"},
 			},
 			core.Headers{{Name: "a"}, {Name: "b"}, {Name: "x-longshor"}},
 		},

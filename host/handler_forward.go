@@ -122,6 +122,13 @@ const (
 	prefixLongshore  = "x-longshore-"
 )
 
+// These headers identify the SNS notification that a message came in. Forward removes them too,
+// because the forward is another message, and may have no room for them.
+const (
+	headerNotificationID    = "sns-message-id"
+	headerNotificationTopic = "sns-topic-arn"
+)
+
 // withoutRuntimeHeaders returns hs without runtime headers. It copies hs only if it has
 // any.
 func withoutRuntimeHeaders(hs core.Headers) core.Headers {
@@ -142,5 +149,6 @@ func withoutRuntimeHeaders(hs core.Headers) core.Headers {
 
 func isRuntimeHeader(name string) bool {
 	return strings.EqualFold(name, headerRetryCount) ||
+		strings.EqualFold(name, headerNotificationID) || strings.EqualFold(name, headerNotificationTopic) ||
 		len(name) >= len(prefixLongshore) && strings.EqualFold(name[:len(prefixLongshore)], prefixLongshore)
 }

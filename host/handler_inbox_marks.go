@@ -29,12 +29,17 @@ func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
 	if event, data, ok := e.anyEvent(); ok {
 		marks = append(marks, fmt.Appendf(prefix, "event %q %q %q %q %x", event.Source, event.ID, event.Type, event.Subject, event.DataHash(data)))
 	}
-	switch id, identity := e.headers().Value(core.IDHeader), e.delivery.FirstIdentity; {
-	case id != "":
-		marks = append(marks, fmt.Appendf(prefix, "id %s", id))
+	if id := e.headers().Value(core.IDHeader); id != "" {
+		return append(marks, fmt.Appendf(prefix, "id %s", id))
+	}
+	// A notification can arrive twice, with two identities. Include the payload, because a handler
+	// may have passed the header on to other messages.
+	if id := e.headers().Value(headerNotificationID); id != "" && len(marks) == 0 {
+		marks = append(marks, append(fmt.Appendf(prefix, "notification %q ", id), e.payload()...))
+	}
 	// Without an ID header, use the transport's identity. Include the payload, because
 	// a recreated stream can reuse identities.
-	case len(identity) > 0:
+	if identity := e.delivery.FirstIdentity; len(identity) > 0 {
 		marks = append(marks, append(fmt.Appendf(prefix, "transport %x ", identity), e.payload()...))
 	}
 	return marks

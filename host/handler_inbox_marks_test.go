@@ -32,3 +32,16 @@ func TestInboxMarkHasTheEventAsItWasWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatedNotificationSharesOneMarkAndKeepsItsOldOne(t *testing.T) {
+	r := plain[[]byte](nil)
+	*r.rules, _ = resolveRules([]Rule{Inbox()}, nil)
+	m := core.Message{Headers: core.Headers{{Name: "sns-message-id", Value: []byte("n")}}, Payload: []byte("x")}
+	for _, identity := range []string{"a", "b"} {
+		got := r.inboxMarks(&r.newMessage(&settlement.Delivery{Message: m, FirstIdentity: []byte(identity)}, nil).e)
+		want := fmt.Sprintf(`["in" "orders" notification "n" x "in" "orders" transport %x x]`, identity)
+		if fmt.Sprintf("%s", got) != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

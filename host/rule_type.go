@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -45,7 +46,8 @@ func TypeHeader(name string) Rule {
 }
 
 // TypeField makes [HandleTypes] take a message's type from a field of its JSON payload, or of its
-// data under [CloudEvents]. Dots select a nested field, as in "meta.type". A number or boolean is
+// data under [CloudEvents]. Dots select a nested field, as in "meta.type", or an element of an
+// array, as in "Records.0.eventName". A number or boolean is
 // taken as it is written. The field may list several types, as for [TypeHeader]. The payload is
 // parsed twice, so a header is faster.
 func TypeField(path string) Rule {
@@ -104,10 +106,7 @@ func IgnoreUnknownTypes() Rule {
 // typeAt returns the string at a dotted path in a JSON object. It returns a number, a boolean or an
 // array of strings as it is written, and anything else as "".
 func typeAt(object []byte, path string) string {
-	var fields map[string]json.RawMessage
-	if json.Unmarshal(object, &fields) != nil {
-		return ""
-	}
+	fields := membersOf(object)
 	value, found := fields[path] // a name may contain dots, as @odata.type does
 	if first, rest, nested := strings.Cut(path, "."); nested && !found {
 		return typeAt(fields[first], rest)
@@ -124,4 +123,20 @@ func typeAt(object []byte, path string) string {
 		return string(value)
 	}
 	return text
+}
+
+// membersOf returns the fields of a JSON object, or the elements of an array by their indexes.
+func membersOf(text []byte) (members map[string]json.RawMessage) {
+	if json.Unmarshal(text, &members) == nil {
+		return members
+	}
+	var elements []json.RawMessage
+	if json.Unmarshal(text, &elements) != nil {
+		return nil
+	}
+	members = make(map[string]json.RawMessage, len(elements))
+	for i, element := range elements {
+		members[strconv.Itoa(i)] = element
+	}
+	return members
 }

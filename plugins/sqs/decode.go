@@ -13,8 +13,12 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// subjectHeader holds the subject of an unwrapped SNS notification.
-const subjectHeader = "sns-subject"
+// The headers of an unwrapped SNS notification. The host's inbox recognizes a duplicate by the first.
+const (
+	notificationHeader = "sns-message-id"
+	topicHeader        = "sns-topic-arn"
+	subjectHeader      = "sns-subject"
+)
 
 // decode reverses encode. If that fails, it returns the body and the attributes as they are.
 func (m *message) decode(from address) (core.Message, *core.Fault) {
@@ -63,9 +67,9 @@ func undecodable(name string, err error) *core.Fault {
 // unwrapSNS returns the message inside an SNS notification, or m if it is none.
 func unwrapSNS(m message) message {
 	var envelope struct {
-		Type, TopicARN, Subject string
-		Message                 *string
-		MessageAttributes       map[string]attribute
+		Type, MessageID, TopicARN, Subject string
+		Message                            *string
+		MessageAttributes                  map[string]attribute
 	}
 	err := json.Unmarshal([]byte(m.body), &envelope)
 	if err != nil || envelope.Type != "Notification" || envelope.TopicARN == "" || envelope.Message == nil {
@@ -84,6 +88,11 @@ func unwrapSNS(m message) message {
 			a.Value = string(value)
 		}
 		inner.attributes[name] = a
+	}
+	// These replace any that the publisher has passed on from an earlier notification.
+	inner.attributes[topicHeader] = attributeOf(envelope.TopicARN)
+	if envelope.MessageID != "" {
+		inner.attributes[notificationHeader] = attributeOf(envelope.MessageID)
 	}
 	return inner
 }

@@ -24,9 +24,11 @@ const (
 	headersAttribute = "longshore.headers"
 	// encodingAttribute says how to read a body that is not the payload itself.
 	encodingAttribute = "longshore.encoding"
-	base64Encoding    = "base64"
-	emptyEncoding     = "empty"
-	emptyBody         = "-"
+	// groupCarry stands for the group of a fair queue in a carry. No attribute can have this name.
+	groupCarry     = "AWS.MessageGroupId"
+	base64Encoding = "base64"
+	emptyEncoding  = "empty"
+	emptyBody      = "-"
 )
 
 func encode(out *pluginapi.Outgoing, to address) (message, error) {
@@ -45,7 +47,7 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 			"publish to %s: the message has %d headers, and a topic has room for %d with this payload; send fewer", to.name, n, room)}
 	}
 	m.addHeaders(out.Message.Headers)
-	m.restoreTypes(out.Carry)
+	m.restore(out.Carry)
 	if to.isFIFO() {
 		m.dedupID = toID(cmp.Or(out.DedupID, rand.Text()))
 		// A duplicate needs the same group, because a queue can deduplicate within each group.
@@ -56,6 +58,24 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 			"publish to %s: the encoded message has %d bytes, and AWS allows %d; send less, or a reference to the data", to.name, size, maxBytes)}
 	}
 	return m, nil
+}
+
+// shorterForms returns the ways to send a dead letter with less of its cause, longest first. The host
+// does the same for the limits that it knows, but a queue's owner can lower them.
+func shorterForms(out pluginapi.Outgoing, to address) (forms []*message) {
+	if out.Purpose != pluginapi.PurposeDeadLetter {
+		return nil
+	}
+	for _, names := range [][]string{
+		{core.StackHeader, core.ReasonHeader},
+		{core.EndpointHeader, core.SubscriptionHeader, core.TypeHeader, core.AttemptsHeader, core.TimeHeader, core.ErrorHeader, core.FirstFailureHeader},
+	} {
+		out.Message.Headers = out.Message.Headers.Without(names...)
+		if m, err := encode(&out, to); err == nil {
+			forms = append(forms, &m)
+		}
+	}
+	return forms
 }
 
 // addHeaders makes attributes of the first headers that AWS accepts, and packs the others into one.
@@ -90,9 +110,12 @@ func attributeOf(value string) attribute {
 }
 
 // carry records the types that attributeOf would not choose, such as Number, on which SNS filters
-// depend. Each comes with the hash of its value.
-func (m *message) carry() []byte {
+// depend. Each comes with the hash of its value. It also records the group of a fair queue.
+func (m *message) carry(from address) []byte {
 	typed := make(map[string]attribute)
+	if m.group != "" && !from.isFIFO() {
+		typed[groupCarry] = attribute{Value: m.group}
+	}
 	for name, a := range m.attributes {
 		if a != attributeOf(a.Value) {
 			typed[name] = attribute{a.Type, hash(a.Value)}
@@ -105,12 +128,13 @@ func (m *message) carry() []byte {
 	return carry
 }
 
-// restoreTypes gives the unchanged attributes of a copy or forward their original types.
-func (m *message) restoreTypes(carry []byte) {
+// restore gives a copy or forward its original group, and the types of its unchanged attributes.
+func (m *message) restore(carry []byte) {
 	var typed map[string]attribute
 	if json.Unmarshal(carry, &typed) != nil {
 		return
 	}
+	m.group = typed[groupCarry].Value
 	for name, original := range typed {
 		if a, ok := m.attributes[name]; ok && hash(a.Value) == original.Value {
 			m.attributes[name] = attribute{original.Type, a.Value}

@@ -132,10 +132,29 @@ func TestGroupOverridesAForeignKeyOnlyOnAFIFOQueue(t *testing.T) {
 func TestForwardKeepsTheTypesOfUnchangedAttributes(t *testing.T) {
 	original := message{attributes: map[string]attribute{"kept": {"Number", "1"}, "changed": {"Number", "1"}}}
 	out := servicetest.Message("q", "x", "kept", "1", "changed", "one")
-	out.Carry = original.carry()
+	out.Carry = original.carry(standard)
 	if got, want := fmt.Sprint(mustEncode(t, standard, out).attributes), "map[changed:{String one} kept:{Number 1}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestForwardKeepsTheGroupOfAFairQueueOnly(t *testing.T) {
+	received := message{body: "x", group: "tenant"}
+	for from, want := range map[address]string{standard: "tenant", fifo: ""} {
+		forward := pluginapi.Outgoing{Carry: received.carry(from)}
+		forward.Message, _ = received.decode(from)
+		if got := mustEncode(t, standard, forward).group; got != want {
+			t.Errorf("from %s: got the group %q, want %q", from.name, got, want)
+		}
+	}
+}
+
+func TestUnwrapNamesTheNotification(t *testing.T) {
+	const body = `{"Type": "Notification", "MessageId": "n", "TopicArn": "t", "Message": "x",
+		"MessageAttributes": {"sns-message-id": {"Type": "String", "Value": "earlier"}}}`
+	m := unwrapSNS(message{body: body, attributes: map[string]attribute{}})
+	got, _ := m.decode(standard)
+	servicetest.Expect(t, "message", []string{servicetest.Text("q", got.Payload, got.Headers)}, "q x sns-message-id=n sns-topic-arn=t")
 }
 
 func TestUnwrapLeavesOtherMessagesAlone(t *testing.T) {

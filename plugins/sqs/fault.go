@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,10 @@ import (
 )
 
 var errNotSQS = errors.New("the server does not speak the SQS protocol")
+
+// exceedsQueueLimit matches the errors of SQS and SNS for a message above its destination's own limit.
+// Their code is that of any invalid parameter.
+var exceedsQueueLimit = regexp.MustCompile(`(?i)message (must be shorter|too long)`)
 
 // loginError means that AWS refused the credentials. It is a plain error, so the driver dials again.
 type loginError string
@@ -90,6 +95,9 @@ func (r request) convert(err error) error {
 // means that AWS refused it, instead of failing halfway.
 func (r request) fault(code, message string, senderFault bool) error {
 	f := classify(code)
+	if f.Code == core.FaultInvalid && exceedsQueueLimit.MatchString(message) {
+		f = classify("RequestEntityTooLarge")
+	}
 	if blamesMessage(&f) && !r.hasEntries {
 		f = classify("")
 	}

@@ -22,7 +22,8 @@ type message struct {
 	attributes map[string]attribute
 	group      string
 	dedupID    string
-	delay      int32 // in seconds
+	delay      int32      // in seconds
+	shorter    []*message // to send instead if this one is too large
 }
 
 // attribute is a message attribute. Its fields have the names that they have in SNS's envelope.

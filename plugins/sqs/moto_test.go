@@ -67,7 +67,7 @@ func (f *fixture) queue(suffix string, attributes map[string]string) (name, url 
 func (f *fixture) collect(sub *host.Subscription, rules ...host.Rule) (expect func(string)) {
 	messages := make(chan string, 10)
 	host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
-		messages <- servicetest.Text("", m.Value, m.Headers().Without("content-type"))[1:]
+		messages <- servicetest.Text("", m.Value, m.Headers().Without("content-type", notificationHeader))[1:]
 		return nil
 	}, rules...)
 	return func(want string) {
@@ -145,7 +145,11 @@ func TestTopicReachesItsQueueWithAndWithoutAnEnvelope(t *testing.T) {
 				f.start()
 				for _, payload := range []string{`{"a": "ü&+"}`, "\x00"} {
 					send(payload, host.WithKey("a b"), host.WithHeader("h", header))
-					expect(payload + " h=" + header + " partition-key=a b")
+					want := payload + " h=" + header + " partition-key=a b"
+					if raw == "false" {
+						want += " sns-topic-arn=" + arn
+					}
+					expect(want)
 				}
 			})
 		})

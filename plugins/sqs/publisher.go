@@ -68,6 +68,7 @@ func (p *publisher) Send(_ context.Context, msgs []pluginapi.Outgoing, done func
 			done(i, driver.Receipt(err))
 			continue
 		}
+		m.shorter = shorterForms(msgs[i], to)
 		byAddress[to] = append(byAddress[to], outgoing{m, func(r pluginapi.Receipt) { done(i, r) }})
 	}
 	for to, queued := range byAddress {

@@ -152,7 +152,7 @@ func (r *reader) delivery(received *types.Message, polledAt time.Time) pluginapi
 		m = unwrapSNS(m)
 	}
 	count, _ := strconv.ParseUint(received.Attributes[string(countAttribute)], 10, 32)
-	d := pluginapi.Delivery{Handle: h, Identity: []byte(h.id), Attempt: uint32(max(count, 1)), Carry: m.carry()}
+	d := pluginapi.Delivery{Handle: h, Identity: []byte(h.id), Attempt: uint32(max(count, 1)), Carry: m.carry(r.queue)}
 	if received.Attributes[string(movedAttribute)] != "" {
 		d.Attempt = r.session.counts.attempt(h.id, d.Attempt)
 	}

@@ -23,7 +23,7 @@ func (m *message) orderKey() string {
 // sendAll publishes messages and reports the result of each. Once the destination has failed, it
 // refuses the rest, so that they neither overtake nor wait for one timeout after another.
 func (c *client) sendAll(ctx context.Context, to address, messages []*message, report func(i int, err error)) {
-	send := func(batch []*message) []error { return c.sendBatch(ctx, to, batch) }
+	send := func(batch []*message) []error { return c.sendOrShorten(ctx, to, batch) }
 	lists := turns(messages)
 	order := slices.Concat(lists...)
 	for _, list := range lists {
@@ -53,6 +53,18 @@ func refuseRest(errs []error, n int) []error {
 		cause = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: cause.Error()}
 	}
 	return append(errs, allFailed(n-len(errs), cause)...)
+}
+
+func (c *client) sendOrShorten(ctx context.Context, to address, batch []*message) []error {
+	errs := c.sendBatch(ctx, to, batch)
+	for i, m := range batch {
+		for _, shorter := range m.shorter {
+			if hasCode(errs[i], core.FaultTooLarge) {
+				errs[i] = c.sendBatch(ctx, to, []*message{shorter})[0]
+			}
+		}
+	}
+	return errs
 }
 
 func (c *client) sendBatch(ctx context.Context, to address, batch []*message) []error {

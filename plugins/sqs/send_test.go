@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -235,4 +236,29 @@ func TestAbortResetsTheConnectionOfAPublish(t *testing.T) {
 		t.Errorf("the connection ended with %v, want a reset", err)
 	}
 	servicetest.Expect(t, "receipts", append(s.publish(conn, "q", "b"), waittest.Receive(t, receipts)), confirmed, unknown)
+}
+
+func TestDeadLetterLosesItsCauseToFitTheQueuesOwnLimit(t *testing.T) {
+	s := newStub(t)
+	s.on(sendAction, func(c call) any {
+		e := c.Entries[0]
+		if len(e.MessageBody)+len(e.MessageAttributes) <= 4 {
+			return s.succeed(c)
+		}
+		const text = "One or more parameters are invalid. Reason: Message must be shorter than 262144 bytes."
+		return object{"Failed": []object{{"Id": e.ID, "Code": "InvalidParameterValue", "Message": text, "SenderFault": true}}}
+	})
+	conn := s.connect()
+	for payload, want := range map[string]string{
+		"1": "own x-longshore-attempts x-longshore-reason", "12": "own x-longshore-attempts", "123": "own", "1234": "raise its MaximumMessageSize",
+	} {
+		m := servicetest.Message("q", payload, "own", "v", core.AttemptsHeader, "3", core.ReasonHeader, "failed")
+		m.Purpose = pluginapi.PurposeDeadLetter
+		if r := servicetest.Publish(t.Context(), t, conn, m)[0]; r.Fault != nil {
+			expectError(t, r.Fault, want)
+			continue
+		}
+		calls := s.seen(sendAction)
+		servicetest.Expect(t, payload, slices.Sorted(maps.Keys(calls[len(calls)-1].Entries[0].MessageAttributes)), strings.Fields(want)...)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
 
@@ -71,7 +72,7 @@ func (s *session) FindDestination(ctx context.Context, target pluginapi.Target) 
 	}
 	if !to.isTopic {
 		_, err := s.client.findURL(ctx, to)
-		return err
+		return riskIfDenied(err)
 	}
 	r := s.client.request("sns:ListSubscriptionsByTopic", to, shortTimeout)
 	out, err := s.client.sns.ListSubscriptionsByTopic(ctx, &sns.ListSubscriptionsByTopicInput{TopicArn: &to.name}, r.snsOptions)
@@ -91,13 +92,30 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 		return err
 	}
 	state, err := s.client.queueState(ctx, queue)
+	if err == nil {
+		err = s.client.checkPermissions(ctx, queue, state.url)
+	}
 	if err != nil {
-		return err
+		return riskIfDenied(err)
 	}
 	if f := state.redrive.check(source); f != nil {
 		return f
 	}
-	return s.client.checkPermissions(ctx, queue, state.url)
+	if queue.isFIFO() && !source.KeepOrder {
+		return &pluginapi.Finding{
+			Message: "the queue is FIFO, but several workers or a retry can reorder a group's messages", Fix: "add ByKey and KeepOrder",
+		}
+	}
+	return nil
+}
+
+// riskIfDenied turns a refusal into a risk. Use it for an action that the service cannot do without.
+func riskIfDenied(err error) error {
+	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultDenied {
+		message, fix, _ := strings.Cut(f.Message, "; ")
+		return &pluginapi.Finding{Risk: true, Message: message, Fix: fix}
+	}
+	return err
 }
 
 func (s *session) Close(context.Context) error {

@@ -192,3 +192,29 @@ func registration(t testing.TB, name string, lease time.Duration) pluginapi.Regi
 	check(t, err)
 	return pluginapi.Registration{Name: name, Options: options, KeepOrder: true}
 }
+
+func TestDoctorFindsMissingPermissionsAndUnorderedFIFOQueues(t *testing.T) {
+	find := func(s *stub, source pluginapi.Registration) *pluginapi.Finding {
+		source.KeepsDeadLetters = true
+		found, _ := errors.AsType[*pluginapi.Finding](s.connect().(pluginapi.SourceFinder).FindSource(t.Context(), source))
+		return found
+	}
+	for action, want := range map[string]string{
+		"DeleteMessageBatch": "sqs:DeleteMessage", hideAction: "sqs:ChangeMessageVisibility", "GetQueueAttributes": "sqs:GetQueueAttributes",
+	} {
+		s := newStub(t)
+		s.setRedrivePolicy("4") // only a warning, which must not hide the risk
+		s.always(action, apiError{403, "AccessDenied"})
+		if f := find(s, registration(t, "q", 0)); f == nil || !f.Risk || !strings.Contains(f.Message, want) || !strings.Contains(f.Fix, "IAM policy") {
+			t.Errorf("%s: got %+v, want a risk", want, f)
+		}
+	}
+	s, source := newStub(t), registration(t, "q.fifo", 0)
+	if f := find(s, source); f != nil {
+		t.Errorf("got %v with KeepOrder", f)
+	}
+	source.KeepOrder = false
+	if f := find(s, source); f == nil || f.Risk || !strings.Contains(f.Fix, "KeepOrder") {
+		t.Errorf("got %+v without KeepOrder, want a warning", f)
+	}
+}

@@ -62,6 +62,7 @@ type call struct {
 	Entries                                                 []struct {
 		ID, MessageBody, ReceiptHandle string
 		DelaySeconds                   int
+		MessageAttributes              map[string]object
 		VisibilityTimeout              *int
 	}
 }
