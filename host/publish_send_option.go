@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -24,7 +25,8 @@ type send struct {
 	contentType  string
 	dedupID      string
 	delay        time.Duration
-	sendAt       time.Time // zero unless it replaces delay
+	sendAt       time.Time    // zero unless it replaces delay
+	clock        shared.Clock // of the journal in which the message would wait, or nil
 	scheduleName string
 	timeout      time.Duration // 0 for no timeout
 	options      []byte

@@ -72,8 +72,8 @@ func WithOutboxOrderAcrossNames() Option {
 // On files and pipes, the ID header puts the payload in an envelope. An endpoint without headers
 // omits it.
 //
-// One replica publishes each endpoint's messages. It polls the outbox every 40 ms, and needs up
-// to a second to notice an endpoint's very first message.
+// One replica publishes each endpoint's messages. It polls the outbox every 40 ms, and sooner after
+// an occasional write of its own. It needs up to a second to notice an endpoint's very first message.
 //
 // Errors have type [*PublishError]. Roll back the transaction after an error.
 func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOption) error {
@@ -126,6 +126,7 @@ func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts
 	case s.delay < 0:
 		return notSentError(to, negativeDelay(s.delay))
 	}
+	s.clock, _ = tx.(shared.Clock)
 	var out frame.Outgoing
 	if err := buildOutgoing(ctx, &out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
 		return notSentError(to, err)

@@ -3,11 +3,13 @@
 package host_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -138,6 +141,62 @@ func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
 		backlog, late := times[599].Sub(times[0]), times[600].Sub(times[0])
 		if backlog != 0 || late != poll {
 			t.Errorf("the backlog took %v and the next message %v, want 0s and %v", backlog, late, poll)
+		}
+	})
+}
+
+// watchedJournal reports writes on request, and counts the reads of its outbox.
+type watchedJournal struct {
+	*memjournal.Journal
+	written atomic.Pointer[func()]
+	reads   atomic.Int64
+}
+
+func (j *watchedJournal) Shared() shared.Store { return j }
+
+func (j *watchedJournal) WatchOutbox(_ string, written func()) { j.written.Store(&written) }
+
+func (j *watchedJournal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]shared.Outgoing, bool, error) {
+	j.reads.Add(1)
+	return j.Journal.ReadOutbox(ctx, endpoint, busy, n)
+}
+
+func TestOutboxIsReadSoonAfterAnOccasionalWriteOfItsOwnHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		db, q := memjournal.New(), newQueues()
+		o, j, sent := outbox{t, db}, &watchedJournal{Journal: db.Open("a", nil)}, make(chan time.Time, 1000)
+		q.published = func(pluginapi.Outgoing) *pluginapi.Receipt {
+			sent <- time.Now()
+			return nil
+		}
+		o.commit(dest("out", "events"), "makes the host the relay")
+		s := newService(host.WithJournal(j))
+		attach(s.Host, "out", q)
+		s.serve(t)
+		<-sent
+		written := *j.written.Load()
+		for _, untilCommit := range []time.Duration{0, 3 * ms, 10 * ms} {
+			time.Sleep(time.Second + 7*ms)
+			written()
+			time.Sleep(untilCommit)
+			o.commit(dest("out", "events"), "x")
+			committed := time.Now()
+			if late := (<-sent).Sub(committed); late > max(untilCommit, ms) {
+				t.Errorf("a commit %v after its write was published after %v", untilCommit, late)
+			}
+		}
+		// The usual polls are 25 a second. These writes are all rolled back.
+		for _, gap := range []time.Duration{time.Second, 2 * ms} {
+			time.Sleep(time.Second)
+			before := j.reads.Load()
+			for range time.Second / gap {
+				written()
+				time.Sleep(gap)
+			}
+			if reads := j.reads.Load() - before; reads > 25+7 {
+				t.Errorf("with a write every %v, the outbox was read %d times in a second", gap, reads)
+			}
 		}
 	})
 }

@@ -31,6 +31,8 @@ var (
 // WithSendAt is like [WithDelay], for a point in time up to 100 years ahead. A time in the past
 // means now. If the host has a journal, the message waits there. If both options are given, the
 // last one applies.
+//
+// With a PostgreSQL journal, the message waits until the database's clock has reached the time too.
 func WithSendAt(t time.Time) SendOption {
 	return func(s *send) {
 		s.sendAt, s.delay = t, 0
@@ -148,6 +150,11 @@ func (s *send) applySchedule(out *frame.Outgoing) error {
 		return nil
 	}
 	at, now := s.sendAt, time.Now()
+	// The journal converts times to its own clock. If that is slow and is corrected later, the message
+	// would be early by both clocks.
+	if at.After(now) && s.clock != nil {
+		at = at.Add(s.clock.ClockLag())
+	}
 	if at.IsZero() {
 		at = now.Add(s.delay)
 	} else {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/internal/pgprepare"
@@ -35,6 +36,7 @@ type database struct {
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
 
 	abandoned    abandonedTxs
+	writes       shared.OutboxWrites
 	locks        lockWatch
 	sizes        tableSizes
 	scheduleSeen atomic.Bool // see hasSchedule
@@ -141,6 +143,11 @@ func (d *database) toDBNanos(t time.Time) int64 {
 func (d *database) fromDBNanos(nanos int64) time.Time {
 	return time.Unix(0, nanos).Add(-time.Duration(d.skew.Load()))
 }
+
+// ClockLag implements shared.Clock.
+func (s sharedStore) ClockLag() time.Duration { return s.j.db.clockLag() }
+
+func (d *database) clockLag() time.Duration { return max(-time.Duration(d.skew.Load()), 0) }
 
 // skewTolerance is the largest clock difference that is ignored. While the clocks
 // roughly agree, times are therefore stored unchanged.

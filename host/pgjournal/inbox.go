@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -32,7 +33,7 @@ type inboxKey struct{}
 // On the in-memory journal of package hosttest, any query on the transaction fails the test.
 //
 // The inbox adds two round trips to the handler's own. It adds a third if there is middleware, or
-// if the handler publishes after calling the transaction's Begin or LargeObjects.
+// if the handler calls the transaction's Begin or LargeObjects, and also publishes or calls its Conn.
 func InboxTx(ctx context.Context) pgx.Tx {
 	if noSQL := shared.NoSQLFrom(ctx); noSQL != nil {
 		return noSQLTx{report: noSQL.Report}
@@ -94,7 +95,7 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	results := conn.Conn().SendBatch(limited, &b)
-	t.handler = handlerTx{Tx: results.Tx(), conn: conn.Conn()}
+	t.handler = handlerTx{watchedTx: watchedTx{results.Tx(), conn.Conn(), new(atomic.Bool)}}
 	err = d.inbox.check(conn.Conn(), results.Close())
 	if err == nil {
 		t.pooled.begun.Store(true)
@@ -151,8 +152,12 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 // written to the WAL, so a duplicate's commit waits until a synchronous standby has the mark.
 const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 	SELECT unnest($3::bytea[]), $4::text, now() + $5::bigint * interval '1 microsecond'
-	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + pgclient.FlushCommitSQL + `) setup
+	FROM (SELECT pg_advisory_xact_lock_shared($1::int, $2::int), pg_advisory_xact_lock_shared($6::bigint), ` + showWarnings + `, ` + pgclient.FlushCommitSQL + `,
+		set_config('` + firstTxSetting + `', 'on', true)) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
+
+// firstTxSetting is on in the transaction that has inserted the marks.
+const firstTxSetting = "longshore.inbox"
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"
 

@@ -92,10 +92,11 @@ func closesInTime(c <-chan struct{}) bool {
 type sqlHandle struct {
 	finished atomic.Bool // the handler has called Commit or Rollback on tx
 
-	mu     sync.Mutex
-	conn   *sql.Conn
-	tx     *sql.Tx
-	closed bool
+	mu       sync.Mutex
+	conn     *sql.Conn
+	giveBack func() // closes conn
+	tx       *sql.Tx
+	closed   bool
 }
 
 // current returns a transaction of db whose statements run on the connection from lend.
@@ -106,7 +107,7 @@ func (h *sqlHandle) current(ctx context.Context, db *sqlDB, lend lendFunc) *sql.
 		return finishedSQLTx()
 	}
 	if h.conn == nil {
-		h.conn = db.borrow(ctx, &loan{lend, &h.finished})
+		h.conn, h.giveBack = db.borrow(ctx, &loan{lend, &h.finished})
 	}
 	if h.tx == nil || h.finished.Swap(false) {
 		// It must outlive ctx, which may be that of a single statement. A loan always begins.
@@ -132,7 +133,7 @@ func (h *sqlHandle) exclusively(f func() error) error {
 func (h *sqlHandle) close() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	conn, tx := h.conn, h.tx
+	conn, giveBack, tx := h.conn, h.giveBack, h.tx
 	h.conn, h.closed = nil, true
 	if conn == nil {
 		return nil
@@ -141,7 +142,7 @@ func (h *sqlHandle) close() <-chan struct{} {
 	go func() {
 		defer close(closed)
 		_ = tx.Rollback() // closes the rows, and always returns an error
-		_ = conn.Close()  // waits for a Rollback of the handler's
+		giveBack()        // waits for a Rollback of the handler's
 	}()
 	return closed
 }

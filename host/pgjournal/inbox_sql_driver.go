@@ -7,6 +7,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"sync"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -27,6 +28,11 @@ var (
 type sqlDB struct {
 	*sql.DB
 	pool atomic.Pointer[pgxpool.Pool] // for the other queries
+
+	mu     sync.Mutex
+	loans  int
+	limit  int // from the application's SetMaxOpenConns, or 0
+	raised int // the limit that countLoans has set
 }
 
 func newSQLDB() *sqlDB {
@@ -43,18 +49,39 @@ func (s sharedStore) SQLDB(pool *pgxpool.Pool) *sql.DB {
 	return db.DB
 }
 
-// borrow returns a connection that uses l. It comes from a *sql.DB of its own if db is nil, is
-// closed, or has no room before ctx ends.
-func (db *sqlDB) borrow(ctx context.Context, l *loan) *sql.Conn {
+// borrow returns a connection that uses l, and a function that closes it. The connection comes from
+// a *sql.DB of its own if db is nil, is closed, or has no room before ctx ends.
+func (db *sqlDB) borrow(ctx context.Context, l *loan) (_ *sql.Conn, giveBack func()) {
 	if db != nil {
+		db.countLoans(1)
 		if conn, err := db.Conn(ctx); err == nil {
 			_ = conn.Raw(l.attach) // fails only if conn is closed
-			return conn
+			return conn, func() {
+				_ = conn.Close() // likewise
+				db.countLoans(-1)
+			}
 		}
+		db.countLoans(-1)
 	}
 	own := newSQLDB()
 	defer own.Close() //nolint:errcheck // it leaves a connection that is in use open
 	return own.borrow(context.Background(), l)
+}
+
+// countLoans keeps loans out of the application's SetMaxOpenConns, by raising that limit for each.
+// Otherwise handlers could hold all connections, and wait forever for one more.
+func (db *sqlDB) countLoans(change int) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if current := db.Stats().MaxOpenConnections; current != db.raised {
+		db.limit = current
+	}
+	db.loans += change
+	db.raised = 0
+	if db.limit > 0 {
+		db.raised = db.limit + db.loans
+		db.SetMaxOpenConns(db.raised)
+	}
 }
 
 // loan is the use of an inbox transaction's connection. It is a driver.Tx that cannot end that

@@ -304,6 +304,27 @@ func TestApplicationsSQLDBIsOutsideTheTransaction(t *testing.T) {
 	equal(t, pool.Stat().AcquiredConns(), 0)
 }
 
+func TestHandlersDoNotUseUpTheApplicationsMaxOpenConns(t *testing.T) {
+	t.Parallel()
+	pool := newLedger(t)
+	j := newNode(t, pool).start(nil).journal
+	db := sharedStore{j}.SQLDB(pool)
+	db.SetMaxOpenConns(1)
+	prepared := must(db.Prepare(insertEntry))
+	defer prepared.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
+	defer cancel()
+	var open []shared.InboxTx
+	for _, mark := range []string{"a", "b"} {
+		tx, _ := beginMarked(t, j, mark)
+		succeed(t, errorOf(InboxSQLTx(tx.Context(ctx)).Stmt(prepared).Exec(mark)))
+		open = append(open, tx)
+	}
+	succeed(t, db.PingContext(ctx), open[0].Commit(ctx, nil), open[1].Commit(ctx, nil))
+	wantLedger(t, pool, "a b")
+	equal(t, db.Stats().MaxOpenConnections, 1)
+}
+
 func TestSQLTxWorksAfterTheApplicationClosesItsSQLDB(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)

@@ -32,37 +32,6 @@ const (
 	inTransaction = 'T'
 )
 
-// handlerTx is the transaction that a handler gets. It refuses Commit and Rollback, so
-// that the inbox mark cannot be committed without the outgoing messages.
-type handlerTx struct {
-	pgx.Tx
-	conn *pgx.Conn
-	// exposed means that the handler has a value that refers to Tx directly, which close cannot reach.
-	exposed bool
-}
-
-func (*handlerTx) Commit(context.Context) error   { return errHostOwnsTx }
-func (*handlerTx) Rollback(context.Context) error { return errHostOwnsTx }
-func (h *handlerTx) Conn() *pgx.Conn              { return h.conn }
-
-func (h *handlerTx) Begin(ctx context.Context) (pgx.Tx, error) {
-	h.exposed = true
-	return h.Tx.Begin(ctx)
-}
-
-func (h *handlerTx) LargeObjects() pgx.LargeObjects {
-	h.exposed = true
-	return h.Tx.LargeObjects()
-}
-
-// close makes later calls fail with pgx.ErrTxClosed. pgx does not notice a COMMIT in a batch, and
-// would run them in the connection's next transaction.
-func (h *handlerTx) close() {
-	var b pgx.Batch
-	b.BeginTx(pgx.TxOptions{})
-	h.Tx = pgx.FailedBatchResults(&b, pgx.ErrTxClosed).Tx()
-}
-
 // inboxTx keeps its connection until Commit has succeeded, or until Abort or Rollback.
 type inboxTx struct {
 	db      *database
@@ -126,6 +95,11 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 		return t.explain("commit", explainMissingSchedule(err))
 	}
 	t.release()
+	for i := range messages {
+		if m := &messages[i]; m.Out.ScheduleName() == "" {
+			t.db.writes.Report(m.Endpoint)
+		}
+	}
 	return nil
 }
 
@@ -137,16 +111,15 @@ func (t *inboxTx) release() {
 	t.conn = nil
 }
 
-// commit takes one round trip, or two if there are messages and pgx must end the transaction itself.
+// commit takes one round trip, or two if there are other statements and pgx must end the transaction itself.
 func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error {
-	if err := t.checkWork(ctx); err != nil {
-		return err
-	}
-	tx := t.handler.Tx
-	if len(messages) == 0 {
-		return tx.Commit(ctx)
+	if t.undoErr != nil { // the transaction has work that should have been undone
+		return t.undoErr
 	}
 	var b pgx.Batch
+	if t.handler.mayHaveEnded.Load() || t.raw.TxStatus() == noTransaction {
+		t.queueMarkCheck(&b)
+	}
 	for i := range messages {
 		if m := &messages[i]; m.Out.ScheduleName() != "" {
 			b.Queue(upsertScheduled, t.db.scheduledRow(m)...)
@@ -154,13 +127,17 @@ func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error 
 			b.Queue(insertOutbox, t.db.outboxRow(new(stored.CopyOf(m)), m.Due)...)
 		}
 	}
+	tx := t.handler.Tx
+	if b.Len() == 0 {
+		return tx.Commit(ctx)
+	}
 	if t.handler.exposed {
 		if err := tx.SendBatch(ctx, &b).Close(); err != nil {
 			return err
 		}
 		return tx.Commit(ctx)
 	}
-	// In an aborted transaction the first insert fails, so this cannot be a silent rollback.
+	// In an aborted transaction the first statement fails, so this cannot be a silent rollback.
 	b.Queue("COMMIT")
 	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
 		return err
@@ -169,19 +146,19 @@ func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error 
 	return nil
 }
 
-// checkWork returns an error if the transaction has work that should have been undone, or has lost
-// its work. The server accepts a COMMIT outside a transaction.
-func (t *inboxTx) checkWork(ctx context.Context) error {
-	if t.undoErr != nil || t.raw.TxStatus() != noTransaction {
-		return t.undoErr
-	}
-	// The handler has ended the transaction through pgx. If it has committed the marks, a retry
-	// would be skipped, so its messages must be stored now.
-	tag, err := t.handler.Exec(ctx, selectMark, t.added)
-	if err == nil && tag.RowsAffected() == 0 {
-		return errRolledBack
-	}
-	return err
+// queueMarkCheck makes a batch fail if the handler has rolled back the marks. If it has committed them,
+// a retry would be skipped, so its messages must be stored now. The inbox is read only if the first
+// transaction has ended, because that read would make serializable ones conflict.
+func (t *inboxTx) queueMarkCheck(b *pgx.Batch) {
+	const divisionByZero = "22012"
+	const query = "SELECT 1 / (current_setting('" + firstTxSetting + "', true) IS NOT DISTINCT FROM 'on' OR EXISTS (" + selectMark + "))::int"
+	b.Queue(query, t.added).QueryRow(func(row pgx.Row) error {
+		err := row.Scan(nil)
+		if hasSQLState(err, divisionByZero) {
+			return errRolledBack
+		}
+		return err
+	})
 }
 
 func (t *inboxTx) Abort() error {

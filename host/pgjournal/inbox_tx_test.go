@@ -75,7 +75,7 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 				events := host.To[[]byte](n.Host, n.bus.To("events"))
 				var conn atomic.Pointer[countingConn]
 				n.start(func(ctx context.Context, m *rawMessage) error {
-					conn.Store(InboxTx(ctx).Conn().PgConn().Conn().(*socket).Conn.(*countingConn))
+					conn.Store(ctx.Value(inboxKey{}).(*inboxTx).raw.Conn().(*socket).Conn.(*countingConn))
 					if string(m.Value) == "quiet" {
 						return book(ctx, m)
 					}
@@ -189,4 +189,32 @@ func TestEndOfAnInboxTransaction(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTransactionThatReplacesTheInboxsOwnIsNotCommitted(t *testing.T) {
+	t.Parallel()
+	const chain = "ROLLBACK AND CHAIN"
+	ctx, pool := t.Context(), newLedger(t)
+	j := newNode(t, pool).start(nil).journal
+	for name, replace := range map[string]func(pgx.Tx) error{
+		"Exec":           func(tx pgx.Tx) error { return errorOf(tx.Exec(ctx, chain)) },
+		"two statements": func(tx pgx.Tx) error { return errorOf(tx.Exec(ctx, "SELECT 1; ROLLBACK; BEGIN")) },
+		"Conn":           func(tx pgx.Tx) error { return errorOf(tx.Conn().Exec(ctx, chain)) },
+		"Begin":          func(tx pgx.Tx) error { return errorOf(must(tx.Begin(ctx)).Exec(ctx, chain)) },
+		"Query":          func(tx pgx.Tx) error { return errorOf(pgx.CollectRows(must(tx.Query(ctx, chain)), pgx.RowTo[int])) },
+		"SendBatch": func(tx pgx.Tx) error {
+			return tx.SendBatch(ctx, &pgx.Batch{QueuedQueries: []*pgx.QueuedQuery{{SQL: chain}}}).Close()
+		},
+	} {
+		inbox, tx := beginMarked(t, j, name)
+		succeed(t, replace(tx), errorOf(tx.Exec(ctx, insertEntry, name)))
+		if err := inbox.Commit(ctx, nil); !errors.Is(err, errRolledBack) {
+			t.Errorf("%s: got %v, want %v", name, err, errRolledBack)
+		}
+		inbox.Rollback()
+	}
+	// Once the marks are committed, a retry would be skipped.
+	inbox, tx := beginMarked(t, j, "committed")
+	succeed(t, errorOf(tx.Exec(ctx, "COMMIT AND CHAIN")), errorOf(tx.Exec(ctx, insertEntry, "kept")), inbox.Commit(ctx, nil))
+	wantLedger(t, pool, "kept")
 }

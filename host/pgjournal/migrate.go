@@ -16,6 +16,9 @@ import (
 // ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or too old.
 var ErrNeedsMigration = errors.New("the schema needs a migration")
 
+const emptyMigrations = "the table longshore.migrations is empty, as after pg_dump --schema-only: " +
+	"copy its rows from the original database, or drop the schema longshore so that it is created again"
+
 // minServerVersion is PostgreSQL 14, in the form of server_version_num.
 const minServerVersion = 140000
 
@@ -148,7 +151,11 @@ func schemaVersion(ctx context.Context, q rowQuerier) (version int, err error) {
 	}
 	var oldest int
 	err = q.QueryRow(ctx, "SELECT coalesce(max(version), 0), coalesce(max(oldest), 0) FROM longshore.migrations").Scan(&version, &oldest)
-	if err == nil && oldest > len(migrations) {
+	switch {
+	case err != nil:
+	case version == 0:
+		err = errors.New(emptyMigrations)
+	case oldest > len(migrations):
 		err = fmt.Errorf("the schema has version %d, which is too new for this program's %d: upgrade longshore", version, len(migrations))
 	}
 	return version, err

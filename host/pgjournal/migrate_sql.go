@@ -24,7 +24,10 @@ DO $migration$ DECLARE
 BEGIN
 PERFORM pg_advisory_xact_lock(%[3]d, 0);
 IF EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = 'migrations') THEN
-	SELECT coalesce(max(version), 0) INTO actual FROM longshore.migrations;
+	SELECT max(version) INTO actual FROM longshore.migrations;
+END IF;
+IF actual IS NULL THEN
+	RAISE EXCEPTION '` + emptyMigrations + `';
 END IF;
 IF actual <> %[1]d THEN
 	RAISE EXCEPTION 'the schema longshore has version %%, but this script needs %[1]d: print another with "longshore journal migrate --sql --from %%"', actual, actual;

@@ -219,6 +219,18 @@ func TestServerWithoutTLSIsBlamedOnlyIfTLSIsRequired(t *testing.T) {
 	wantRefusal(t, withMode("require"), "server refused TLS connection")
 }
 
+func TestSchemaWithoutItsRowsIsNamedWithTheFix(t *testing.T) {
+	t.Parallel()
+	pool := newPool(t)
+	open(t, pool, "shop")
+	execute(t, pool, "TRUNCATE longshore.migrations")
+	const want = "longshore.migrations is empty, as after pg_dump --schema-only: copy its rows"
+	wantRefusal(t, pool, want)
+	if _, err := pool.Exec(t.Context(), must(sharedStore{}.MigrationSQL(0, 1))); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the printed migration returned %v, want %q", err, want)
+	}
+}
+
 func TestDueTimesFollowTheDatabasesClock(t *testing.T) {
 	var d database
 	now := time.Now()

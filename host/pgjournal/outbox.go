@@ -70,8 +70,15 @@ func (t outboxTx) Enqueue(ctx context.Context, c host.Copy, delay time.Duration)
 	if delay > 0 {
 		due = time.Now().Add(delay)
 	}
-	return t.db.wrapError(t.run(ctx, insertOutbox, t.db.outboxRow(&c, due), nil))
+	if err := t.run(ctx, insertOutbox, t.db.outboxRow(&c, due), nil); err != nil {
+		return t.db.wrapError(err)
+	}
+	t.db.writes.Report(c.To.Endpoint)
+	return nil
 }
+
+// ClockLag implements shared.Clock.
+func (t outboxTx) ClockLag() time.Duration { return t.db.clockLag() }
 
 // Schedule implements schedule.Tx.
 func (t outboxTx) Schedule(ctx context.Context, m *shared.Outgoing) error {
@@ -106,6 +113,11 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	withToken := *c
 	withToken.Endpoint = rand.Text()
 	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, &withToken)}
+}
+
+// WatchOutbox implements shared.Outbox.
+func (s sharedStore) WatchOutbox(endpoint string, written func()) {
+	s.j.db.writes.Watch(endpoint, written)
 }
 
 // UseKeyLanes implements shared.Outbox.

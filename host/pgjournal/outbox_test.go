@@ -69,6 +69,19 @@ func TestOutboxPublishesWhatCommitsAndNothingElse(t *testing.T) {
 	}
 }
 
+func TestWritesToTheOutboxAreReportedToTheirOwnJournal(t *testing.T) {
+	t.Parallel()
+	j := newNode(t, newPool(t)).start(nil).journal
+	writes := 0
+	j.Shared().WatchOutbox("other", func() { writes++ })
+	commit(t, j, "events:for the endpoint bus")
+	tx, handler := beginMarked(t, j, "mark")
+	succeed(t, host.PublishTx(t.Context(), j.Tx(handler), core.Destination{Endpoint: "other", Name: "events"}, 1))
+	equal(t, writes, 1)
+	succeed(t, tx.Commit(t.Context(), []shared.Outgoing{{Endpoint: "other"}}))
+	equal(t, writes, 2)
+}
+
 func TestOutboxKeepsOrderThroughFailuresAndKeepsIDs(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, newPool(t))

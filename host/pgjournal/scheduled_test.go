@@ -150,3 +150,22 @@ func TestScheduleNamesAskForTheMigrationAndWorkAsSoonAsItHasRun(t *testing.T) {
 	equal(t, len(must(n.journal.Admin().DeadLetters(ctx, anyLetter, journal.Page{Limit: 1}))), 0)
 	n.until("the earlier message counts as scheduled too", func(h host.Health) bool { return h.Scheduled == 2 && h.Waiting == 0 })
 }
+
+func TestSendAtIsNotEarlyOnceASlowClockIsCorrected(t *testing.T) {
+	t.Parallel()
+	ctx, pool := t.Context(), newPool(t)
+	j := open(t, pool, "shop") // without a host, so no heartbeat measures the clock again
+	j.db.skew.Store(int64(-10 * time.Minute))
+	at, to := time.Now().Add(5*time.Minute), core.Destination{Endpoint: "bus", Name: "later"}
+	succeed(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
+		return errors.Join(
+			host.PublishTx(ctx, j.Tx(tx), to, "unnamed", host.WithSendAt(at)),
+			host.PublishTx(ctx, j.Tx(tx), to, "named", host.WithSendAt(at), host.WithScheduleName("at")),
+			scheduleTx(ctx, j.Tx(tx), "delay", 5*time.Minute))
+	}))
+	const query = `SELECT string_agg(round((due - $1) / 60e9)::text, ' ' ORDER BY due)
+		FROM (SELECT due FROM longshore.outbox UNION ALL SELECT due FROM longshore.scheduled) stored`
+	var minutes string
+	succeed(t, pool.QueryRow(ctx, query, at.UnixNano()).Scan(&minutes))
+	equal(t, minutes, "-10 0 0") // a delay lasts as long by either clock
+}

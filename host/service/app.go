@@ -54,7 +54,7 @@ func (a *App) Postgres() (*pgxpool.Pool, *pgjournal.Journal, error) {
 
 // SQLDB returns the pool of [App.Postgres] for package database/sql, and fails when that does.
 // The service closes it. The URL's pool_max_conns limits its connections, so it needs no
-// SetMaxOpenConns. Such a limit would also count the handlers that use [pgjournal.InboxSQLTx].
+// SetMaxOpenConns. Such a limit is raised by one for each handler that uses [pgjournal.InboxSQLTx].
 //
 // Its queries are outside the inbox's transaction, even in a handler. Its prepared statements can
 // run inside, through [sql.Tx.Stmt]. Prepare itself does not contact the server.

@@ -4,6 +4,7 @@ package durable
 
 import (
 	"context"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
@@ -86,6 +87,14 @@ func (j *Journal) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte,
 
 // InboxLimit calls shared.Store.InboxLimit. The journal must be shared.
 func (j *Journal) InboxLimit() int { return j.shared.InboxLimit() }
+
+// ClockLag implements shared.Clock. Only a shared journal has a clock of its own.
+func (j *Journal) ClockLag() time.Duration {
+	if !j.IsShared() {
+		return 0
+	}
+	return j.shared.ClockLag()
+}
 
 // UseKeyLanes calls shared.Outbox.UseKeyLanes, if the journal has an outbox.
 func (j *Journal) UseKeyLanes() {

@@ -93,6 +93,9 @@ func (d *Database) hasMark(mark string) bool { return time.Now().Before(d.inbox[
 // InboxLimit implements [shared.Store]. There is no limit.
 func (*Journal) InboxLimit() int { return 0 }
 
+// ClockLag implements shared.Clock.
+func (*Journal) ClockLag() time.Duration { return 0 }
+
 func (t *inboxTx) Found(mark []byte) bool {
 	t.j.db.mu.Lock()
 	defer t.j.db.mu.Unlock()
@@ -149,6 +152,7 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 		for i := range messages {
 			if m := &messages[i]; m.Out.ScheduleName() == "" {
 				d.addOutgoing(m)
+				t.j.writes.Report(m.Endpoint)
 			}
 		}
 		for _, work := range t.work {

@@ -60,6 +60,8 @@ type Journal struct {
 	name string
 	link Link
 
+	writes shared.OutboxWrites
+
 	writeLock contextMutex // held during each change to messages; guards claims
 	claims    map[int64]claim
 	nextSweep atomic.Pointer[time.Time] // nil until the first claim

@@ -124,3 +124,7 @@ func cloneOutgoing(o *shared.Outgoing) shared.Outgoing {
 	clone.ID, clone.Lane, clone.Due, clone.Token = o.ID, o.Lane, o.Due, o.Token
 	return clone
 }
+
+// WatchOutbox implements [shared.Outbox]. Only inbox transactions are reported, because the others
+// belong to no replica.
+func (j *Journal) WatchOutbox(endpoint string, written func()) { j.writes.Watch(endpoint, written) }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
@@ -18,6 +19,10 @@ const (
 	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
 	// Only a backlog is read more often, because a read costs much more than a message does.
 	pollInterval = 40 * time.Millisecond
+	// A write that follows quietGap without another one is looked for after firstLook, and then at
+	// doubling intervals, because its commit is not reported. Busier writers share the usual polls.
+	quietGap  = 10 * time.Millisecond
+	firstLook = time.Millisecond
 	// idleInterval is how often a replica that is not the relay looks whether it has become it.
 	idleInterval  = 200 * time.Millisecond
 	errorInterval = time.Second
@@ -43,11 +48,15 @@ type pump struct {
 	err     atomic.Pointer[error]
 	chains  atomic.Uint64 // the latest chain's ID
 
+	lastWrite atomic.Int64  // in Unix nanoseconds
+	written   chan struct{} // signaled by a write after quietGap
+
 	// Used by run alone.
 	busy     map[int64]struct{} // lanes that are being published or recorded
 	finished []result           // of those, the ones to record
 	resting  rests
 	nextRead time.Time // zero if messages are probably waiting
+	awaited  time.Time // of a write that no read has found yet, or zero
 	term     *term     // of the current round
 
 	// The keys of one destination that does not answer could fill all lanes. Lanes whose receipt is
@@ -68,22 +77,41 @@ type result struct {
 func newPump(r *Relay, e Endpoint) *pump {
 	return &pump{
 		Endpoint: e, r: r, role: &role{Endpoint: e, r: r}, results: make(chan result, maxBusy), busy: make(map[int64]struct{}),
-		resting: rests{window: e.Window, lanes: make(map[int64]*rest)},
+		resting: rests{window: e.Window, lanes: make(map[int64]*rest)}, written: make(chan struct{}, 1),
 	}
 }
+
+// onWrite may be called from any goroutine.
+func (p *pump) onWrite() {
+	now := time.Now().UnixNano()
+	if time.Duration(now-p.lastWrite.Swap(now)) >= quietGap {
+		monitor.Signal(p.written)
+	}
+}
+
+// awaitWrite brings the next read forward.
+func (p *pump) awaitWrite() {
+	p.awaited = time.Now()
+	if soon := p.awaited.Add(firstLook + p.restCost()); soon.Before(p.nextRead) {
+		p.nextRead = soon
+	}
+}
+
+func (p *pump) restCost() time.Duration { return time.Duration(p.resting.len()) * pollPerRest }
 
 func (p *pump) run() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	defer p.resting.clear()
+	p.r.Store.WatchOutbox(p.Name, p.onWrite)
 	stop := p.r.running.Done()
 	for {
 		wait, err := p.round()
-		results := p.results
+		results, written := p.results, p.written
 		p.err.Store(nil)
 		if err != nil && p.r.running.Err() == nil {
 			p.err.Store(&err)
-			wait, results = errorInterval, nil
+			wait, results, written = errorInterval, nil, nil
 		}
 		if stop == nil && (len(p.busy) == 0 || err != nil) {
 			return
@@ -92,6 +120,8 @@ func (p *pump) run() {
 		select {
 		case r := <-results:
 			p.note(r)
+		case <-written:
+			p.awaitWrite()
 		case <-timer.C:
 		case <-stop:
 			stop = nil
@@ -198,9 +228,12 @@ func (p *pump) findLanes(ctx context.Context) error {
 	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, p.room())
 	p.start(lanes)
+	if len(lanes) > 0 {
+		p.awaited = time.Time{}
+	}
 	p.nextRead = time.Time{}
 	if !more {
-		p.nextRead = time.Now().Add(pollInterval + time.Duration(p.resting.len())*pollPerRest)
+		p.nextRead = time.Now().Add(min(time.Since(p.awaited), pollInterval) + p.restCost())
 	}
 	return err
 }

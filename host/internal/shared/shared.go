@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -39,6 +40,7 @@ type Journal interface{ Shared() Store }
 type Store interface {
 	Membership
 	Outbox
+	Clock
 	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts or locks marks, in order. It waits for any other
@@ -48,6 +50,12 @@ type Store interface {
 	BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts InboxOptions) (InboxTx, error)
 	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
 	InboxLimit() int
+}
+
+// Clock is the clock that decides when a journal's messages are due.
+type Clock interface {
+	// ClockLag returns how far it is behind this process's clock, or 0 if it is not.
+	ClockLag() time.Duration
 }
 
 // Membership is a host's place among the replicas of its service.
@@ -150,6 +158,9 @@ const (
 // Outbox holds the messages that transactions have committed. A lane is the messages of one
 // destination or key, or rarely of several, in commit order.
 type Outbox interface {
+	// WatchOutbox sets the function that is called when this process has stored a message for an
+	// endpoint. Its transaction may commit later, or never. written must not block.
+	WatchOutbox(endpoint string, written func())
 	// UseKeyLanes puts each new message that has a key in the lane of that key.
 	UseKeyLanes()
 	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
@@ -223,3 +234,16 @@ func NewKeys() func() string {
 
 // GeneratedKey begins each key from NewKeys.
 const GeneratedKey = "~"
+
+// OutboxWrites has the functions of Outbox.WatchOutbox. The zero value is ready to use.
+type OutboxWrites struct{ byEndpoint sync.Map }
+
+// Watch sets an endpoint's function.
+func (w *OutboxWrites) Watch(endpoint string, written func()) { w.byEndpoint.Store(endpoint, written) }
+
+// Report calls an endpoint's function, if it has one.
+func (w *OutboxWrites) Report(endpoint string) {
+	if written, ok := w.byEndpoint.Load(endpoint); ok {
+		written.(func())()
+	}
+}
