@@ -27,7 +27,7 @@ import (
 
 // BenchmarkPostgresOutbox commits transactions with one business row and one message or River job.
 // Nothing consumes them while the rate is measured. The latency comes from 100 commits at random
-// times, five a second. longshore's includes the relay and Mosquitto.
+// times, five a second. longshore's includes the relay and the broker, which is PostgreSQL or Mosquitto.
 func BenchmarkPostgresOutbox(b *testing.B) {
 	pg := newPGServer(b)
 	for _, clients := range []int{1, 16} {
@@ -38,12 +38,13 @@ func BenchmarkPostgresOutbox(b *testing.B) {
 	}
 
 	broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
-	mqtt := func(s *sample, j host.Option) *service {
-		return s.service(s.plugin("mqtt"), mqttCase{url: broker.URL()}.settings(), j)
-	}
 	gap := shortened(200 * time.Millisecond)
 	compareOnce(b, "latency", 100,
-		variant{"default", func(s *sample) { commitToHandler(s, pg.reset(s), mqtt, gap) }},
+		variant{"default", func(s *sample) {
+			url := pg.reset(s)
+			commitToHandler(s, url, gap, "postgres", map[string]any{"url": url}, host.Options(map[string]any{"group": "orders"}))
+		}},
+		variant{"mqtt", func(s *sample) { commitToHandler(s, pg.reset(s), gap, "mqtt", mqttCase{url: broker.URL()}.settings()) }},
 		variant{"river", func(s *sample) {
 			pg.river(s, pg.reset(s), fmt.Sprint("-workers=", riverWorkers), fmt.Sprint("-delay=", gap), "latency")
 		}})
@@ -100,12 +101,12 @@ func commitOrders(s *sample, url string, clients int) {
 
 // commitToHandler measures the time from the start of a commit, through the relay and the
 // broker, to a handler. Commits come at random, on average one in each gap.
-func commitToHandler(s *sample, url string, connect func(*sample, host.Option) *service, gap time.Duration) {
+func commitToHandler(s *sample, url string, gap time.Duration, transport string, settings map[string]any, opts ...host.SubscriptionOption) {
 	pool := postgres.Pool(s, url)
 	j, o := s.pgJournal(pool), s.order()
 	var sent sync.Map
-	svc, delays := connect(s, host.WithJournal(j)), make(chan time.Duration, s.n)
-	host.Handle(svc.endpoint.Subscription("orders"), func(_ context.Context, m *host.Message[source.Order]) error {
+	svc, delays := s.service(s.plugin(transport), settings, host.WithJournal(j)), make(chan time.Duration, s.n)
+	host.Handle(svc.endpoint.Subscription("orders", opts...), func(_ context.Context, m *host.Message[source.Order]) error {
 		if at, ok := sent.LoadAndDelete(m.Value.Customer); ok {
 			delays <- time.Since(at.(time.Time))
 		}

@@ -38,6 +38,28 @@ func BenchmarkProduction(b *testing.B) {
 		variant{"watermill-16-forwarders", func(s *sample) { c.run(s, s.watermillProgram(), "-forwarders=16") }})
 }
 
+// BenchmarkTutorial is BenchmarkProduction with PostgreSQL as the only server, on loopback. longshore
+// has default settings.
+//
+// River inserts each job in the business transaction, and completes it in the handler's. It has the
+// same two pools, and a third for itself. It prefetches with 2,000 workers, fetches every 20 ms, plans
+// its completions once, and has no job timeout and no log. Its free version cannot keep key order, and
+// it deletes no finished jobs during a sample.
+func BenchmarkTutorial(b *testing.B) {
+	pg := newPGServer(b)
+	compare(b, "outbox-postgres-inbox", 10_000,
+		variant{"default", func(s *sample) {
+			s.runShop(pg.reset(s), 0, true, func(url string) *consumerProgram {
+				return s.startConsumer(programtest.Path(s, "./bench/production"), "-n", fmt.Sprint(s.n), "-database", url, "-plugin", s.plugin("postgres").Path)
+			})
+		}},
+		variant{"river-tuned", func(s *sample) {
+			s.runShop(pg.reset(s), 0, false, func(url string) *consumerProgram {
+				return s.startConsumer(s.riverProgram(), "-n", fmt.Sprint(s.n), "-url", url, "-workers=2000", "-cooldown=20ms", "shop")
+			})
+		}})
+}
+
 // distantKafka starts a broker behind a delaying proxy, and returns the proxy's address. The broker
 // must advertise that address, or clients would bypass the proxy after their first request.
 func distantKafka(b *testing.B, roundTrip time.Duration) string {
@@ -66,24 +88,31 @@ func (c productionCase) runLongshore(s *sample) {
 }
 
 func (c productionCase) run(s *sample, program string, args ...string) {
-	url := c.pg.reset(s)
+	topic := realisticCase{transport: "kafka", addressKey: "brokers", url: c.kafka}.newTopic(s)
+	s.runShop(c.pg.reset(s), productionRoundTrip, true, func(url string) *consumerProgram {
+		return s.startConsumer(program, append(args, "-n", fmt.Sprint(s.n), "-database", url, "-url", c.kafka, "-topic", topic)...)
+	})
+}
+
+// runShop measures a program that places and ships orders, as workload.Production describes.
+func (s *sample) runShop(url string, roundTrip time.Duration, ordered bool, start func(url string) *consumerProgram) {
 	db := postgres.Pool(s, url)
 	_, err := db.Exec(s.ctx, "CREATE TABLE shipments (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, customer integer, number integer)")
 	s.check(err)
-	topic := realisticCase{transport: "kafka", addressKey: "brokers", url: c.kafka}.newTopic(s)
-	url = withConnections(distantURL(s.B, url, productionRoundTrip), workload.Connections)
-
-	p := s.startConsumer(program, append(args, "-n", fmt.Sprint(s.n), "-database", url, "-url", c.kafka, "-topic", topic)...)
+	if roundTrip > 0 {
+		url = distantURL(s.B, url, roundTrip)
+	}
+	p := start(withConnections(url, workload.Connections))
 	p.await(workload.Warm)
 	report := s.span(withPlugins(p.pid))
 	p.await(workload.Measured)
 	report(s.n - s.n/5)
 	p.reportMemory()
-	s.checkShipments(db)
+	s.checkShipments(db, ordered)
 }
 
-// checkShipments fails unless every order took effect once, and after the earlier ones of its customer.
-func (s *sample) checkShipments(db *pgxpool.Pool) {
+// checkShipments fails unless every order took effect once, and if ordered, after the earlier ones of its customer.
+func (s *sample) checkShipments(db *pgxpool.Pool, ordered bool) {
 	const query = `SELECT count(*), count(DISTINCT number), count(*) FILTER (WHERE number < previous)
 		FROM (SELECT number, lag(number) OVER (PARTITION BY customer ORDER BY id) AS previous FROM shipments) shipped`
 	var shipments, orders, overtaken int
@@ -91,7 +120,7 @@ func (s *sample) checkShipments(db *pgxpool.Pool) {
 		s.check(db.QueryRow(s.ctx, query).Scan(&shipments, &orders, &overtaken))
 		return orders >= s.n
 	})
-	if shipments != s.n || overtaken > 0 {
+	if shipments != s.n || ordered && overtaken > 0 {
 		s.Fatalf("got %d shipments with %d out of order, want %d in order", shipments, overtaken, s.n)
 	}
 }

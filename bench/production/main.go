@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command production is longshore's side of the production benchmark: a service that sends orders
-// through its outbox and Kafka to its own inbox, in key order.
+// Command production is longshore's side of the production and tutorial benchmarks: a service that sends
+// orders through its outbox and a broker to its own inbox, in key order.
 package main
 
 import (
@@ -16,31 +16,36 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/host/service"
-	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
 type shop struct {
-	plugin, brokers, topic string
-	driver                 *workload.Production
-	host                   *host.Host
-	orders                 *host.Publisher[[]byte]
+	plugin   host.Plugin
+	settings map[string]any
+	topic    string
+	driver   *workload.Production
+	host     *host.Host
+	orders   *host.Publisher[[]byte]
 }
 
 func main() {
 	var s shop
 	n := flag.Int("n", 10_000, "messages")
 	database := flag.String("database", "", "PostgreSQL's URL")
-	flag.StringVar(&s.plugin, "plugin", "", "the Kafka transport's program")
-	flag.StringVar(&s.brokers, "url", "", "Kafka's address")
+	flag.StringVar(&s.plugin.Path, "plugin", "", "the transport's program")
+	kafka := flag.String("url", "", "Kafka's address; without it, PostgreSQL is the broker")
 	flag.StringVar(&s.topic, "topic", "orders", "an existing topic")
 	flag.Parse()
 	s.driver = workload.NewProduction(*n)
 
+	var options []host.Option
+	s.plugin.Name, s.settings = "postgres", map[string]any{"url": *database}
+	if *kafka != "" {
+		s.plugin.Name, s.settings = "kafka", map[string]any{"brokers": *kafka}
+		options = append(options, host.WithOutboxOrderByKey())
+	}
+
 	stopProfile := workload.Profile()
-	err := service.Service{
-		Name: "shop", Journal: *database, Register: s.register, Setup: s.setup,
-		Options: []host.Option{host.WithOutboxOrderByKey()},
-	}.Run(context.Background())
+	err := service.Service{Name: "shop", Journal: *database, Register: s.register, Setup: s.setup, Options: options}.Run(context.Background())
 	stopProfile()
 	if err != nil {
 		log.Fatal(err)
@@ -48,10 +53,10 @@ func main() {
 }
 
 func (s *shop) register(h *host.Host) {
-	kafka := h.Endpoint("kafka", host.Plugin{Name: "kafka", Path: s.plugin}, settings.Settings{Brokers: s.brokers})
+	broker := h.Endpoint("broker", s.plugin, s.settings)
 	s.host = h
-	s.orders = host.To[[]byte](h, kafka.To(s.topic))
-	host.Handle(kafka.Subscription(s.topic, host.Options(settings.SubscribeOptions{Group: s.topic})), s.ship,
+	s.orders = host.To[[]byte](h, broker.To(s.topic))
+	host.Handle(broker.Subscription(s.topic, host.Options(map[string]any{"group": s.topic})), s.ship,
 		host.Inbox(), host.Workers(workload.Connections), host.ByKey(), host.KeepOrder())
 }
 

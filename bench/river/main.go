@@ -5,7 +5,7 @@
 //
 // The caller keeps the time. The program prints a line, waits for a byte of input, runs the timed
 // part and prints any latencies as JSON. It lives until its input closes, so that the caller can
-// read its CPU time. The benchmarks "orders" and "feed" follow package workload instead.
+// read its CPU time. The benchmarks "orders", "feed" and "shop" follow package workload instead.
 package main
 
 import (
@@ -71,10 +71,10 @@ func main() {
 	flag.Float64Var(&b.failures, "failures", workload.Failures, "the share of orders that fail once")
 	flag.Parse()
 	run := map[string]func(context.Context) []time.Duration{
-		"fail-once": b.failOnce, "insert": b.insert, "latency": b.latency, "orders": b.orders, "feed": b.feed,
+		"fail-once": b.failOnce, "insert": b.insert, "latency": b.latency, "orders": b.orders, "feed": b.feed, "shop": b.shop,
 	}[flag.Arg(0)]
 	if run == nil {
-		log.Fatalf("unknown benchmark %q: use fail-once, insert, latency, orders or feed", flag.Arg(0))
+		log.Fatalf("unknown benchmark %q: use fail-once, insert, latency, orders, feed or shop", flag.Arg(0))
 	}
 	check(json.Unmarshal([]byte(*payload), &b.order))
 

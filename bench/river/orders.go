@@ -9,6 +9,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/riverqueue/river"
 	"github.com/riverqueue/river/riverdriver/riverpgxv5"
 
@@ -26,13 +28,48 @@ func (b *bench) orders(ctx context.Context) []time.Duration {
 	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[orderArgs]) error {
 		return handler.HandleInTurn(&job.Args.Order)
 	}))
+	client := b.startTuned(ctx, workers)
+	handler.Ready()
+	<-client.Stopped()
+	return nil
+}
+
+func (b *bench) startTuned(ctx context.Context, workers *river.Workers) *river.Client[pgx.Tx] {
 	client := must(river.NewClient(riverpgxv5.New(b.pool), &river.Config{
 		Workers: workers, Queues: map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: b.workers}},
 		FetchCooldown: b.cooldown, FetchPollInterval: b.cooldown,
 		RetryPolicy: b, JobTimeout: -1, Logger: slog.New(slog.DiscardHandler),
 	}))
 	check(client.Start(ctx))
-	handler.Ready()
+	return client
+}
+
+// shop is River's side of the tutorial's benchmark.
+func (b *bench) shop(ctx context.Context) []time.Duration {
+	// By default, PostgreSQL plans each completion again, which doubles its cost.
+	planOnce := b.pool.Config()
+	planOnce.ConnConfig.RuntimeParams["plan_cache_mode"] = "force_generic_plan"
+	planOnce.ConnConfig.RuntimeParams["enable_seqscan"] = "off"
+	business, handlers := must(pgxpool.NewWithConfig(ctx, b.pool.Config())), must(pgxpool.NewWithConfig(ctx, planOnce))
+	driver, workers := workload.NewProduction(b.n), river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(ctx context.Context, job *river.Job[orderArgs]) error {
+		return pgx.BeginFunc(ctx, handlers, func(tx pgx.Tx) error {
+			must(tx.Exec(ctx, workload.ShipOrder, job.Args.Customer, job.Args.Number))
+			must(river.JobCompleteTx[*riverpgxv5.Driver](ctx, tx, job))
+			driver.Shipped(&job.Args.Order)
+			return nil
+		})
+	}))
+	client := b.startTuned(ctx, workers)
+	driver.Run(os.Stdout, func(customer int, _ string, payload []byte) error {
+		var args orderArgs
+		check(json.Unmarshal(payload, &args))
+		return pgx.BeginFunc(ctx, business, func(tx pgx.Tx) error {
+			must(tx.Exec(ctx, workload.PlaceOrder, customer))
+			_, err := client.InsertTx(ctx, tx, args, nil)
+			return err
+		})
+	})
 	<-client.Stopped()
 	return nil
 }
