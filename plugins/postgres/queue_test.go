@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
 // queue calls the SQL functions of one group, as a replica does.
@@ -169,9 +170,10 @@ func TestIdleClaimsRarelyWrite(t *testing.T) {
 	})
 }
 
-func TestConcurrentPublishersAndConsumersKeepKeyOrder(t *testing.T) {
+func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing.T) {
 	const keys, perKey, consumers = 4, 200, 3
-	f := newFixture(t)
+	f := emptyFixture(t)
+	f.createVersion1()
 	var (
 		holders [keys]atomic.Int64 // the token of the claim that has each key
 		acked   [keys]atomic.Int64
@@ -225,9 +227,13 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrder(t *testing.T) {
 		}
 		q.settle(verdicts...)
 	}
+	var upgrading atomic.Bool
 	for range consumers {
 		start("consumer", func(q queue) {
 			for deadline := time.Now().Add(waittest.Timeout); total.Load() < keys*perKey && !t.Failed(); consume(q) {
+				if total.Load() > keys*perKey/10 && !upgrading.Swap(true) {
+					q.exec(postgres.MigrationSQL())
+				}
 				if time.Now().After(deadline) {
 					q.Fatalf("got only %d messages", total.Load())
 				}
@@ -236,6 +242,7 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrder(t *testing.T) {
 	}
 	running.Wait()
 	f.expectStored()
+	f.db.expectRows("SELECT max(version) FROM migrations", "(2)")
 }
 
 // From 1000 late messages, the cursor moves back instead of admitting them all at once.

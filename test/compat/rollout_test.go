@@ -54,8 +54,22 @@ func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 
 	// The previous release creates both schemas, and keeps running while today's build migrates them.
 	previous := startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL+"/previous"))
-	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
+	// It holds leases meanwhile, because the handler waits for both replicas.
+	handler.startRound(1, 2)
 	q := openQueue(t, url)
+	var want []string
+	for n := range rounds * ordersPerRound {
+		want = append(want, fmt.Sprintf("order %02d for round %d", n, n%rounds+1))
+	}
+	publish := func(payloads []string) {
+		_, err := q.pool.Exec(t.Context(), "SELECT longshore_queue.publish('orders', unnest($1::text[]))", payloads)
+		check(t, err)
+	}
+	publish(want[:ordersPerRound])
+	waittest.Until(t, "the previous release has leases", func() bool { return q.rows("SELECT count(lease) FROM longshore_queue.deliveries") != "(0)" })
+	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", "(1)")
+	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
+	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", "(2)")
 	admin := openPostgres(t, q.pool).Admin()
 	awaitRound := func(round int) {
 		waittest.Until(t, fmt.Sprint("round ", round, " has ended"), func() bool {
@@ -74,13 +88,7 @@ func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	}
 
 	// Both replicas read the queue, and then both run retries.
-	handler.startRound(1, 2)
-	var want []string
-	for n := range rounds * ordersPerRound {
-		payload := fmt.Sprintf("order %02d for round %d", n, n%rounds+1)
-		q.publish(servicetest.Message("orders", payload))
-		want = append(want, payload)
-	}
+	publish(want[ordersPerRound:])
 	awaitRound(1)
 	runRetries(2, 2)
 

@@ -23,12 +23,12 @@ CREATE FUNCTION next_arrivals(
 DECLARE
 	max_late CONSTANT integer := 1000;
 	max_rereads CONSTANT integer := 8;
-	examined integer := least(CASE WHEN has_due THEN max_rereads * n END, max_examined());
+	examinable integer := least(CASE WHEN has_due THEN max_rereads * n END, max_examined());
 	late arrival[] := '{}';
 	start bigint := 0;
 	ready arrival[];
-	reached bigint; -- the last message that was examined
-	waiting arrival[];
+	examined bigint; -- the number of messages
+	reached bigint; -- the ID of the last one
 BEGIN
 	snapshot := pg_current_snapshot();
 	-- A dump that is restored elsewhere meets other transaction IDs, so a new server starts over.
@@ -42,22 +42,30 @@ BEGIN
 	END IF;
 
 	-- A key is free if it has no delivery, or only a marker.
-	ready := ARRAY(
-		SELECT m::arrival FROM (
-			SELECT id, ctid, key, not_before FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examined
+	SELECT coalesce(array_agg(m), '{}'), max(number) INTO ready, examined FROM (
+		SELECT (id, ctid, key, not_before)::arrival AS m, row_number FROM (
+			SELECT id, ctid, key, not_before, row_number() OVER (ORDER BY id ROWS CURRENT ROW)
+			FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examinable
 		) m
 		WHERE CASE
 			WHEN m.not_before > at THEN false
 			WHEN ordered AND (SELECT message_id > 0 FROM deliveries WHERE group_id = g.id AND key = m.key ORDER BY place DESC LIMIT 1) THEN false
 			ELSE (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
-		END LIMIT n);
+		END LIMIT n
+	) found (m, number);
 	IF cardinality(ready) = n THEN
 		reached := (ready[n]).id;
 		more := true;
 	ELSE
-		SELECT coalesce(max(m.id), start), count(*) = examined INTO reached, more FROM (
-			SELECT id FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examined
+		SELECT coalesce(max(m.id), start), count(*) INTO reached, examined FROM (
+			SELECT id FROM messages WHERE topic = g.topic AND slot = g.slot AND id > start ORDER BY id LIMIT examinable
 		) m;
+		more := examined = examinable;
+	END IF;
+	arrivals := late || ready;
+	IF examined = cardinality(ready) THEN -- none has to wait
+		last_id := reached;
+		RETURN;
 	END IF;
 
 	-- Stop before the first message that waits only for a recent lease.
@@ -72,11 +80,10 @@ BEGIN
 		END ORDER BY m.id LIMIT 1;
 	END IF;
 	last_id := coalesce(last_id, reached);
-	waiting := ARRAY(
+	arrivals := arrivals || ARRAY(
 		SELECT (m.id, m.ctid, m.key, m.not_before)::arrival FROM messages m
 		WHERE topic = g.topic AND slot = g.slot AND m.id > start AND m.id <= last_id AND CASE
 			WHEN m.id IN (SELECT id FROM unnest(ready)) THEN false
 			ELSE (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
 		END ORDER BY m.id);
-	arrivals := late || ready || waiting;
 END $$;
