@@ -5,8 +5,9 @@
 //
 // # Design
 //
-// The queue is a set of SQL functions in the schema longshore_queue; see the directory schema. Only
-// publish, create_group, remove_group and the views are meant for other programs.
+// The queue is a set of SQL functions in the schema longshore_queue. The directory schema has each
+// version's changes, so look for a function's latest definition. Only publish, publish_bytes,
+// create_group, remove_group and the views are meant for other programs.
 //
 //  1. A publish inserts one row into the table messages for each group. It takes no lock that a
 //     reader or another publisher waits for, except on its deduplication ID.
@@ -14,6 +15,8 @@
 //     due. With KeepOrder, it leases a run of each key's oldest messages, and the key's others wait
 //     until the whole run is settled.
 //  3. An ack deletes both rows.
+//
+// Idle subscriptions wait for a notification, and share one query that polls for them all.
 //
 // Claims and acks hold an advisory lock on their group. Each is a single query with a small result,
 // so a client that freezes or disappears cannot keep that lock.
@@ -30,6 +33,5 @@
 // The plugin's publishes wait for the disk even if synchronous_commit is off, because a confirmed
 // message must survive a crash. So does the creation of a group. The SQL functions use the setting of their caller.
 //
-// Every call has a timeout, so libpq's keepalive settings in the URL are ignored. So are gsslib,
-// gssdelegation, load_balance_hosts, sslcompression and pgx's pool settings.
+// pgx's pool settings in the URL do not change the number of connections.
 package postgres
