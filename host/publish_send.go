@@ -108,7 +108,7 @@ func preparePublish[T any](ctx context.Context, p *publisher, c *publishCall, v 
 	case c.named:
 		dest = dest.renamed(c.name)
 	}
-	c.clock = &dest.endpoint.run.opts.journal
+	c.clock = &p.host.options.journal
 	if err := buildOutgoing(ctx, &c.out, &c.send, dest, &p.host.options.codecs, p.contentType, v); err != nil {
 		return nil, notSentError(dest.to, err)
 	}
