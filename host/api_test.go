@@ -98,14 +98,20 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 	}
 }
 
+// The exception is the handling of connection strings, which must be the journal's. That package may
+// therefore use nothing of the host, the SDK or the protocol.
 func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
+	const pgclient = module + "internal/pgclient"
 	all, err := imports()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, pkg := range linked(t, "plugins/postgres/...", "plugins/sqs/...") {
 		for _, i := range all[pkg] {
-			if strings.HasPrefix(pkg, module+"plugins/") && strings.HasPrefix(i, module) && strings.Contains(i, "/internal") {
+			if strings.HasPrefix(pkg, module+"plugins/") && strings.HasPrefix(i, module) && strings.Contains(i, "/internal") && i != pgclient {
+				t.Errorf("%s imports %s", pkg, i)
+			}
+			if pkg == pgclient && strings.HasPrefix(i, module) && i != module+"internal/redact" {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 		}
