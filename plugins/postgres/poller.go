@@ -18,7 +18,7 @@ type poller struct {
 	db       *database
 	schema   *schema
 	interval time.Duration
-	notified chan struct{} // signaled by each notification
+	notified chan struct{} // asks for a poll after followUpDelay
 
 	mu      sync.Mutex
 	readers map[*reader]struct{}
@@ -53,7 +53,10 @@ func (p *poller) wake(matches func(*reader) bool) {
 // notify handles a notification for a topic.
 func (p *poller) notify(topic string) {
 	p.wake(func(r *reader) bool { return r.sub.Name == topic })
-	signal(p.notified)
+	// In older schemas, each topic has its own notifier, and a poll takes a claim for each reader.
+	if p.schema.hasPoll() {
+		signal(p.notified)
+	}
 }
 
 func (p *poller) run(ctx context.Context) {
@@ -80,7 +83,7 @@ func (p *poller) waitingGroups() (groups []int32) {
 // poll returns the groups that need a claim. After an error that is all of them, so that their
 // claims report it.
 func (p *poller) poll(ctx context.Context, groups []int32) (due []int32) {
-	if p.schema.version.Load() < versionWithPoll || p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
+	if !p.schema.hasPoll() || p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
 		return groups
 	}
 	return due

@@ -80,6 +80,8 @@ func latestVersion() int64 { return int64(len(oldestCompatible)) }
 
 func (s *schema) exists() bool { return s.version.Load() > 0 }
 
+func (s *schema) hasPoll() bool { return s.version.Load() >= versionWithPoll }
+
 func (s *schema) describe(version int64) string {
 	return fmt.Sprintf("the schema %s has version %d, but this plugin has version %d", s.db.schema, version, latestVersion())
 }
