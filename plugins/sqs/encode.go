@@ -63,9 +63,6 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 // shorterForms returns the ways to send a dead letter with less of its cause, longest first. The host
 // does the same for the limits that it knows, but a queue's owner can lower them.
 func shorterForms(out pluginapi.Outgoing, to address) (forms []*message) {
-	if out.Purpose != pluginapi.PurposeDeadLetter {
-		return nil
-	}
 	for _, names := range [][]string{
 		{core.StackHeader, core.ReasonHeader},
 		{core.EndpointHeader, core.SubscriptionHeader, core.TypeHeader, core.AttemptsHeader, core.TimeHeader, core.ErrorHeader, core.FirstFailureHeader},

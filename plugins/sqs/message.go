@@ -8,6 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	snstypes "github.com/aws/aws-sdk-go-v2/service/sns/types"
 	"github.com/aws/aws-sdk-go-v2/service/sqs/types"
+
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // The data types of attributes. There is also Number, and a type can have a suffix such as ".gif".
@@ -22,8 +24,8 @@ type message struct {
 	attributes map[string]attribute
 	group      string
 	dedupID    string
-	delay      int32      // in seconds
-	shorter    []*message // to send instead if this one is too large
+	delay      int32               // in seconds
+	deadLetter *pluginapi.Outgoing // what it was encoded from, if that is a dead letter; see shorterForms
 }
 
 // attribute is a message attribute. Its fields have the names that they have in SNS's envelope.

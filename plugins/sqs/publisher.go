@@ -68,7 +68,9 @@ func (p *publisher) Send(_ context.Context, msgs []pluginapi.Outgoing, done func
 			done(i, driver.Receipt(err))
 			continue
 		}
-		m.shorter = shorterForms(msgs[i], to)
+		if msgs[i].Purpose == pluginapi.PurposeDeadLetter {
+			m.deadLetter = new(msgs[i])
+		}
 		byAddress[to] = append(byAddress[to], outgoing{m, func(r pluginapi.Receipt) { done(i, r) }})
 	}
 	for to, queued := range byAddress {

@@ -58,9 +58,13 @@ func refuseRest(errs []error, n int) []error {
 func (c *client) sendOrShorten(ctx context.Context, to address, batch []*message) []error {
 	errs := c.sendBatch(ctx, to, batch)
 	for i, m := range batch {
-		for _, shorter := range m.shorter {
-			if hasCode(errs[i], core.FaultTooLarge) {
-				errs[i] = c.sendBatch(ctx, to, []*message{shorter})[0]
+		if m.deadLetter == nil || !hasCode(errs[i], core.FaultTooLarge) {
+			continue
+		}
+		for _, shorter := range shorterForms(*m.deadLetter, to) {
+			errs[i] = c.sendBatch(ctx, to, []*message{shorter})[0]
+			if !hasCode(errs[i], core.FaultTooLarge) {
+				break
 			}
 		}
 	}
