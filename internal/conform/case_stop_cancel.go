@@ -5,6 +5,7 @@ package conform
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -108,21 +109,29 @@ func caseCanceledSubscribe(t *Trial) {
 		if after > 0 {
 			s.waitUpTo(after, func() bool { return s.streamDone })
 		}
-		s.Cancel()
-		s = p.reopenAfterCancel(after)
-		if t.Info.whyCannotFeed() == "" {
-			s.Credit(defaultWindowMessages, defaultWindowBytes)
-			s.Finish(s.feedAndTake(1)...)
-			s.Barrier()
-		}
-		s.End()
+		p.cancelAndResubscribe(s, fmt.Sprintf("after %v", after))
 	}
+	// On a busy machine, every cancellation above can overtake its call, so that the plugin
+	// never opens a consumer. This one cannot.
+	p.cancelAndResubscribe(p.Open(t.registration()), "after it had started")
 	p.Close()
+}
+
+// cancelAndResubscribe cancels s, and checks that a new stream for its subscription works.
+func (p *Process) cancelAndResubscribe(s *Sub, when string) {
+	s.Cancel()
+	s = p.reopenAfterCancel(when)
+	if p.t.Info.whyCannotFeed() == "" {
+		s.Credit(defaultWindowMessages, defaultWindowBytes)
+		s.Finish(s.feedAndTake(1)...)
+		s.Barrier()
+	}
+	s.End()
 }
 
 // reopenAfterCancel opens the subscription, retrying while the canceled stream is still
 // closing.
-func (p *Process) reopenAfterCancel(after time.Duration) *Sub {
+func (p *Process) reopenAfterCancel(when string) *Sub {
 	t := p.t
 	ctx, cancel := t.stepContext()
 	defer cancel()
@@ -140,6 +149,6 @@ func (p *Process) reopenAfterCancel(after time.Duration) *Sub {
 			}
 		case <-ctx.Done():
 		}
-		t.Fatalf("Subscribe was canceled after %v, and resubscribing failed: %v", after, err)
+		t.Fatalf("Subscribe was canceled %s, and resubscribing failed: %v", when, err)
 	}
 }
