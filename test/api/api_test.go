@@ -35,19 +35,24 @@ func TestAPIOnlyGrows(t *testing.T) {
 	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(files[path])
 	})
-	var current []string
+	var packages []*types.Package
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		pkg, err := imports.Import(path)
 		if err != nil {
 			t.Fatalf("import %s: %v", path, err)
 		}
-		current = append(current, describe(pkg)...)
+		packages = append(packages, pkg)
 	}
 	text, err := os.ReadFile("testdata/released.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	released := slices.Collect(strings.Lines(string(text)))
+	moved := findMoves(packages, released)
+	var current []string
+	for _, pkg := range packages {
+		current = append(current, describe(pkg, moved)...)
+	}
 	for _, line := range without(released, current) {
 		t.Errorf("released API was removed or changed: %s", line)
 	}
@@ -55,7 +60,7 @@ func TestAPIOnlyGrows(t *testing.T) {
 }
 
 func TestSnapshotTellsBreakingChangesFromAdditions(t *testing.T) {
-	lines := func(source string) []string {
+	lines := func(source string, released []string) []string {
 		fset := token.NewFileSet()
 		file, err := parser.ParseFile(fset, "p.go", "package p; "+source, 0)
 		if err != nil {
@@ -65,7 +70,7 @@ func TestSnapshotTellsBreakingChangesFromAdditions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return describe(pkg)
+		return describe(pkg, findMoves([]*types.Package{pkg}, released))
 	}
 	for _, c := range []struct {
 		before, after string
@@ -78,11 +83,17 @@ func TestSnapshotTellsBreakingChangesFromAdditions(t *testing.T) {
 		{"type S struct{ A int `json:\"a\"` }", "type S struct{ A int `json:\"b\"` }", true},
 		{"const C = 1", "const C = 2", true},
 		{"func F(...int) {}", "func F([]int) {}", true},
+		{"type S struct{ A int }", "type S = T; type T struct{ B int }", true},
+		{"type S int; func (S) M() {}", "type S = T; type T int", true},
+		{"type I interface{ A() }", "type I = J; type J interface{ A(); B() }", true},
+		{"type S int; type T int", "type S = U; type T = U; type U int", true},
+		{"type S struct{ A int }; func (S) M(S) {}", "type S = T; type T struct{ A int }; func (T) M(T) {}", false},
 		{"func F(a int) {}", "func F(b int) {}", false},
 		{"type S struct{ A int }", "type S struct{ A, B int }; func (S) M() {}", false},
 		{"type S struct{ A int `doc:\"a\"` }", "type S struct{ A int `doc:\"b\"` }", false},
 	} {
-		if lost := without(lines(c.before), lines(c.after)); (len(lost) > 0) != c.breaks {
+		released := lines(c.before, nil)
+		if lost := without(released, lines(c.after, released)); (len(lost) > 0) != c.breaks {
 			t.Errorf("%s -> %s: lost %q, want breaking = %v", c.before, c.after, lost, c.breaks)
 		}
 	}

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"go/types"
 	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 )
 
 // describe returns one self-contained line for each fact about a package that an
 // importer can rely on. A compatible change only adds lines.
-func describe(pkg *types.Package) []string {
-	d := &description{pkg: pkg}
+func describe(pkg *types.Package, moved moves) []string {
+	d := &description{pkg: pkg, moved: moved}
 	for _, name := range pkg.Scope().Names() {
 		if o := pkg.Scope().Lookup(name); o.Exported() {
 			d.object(o)
@@ -21,8 +23,36 @@ func describe(pkg *types.Package) []string {
 	return d.lines
 }
 
+// moves maps the new name of a type, such as journaltype.Copy, to the alias that has its released
+// name. Such a type is described under the released name, with all its fields and methods.
+type moves map[string]*types.TypeName
+
+// findMoves returns the aliases that the released lines describe as types of their own.
+func findMoves(packages []*types.Package, released []string) moves {
+	moved := make(moves)
+	for _, pkg := range packages {
+		for _, name := range pkg.Scope().Names() {
+			alias, ok := pkg.Scope().Lookup(name).(*types.TypeName)
+			if !ok || !alias.IsAlias() {
+				continue
+			}
+			prefix := strings.TrimPrefix(pkg.Path(), module) + ": type " + name + " "
+			wasDefined := slices.ContainsFunc(released, func(line string) bool {
+				return strings.HasPrefix(line, prefix) && !strings.HasPrefix(line, prefix+"= ")
+			})
+			if target, ok := types.Unalias(alias.Type()).(*types.Named); ok && wasDefined {
+				moved[qualified(target.Obj())] = alias
+			}
+		}
+	}
+	return moved
+}
+
+func qualified(o types.Object) string { return o.Pkg().Name() + "." + o.Name() }
+
 type description struct {
 	pkg   *types.Package
+	moved moves
 	lines []string
 }
 
@@ -44,8 +74,12 @@ func (d *description) object(o types.Object) {
 }
 
 func (d *description) typeName(o *types.TypeName) {
-	named, ok := o.Type().(*types.Named)
-	if o.IsAlias() || !ok {
+	named, ok := types.Unalias(o.Type()).(*types.Named)
+	if ok && !o.IsAlias() && d.moved[qualified(o)] != nil {
+		d.addf("type %s = %s", o.Name(), qualified(d.moved[qualified(o)]))
+		return
+	}
+	if !ok || o.IsAlias() && d.moved[qualified(named.Obj())] != o {
 		d.addf("type %s = %s", o.Name(), d.text(types.Unalias(o.Type())))
 		return
 	}
@@ -62,7 +96,7 @@ func (d *description) typeName(o *types.TypeName) {
 	default:
 		d.addf("type %s %s", name, d.text(u))
 	}
-	d.methods(named)
+	d.methods(o.Name(), named)
 }
 
 func (d *description) fields(owner string, s *types.Struct) {
@@ -83,14 +117,14 @@ func (d *description) fields(owner string, s *types.Struct) {
 }
 
 // methods adds the methods of a concrete type, promoted ones included.
-func (d *description) methods(named *types.Named) {
+func (d *description) methods(owner string, named *types.Named) {
 	onValue := types.NewMethodSet(named)
 	for m := range types.NewMethodSet(types.NewPointer(named)).Methods() {
 		f := m.Obj()
 		if !f.Exported() {
 			continue
 		}
-		receiver := named.Obj().Name()
+		receiver := owner
 		if onValue.Lookup(f.Pkg(), f.Name()) == nil {
 			receiver = "*" + receiver
 		}
@@ -131,12 +165,15 @@ func (d *description) signature(s *types.Signature) string {
 	return d.typeParams(s.TypeParams()) + strings.TrimPrefix(d.text(s), "func")
 }
 
+var qualifiedName = regexp.MustCompile(`\w+\.\w+`)
+
 func (d *description) text(t types.Type) string {
-	return types.TypeString(withoutParamNames(t), func(p *types.Package) string {
-		if p == d.pkg {
-			return ""
+	text := types.TypeString(withoutParamNames(t), (*types.Package).Name)
+	return qualifiedName.ReplaceAllStringFunc(text, func(name string) string {
+		if alias := d.moved[name]; alias != nil {
+			name = qualified(alias)
 		}
-		return p.Name()
+		return strings.TrimPrefix(name, d.pkg.Name()+".")
 	})
 }
 

@@ -5,4 +5,6 @@
 // Every line of testdata/released.txt, the API of the latest release, must stay true.
 // testdata/added.txt lists the additions since, for review; rewrite it with
 // go test ./test/api -update. make baseline moves a release's lines to released.txt.
+//
+// A released type may move to another package if an alias keeps its name.
 package api
