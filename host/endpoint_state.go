@@ -32,6 +32,7 @@ type attachedEndpoint struct {
 	// These fields are set during startup, before other goroutines read them.
 	created               time.Time
 	settings              []byte
+	sharesJournalServer   bool // the journal's database server is also its broker
 	spec                  *transportpb.DescribeResponse
 	eventPrefix           string             // starts the header names of a binary CloudEvent
 	initialPlugin         process.Generation // the first plugin, configured but not connected; nil once the supervisor owns it

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/internal/guard"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -138,7 +138,7 @@ func isDeliberate(err error) bool {
 
 // commitMembers commits the handler's database changes together with its outgoing messages.
 func (r inboxRunner) commitMembers(ctx context.Context, tx shared.InboxTx, members []*inboxMember) error {
-	var outbox []shared.Outgoing
+	var outbox []stored.Outgoing
 	for _, m := range members {
 		var result settlement.HandlerResult
 		messages, err := r.ackToOutbox(m.e, &result)
@@ -162,13 +162,13 @@ func (r inboxRunner) commitMembers(ctx context.Context, tx shared.InboxTx, membe
 }
 
 // ackToOutbox is like fillAck, but returns the messages to publish instead of adding them to result.
-func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResult) ([]shared.Outgoing, error) {
+func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResult) ([]stored.Outgoing, error) {
 	om.fillAck(e, result)
-	messages := make([]shared.Outgoing, len(result.Publishes))
+	messages := make([]stored.Outgoing, len(result.Publishes))
 	for i := range result.Publishes {
 		p := &result.Publishes[i]
 		messages[i] = e.storedPublish(p)
-		if fault := messages[i].Out.Check(); fault != nil {
+		if fault := new(stored.FrameOf(&messages[i].Copy)).Check(); fault != nil {
 			return nil, notSentError(p.To, fault)
 		}
 	}
@@ -177,29 +177,19 @@ func (om *outcomeMapper) ackToOutbox(e *envelope, result *settlement.HandlerResu
 }
 
 // storedPublish returns one of the handler's publishes in the form that the journal keeps.
-func (e *envelope) storedPublish(p *settlement.Publish) shared.Outgoing {
-	m := shared.Outgoing{Endpoint: p.To.Endpoint}
-	m.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, DedupID: p.DedupID, Options: p.Options, Schedule: p.Schedule}
-	m.Out.Message.Name = p.To.Name
-	ensureID(&m.Out.Message, e.headers().Value(core.IDHeader))
-	cloudevent.Fit(&m.Out.Message, p.Caps)
-	if p.WithCarry {
-		m.Out.Carry = e.delivery.Carry
-	}
-	if p.Schedule != nil {
-		m.Due = p.Schedule.At
-	} else if p.DeliverAfter > 0 {
-		m.Due = time.Now().Add(p.DeliverAfter)
-	}
-	return m
+func (e *envelope) storedPublish(p *settlement.Publish) stored.Outgoing {
+	out := p.Frame(e.delivery.Carry)
+	ensureID(&out.Message, e.headers().Value(core.IDHeader))
+	cloudevent.Fit(&out.Message, p.Caps)
+	return stored.NewOutgoing(p.To.Endpoint, &out)
 }
 
-func (om *outcomeMapper) commitInbox(ctx context.Context, tx shared.InboxTx, messages []shared.Outgoing) error {
+func (om *outcomeMapper) commitInbox(ctx context.Context, tx shared.InboxTx, messages []stored.Outgoing) error {
 	ctx, cancel := context.WithTimeout(ctx, inboxTimeout)
 	defer cancel()
 	err := tx.Commit(ctx, messages)
 	for i := range messages {
-		om.served.endpoint.run.durable.Expect(&messages[i].Out)
+		om.served.endpoint.run.durable.Expect(&messages[i])
 	}
 	return err
 }

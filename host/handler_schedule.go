@@ -88,7 +88,7 @@ func (om *outcomeMapper) beginAck(ctx context.Context, e *envelope, result *sett
 		}
 		m := e.storedPublish(&p)
 		// The writer may outlive a cancelled handler, whose memory is reused.
-		m.Out.Message, m.Out.DedupID = m.Out.Message.Clone(), strings.Clone(m.Out.DedupID)
+		m.Copy.Message, m.Copy.DedupID = m.Copy.Message.Clone(), strings.Clone(m.Copy.DedupID)
 		changes = append(changes, schedule.Change{Name: p.Schedule.Name, Message: &m})
 		return true
 	})

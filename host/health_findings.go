@@ -5,7 +5,6 @@ package host
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -35,6 +34,7 @@ func (f *finder) add(finding diagnosis.Finding) { f.findings = append(f.findings
 
 // findAll returns what is wrong with a serving host, including the effects of other findings.
 func (f *finder) findAll(stored *durable.Status) []diagnosis.Finding {
+	f.findings = f.run.outages(stored.Err)
 	f.findInJournal(stored)
 	for i, a := range f.run.endpoints {
 		e := &f.health.Endpoints[i]
@@ -45,56 +45,30 @@ func (f *finder) findAll(stored *durable.Status) []diagnosis.Finding {
 			f.findInMessages(s, &e.Subscriptions[j], e)
 		}
 	}
-	for i := range f.health.Stalls {
-		f.findInStall(&f.health.Stalls[i])
-	}
 	return f.findings
-}
-
-// subscriptions returns those that match and have not ended.
-func (f *finder) subscriptions(match func(*servedSubscription) bool) (all []core.Destination) {
-	for _, s := range f.run.subs {
-		if state := s.consumer.State(); match(s) && (!state.Ended || state.Fault != nil) {
-			all = append(all, s.endpoint.config.To(s.config.name))
-		}
-	}
-	return all
-}
-
-func (s *servedSubscription) hasInbox() bool { return s.rules().inbox != nil }
-
-// needsJournal reports whether the subscription stops while the journal fails.
-func (s *servedSubscription) needsJournal() bool {
-	return s.hasInbox() || s.rules().keepOrder || s.consumer.State().StaysAway
 }
 
 func (f *finder) findInJournal(stored *durable.Status) {
 	h := f.health
-	var failure diagnosis.Finding
-	if stored.Err != nil {
-		failure = diagnosis.JournalFailure(stored.Err)
-		failure.HoldsUp = f.subscriptions((*servedSubscription).needsJournal)
-		f.add(failure)
-	}
 	if l := stored.Lock; l != nil {
 		lock := diagnosis.Finding{Kind: diagnosis.Lock, Since: l.Since, Count: l.Waiting, Cause: l.Holder, Detail: l.Lock}
-		lock.Error, lock.HoldsUp = failure.Error, failure.HoldsUp
-		if stored.Err == nil {
-			lock.HoldsUp = f.subscriptions((*servedSubscription).hasInbox)
+		lock.HoldsUp = f.run.subscriptions((*servedSubscription).hasInbox)
+		if stored.Err != nil {
+			lock.Error, lock.HoldsUp = stored.Err.Error(), f.run.subscriptions((*servedSubscription).needsJournal)
 		}
 		f.add(lock)
 	}
 	if stored.Shortage != nil {
 		f.add(diagnosis.Finding{Kind: diagnosis.PoolShort, Detail: stored.Shortage.Error()})
 	}
-	if h.Parked > 0 {
-		f.add(diagnosis.Finding{Kind: diagnosis.Parked, Count: h.Parked, Messages: diagnosis.InParked})
+	for _, copies := range stored.Copies {
+		if copies.Parked > 0 {
+			f.add(diagnosis.Finding{Kind: diagnosis.Parked, Endpoint: copies.Endpoint, Count: copies.Parked, Messages: diagnosis.InParked})
+		}
+		f.findOverdue(core.Destination{Endpoint: copies.Endpoint}, copies.NextDue)
 	}
 	if h.Orphaned > 0 {
 		f.add(diagnosis.Finding{Kind: diagnosis.Orphaned, Count: h.Orphaned, Messages: stored.OrphanedIn})
-	}
-	if !h.OverdueSince.IsZero() {
-		f.add(diagnosis.Finding{Kind: diagnosis.Overdue, Since: h.OverdueSince, Messages: diagnosis.InRetries})
 	}
 	if h.DeadLetters > 0 {
 		letters := diagnosis.Finding{Kind: diagnosis.DeadLetters, Since: h.OldestDeadLetter, Count: h.DeadLetters, Messages: diagnosis.InDeadLetters}
@@ -105,35 +79,25 @@ func (f *finder) findInJournal(stored *durable.Status) {
 	}
 }
 
+// findOverdue takes the earliest due time among the stored messages of a subscription or an endpoint.
+func (f *finder) findOverdue(at core.Destination, due time.Time) {
+	if !due.IsZero() && due.Before(time.Now()) {
+		f.add(diagnosis.Finding{Kind: diagnosis.Overdue, Endpoint: at.Endpoint, Subscription: at.Name, Since: due, Messages: diagnosis.InRetries})
+	}
+}
+
 func (f *finder) findInEndpoint(a *attachedEndpoint, e *EndpointHealth) {
 	if n, since := a.trends.lost.Update(e.Lost, lossListed); n > 0 {
 		f.add(diagnosis.Finding{Kind: diagnosis.Lost, Endpoint: e.Name, Since: since, Count: n})
 	}
 	restarts, crashingSince := a.trends.restarts.Update(e.Restarts, eventListed)
-	if e.State == EndpointUp {
-		if restarts >= minRestarts {
-			f.add(diagnosis.Finding{Kind: diagnosis.Plugin, Endpoint: e.Name, Since: crashingSince, Count: restarts, Cause: diagnosis.PluginCrashing})
-		}
-		return
+	down := slices.IndexFunc(f.findings, func(o diagnosis.Finding) bool { return o.Kind == diagnosis.Plugin && o.Endpoint == e.Name })
+	switch {
+	case down >= 0 && f.findings[down].Cause == diagnosis.PluginCrashing && restarts > 0:
+		f.findings[down].Count, f.findings[down].Since = restarts, crashingSince
+	case down < 0 && e.State == EndpointUp && restarts >= minRestarts:
+		f.add(diagnosis.Finding{Kind: diagnosis.Plugin, Endpoint: e.Name, Since: crashingSince, Count: restarts, Cause: diagnosis.PluginCrashing})
 	}
-	down := diagnosis.Finding{
-		Kind: diagnosis.Broker, Endpoint: e.Name, Since: e.Since, Critical: true, Error: cmp.Or(e.Panic, e.Reason), Detail: e.Transport,
-		HoldsUp: f.subscriptions(func(s *servedSubscription) bool { return s.endpoint == a }),
-	}
-	switch e.State {
-	case EndpointRestarting, EndpointTripped:
-		down.Kind, down.Cause, down.Count = diagnosis.Plugin, diagnosis.PluginCrashing, restarts
-		if restarts > 0 {
-			down.Since = crashingSince
-		}
-	case EndpointLost:
-		down.Kind, down.Cause = diagnosis.Plugin, diagnosis.PluginFailed
-	default:
-	}
-	if f.run.durable.Outbox(e.Name) > 0 {
-		down.Messages = diagnosis.InOutbox
-	}
-	f.add(down)
 }
 
 // findDestinations adds one finding for each cause, because a deleted stream can have thousands of names.
@@ -157,15 +121,13 @@ func (f *finder) findDestinations(a *attachedEndpoint) {
 		if d.Since.Before(group.Since) {
 			group.Since = d.Since
 		}
-		group.Critical = group.Critical || d.Waiting > 0 || d.Awaited || d.OutboxID != "" || f.isStalled(a.config.name, name)
+		group.Critical = group.Critical || d.Waiting > 0 || d.Awaited || d.OutboxID != ""
 		if d.OutboxID != "" {
 			group.Messages = diagnosis.InOutbox
 		}
 	}
 	for _, group := range found {
-		if group.Critical {
-			group.HoldsUp = f.subscriptions(func(s *servedSubscription) bool { return s.consumer.AwaitsPublish(a.config.name) })
-		}
+		group.HoldsUp = f.run.subscriptions(func(s *servedSubscription) bool { return s.consumer.AwaitsPublish(a.config.name) })
 		switch {
 		case group.Messages != "":
 		case f.health.Parked > 0:
@@ -177,19 +139,12 @@ func (f *finder) findDestinations(a *attachedEndpoint) {
 	}
 }
 
-func (f *finder) isStalled(endpoint, destination string) bool {
-	return slices.ContainsFunc(f.health.Stalls, func(s Stall) bool { return s.Endpoint == endpoint && s.Destination == destination })
-}
-
 // findInSubscription adds what keeps a subscription from handling messages.
 func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth) {
 	at, state := s.endpoint.config.To(s.config.name), s.consumer.State()
 	add := func(finding diagnosis.Finding) {
 		finding.Endpoint, finding.Subscription = at.Endpoint, at.Name
 		f.add(finding)
-	}
-	if h.State == SubscriptionDown && !state.StaysAway {
-		add(diagnosis.Finding{Kind: diagnosis.SubscriptionDown, Since: h.Since, Error: h.Reason})
 	}
 	if warning := s.stream.Stats().GetWarning(); warning != "" {
 		add(diagnosis.Finding{Kind: diagnosis.SourceWarning, Detail: errtext.Screenful(warning)})
@@ -204,10 +159,12 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	if state.Unacked > 0 {
 		add(diagnosis.Finding{Kind: diagnosis.Unacked, Count: clampInt(state.Unacked)})
 	}
-	blocked := cmp.Or(s.retryProblem(), s.consumer.Delays().Blocked)
-	if blocked != "" {
-		reason, fix, _ := strings.Cut(blocked, "; ")
-		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: reason, Cause: fix})
+	delays := s.consumer.Delays()
+	f.findOverdue(at, delays.RetriesDue)
+	blockage := cmp.Or(s.retryBlockage(), delays.Blocked)
+	blocked := blockage.Reason != "" && !h.Paused // a paused one would not read in any case
+	if blocked {
+		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: blockage.Reason, Cause: blockage.Fix})
 	}
 	if h.State == SubscriptionTripped {
 		add(diagnosis.Finding{Kind: diagnosis.CircuitOpen, Error: failures.Error})
@@ -225,27 +182,13 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 		if final && h.DeadLetters > 0 {
 			failures.Messages = diagnosis.InDeadLetters
 		}
-		if blocked != "" || h.State == SubscriptionTripped {
+		if blocked || h.State == SubscriptionTripped {
 			failures.Critical, failures.HoldsUp = true, []core.Destination{at}
 		}
 		add(failures)
 	}
 	if err := s.registry.failure(); err != nil {
-		f.addShared(diagnosis.Finding{Kind: diagnosis.Registry, Error: err.Error(), HoldsUp: []core.Destination{at}})
-	}
-}
-
-// addShared adds a finding, or joins it to an earlier one with the same kind.
-func (f *finder) addShared(finding diagnosis.Finding) {
-	i := slices.IndexFunc(f.findings, func(other diagnosis.Finding) bool { return other.Kind == finding.Kind })
-	if i < 0 {
-		f.add(finding)
-		return
-	}
-	for _, at := range finding.HoldsUp {
-		if !slices.Contains(f.findings[i].HoldsUp, at) {
-			f.findings[i].HoldsUp = append(f.findings[i].HoldsUp, at)
-		}
+		f.findings = diagnosis.Join(f.findings, diagnosis.Finding{Kind: diagnosis.Registry, Error: err.Error(), HoldsUp: []core.Destination{at}})
 	}
 }
 
@@ -271,37 +214,5 @@ func (f *finder) findInMessages(s *servedSubscription, h *SubscriptionHealth, e 
 			backlog.Cause = diagnosis.RateLimited
 		}
 		add(backlog)
-	}
-}
-
-func (f *finder) findInStall(s *Stall) {
-	work, _, _ := strings.Cut(s.Reason, ": ") // an error follows
-	finding := diagnosis.Finding{Since: s.Since, Detail: work, Error: s.Reason}
-	if work == s.Reason {
-		finding.Error = ""
-	}
-	if s.Subscription != "" {
-		finding.HoldsUp = []core.Destination{{Endpoint: s.Endpoint, Name: s.Subscription}}
-	}
-	switch s.WaitsFor {
-	case stall.Journal:
-		finding.Kind = diagnosis.JournalStalled
-		f.addShared(finding)
-	case stall.Pool:
-		finding.Kind, finding.HoldsUp = diagnosis.Pool, f.subscriptions((*servedSubscription).hasInbox)
-		f.addShared(finding)
-	case stall.Broker:
-		finding.Kind, finding.Endpoint, finding.Subscription = diagnosis.BrokerStalled, s.Endpoint, s.Subscription
-		f.add(finding)
-	case stall.Destination:
-		isListed := func(other diagnosis.Finding) bool {
-			return other.Kind == diagnosis.Destination && other.Endpoint == s.Endpoint
-		}
-		// The outbox's stall names no destination, and outlasts the failure by up to one sample.
-		if s.Destination != "" && !slices.ContainsFunc(f.findings, isListed) {
-			finding.Kind, finding.Critical, finding.Error = diagnosis.Destination, true, s.Reason
-			finding.Endpoint, finding.Destination, finding.Detail = s.Endpoint, s.Destination, s.Destination
-			f.add(finding)
-		}
 	}
 }

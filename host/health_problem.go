@@ -25,6 +25,8 @@ type Problem struct {
 	// Messages says where the journal has the messages concerned: "retries", "parked", "outbox",
 	// "scheduled" or "dead_letters". It is empty if they are in the broker or in memory.
 	Messages string `json:"messages,omitempty"`
+	// MessageID is set if the problem is a single message that keeps failing. Impact then names it too.
+	MessageID string `json:"message_id,omitempty"`
 	// Replicas names the replicas that have the problem, as in [Health.Replicas]. It is empty if the
 	// journal is not shared, or the problem belongs to the whole service.
 	Replicas []string `json:"replicas,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -246,5 +247,88 @@ func TestEveryReplicaListsTheProblemsOfAll(t *testing.T) {
 		if p := healthy.Health().Problems[1]; !strings.HasPrefix(p.Impact, "60 of its last 60 calls") || p.Error != errProvider.Error() {
 			t.Errorf("got %+v", p)
 		}
+	})
+}
+
+func TestOneFailingMessageIsNamedAndNotBlamedOnTheHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.NATS(), true)
+		r.start(func(context.Context, *rawMessage) error { return errProvider }, host.MaxAttempts(1000), every(time.Second))
+		r.broker.Deliver("orders", hosttest.Text("a").With(core.IDHeader, "order-7"))
+		r.after(2 * time.Minute)
+		p := r.Health().Problems[0]
+		r.expect(`[One message keeps failing in "orders"] order-7 true false`, r.headlines(), p.MessageID, strings.Contains(p.Impact, `"order-7"`), strings.Contains(p.Advice, "pause"))
+		r.broker.Deliver("orders", hosttest.Text("a").With(core.IDHeader, "order-8"))
+		r.after(10 * time.Second)
+		r.expect(`[!The handler of "orders" is failing] true`, r.headlines(), r.Health().Problems[0].MessageID == "")
+	})
+}
+
+func TestRestartsOfAPluginHideNoStoppedDestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := newOutage(t, false)
+		o.forward()
+		o.serve(t)
+		for range 2 {
+			o.crash()
+			o.end()
+		}
+		o.out.FailPublishes("next", missingDestination)
+		o.put(1)
+		if got, want := o.headlines(), `[!Destination "next" on "out" does not exist; The plugin of "out" keeps crashing]`; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func TestPauseHidesOnlyItsOwnOverdueRetries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Kafka(), true)
+		rules := []host.Rule{host.LocalRetries(), host.MaxAttempts(2), every(time.Second)}
+		host.Handle(r.declare(), failsAsNamed, rules...)
+		host.Handle(r.in.Subscription("mail"), failsAsNamed, append(rules, host.RateLimit(0.001, 40))...)
+		r.serve(t)
+		r.send("a!1")
+		r.sub.Pause()
+		r.broker.Deliver("mail", slices.Repeat([]hosttest.Message{hosttest.Text("a!1")}, 40)...)
+		r.after(5 * time.Minute)
+		r.expect(`[Subscription "orders" is paused; Retries of "mail" are overdue]`, r.headlines())
+	})
+}
+
+func TestOutageOfAServerThatIsJournalAndBrokerIsOneProblem(t *testing.T) {
+	for url, want := range map[string]string{
+		memjournal.Address: `[!The journal is failing]`,
+		"memory://other":   `[!The journal is failing; !The hosttest broker of endpoint "in" is unavailable]`,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var down blocker
+			broker := hosttest.NewBroker()
+			s := newService(host.WithJournal(memjournal.New().Open("a", down.failing(memjournal.CallHeartbeat, errStuck))))
+			host.Handle(s.Endpoint("in", broker.Plugin(hosttest.Queue()), map[string]any{"url": url}).Subscription("orders"), acks)
+			s.serve(t)
+			t.Cleanup(down.heal)
+			down.Store(true)
+			broker.Down()
+			s.stallsAfter(2 * time.Minute)
+			if got := s.headlines(); got != want {
+				t.Errorf("with the broker at %s: got %s, want %s", url, got, want)
+			}
+		})
+	}
+}
+
+func TestErrorThatQuotesALargePayloadIsLoggedInPart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newLocalRig(t, hosttest.Queue(), false)
+		large := strings.Repeat("x", 3<<20)
+		r.start(func(_ context.Context, m *rawMessage) error {
+			if string(m.Value) == "panic" {
+				panic(large)
+			}
+			return fmt.Errorf("cannot parse %s", large)
+		}, host.MaxAttempts(1))
+		r.send("error", "panic")
+		r.expect("2 true", len(r.log.lines("xxx... (31457")), len(r.log.text()) < 64<<10)
 	})
 }

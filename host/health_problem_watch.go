@@ -4,6 +4,7 @@ package host
 
 import (
 	"sync"
+	"time"
 
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/durable"
@@ -13,7 +14,7 @@ import (
 // of the endpoints and subscriptions.
 type problemWatch struct {
 	mu      sync.Mutex
-	onsets  diagnosis.Onsets
+	memory  diagnosis.Memory
 	sampled chan struct{} // has room for one signal to shareProblems
 }
 
@@ -52,19 +53,31 @@ func (r *run) shareProblems() {
 	}
 }
 
-// addProblems completes the snapshot of a serving host, and returns this replica's causes.
-func (r *run) addProblems(h *Health, stored *durable.Status) []diagnosis.Finding {
+// diagnose completes the snapshot of a serving host, and returns this replica's causes.
+func (r *run) diagnose(h *Health, stored *durable.Status) []diagnosis.Finding {
+	facts := diagnosis.Facts{Serving: r.serving(), Stalls: r.stalls.Stalls(), Inbox: r.subscriptions((*servedSubscription).hasInbox)}
+	facts.Replica, facts.Others = stored.Reports()
+	var result diagnosis.Result
 	r.problems.mu.Lock()
 	f := finder{run: r, health: h}
-	causes := diagnosis.Causes(r.problems.onsets.Lasting(f.findAll(stored)))
+	facts.Findings = f.findAll(stored)
+	facts.Now = time.Now()
+	result, r.problems.memory = diagnosis.Derive(facts, r.problems.memory)
 	r.problems.mu.Unlock()
-	h.setProblems(stored.Reports(causes))
+
+	h.Ready = result.Ready
+	h.setProblems(result.Problems)
+	for _, s := range facts.Stalls {
+		h.Stalls = append(h.Stalls, Stall{
+			WaitsFor: s.For, Endpoint: s.Endpoint, Subscription: s.Subscription, Destination: s.Destination, Reason: s.Text(), Since: s.Since,
+		})
+	}
 	for i, a := range r.endpoints {
 		for j, s := range a.subs {
-			h.Endpoints[i].Subscriptions[j].Problem = string(diagnosis.HoldingUp(causes, a.config.To(s.config.name)))
+			h.Endpoints[i].Subscriptions[j].Problem = string(diagnosis.HoldingUp(result.Causes, a.config.To(s.config.name)))
 		}
 	}
-	return causes
+	return result.Causes
 }
 
 // addLifecycleProblem explains why a host that has started or stopped is not ready.
@@ -73,11 +86,11 @@ func (h *Health) addLifecycleProblem() {
 	if h.State == StateStarting {
 		f.Kind = diagnosis.Starting
 	}
-	h.setProblems([]diagnosis.Report{{Findings: []diagnosis.Finding{f}}})
+	h.setProblems(diagnosis.List([]diagnosis.Report{{Findings: []diagnosis.Finding{f}}}))
 }
 
-func (h *Health) setProblems(reports []diagnosis.Report) {
-	for _, p := range diagnosis.List(reports) {
+func (h *Health) setProblems(all []diagnosis.Problem) {
+	for _, p := range all {
 		h.Problems = append(h.Problems, Problem(p))
 	}
 }

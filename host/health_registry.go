@@ -93,5 +93,5 @@ func (w *registryWatch) sample(at stall.Place) []stall.Wait {
 	if err == nil {
 		return nil
 	}
-	return []stall.Wait{{Place: at, Check: "registry", For: stall.Registry, Reason: stall.Because("messages wait for a schema", err)}}
+	return []stall.Wait{{Place: at, Check: "registry", For: stall.Registry, Reason: "messages wait for a schema", Err: err}}
 }

@@ -34,22 +34,16 @@ func (h *Host) snapshot() (_ Health, causes []diagnosis.Finding) {
 	h.mu.Unlock()
 	switch {
 	case r != nil:
-		now.Ready = now.State == StateServing && r.ready()
 		stored := r.durable.Status()
 		now.addStored(&stored)
 		now.Waiting += r.retryingInPlace()
-		if now.State == StateServing {
-			now.Reason = r.retryProblem(stored.Err)
-			for _, s := range r.stalls.Stalls() {
-				now.Stalls = append(now.Stalls, Stall(s))
-			}
-		}
 		for _, a := range r.endpoints {
 			now.Endpoints = append(now.Endpoints, a.health(now))
 		}
 		now.addDeadLetters(stored.DeadLetters)
 		if now.State == StateServing {
-			causes = r.addProblems(&now, &stored)
+			now.Reason = r.retryProblem(stored.Err)
+			causes = r.diagnose(&now, &stored)
 		}
 	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
@@ -76,30 +70,30 @@ func (r *run) retryProblem(journalErr error) string {
 		return errtext.Screenful("journal failed: " + journalErr.Error())
 	}
 	for _, s := range r.subs {
-		if reason := s.retryProblem(); reason != "" {
-			return fmt.Sprintf("subscription %s: %s", s.config.name, reason)
+		if blockage := s.retryBlockage(); blockage.Reason != "" {
+			return fmt.Sprintf("subscription %s: %s", s.config.name, blockage)
 		}
 	}
 	return ""
 }
 
-// retryProblem returns why the subscription has no room for more retries, or "".
-func (s *servedSubscription) retryProblem() string {
+// retryBlockage returns why the subscription has no room for more retries, if it has none.
+func (s *servedSubscription) retryBlockage() stall.Blockage {
 	if waiting := s.endpoint.run.durable.Copies(); waiting.Full(waiting.Sender(s.endpoint.config.name, s.config.name)) {
-		return copies.ErrFull.Error()
+		return copies.Full
 	}
 	return s.fullReason(s.consumer.Waiting())
 }
 
-// fullReason returns why waiting messages keep new messages from arriving, or "".
-func (s *servedSubscription) fullReason(waiting dispatch.Waiting) string {
+// fullReason returns why waiting messages keep new messages from arriving, if they do.
+func (s *servedSubscription) fullReason(waiting dispatch.Waiting) stall.Blockage {
 	switch {
-	case waiting.Full != "":
+	case waiting.Full.Reason != "":
 		return waiting.Full
 	case s.consumer.DelaysFull():
 		return stream.DelaysFull
 	default:
-		return ""
+		return stall.Blockage{}
 	}
 }
 
@@ -222,7 +216,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		out.State = SubscriptionCaughtUp
 	}
 	if out.State == SubscriptionOpen {
-		out.Reason = cmp.Or(s.fullReason(waiting), delays.Blocked)
+		out.Reason = cmp.Or(s.fullReason(waiting), delays.Blocked).String()
 	}
 	if out.State == SubscriptionOpen && consumer.Unacked > 0 {
 		out.Reason = fmt.Sprintf("messages left unacked since the subscription opened: %d; the broker may stop delivering; "+

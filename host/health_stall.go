@@ -103,7 +103,7 @@ func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) 
 		}
 		waits = append(waits, stall.Wait{
 			Place: stall.Place{Endpoint: a.config.name, Destination: f.Name}, Check: "failing",
-			Progress: f.Since, For: stall.Destination, Reason: stall.Because(reason, f.Err),
+			Progress: f.Since, For: stall.Destination, Reason: reason, Err: f.Err,
 		})
 	}
 	return waits
@@ -121,11 +121,10 @@ func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Count
 	if !needed {
 		return nil
 	}
-	reason := fmt.Sprintf("endpoint %s is %s", a.config.name, st.State)
-	if st.Reason != "" {
-		reason += ": " + st.Reason
-	}
-	return []stall.Wait{{Place: stall.Place{Endpoint: a.config.name}, Check: "outage", Progress: moved, For: stall.Broker, Reason: reason}}
+	return []stall.Wait{{
+		Place: stall.Place{Endpoint: a.config.name}, Check: "outage", Progress: moved, For: stall.Broker,
+		Reason: fmt.Sprintf("endpoint %s is %s", a.config.name, st.State), Err: stall.Reported(st.Reason),
+	}}
 }
 
 // sample returns the subscription's waiting work. up is the state of its endpoint.
@@ -142,7 +141,7 @@ func (s *servedSubscription) sample(up bool) (waits []stall.Wait) {
 		waits = append(waits, stall.Wait{
 			Place: place, Check: "outage",
 			Progress: s.consumer.Delivered(), For: awaited,
-			Reason: fmt.Sprintf("subscription %s on %s is %s: %s", s.config.name, a.config.name, SubscriptionDown, problem),
+			Reason: fmt.Sprintf("subscription %s on %s is %s", s.config.name, a.config.name, SubscriptionDown), Err: stall.Reported(problem),
 		})
 	}
 	return append(waits, s.consumer.Sample(engine.Surroundings{

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -286,7 +287,7 @@ func TestJournalCallThatFailsOrHangsIsAStall(t *testing.T) {
 
 // balkingJournal fails to start replays, or quietly claims no retries.
 type balkingJournal struct {
-	memjournal.Unshared
+	durable.Single
 	replays, claims blocker
 }
 
@@ -294,25 +295,25 @@ func (j *balkingJournal) RunningReplays(ctx context.Context) ([]dlq.Replay, erro
 	if j.replays.Load() {
 		return nil, errors.New("table holds has no replica identity")
 	}
-	return j.Unshared.RunningReplays(ctx)
+	return j.Single.RunningReplays(ctx)
 }
 
 func (j *balkingJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
 	if j.claims.Load() {
 		return nil, nil
 	}
-	return j.Unshared.ClaimLocal(ctx, c)
+	return j.Single.ClaimLocal(ctx, c)
 }
 
 func (j *balkingJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	if j.claims.Load() {
 		return nil, nil
 	}
-	return j.Unshared.Claim(ctx, c)
+	return j.Single.Claim(ctx, c)
 }
 
 func newBalkingRig(t *testing.T) (*localRig, *balkingJournal) {
-	r, j := newLocalRig(t, hosttest.Queue(), false), &balkingJournal{Unshared: memjournal.New().Open("a", nil).Alone()}
+	r, j := newLocalRig(t, hosttest.Queue(), false), &balkingJournal{Single: memjournal.New().Open("a", nil).Alone()}
 	r.wrap = j
 	return r, j
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/internal/lockfile"
 )
 
@@ -60,7 +61,8 @@ type options struct {
 // a hung startup promptly.
 const defaultConnectLimit = 30 * time.Second
 
-// WithLogger sets the host's logger. The default is slog.Default().
+// WithLogger sets the host's logger. The default is slog.Default(). The host cuts each attribute at
+// 16 KiB.
 func WithLogger(l *slog.Logger) Option {
 	return Option{name: "WithLogger", location: caller(), set: func(o *options) *problem {
 		if l == nil || l.Handler() == nil {
@@ -89,7 +91,7 @@ func WithJournal(j Journal) Option {
 		if j == nil {
 			return &problem{"is nil", "pass a journal, or omit the option"}
 		}
-		o.journal = resolveJournal(j)
+		o.journal = durable.NewJournal(j)
 		return nil
 	}}
 }
@@ -271,6 +273,7 @@ func (o *options) apply(opts []Option) []Finding {
 	if o.logger == nil {
 		o.logger = slog.Default()
 	}
+	o.logger = lograte.Bounded(o.logger)
 	if o.meter != nil {
 		o.meter.log = o.logger
 	}

@@ -4,6 +4,7 @@ package host_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,8 +14,12 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/memory/settings"
 )
 
 // twoTopics is a service with a journal. It publishes messages that end in "!" to the topic
@@ -166,5 +171,91 @@ func TestStoredPublishesUseNoneOfTheRateLimit(t *testing.T) {
 		r.send(numerals(0, 60)...)
 		r.after(time.Minute)
 		r.expect("60", len(r.published("healthy")))
+	})
+}
+
+// publishEach starts a handler that publishes each word of a message to the deleted topic, with the
+// word as its key. It returns once the messages wait in the journal, with their subscription paused.
+func (r *twoTopics) publishEach(options map[string]host.SendOption, messages ...string) {
+	sub := r.declare()
+	p := host.To[[]byte](r.Host, dest("in", "deleted"))
+	host.Handle(sub, func(_ context.Context, m *rawMessage) (err error) {
+		for word := range strings.FieldsSeq(string(m.Value)) {
+			err = errors.Join(err, p.PublishWith(m, []byte(word), host.WithKey(word), options[word]))
+		}
+		return err
+	}, host.Publishes(p))
+	r.run(r.t)
+	synctest.Wait()
+	for _, m := range messages {
+		r.after(3 * time.Minute)
+		r.send(m)
+	}
+	for len(r.stored()) < len(messages) {
+		r.after(time.Second)
+	}
+	r.sub.Pause()
+	r.after(5 * time.Second)
+	r.expect("true 0", len(r.stored()) == len(messages), r.Health().Scheduled)
+}
+
+func TestErasedPublishIsNotSentAndTheOthersAre(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTwoTopics(t, hosttest.Kafka())
+		r.publishEach(nil, "c16 c17 c18")
+		report, err := erase.Run(t.Context(), r.store.Admin, erase.Query{Key: "c17"}, func(erase.Report) error { return nil })
+		r.expect("1 <nil>", report.Deleted, err)
+		r.broker.Heal("deleted")
+		r.sub.Resume()
+		r.after(time.Minute)
+		r.expect("[c16 c18] 0", r.published("deleted"), r.Health().Waiting)
+	})
+}
+
+func TestStoredPublishKeepsItsTimeThroughAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		source := hosttest.Queue()
+		source.MaxHold = 2 * time.Minute
+		r, at := newTwoTopics(t, source), time.Now().Add(time.Hour)
+		// Under an ack timeout, a message that arrives during an outage moves with all its publishes.
+		r.publishEach(map[string]host.SendOption{"later": host.WithSendAt(at)}, "first", "later")
+		r.after(30 * time.Minute)
+		r.broker.Heal("deleted")
+		r.sub.Resume()
+		r.after(time.Until(at) - time.Second)
+		r.expect("[first]", r.published("deleted"))
+		r.after(2 * time.Second)
+		r.expect("[first later]", r.published("deleted"))
+	})
+}
+
+func TestParkedPublishLetsTheOthersPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, o := newLetterStore(t, 0), newOutage(t, false)
+		o.service = newService(host.WithJournal(store.j))
+		o.orders = attach(o.Host, "in", o.in).Subscription("orders")
+		o.to = o.Endpoint("out", host.Plugin{InProcess: o.gate}, settings.Settings{Address: "in process"}).To("next")
+		o.publishWith()
+		o.serve(t)
+		makeRoom := o.out.FailPublishes("next", memory.PublishFault{
+			Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "stream is full"},
+			Only: func(m memory.Message) bool { return string(m.Payload) == "large" },
+		})
+		o.in.put("orders", "large")
+		time.Sleep(time.Second)
+		small := o.put(300)
+		o.stallsAfter(5 * time.Minute)
+		problem := o.Health().Problems[0]
+		store.expect("0 retries true", len(o.published()), problem.Messages, strings.Contains(problem.Advice, "longshore retries park"))
+
+		oldest, err := store.List(t.Context(), journal.Filter{}, "", 1)
+		store.check(err)
+		_, err = operator.Of(store.Admin).Park(t.Context(), oldest[0].ID)
+		store.check(err)
+		o.stallsAfter(2 * time.Minute)
+		store.expect("true 1", slices.Equal(o.published(), small), o.Health().Parked)
+		makeRoom()
+		o.stallsAfter(10 * time.Minute)
+		store.expect("[large] 301 []", o.published()[len(small):], o.runs.Load(), o.Health().Problems)
 	})
 }

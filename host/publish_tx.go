@@ -10,10 +10,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // Tx is a journal's outbox within a database transaction. Package pgjournal makes one from a
@@ -91,7 +90,7 @@ func (p *Publisher[T]) PublishTx(ctx context.Context, tx Tx, v T, opts ...SendOp
 		if fault := dest.validate(out); fault != nil {
 			return notSentError(dest.to, fault)
 		}
-		dest.endpoint.run.durable.Expect(out)
+		dest.endpoint.run.durable.Expect(new(stored.NewOutgoing(dest.to.Endpoint, out)))
 		return enqueue(ctx, tx, dest.to, out, limit)
 	}
 	if p.p.chain == nil {
@@ -126,7 +125,7 @@ func PublishTx[T any](ctx context.Context, tx Tx, to core.Destination, v T, opts
 	case s.delay < 0:
 		return notSentError(to, negativeDelay(s.delay))
 	}
-	s.clock, _ = tx.(shared.Clock)
+	s.clock = durable.TxOf(tx)
 	var out frame.Outgoing
 	if err := buildOutgoing(ctx, &out, &s, &boundDestination{to: to, caps: core.Publishing{Headers: core.HeadersNativeText}}, nil, "", &v); err != nil {
 		return notSentError(to, err)
@@ -154,15 +153,11 @@ func enqueue(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoin
 }
 
 func storeInTx(ctx context.Context, tx Tx, to core.Destination, out *frame.Outgoing) error {
-	if out.ScheduleName() == "" {
-		c := Copy{To: to, Message: out.Message, Purpose: pluginapi.PurposeApplication, DedupID: out.DedupID, Options: out.Options}
-		return tx.Enqueue(ctx, c, out.DeliverAfter)
+	m := stored.NewOutgoing(to.Endpoint, out)
+	if m.Name != "" {
+		return durable.TxOf(tx).Schedule(ctx, &m)
 	}
-	named, ok := tx.(schedule.Tx)
-	if !ok {
-		return errNoScheduleTx
-	}
-	return named.Schedule(ctx, &shared.Outgoing{Endpoint: to.Endpoint, Out: *out, Due: out.Schedule.At})
+	return tx.Enqueue(ctx, m.Copy, out.DeliverAfter)
 }
 
 // ensureID gives m a random ID if it has none. It also replaces an ID equal to

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -156,7 +157,7 @@ func (j *watchedJournal) Shared() shared.Store { return j }
 
 func (j *watchedJournal) WatchOutbox(_ string, written func()) { j.written.Store(&written) }
 
-func (j *watchedJournal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]shared.Outgoing, bool, error) {
+func (j *watchedJournal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]stored.Outgoing, bool, error) {
 	j.reads.Add(1)
 	return j.Journal.ReadOutbox(ctx, endpoint, busy, n)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/stall"
@@ -128,25 +129,10 @@ func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.Canc
 
 func (r *run) stopping() bool { return r.state.Load() == stateStopping }
 
-// ready reports whether the journal works, all endpoints are connected and all
-// subscriptions are open or have reached their end.
-func (r *run) ready() bool {
-	if r.state.Load() != stateServing || r.durable.Err() != nil {
-		return false
-	}
-	for _, a := range r.endpoints {
-		if !a.supervisor.Ready() {
-			return false
-		}
-	}
-	for _, s := range r.subs {
-		state := s.consumer.State()
-		if over := state.Ended && state.Fault == nil; !over && (!state.Attached || state.Ended || s.stream.HasProblem()) {
-			return false
-		}
-	}
-	return true
-}
+func (r *run) serving() bool { return r.state.Load() == stateServing }
+
+// ready is diagnosis.Result.Ready, without the cost of finding all other problems.
+func (r *run) ready() bool { return r.serving() && diagnosis.Ready(r.outages(r.durable.Err())) }
 
 // fail triggers shutdown. Only the first error is kept.
 func (r *run) fail(err error) {

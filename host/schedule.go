@@ -4,13 +4,13 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -22,11 +22,8 @@ const (
 	maxYearsAhead = 100
 )
 
-var (
-	errNoSchedule = newFault(core.FaultUnsupported,
-		"a message with a schedule name needs a SQLite or PostgreSQL journal; %s", addJournalHint)
-	errNoScheduleTx = errors.New("the transaction cannot schedule or cancel by name; pass one from the journal's Tx or SQLTx")
-)
+var errNoSchedule = newFault(core.FaultUnsupported,
+	"a message with a schedule name needs a SQLite or PostgreSQL journal; %s", addJournalHint)
 
 // WithSendAt is like [WithDelay], for a point in time up to 100 years ahead. A time in the past
 // means now. If the host has a journal, the message waits there. If both options are given, the
@@ -77,13 +74,7 @@ func (h *Host) CancelScheduled(ctx context.Context, name string) (cancelled bool
 // CancelScheduledTx is like [Host.CancelScheduled], as part of tx. It needs no host. The message is
 // held back while tx is open, and waits again after a rollback. Roll back after an error.
 func CancelScheduledTx(ctx context.Context, tx Tx, name string) (cancelled bool, err error) {
-	return cancelScheduled(name, func() (bool, error) {
-		named, ok := tx.(schedule.Tx)
-		if !ok {
-			return false, errNoScheduleTx
-		}
-		return named.CancelScheduled(ctx, name)
-	})
+	return cancelScheduled(name, func() (bool, error) { return durable.TxOf(tx).CancelScheduled(ctx, name) })
 }
 
 // CancelScheduledWith is like [Host.CancelScheduled], for the handler of m. It also cancels a message

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/memjournal"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // scheduleRig is a host on a shared journal, with a publisher to "later".
@@ -254,7 +255,7 @@ type failingClaims struct{ schedule.Store }
 
 func (j unclaimable) Schedule() schedule.Store { return failingClaims{j.Journal.Schedule()} }
 
-func (failingClaims) Claim(context.Context, schedule.Claim) ([]schedule.Claimed, error) {
+func (failingClaims) Claim(context.Context, journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
 	return nil, errBroken
 }
 

@@ -27,6 +27,9 @@ func (r *run) build() {
 	o := r.opts
 	r.clock = clock.New()
 	routes := &storedRoutes{topology: &r.topology}
+	for _, a := range r.endpoints {
+		a.sharesJournalServer = o.journal.SharesServer(a.settings)
+	}
 	r.durable = durable.New(durable.Options{
 		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
 		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,

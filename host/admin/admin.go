@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 //go:embed console/*.html console/*.css console/*.js console/*.svg
@@ -81,18 +81,17 @@ func New(h *host.Host, o Options) (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Redact = hidden.names()
 	console, err := fs.Sub(assets, "console")
 	if err != nil {
 		return nil, fmt.Errorf("load the console: %w", err)
 	}
 
 	api := http.NewServeMux()
-	register(api, h, o)
+	register(api, h, o, hidden)
 
 	mux := http.NewServeMux()
 	mux.Handle("GET /livez", g.protectProbe(livez(h)))
-	mux.Handle("GET /readyz", g.protectProbe(hidden.filter(readyz(h))))
+	mux.Handle("GET /readyz", g.protectProbe(hidden.filter(readyz(h, hidden))))
 	if o.Metrics != nil {
 		mux.Handle("GET /metrics", g.protectProbe(o.Metrics))
 	}
@@ -107,19 +106,19 @@ type router interface {
 	Handle(pattern string, handler http.Handler)
 }
 
-func register(api router, h *host.Host, o Options) {
+func register(api router, h *host.Host, o Options, hidden redaction) {
 	audit := auditLog{cmp.Or(o.Logger, slog.Default())}
-	hostAPI{h, o.Name, o.Inspector != nil, o.Redact, o.Reword, audit}.register(api)
+	hostAPI{h, o.Name, o.Inspector != nil, hidden, o.Reword, audit}.register(api)
 	if o.Token != "" || o.ReadToken != "" {
 		s := &sampler{health: h.Health}
 		s.tick()
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
 	if o.Inspector != nil {
-		outbox, _ := o.Inspector.(outboxadmin.Admin)
-		retryAPI{o.Inspector, outboxAPI{outbox, audit}, audit}.register(api)
-		scheduledAPI{o.Inspector, audit}.register(api)
-		deadLetterAPI{o.Inspector, h, audit}.register(api)
+		j := operator.Of(o.Inspector)
+		retryAPI{j, audit}.register(api)
+		scheduledAPI{j, audit}.register(api)
+		deadLetterAPI{j, h, audit}.register(api)
 	}
 	api.Handle("/", unknownRoute(o.Inspector != nil))
 }

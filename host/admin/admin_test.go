@@ -20,6 +20,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -158,7 +160,7 @@ func TestReasonsNameEachProblemOnce(t *testing.T) {
 	got := reasons(host.Health{State: host.StateServing, Reason: "journal failed", Endpoints: []host.EndpointHealth{
 		{Name: "a", State: host.EndpointRestarting, Reason: "exited", Panic: "panic: boom", Subscriptions: down},
 		{Name: "b", State: host.EndpointUp, Subscriptions: down},
-	}})
+	}}, 0)
 	equal(t, got, []string{"journal failed", "endpoint a is restarting: exited: panic: boom", "subscription orders on b is down: denied"})
 }
 
@@ -180,7 +182,7 @@ func TestReasonsExplainStallsAndWarnings(t *testing.T) {
 				Subscriptions: []host.SubscriptionHealth{{Name: "slow", OldestHandler: since}, {Name: "quick", OldestHandler: time.Now()}},
 			},
 		},
-	})
+	}, 0)
 	equal(t, got, []string{
 		"stalled for 3 min at endpoint a, waiting for the broker: endpoint a is disconnected: no quorum",
 		"stalled for 3 min at destination dead on b: not found",
@@ -268,7 +270,7 @@ func TestReadTokenOnlyReads(t *testing.T) {
 	f.schedule("z")
 	hosttest.Start(t, f.host)
 	var routes patterns
-	register(&routes, f.host, f.options)
+	register(&routes, f.host, f.options, 0)
 	as := func(token, line string) *http.Request {
 		r := request(line)
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -307,12 +309,12 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 	f.store(time.Now(), "x", "y")
 	f.wait("z")
 	f.schedule("a\nb")
-	untested := patterns{}
-	register(&untested, f.host, f.options)
+	id, untested := "1", patterns{}
+	register(&untested, f.host, f.options, 0)
 	check := func(path, body, want string) {
 		t.Helper()
 		f.log.Reset()
-		f.expect(request("POST /api/v1"+strings.ReplaceAll(path, "{id}", "1")+" "+body), 200, "")
+		f.expect(request("POST /api/v1"+strings.ReplaceAll(path, "{id}", id)+" "+body), 200, "")
 		_, got, _ := strings.Cut(f.log.String(), " ")
 		action, attrs, _ := strings.Cut(want, " ")
 		equal(t, got, `level=INFO msg="admin request" code=L-ADMIN action=`+action+" remote=192.0.2.1:1234 "+attrs+"\n")
@@ -327,6 +329,10 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 	check("/dead-letters/delete", `{"group":"2","until":"2100-01-01T00:00:00Z"}`, "delete group=2 until=2100-01-01T00:00:00.000Z count=1")
 	check("/retries/{id}/run-now", "", "run-now id=1")
 	check("/retries/{id}/cancel", "", "cancel-retry id=1")
+	publishes := stored.HostData{Publishes: stored.EncodePublishes(make([]stored.Outgoing, 1))}
+	must(t, f.journal.WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{{Endpoint: "broker", Subscription: "other", State: publishes.Encode()}}}))
+	id = "2"
+	check("/retries/{id}/park", "", "park-outbox id=2 retry=3")
 	check("/scheduled/send-now", `{"id":"name:a\nb"}`, `send-now id="name:a\nb"`)
 	check("/scheduled/cancel", `{"id":"name:a\nb"}`, `cancel-scheduled id="name:a\nb"`)
 	hosttest.Start(t, f.host)

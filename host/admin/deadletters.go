@@ -9,22 +9,17 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // deadLetterAPI serves the dead-letter store and its replays.
 type deadLetterAPI struct {
-	journal journal.Inspector
+	journal *operator.Journal
 	host    *host.Host
 	audit   auditLog
-}
-
-// repairAPI serves the routes that need a [journal.Editor].
-type repairAPI struct {
-	deadLetterAPI
-	editor journal.Editor
 }
 
 type deadLetter struct {
@@ -50,7 +45,7 @@ type deadLetter struct {
 func summarize(l journal.DeadLetter) deadLetter {
 	d := deadLetter{
 		ID: l.ID, MessageID: l.MessageID, Group: l.Group, Endpoint: l.Endpoint, Subscription: l.Subscription,
-		Name: l.Message.Name, Time: l.Time.UTC(), Error: l.Error, Replay: l.Replay, Details: l.Details, content: preview(l.Message),
+		Name: l.Message.Name, Time: l.Time.UTC(), Error: stored.FromLetter(&l).LatestError(), Replay: l.Replay, Details: l.Details, content: preview(l.Message),
 	}
 	d.History, d.Stack = nil, ""
 	if key, ok := l.Message.Headers.Get(letterfile.KeyHeader); ok {
@@ -58,9 +53,6 @@ func summarize(l journal.DeadLetter) deadLetter {
 	}
 	if l.HeldKey != "" {
 		d.HeldKey, d.Held = newExcerpt([]byte(l.HeldKey), headerBytes), l.Held
-	}
-	if l.Err != nil {
-		d.Error = l.Err.Error()
 	}
 	return d
 }
@@ -114,10 +106,9 @@ func (a deadLetterAPI) register(mux router) {
 	mux.Handle("GET /replays", jsonHandler(a.replays))
 	mux.Handle("POST /replays", a.audit.wrap("replay", a.replay))
 	mux.Handle("POST /replays/{id}/cancel", a.audit.wrap("cancel-replay", a.cancelReplay))
-	if editor, ok := a.journal.(journal.Editor); ok {
-		repair := repairAPI{a, editor}
-		mux.Handle("POST /dead-letters/{id}/edit", a.audit.wrap("edit", repair.edit))
-		mux.Handle("POST /dead-letters/import", http.HandlerFunc(repair.importLetters))
+	if a.journal.Editor != nil {
+		mux.Handle("POST /dead-letters/{id}/edit", a.audit.wrap("edit", a.edit))
+		mux.Handle("POST /dead-letters/import", http.HandlerFunc(a.importLetters))
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // store adds one dead letter for each error.

@@ -64,7 +64,7 @@ func (e excerpt) decode() ([]byte, error) {
 	return data, nil
 }
 
-func (a repairAPI) edit(r *http.Request) (any, []any, error) {
+func (a deadLetterAPI) edit(r *http.Request) (any, []any, error) {
 	var p patch
 	if err := readJSONUpTo(r, maxEditBytes, &p); err != nil {
 		return nil, nil, err
@@ -79,7 +79,7 @@ func (a repairAPI) edit(r *http.Request) (any, []any, error) {
 	if err != nil {
 		return nil, nil, errorf(http.StatusBadRequest, "invalid edit: %w", err)
 	}
-	if err = a.editor.EditDeadLetter(r.Context(), id, m.Headers, m.Payload); errors.Is(err, fs.ErrInvalid) {
+	if err = a.journal.Editor.EditDeadLetter(r.Context(), id, m.Headers, m.Payload); errors.Is(err, fs.ErrInvalid) {
 		err = statusError{err, http.StatusConflict}
 	}
 	return map[string]int{"changed": 1}, append(attrs, "message_id", l.MessageID), err

@@ -45,13 +45,13 @@ func livez(h *host.Host) http.HandlerFunc {
 	}
 }
 
-func readyz(h *host.Host) http.HandlerFunc {
+func readyz(h *host.Host, hidden redaction) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		health, code := h.Health(), http.StatusOK
 		if !health.Ready {
 			code = http.StatusServiceUnavailable
 		}
-		body := Readiness{Ready: health.Ready, State: health.State, Reasons: reasons(health)}
+		body := Readiness{Ready: health.Ready, State: health.State, Reasons: reasons(health, hidden)}
 		if r.URL.Query().Has("verbose") {
 			body.Problems = mapSlice(health.Problems, withoutToken)
 		}
@@ -69,6 +69,9 @@ func withoutToken(p host.Problem) host.Problem {
 		p.Impact, p.Advice = "Messages wait for the lock.", "Use the admin token to see the lock and its holder."
 	default:
 		p.Error = ""
+	}
+	if p.MessageID != "" {
+		p.MessageID, p.Impact = "", "Use the admin token to see the message's ID."
 	}
 	return p
 }

@@ -16,7 +16,7 @@ type hostAPI struct {
 	host       *host.Host
 	name       string
 	hasJournal bool
-	redacted   []string
+	hidden     redaction
 	reword     func([]core.Table) []core.Table
 	audit      auditLog
 }
@@ -38,7 +38,7 @@ func (a hostAPI) register(mux router) {
 func (a hostAPI) status(r *http.Request) (any, error) {
 	h := a.host.Health()
 	return Status{
-		Health: h, Reasons: reasons(h), Journal: a.hasJournal, Name: a.name, Redacted: a.redacted,
+		Health: h, Reasons: reasons(h, a.hidden), Journal: a.hasJournal, Name: a.name, Redacted: a.hidden.names(),
 		ReadOnly: r.Context().Value(readOnlyKey{}) != nil, User: userOf(r),
 	}, nil
 }

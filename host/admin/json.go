@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"time"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 const (
@@ -80,10 +82,22 @@ func statusCode(err error) int {
 	if e, ok := errors.AsType[statusError](err); ok {
 		return e.code
 	}
-	if errors.Is(err, journal.ErrNotFound) {
+	switch {
+	case errors.Is(err, journal.ErrNotFound):
 		return http.StatusNotFound
+	case errors.Is(err, operator.ErrInUse):
+		return http.StatusConflict
+	default:
+		return http.StatusInternalServerError
 	}
-	return http.StatusInternalServerError
+}
+
+// asBadRequest gives the status 400 to an error that matches fs.ErrInvalid.
+func asBadRequest(err error) error {
+	if errors.Is(err, fs.ErrInvalid) {
+		return statusError{err, http.StatusBadRequest}
+	}
+	return err
 }
 
 func writeError(w http.ResponseWriter, err error) {

@@ -18,6 +18,7 @@ const (
 	previewBytes = 120
 	payloadBytes = 64 << 10
 	headerBytes  = 1 << 10
+	maxPublishes = 20
 	maxHeaders   = 100
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/scheduleid"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -56,7 +56,7 @@ func parseEntryQuery(r *http.Request, filters ...string) (listQuery, error) {
 			return q, errorf(http.StatusBadRequest, "limit cannot be %q: use 1 to %d", text, maxPageSize)
 		}
 	}
-	if text := q.Get("after"); text != "" && !scheduleid.Is(text) {
+	if text := q.Get("after"); text != "" && stored.TableOf(text) != stored.Named {
 		if q.after, err = strconv.Atoi(text); err != nil || q.after < 1 || text != strconv.Itoa(q.after) {
 			return q, invalidAfter(text)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 const (
@@ -20,21 +21,28 @@ const (
 
 // reasonList collects one line for each problem of a host.
 type reasonList struct {
+	hidden redaction
 	stalls []host.Stall // those that are listed
 	lines  []string
 }
 
 // reasons returns the lines of /readyz. Stalls come first.
-func reasons(h host.Health) []string {
-	l := reasonList{stalls: h.Stalls[:min(len(h.Stalls), maxListed)], lines: []string{}}
+func reasons(h host.Health, hidden redaction) []string {
+	l := reasonList{hidden: hidden, stalls: h.Stalls[:min(len(h.Stalls), maxListed)], lines: []string{}}
 	for _, s := range l.stalls {
-		l.lines = append(l.lines, describeStall(s))
+		l.add(describeStall(s), s.Reason)
 	}
 	l.addCount(len(h.Stalls)-maxListed, "stalls that are not listed")
-	if h.State != host.StateServing {
+	switch {
+	case h.State != host.StateServing:
 		l.add(fmt.Sprintf("host is %s", h.State), h.Reason)
-	} else if h.Reason != "" {
+	case h.Reason == "":
+	case !hidden.has(hideErrors):
 		l.add(h.Reason)
+	case h.CountsStale:
+		l.add("journal failed", h.Reason)
+	default:
+		l.add("a subscription has no room for retries", h.Reason)
 	}
 	for _, e := range h.Endpoints {
 		l.addEndpoint(&e)
@@ -46,7 +54,7 @@ func reasons(h host.Health) []string {
 
 func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 	up := e.State == host.EndpointUp
-	if !up {
+	if !up && (e.Panic != "" || !l.awaitsBroker(e.Name, "")) {
 		l.add(fmt.Sprintf("endpoint %s is %s", e.Name, e.State), e.Reason, e.Panic)
 	}
 	failing := slices.DeleteFunc(slices.Clone(e.Failing), func(d host.FailingDestination) bool {
@@ -61,7 +69,8 @@ func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 	}
 	l.addCount(len(failing)-maxListed, "failing destinations on "+e.Name+" that are not listed")
 	for _, s := range e.Subscriptions {
-		if up && s.Reason != "" { // otherwise it would repeat the endpoint's reason
+		// Do not repeat the reason of the endpoint, or of a stall.
+		if up && s.Reason != "" && (s.State != host.SubscriptionDown || !l.awaitsBroker(e.Name, s.Name)) {
 			l.add(fmt.Sprintf("subscription %s on %s is %s", s.Name, e.Name, s.State), s.Reason)
 		}
 		if !s.OldestHandler.IsZero() && time.Since(s.OldestHandler) >= longHandler {
@@ -70,16 +79,20 @@ func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 	}
 }
 
-// add adds a line with its details, unless a stall already says the same.
+// awaitsBroker reports whether a listed stall says that an endpoint or a subscription waits for its broker.
+func (l *reasonList) awaitsBroker(endpoint, subscription string) bool {
+	return slices.ContainsFunc(l.stalls, func(s host.Stall) bool {
+		return s.WaitsFor == stall.Broker && s.Endpoint == endpoint && s.Subscription == subscription && s.Destination == ""
+	})
+}
+
+// add adds a line. Only its details can quote an error.
 func (l *reasonList) add(line string, details ...string) {
-	for _, d := range details {
-		if d != "" {
-			line += ": " + d
-		}
+	details = slices.DeleteFunc(details, func(d string) bool { return d == "" })
+	if len(details) > 0 && l.hidden.has(hideErrors) {
+		details = []string{redactedText}
 	}
-	if !slices.ContainsFunc(l.stalls, func(s host.Stall) bool { return strings.Contains(s.Reason, line) }) {
-		l.lines = append(l.lines, line)
-	}
+	l.lines = append(l.lines, strings.Join(append([]string{line}, details...), ": "))
 }
 
 func (l *reasonList) addCount(n int, of string) {
@@ -98,10 +111,10 @@ func describeStall(s host.Stall) string {
 	case s.Endpoint != "":
 		where = " at endpoint " + s.Endpoint
 	}
-	if s.WaitsFor != "destination" {
+	if s.WaitsFor != stall.Destination {
 		where += ", waiting for the " + s.WaitsFor
 	}
-	return fmt.Sprintf("stalled for %s%s: %s", minutesSince(s.Since), where, s.Reason)
+	return fmt.Sprintf("stalled for %s%s", minutesSince(s.Since), where)
 }
 
 func minutesSince(t time.Time) string { return fmt.Sprintf("%d min", time.Since(t)/time.Minute) }

@@ -80,12 +80,13 @@ func (r redaction) filter(next http.Handler) http.Handler {
 		}
 		response := &bufferedResponse{header: http.Header{}, code: http.StatusOK}
 		next.ServeHTTP(response, request)
-		body, ok := response.object()
+		body, ok := response.decode()
 		if !ok {
 			writeError(w, errorf(http.StatusForbidden, "this route is disabled, because the service redacts %v: use the longshore command", r))
 			return
 		}
-		if isFailure := response.code != http.StatusOK && len(body) == 1 && body["error"] != nil; !isFailure {
+		object, _ := body.(map[string]any)
+		if isFailure := response.code != http.StatusOK && len(object) == 1 && object["error"] != nil; !isFailure {
 			r.walk(body)
 		}
 		writeJSON(w, response.code, body)
@@ -150,9 +151,6 @@ func (r redaction) redactField(object map[string]any, name string) {
 		replace(hideErrors, redactedText)
 	case "stderr":
 		replace(hideErrors, []string{redactedText})
-	case "reasons":
-		lines, _ := object[name].([]any)
-		replace(hideErrors, mapSlice(lines, withoutDetails))
 	}
 }
 
@@ -162,15 +160,6 @@ func headerParts(header map[string]any) redaction {
 		return hideAny
 	}
 	return hideHeaders
-}
-
-// withoutDetails cuts a line of [reasons] at its first colon. Only the rest can quote an error.
-func withoutDetails(line any) string {
-	text, _ := line.(string)
-	if summary, _, ok := strings.Cut(text, ": "); ok {
-		return summary + ": " + redactedText
-	}
-	return text
 }
 
 // bufferedResponse holds a response until it has been redacted.
@@ -183,8 +172,8 @@ type bufferedResponse struct {
 func (b *bufferedResponse) Header() http.Header  { return b.header }
 func (b *bufferedResponse) WriteHeader(code int) { b.code = code }
 
-// object decodes the body. It reports false unless that is a JSON object.
-func (b *bufferedResponse) object() (body map[string]any, ok bool) {
+// decode returns the body. It reports false unless that is JSON.
+func (b *bufferedResponse) decode() (body any, ok bool) {
 	d := json.NewDecoder(b)
 	d.UseNumber() // a float64 would round large counters
 	err := d.Decode(&body)

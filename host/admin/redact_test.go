@@ -18,9 +18,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
 )
 
@@ -41,20 +42,19 @@ func (f *fixture) redact(parts ...string) {
 
 // withOutbox gives a SQLite journal an outbox of one message.
 type withOutbox struct {
-	journal.Inspector
-	journal.Editor
-	outboxadmin.Admin
+	*journal.Admin
+	operator.Outbox
 	entry journal.Entry
 }
 
-func (o withOutbox) ListOutbox(context.Context, outboxadmin.Filter, int) ([]journal.Entry, error) {
+func (o withOutbox) ListOutbox(context.Context, operator.OutboxFilter, int) ([]journal.Entry, error) {
 	return []journal.Entry{o.entry}, nil
 }
 
-func (o withOutbox) GetOutbox(context.Context, string) (journal.Entry, error) { return o.entry, nil }
-func (withOutbox) ParkOutbox(context.Context, string) (string, error)         { return "9", nil }
+func (withOutbox) MarkRate(context.Context, time.Duration) (float64, error) { return 0, nil }
+func (withOutbox) ParkOutbox(context.Context, string) (string, error)       { return "9", nil }
 
-func (withOutbox) DeleteOutbox(context.Context, outboxadmin.Filter) (int, error) { return 1, nil }
+func (withOutbox) DeleteOutbox(context.Context, operator.OutboxFilter) (int, error) { return 1, nil }
 
 // newCanaryFixture stores every kind of message, with canaries in all of its parts.
 func newCanaryFixture(t *testing.T) *fixture {
@@ -89,14 +89,15 @@ func newCanaryFixture(t *testing.T) *fixture {
 		must(t, err)
 		must(t, f.journal.RecordReplay(ctx, replays[0].ID, progress))
 	}
-	f.options.Inspector = withOutbox{Inspector: store, Editor: store, entry: journal.Entry{JournalEntry: parked}}
+	parked.ID = "outbox-1"
+	f.options.Inspector = withOutbox{Admin: store, entry: journal.Entry{JournalEntry: parked}}
 	return f
 }
 
 // callEveryRoute returns the bodies of all responses. It reads first, and deletes last.
 func (f *fixture) callEveryRoute() string {
 	var routes patterns
-	register(&routes, f.host, f.options)
+	register(&routes, f.host, f.options, 0)
 	slices.SortFunc(routes, func(a, b string) int { return strings.Compare(b, a) })
 	var all strings.Builder
 	for _, method := range []string{"GET", "POST"} {
@@ -117,6 +118,12 @@ func (f *fixture) callEveryRoute() string {
 	return all.String()
 }
 
+// shows reports whether a response has a canary, as text, hex or base64.
+func shows(response, canary string) bool {
+	forms := []string{canary, hex.EncodeToString([]byte(canary)), base64.RawStdEncoding.EncodeToString([]byte(canary))}
+	return slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(response, form) })
+}
+
 func TestNoRouteShowsARedactedPart(t *testing.T) {
 	for part, want := range map[string][]string{
 		"payloads": {headerCanary, errorCanary},
@@ -127,13 +134,37 @@ func TestNoRouteShowsARedactedPart(t *testing.T) {
 			f := newCanaryFixture(t)
 			f.redact(part)
 			responses := f.callEveryRoute()
-			shown := slices.DeleteFunc([]string{payloadCanary, headerCanary, errorCanary, keyCanary}, func(c string) bool {
-				forms := []string{c, hex.EncodeToString([]byte(c)), base64.RawStdEncoding.EncodeToString([]byte(c))}
-				return !slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(responses, form) })
-			})
+			shown := slices.DeleteFunc([]string{payloadCanary, headerCanary, errorCanary, keyCanary}, func(c string) bool { return !shows(responses, c) })
 			equal(t, shown, want)
 		})
 	}
+}
+
+func TestEveryPageLoadsUnderRedaction(t *testing.T) {
+	f := newCanaryFixture(t)
+	hosttest.Start(t, f.host)
+	var routes patterns
+	register(&routes, f.host, f.options, 0)
+	get := func(parts ...string) (codes map[string]int, endpoints []any) {
+		f.redact(parts...)
+		codes = make(map[string]int)
+		for _, route := range routes {
+			if pattern, ok := strings.CutPrefix(route, "GET "); ok {
+				codes[pattern] = f.serve(request("GET /api/v1" + strings.ReplaceAll(pattern, "{id}", "1"))).Code
+			}
+		}
+		f.decode("GET /api/v1/endpoints", &endpoints)
+		return codes, endpoints
+	}
+	wantCodes, wantEndpoints := get()
+	codes, endpoints := get(partNames...)
+	equal(t, codes, wantCodes)
+	equal(t, endpoints, wantEndpoints)
+}
+
+func TestRedactionKeepsANameThatHasAColon(t *testing.T) {
+	h := host.Health{State: host.StateServing, Endpoints: []host.EndpointHealth{{Name: "a: b", State: host.EndpointDisconnected, Reason: "secret"}}}
+	equal(t, reasons(h, hideErrors), []string{"endpoint a: b is disconnected: [redacted]"})
 }
 
 func TestRedactedPartsAreMarked(t *testing.T) {
@@ -179,7 +210,7 @@ func TestRedactionRefusesTheActionsThatCouldRevealAMessage(t *testing.T) {
 	f := newCanaryFixture(t)
 	f.redact("headers")
 	var routes patterns
-	register(&routes, f.host, f.options)
+	register(&routes, f.host, f.options, 0)
 	harmless := []string{"pause", "resume", "run-now", "send-now", "cancel", "park", "delete", "replays"}
 	for _, route := range routes {
 		pattern, isAction := strings.CutPrefix(route, "POST ")
@@ -222,12 +253,12 @@ func TestRedactedHealthQuotesNoErrors(t *testing.T) {
 	var stopped, serving host.Health
 	fill(reflect.ValueOf(&stopped).Elem(), "")
 	fill(reflect.ValueOf(&serving).Elem(), "")
-	serving.State, serving.Reason = host.StateServing, "journal failed: "+serving.Reason
+	serving.State = host.StateServing
 	serving.Endpoints[0].State, serving.Stalls = host.EndpointUp, nil
-	harmless := regexp.MustCompile(`\.(Name|State|Endpoint|Subscription|Destination|Transport|WaitsFor|OutboxID|Replicas|Problem)>|<Problem\.(Kind|Headline|Impact|Advice|Messages)>`)
+	harmless := regexp.MustCompile(`\.(Name|State|Endpoint|Subscription|Destination|Transport|WaitsFor|OutboxID|Replicas|Problem)>|<Problem\.(Kind|Headline|Impact|Advice|Messages|MessageID)>`)
 	for _, h := range []host.Health{stopped, serving} {
 		f := fixture{t: t, handler: hideErrors.filter(jsonHandler(func(*http.Request) (any, error) {
-			return Status{Health: h, Reasons: reasons(h)}, nil
+			return Status{Health: h, Reasons: reasons(h, hideErrors)}, nil
 		}))}
 		body := f.expect(request("GET /status"), 200, "Problem.Headline").Body.String()
 		body = strings.NewReplacer(`\u003c`, "<", `\u003e`, ">").Replace(body)

@@ -5,9 +5,7 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"strings"
 
@@ -32,13 +30,10 @@ func (a deadLetterAPI) replay(r *http.Request) (any, []any, error) {
 		}
 	}
 	replays, err := a.journal.RequestReplay(r.Context(), filter, request.ReplayOptions)
-	switch {
-	case errors.Is(err, fs.ErrInvalid):
-		err = statusError{err, http.StatusBadRequest}
-	case err == nil && len(replays) == 0:
+	if err == nil && len(replays) == 0 {
 		err = errorf(http.StatusConflict, "nothing to replay: the selected dead letters are gone or are already being replayed")
 	}
-	return page[dlq.Replay]{Items: replays}, append(attrs, "replays", mapSlice(replays, func(r dlq.Replay) string { return r.ID })), err
+	return page[dlq.Replay]{Items: replays}, append(attrs, "replays", mapSlice(replays, func(r dlq.Replay) string { return r.ID })), asBadRequest(err)
 }
 
 // checkTarget refuses a replay to a subscription that the host does not run. The target can

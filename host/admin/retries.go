@@ -7,15 +7,16 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// retryAPI serves the retries that wait in the journal.
+// retryAPI serves the retries and outbox messages that wait in the journal.
 type retryAPI struct {
-	journal journal.Inspector
-	outbox  outboxAPI
+	journal *operator.Journal
 	audit   auditLog
 }
 
@@ -34,6 +35,16 @@ type retry struct {
 	MessageID    string        `json:"message_id,omitempty"`
 	Name         string        `json:"name,omitempty"`    // of a scheduled message
 	History      []dlq.Attempt `json:"history,omitempty"` // not in lists
+	// Publishes are what the handler of a local retry has published. A list has only the first.
+	Publishes        []publish `json:"publishes,omitempty"`
+	OmittedPublishes int       `json:"omitted_publishes,omitempty"`
+	content
+}
+
+type publish struct {
+	Destination string    `json:"destination"`
+	MessageID   string    `json:"message_id"`
+	Due         time.Time `json:"due,omitzero"`
 	content
 }
 
@@ -47,35 +58,35 @@ type heldKey struct {
 	DeadLetter   string    `json:"dead_letter,omitempty"`
 }
 
-func newRetry(e journal.Entry) retry {
+// newRetry converts an entry for a list.
+func newRetry(e journal.Entry) retry { return showEntry(&e, preview, 1) }
+
+// newDetail is like newRetry, with the history and the whole content.
+func newDetail(e journal.Entry) retry {
+	r := showEntry(&e, newContent, maxPublishes)
+	r.History = e.History
+	return r
+}
+
+func showEntry(e *journal.Entry, show func(core.Message) content, publishes int) retry {
+	m := stored.FromEntry(e)
 	r := retry{
-		ID: e.ID, State: e.State, Due: e.Due.UTC(), Subscription: e.Copy.Subscription, Destination: e.Copy.To.String(),
-		Attempt: e.Attempt, Error: e.Reason, Endpoint: e.Copy.Endpoint, Local: e.Local, Name: e.Name, content: preview(e.Copy.Message),
+		ID: e.ID, State: e.State, Due: e.Due.UTC(), Subscription: e.Copy.Subscription, Destination: e.Copy.To.String(), MessageID: m.MessageID(),
+		Attempt: e.Attempt, Error: m.LatestError(), Endpoint: e.Copy.Endpoint, Local: e.Local, Name: e.Name, content: show(e.Copy.Message),
 	}
 	if e.OrderKey != "" {
 		r.Key = newExcerpt([]byte(e.OrderKey), headerBytes)
 	}
-	// Reason is why a parked copy could not be published, which matters more than why its handler failed.
-	if n := len(e.History); n > 0 && r.Error == "" {
-		r.Error = e.History[n-1].Error
+	all := m.Publishes()
+	for _, p := range all[:min(len(all), publishes)] {
+		r.Publishes = append(r.Publishes, publish{p.Copy.To.String(), p.Copy.Message.ID(), p.Due.UTC(), show(p.Copy.Message)})
 	}
-	if e.Err != nil {
-		r.Error = e.Err.Error()
-	} else {
-		r.MessageID = e.Copy.Message.ID()
-	}
+	r.OmittedPublishes = len(all) - len(r.Publishes)
 	return r
 }
 
 func newHeldKey(k journal.HeldKey) heldKey {
 	return heldKey{k.Endpoint, k.Subscription, newExcerpt([]byte(k.Key), headerBytes), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
-}
-
-// newDetail is like newRetry, with the history and the whole content.
-func newDetail(e journal.Entry) retry {
-	r := newRetry(e)
-	r.History, r.content = e.History, newContent(e.Copy.Message)
-	return r
 }
 
 func (q listQuery) entryFilter() journal.Filter {
@@ -90,7 +101,11 @@ func (a retryAPI) register(mux router) {
 	mux.Handle("GET /held-keys", jsonHandler(a.heldKeys))
 	mux.Handle("POST /retries/{id}/run-now", a.audit.wrap("run-now", a.runNow))
 	mux.Handle("POST /retries/{id}/cancel", a.audit.wrap("cancel-retry", a.cancel))
-	a.outbox.register(mux)
+	mux.Handle("POST /retries/{id}/park", a.audit.wrap("park-outbox", a.park))
+	if a.journal.Replicated != nil {
+		mux.Handle("GET /retries/outbox", jsonHandler(a.listOutbox))
+		mux.Handle("POST /retries/{id}/move", a.audit.wrap("move-outbox", a.move))
+	}
 }
 
 func (a retryAPI) list(r *http.Request) (any, error) {
@@ -100,7 +115,7 @@ func (a retryAPI) list(r *http.Request) (any, error) {
 	}
 	filter := q.entryFilter()
 	filter.State = journal.State(q.Get("state"))
-	if _, err := stored.Select(stored.Filter[journal.State](filter)); err != nil {
+	if _, err := stored.Select(filter); err != nil {
 		return nil, statusError{err, http.StatusBadRequest}
 	}
 	return listEntries(r.Context(), a.journal, q, filter)
@@ -124,26 +139,16 @@ func (a retryAPI) heldKeys(r *http.Request) (any, error) {
 }
 
 func (a retryAPI) show(r *http.Request) (any, error) {
-	get := a.journal.Get
-	if a.outbox.has(r) {
-		get = a.outbox.outbox.GetOutbox
-	}
-	e, err := get(r.Context(), r.PathValue("id"))
+	e, err := a.journal.Get(r.Context(), r.PathValue("id"))
 	return newDetail(e), err
 }
 
 func (a retryAPI) runNow(r *http.Request) (any, []any, error) {
-	if a.outbox.has(r) {
-		return nil, nil, errorf(http.StatusBadRequest, "an outbox message is published as soon as its destination accepts it: park, move or cancel it instead")
-	}
 	result, err := changeRetry(r, a.journal.RunNow)
 	return map[string]int{"changed": result.Changed}, []any{"id", r.PathValue("id")}, err
 }
 
 func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
-	if a.outbox.has(r) {
-		return a.outbox.cancel(r)
-	}
 	result, err := changeRetry(r, a.journal.Cancel)
 	if err == nil && result.Changed == 0 {
 		err = errorf(http.StatusConflict, "message %q is in flight: pause its subscription, or cancel it if it fails again", r.PathValue("id"))
@@ -154,7 +159,11 @@ func (a retryAPI) cancel(r *http.Request) (any, []any, error) {
 func changeRetry(r *http.Request, change func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
 	result, err := change(r.Context(), journal.Filter{IDs: []string{r.PathValue("id")}})
 	if err == nil && result == (journal.Result{}) {
-		err = errorf(http.StatusNotFound, "no retry %q: it may have been retried or cancelled", r.PathValue("id"))
+		err = notStored(r.PathValue("id"))
 	}
-	return result, err
+	return result, asBadRequest(err)
+}
+
+func notStored(id string) error {
+	return errorf(http.StatusNotFound, "no retry or outbox message %q: it may have been retried, published, parked or cancelled", id)
 }

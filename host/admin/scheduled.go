@@ -7,12 +7,13 @@ import (
 	"net/http"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // scheduledAPI serves the scheduled messages. Their IDs are never part of a path, because a name
 // can hold slashes and dots, which proxies decode and resolve.
 type scheduledAPI struct {
-	journal journal.Inspector
+	journal *operator.Journal
 	audit   auditLog
 }
 
@@ -38,18 +39,11 @@ func (a scheduledAPI) show(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	filter, err := scheduledFilter(q.Get("id"))
-	if err != nil {
+	if _, err := scheduledFilter(q.Get("id")); err != nil {
 		return nil, err
 	}
-	found, err := a.journal.List(r.Context(), filter, "", 1)
-	if err != nil {
-		return nil, err
-	}
-	if len(found) == 0 {
-		return nil, notScheduled(q.Get("id"))
-	}
-	return newDetail(found[0]), nil
+	e, err := a.journal.GetScheduled(r.Context(), q.Get("id"))
+	return newDetail(e), err
 }
 
 func changeScheduled(change func(context.Context, journal.Filter) (journal.Result, error)) changeHandler {
@@ -70,7 +64,7 @@ func changeScheduled(change func(context.Context, journal.Filter) (journal.Resul
 		case result.Publishing > 0:
 			err = errorf(http.StatusConflict, "scheduled message %q is being published, or a transaction has locked it: try again if it is still listed", body.ID)
 		case result.Changed == 0:
-			err = notScheduled(body.ID)
+			err = errorf(http.StatusNotFound, "no scheduled message %q: it may have been sent or cancelled", body.ID)
 		}
 		return map[string]int{"changed": result.Changed}, []any{"id", body.ID}, err
 	}
@@ -82,8 +76,4 @@ func scheduledFilter(id string) (journal.Filter, error) {
 		return journal.Filter{}, errorf(http.StatusBadRequest, "the message's ID is missing: add id, such as name:reminder-17")
 	}
 	return journal.Filter{IDs: []string{id}, State: journal.StateScheduled}, nil
-}
-
-func notScheduled(id string) error {
-	return errorf(http.StatusNotFound, "no scheduled message %q: it may have been sent or cancelled", id)
 }

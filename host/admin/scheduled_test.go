@@ -38,7 +38,7 @@ func TestAScheduledMessageIsShownSentAndCancelledByAnyName(t *testing.T) {
 			t.Errorf("got %+v, want %q, due and with headers", shown, name)
 		}
 		f.expect(request("POST /api/v1/scheduled/cancel "+string(body)), 200, `"changed":1`)
-		f.expect(request("GET /api/v1/scheduled/show"+query), 404, "no scheduled message")
+		f.expect(request("GET /api/v1/scheduled/show"+query), 404, "it may have been sent or cancelled")
 	}
 }
 
@@ -52,7 +52,7 @@ func TestScheduledMessagesAndRetriesAreListedApart(t *testing.T) {
 	equal(t, f.pages("retries", "id"), [][]any{{"1"}})
 	equal(t, f.pages("scheduled", "id"), [][]any{{"2", "name:x"}, {"name:y", "name:z"}})
 	equal(t, f.pages("retries?message_id=timer", "state"), [][]any{{"scheduled", "scheduled"}, {"scheduled"}})
-	f.expect(request(`POST /api/v1/scheduled/cancel {"id":"1"}`), 404, "no scheduled message")
+	f.expect(request(`POST /api/v1/scheduled/cancel {"id":"1"}`), 404, "it may have been sent or cancelled")
 	f.expect(request(`POST /api/v1/scheduled/cancel {}`), 400, "ID is missing")
 	f.expect(request("GET /api/v1/dead-letters?after=name:x"), 400, "after cannot be")
 }

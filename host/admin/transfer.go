@@ -28,14 +28,14 @@ func allowTransfer(w http.ResponseWriter, r *http.Request) (*http.Request, conte
 	return r.WithContext(ctx), cancel
 }
 
-func (a repairAPI) importLetters(w http.ResponseWriter, r *http.Request) {
+func (a deadLetterAPI) importLetters(w http.ResponseWriter, r *http.Request) {
 	r, cancel := allowTransfer(w, r)
 	defer cancel()
 	if r.URL.RawQuery != "" {
 		writeError(w, errorf(http.StatusBadRequest, "unexpected query string: an import takes no parameters"))
 		return
 	}
-	added, skipped, err := letterfile.Import(r.Context(), http.MaxBytesReader(w, r.Body, maxImportBytes), a.editor)
+	added, skipped, err := letterfile.Import(r.Context(), http.MaxBytesReader(w, r.Body, maxImportBytes), a.journal.Editor)
 	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
 		err = errorf(http.StatusRequestEntityTooLarge, "import exceeds %d MiB: split it, or use longshore dlq import", maxImportBytes>>20)
 	} else if errors.Is(err, fs.ErrInvalid) && added == 0 {

@@ -3,15 +3,17 @@
 package erase
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/crash"
-	"github.com/longshore-go/longshore/host/internal/erasure"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // batchSize bounds how long one deletion keeps the service from writing.
@@ -21,7 +23,7 @@ const batchSize = 100
 // key, and the service would handle the person's held messages.
 func (j *job) deleteListed(ctx context.Context, r *Report) error {
 	for t, ids := range j.order {
-		table := erasure.Table(t)
+		table := stored.Table(t)
 		var batch []string
 		var size int
 		for i, id := range slices.Backward(ids) {
@@ -40,18 +42,18 @@ func (j *job) deleteListed(ctx context.Context, r *Report) error {
 }
 
 // deleteBatch reads listed messages again, and deletes those that are the same and still match.
-func (j *job) deleteBatch(ctx context.Context, r *Report, t erasure.Table, ids []string) error {
+func (j *job) deleteBatch(ctx context.Context, r *Report, t stored.Table, ids []string) error {
 	present := make(map[string]bool)
-	var targets []*record
-	if err := each(j.reread(ctx, t, ids), "", nil, func(m *record) {
-		if l := j.listed[m.ref]; l == nil || l.fingerprint != m.fingerprint() {
+	var targets []*stored.Message
+	if err := j.journal.Reread(ctx, t, ids, func(m *stored.Message) {
+		if l := j.listed[refOf(m)]; l == nil || l.fingerprint != fingerprint(m) {
 			return
 		}
-		present[m.id] = true
+		present[m.ID] = true
 		switch {
-		case j.matcher.match(m).field == "":
-		case m.busy != "":
-			j.skip(r, m.busy, m)
+		case find(j.matcher, m).field == "":
+		case m.InUse:
+			j.skip(r, inUse(m), m)
 		default:
 			targets = append(targets, m)
 		}
@@ -63,7 +65,7 @@ func (j *job) deleteBatch(ctx context.Context, r *Report, t erasure.Table, ids [
 			r.addGap(gone, j.listed[ref{t, id}].kind, id)
 		}
 	}
-	deleted, err := j.deleteRows(ctx, t, targets)
+	deleted, err := j.deleteMatches(ctx, targets)
 	r.Deleted += len(deleted)
 	if err != nil {
 		return err
@@ -72,59 +74,80 @@ func (j *job) deleteBatch(ctx context.Context, r *Report, t erasure.Table, ids [
 }
 
 // skip reports a listed message that stays in the journal.
-func (j *job) skip(r *Report, reason string, m *record) {
-	j.listed[m.ref].reported = true
-	r.addGap(reason, m.kind, m.id)
+func (j *job) skip(r *Report, reason string, m *stored.Message) {
+	j.listed[refOf(m)].reported = true
+	r.addGap(reason, m.Kind, m.ID)
 }
 
-// deleteRows returns the IDs of the messages that it has deleted.
-func (j *job) deleteRows(ctx context.Context, t erasure.Table, targets []*record) (deleted []string, err error) {
-	var rows []erasure.Row
+// deleteMatches deletes the targets in reverse order, apart from the publishes of other people. It
+// returns the IDs of the messages that it has deleted or changed.
+func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (deleted []string, _ error) {
+	var whole []*stored.Message
+	deleteWhole := func() error {
+		ids, err := j.journal.Delete(ctx, whole)
+		deleted, whole = append(deleted, ids...), nil
+		return err
+	}
 	for _, m := range slices.Backward(targets) {
-		rows = append(rows, m.row())
-	}
-	if j.store != nil && len(rows) > 0 {
-		return j.store.Delete(ctx, t, rows)
-	}
-	// An Inspector returns only counts, so it needs a call for each message.
-	for _, row := range rows {
-		var result journal.Result
-		if t == erasure.Letters {
-			result.Changed, err = j.journal.DeleteDeadLetters(ctx, journal.DeadLetterFilter{IDs: []string{row.ID}})
-		} else {
-			result, err = j.journal.Cancel(ctx, journal.Filter{IDs: []string{row.ID}})
+		rest, copies := j.survivors(m)
+		if len(rest)+len(copies) == 0 {
+			whole = append(whole, m)
+			continue
 		}
+		if err := deleteWhole(); err != nil {
+			return deleted, err
+		}
+		_, done, err := j.journal.Split(ctx, m, rest, copies)
 		if err != nil {
 			return deleted, err
 		}
-		if result.Changed > 0 {
-			deleted = append(deleted, row.ID)
+		if done {
+			deleted = append(deleted, m.ID)
 		}
 	}
-	return deleted, nil
+	err := deleteWhole()
+	return deleted, err
+}
+
+// survivors returns the publishes of a matching retry that must not be deleted. They stay in the
+// retry, or become copies if its own message matches.
+func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []journaltype.JournalEntry) {
+	own := &m.Contents[0]
+	ownMatches := j.matcher.match(own).field != ""
+	for _, c := range m.Contents {
+		if c.Role != stored.Published || j.matcher.match(&c).field != "" {
+			continue
+		}
+		if !ownMatches {
+			rest = append(rest, *c.Publish)
+		} else if key := stored.KeyOf(c.Message); key != "" && keyMatcher(key).match(own).field == "" {
+			copies = append(copies, journaltype.JournalEntry{Copy: c.Publish.Copy, Due: cmp.Or(c.Publish.Due, time.Now())})
+		}
+	}
+	return rest, copies
 }
 
 // noteDeleted reports the targets that were not deleted or may be published anyway. It remembers
 // the others for clean.
-func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*record, deleted []string) error {
+func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*stored.Message, deleted []string) error {
 	for _, m := range targets {
-		if !slices.Contains(deleted, m.id) {
+		if !slices.Contains(deleted, m.ID) {
 			j.skip(r, locked, m)
 			continue
 		}
-		j.erasedMessages[m.messageID()] = true
-		for _, a := range m.history {
+		j.erasedMessages[m.MessageID()] = true
+		for _, a := range m.History {
 			j.erasedReplays[a.Replay] = true
 		}
-		if m.table != erasure.Outbox {
+		if m.Table != stored.Outbox {
 			continue
 		}
-		served, err := j.outbox.Serves(ctx, core.Destination{Endpoint: m.at.Endpoint})
+		served, err := j.journal.Replicated.Serves(ctx, core.Destination{Endpoint: m.At.Endpoint})
 		if err != nil {
 			return err
 		}
 		if served {
-			r.addGap(relayed, kindOutbox, m.id)
+			r.addGap(relayed, m.Kind, m.ID)
 		}
 	}
 	return nil
@@ -133,10 +156,10 @@ func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*record, del
 // clean removes what messages have left behind. It is needed even if none was deleted, because
 // those that the service has finished leave traces too.
 func (j *job) clean(ctx context.Context, r *Report) error {
-	if j.store == nil {
+	if j.journal.Builtin == nil {
 		return nil
 	}
-	if err := j.store.ClearTraces(ctx, erasure.Traces{
+	if err := j.journal.Builtin.Erasure().ClearTraces(ctx, erasure.Traces{
 		Mark: func(key string) bool {
 			id, ok := crash.MessageID(key)
 			return ok && (j.erasedMessages[id] || j.matcher.mentions(id))
@@ -145,7 +168,7 @@ func (j *job) clean(ctx context.Context, r *Report) error {
 	}); err != nil {
 		return err
 	}
-	err := j.store.Scrub(ctx)
+	err := j.journal.Builtin.Erasure().Scrub(ctx)
 	if errors.Is(err, erasure.ErrBytesRemain) {
 		r.Gaps = append(r.Gaps, Gap{Reason: files, Advice: err.Error()})
 		return nil

@@ -6,6 +6,11 @@
 // On SQLite it also removes all deleted data from the journal's files. PostgreSQL keeps deleted
 // rows until it reuses their space, and in its write-ahead log.
 //
+// A retry can hold messages that its handler has published and that wait for their destination. If
+// only some of those match, the retry keeps the others. If the retry's own message matches, its
+// publishes are deleted with it, except those that have a different key and do not match. They
+// become scheduled messages, so they can overtake others of their key.
+//
 // # Caveats
 //
 // Brokers, logs, traces, exports and backups keep their own copies. A message that the service
@@ -18,16 +23,19 @@
 package erase
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"io/fs"
+	"hash/maphash"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/longshore-go/longshore/host/internal/erasure"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // maxListed bounds the memory of one call.
@@ -53,20 +61,14 @@ type Query struct {
 func (q Query) Validate() error {
 	switch {
 	case q.Key != "" && q.Text != "":
-		return invalidError("both a key and a text are given: erase by one at a time")
+		return stored.Invalid("both a key and a text are given: erase by one at a time")
 	case strings.TrimSpace(q.Key+q.Text) == "":
-		return invalidError("the key or text to erase is missing or blank: give one that identifies the person")
+		return stored.Invalid("the key or text to erase is missing or blank: give one that identifies the person")
 	case strings.ContainsRune(q.Text, utf8.RuneError):
-		return invalidError("the text to erase is not valid UTF-8: convert it")
+		return stored.Invalid("the text to erase is not valid UTF-8: convert it")
 	}
 	return nil
 }
-
-// invalidError matches fs.ErrInvalid, without the text of that error.
-type invalidError string
-
-func (e invalidError) Error() string { return string(e) }
-func (invalidError) Unwrap() error   { return fs.ErrInvalid }
 
 // Run lists up to 100,000 matching messages and passes the list to confirm, even if it is empty.
 // If confirm returns an error, Run changes nothing, and returns the list and that error.
@@ -82,43 +84,60 @@ func Run(ctx context.Context, j journal.Inspector, q Query, confirm func(Report)
 		return Report{}, err
 	}
 	if j == nil || confirm == nil {
-		return Report{}, invalidError("the journal or the confirm function is nil: pass both")
+		return Report{}, stored.Invalid("the journal or the confirm function is nil: pass both")
 	}
 	return newJob(j, q, maxListed).run(ctx, confirm)
 }
 
 // job is one call of Run.
 type job struct {
-	journal journal.Inspector
-	store   erasure.Store     // nil unless the journal is a built-in one
-	outbox  outboxadmin.Admin // nil unless the journal has an outbox
+	journal *operator.Journal
 	matcher matcher
 	limit   int // of the list
 
 	listed map[ref]*listing
-	order  [erasure.Letters + 1][]string // the listed IDs of each table, in the order of the list
+	order  [stored.Letters + 1][]string // the listed IDs of each table, in the order of the list
 	// The message IDs of the deleted messages, and the IDs of the replays in which they failed.
 	erasedMessages, erasedReplays map[string]bool
 }
 
 // listing is what a job remembers about a listed message.
 type listing struct {
-	kind        string
+	kind        stored.Kind
 	fingerprint uint64
 	size        int
 	reported    bool // it is in a gap
 }
 
+// ref identifies a stored message. Each table has its own IDs.
+type ref struct {
+	table stored.Table
+	id    string
+}
+
+func refOf(m *stored.Message) ref { return ref{m.Table, m.ID} }
+
+var fingerprintSeed = maphash.MakeSeed()
+
+// fingerprint tells a message from another that has taken its ID, as under a schedule's name.
+// Failures and edits do not change it.
+func fingerprint(m *stored.Message) uint64 {
+	first := m.Contents[0].Message
+	if m.Letter != nil {
+		first = cmp.Or(m.Letter.Original, first)
+	}
+	b := stored.AppendCopy(nil, &journaltype.Copy{Message: *first})
+	if m.Table == stored.Named {
+		b = binary.AppendVarint(b, stored.Nanos(m.Entry.Due))
+	}
+	return maphash.Bytes(fingerprintSeed, b)
+}
+
 func newJob(j journal.Inspector, q Query, limit int) *job {
-	job := &job{
-		journal: j, matcher: newMatcher(q), limit: limit,
+	return &job{
+		journal: operator.Of(j), matcher: newMatcher(q), limit: limit,
 		listed: make(map[ref]*listing), erasedMessages: make(map[string]bool), erasedReplays: make(map[string]bool),
 	}
-	if builtIn, ok := j.(erasure.Journal); ok {
-		job.store = builtIn.Erasure()
-	}
-	job.outbox, _ = j.(outboxadmin.Admin)
-	return job
 }
 
 func (j *job) run(ctx context.Context, confirm func(Report) error) (Report, error) {
@@ -148,7 +167,7 @@ func (j *job) run(ctx context.Context, confirm func(Report) error) (Report, erro
 
 func (j *job) newReport() Report {
 	r := Report{Listed: []Message{}, Gaps: []Gap{}}
-	if j.store == nil {
+	if j.journal.Builtin == nil {
 		r.Gaps = append(r.Gaps, Gap{Reason: unsupported, Advice: advice[unsupported]})
 	}
 	return r
@@ -157,17 +176,17 @@ func (j *job) newReport() Report {
 // list finds the messages to delete, and predicts the gaps.
 func (j *job) list(ctx context.Context) (Report, error) {
 	r := j.newReport()
-	err := j.search(ctx, &r, func(m *record, found match) {
+	err := j.search(ctx, &r, func(m *stored.Message, found match) {
 		switch {
-		case j.listed[m.ref] != nil: // a scheduled message was parked during the search
+		case j.listed[refOf(m)] != nil: // a scheduled message was parked during the search
 		case len(r.Listed) == j.limit:
-			r.addGap(unlisted, m.kind, m.id)
+			r.addGap(unlisted, m.Kind, m.ID)
 		default:
-			j.listed[m.ref] = &listing{kind: m.kind, fingerprint: m.fingerprint(), size: m.size()}
-			j.order[m.table] = append(j.order[m.table], m.id)
-			r.Listed = append(r.Listed, Message{Kind: m.kind, ID: m.id, Endpoint: m.at.Endpoint, Name: m.at.Name, Field: found.field, Excerpt: found.excerpt})
-			if m.busy != "" {
-				r.addGap(m.busy, m.kind, m.id)
+			j.listed[refOf(m)] = &listing{kind: m.Kind, fingerprint: fingerprint(m), size: m.Size()}
+			j.order[m.Table] = append(j.order[m.Table], m.ID)
+			r.Listed = append(r.Listed, Message{Kind: string(m.Kind), ID: m.ID, Endpoint: m.At.Endpoint, Name: m.At.Name, Field: found.field, Excerpt: found.excerpt})
+			if m.InUse {
+				r.addGap(inUse(m), m.Kind, m.ID)
 			}
 		}
 	})
@@ -176,24 +195,24 @@ func (j *job) list(ctx context.Context) (Report, error) {
 
 // reportRest adds the matches that remain to the gaps of r.
 func (j *job) reportRest(ctx context.Context, r *Report) error {
-	return j.search(ctx, r, func(m *record, _ match) {
-		if l := j.listed[m.ref]; l == nil || !l.reported {
-			r.addGap(unlisted, m.kind, m.id)
+	return j.search(ctx, r, func(m *stored.Message, _ match) {
+		if l := j.listed[refOf(m)]; l == nil || !l.reported {
+			r.addGap(unlisted, m.Kind, m.ID)
 		}
 	})
 }
 
 // search calls visit for each match. It adds the messages that it cannot read to the gaps of r.
-func (j *job) search(ctx context.Context, r *Report, visit func(*record, match)) error {
-	return j.scan(ctx, func(m *record) {
-		found := j.matcher.match(m)
+func (j *job) search(ctx context.Context, r *Report, visit func(*stored.Message, match)) error {
+	return j.journal.Scan(ctx, func(m *stored.Message) {
+		found := find(j.matcher, m)
 		switch {
 		case found.field != "":
 			visit(m, found)
-		case m.damaged:
-			r.addGap(damaged, m.kind, m.id)
+		case m.Damaged:
+			r.addGap(damaged, m.Kind, m.ID)
 		case found.binary:
-			r.addGap(unsearchable, m.kind, m.id)
+			r.addGap(unsearchable, m.Kind, m.ID)
 		}
 	})
 }

@@ -110,9 +110,9 @@ func TestNothingIsDeletedUnlessConfirmed(t *testing.T) {
 
 func TestListAndGapsAreBounded(t *testing.T) {
 	f := newFixture(t)
-	f.addLetters(pageSize+30, person)
+	f.addLetters(280, person)
 	f.addLetters(25, "\xff")
-	r, err := newJob(f.admin, byPerson, pageSize).run(t.Context(), agree)
+	r, err := newJob(f.admin, byPerson, 250).run(t.Context(), agree)
 	expect(t, r, err, "250 deleted, unsearchable: 25 with 20 IDs, unlisted: 30 with 20 IDs")
 }
 

@@ -21,6 +21,8 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // secret is in the person's messages, but is not what the tests search for.
@@ -84,9 +86,9 @@ func (f fixture) live() {
 // others returns a hash of the messages that are not the person's.
 func (f fixture) others() string {
 	sum := sha256.New()
-	check(f.t, newJob(f.admin, byPerson, 0).scan(f.t.Context(), func(m *record) {
-		if m.at.Endpoint == "a" && newMatcher(byPerson).match(m).field == "" {
-			fmt.Fprintln(sum, m.id, m.damaged, m.fingerprint())
+	check(f.t, operator.Of(f.admin).Scan(f.t.Context(), func(m *stored.Message) {
+		if m.At.Endpoint == "a" && find(newMatcher(byPerson), m).field == "" {
+			fmt.Fprintln(sum, m.ID, m.Damaged, fingerprint(m))
 		}
 	}))
 	return string(sum.Sum(nil))

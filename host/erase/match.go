@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/local"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/redact"
 )
 
@@ -23,7 +23,7 @@ type match struct {
 
 // matcher decides which messages belong to the person.
 type matcher interface {
-	match(m *record) match
+	match(c *stored.Content) match
 	// mentions reports whether a string outside any message, such as an error, names the person.
 	mentions(s string) bool
 }
@@ -35,21 +35,32 @@ func newMatcher(q Query) matcher {
 	return textMatcher{bytes.ToLower([]byte(q.Text))}
 }
 
+// find returns the first match among the messages inside m.
+func find(by matcher, m *stored.Message) (found match) {
+	for i := range m.Contents {
+		c := &m.Contents[i]
+		one := by.match(c)
+		if one.field != "" {
+			one.field = strings.TrimSpace(string(c.Role) + " " + one.field)
+			return one
+		}
+		found.binary = found.binary || one.binary
+	}
+	return found
+}
+
 // keyMatcher matches Query.Key.
 type keyMatcher string
 
-func (k keyMatcher) match(m *record) match {
-	switch {
-	case m.orderKey == local.StoredKey(string(k)) || k.isKeyOf(m.message):
+func (k keyMatcher) match(c *stored.Content) match {
+	if c.OrderKey == local.StoredKey(string(k)) || k.isKeyOf(c.Message) {
 		return match{field: "key"}
-	case m.original != nil && k.isKeyOf(m.original):
-		return match{field: "original key"}
 	}
 	return match{}
 }
 
 func (k keyMatcher) isKeyOf(m *core.Message) bool {
-	if shared.KeyOf(m) == string(k) {
+	if stored.KeyOf(m) == string(k) {
 		return true
 	}
 	// A copy for a destination that cannot carry the header has it encoded.
@@ -57,7 +68,7 @@ func (k keyMatcher) isKeyOf(m *core.Message) bool {
 		return false
 	}
 	headers, _ := core.DecodeHeaders(m.Headers.Value(core.EncodedHeader)) // an invalid value has no key
-	return shared.KeyOf(&core.Message{Headers: headers}) == string(k)
+	return stored.KeyOf(&core.Message{Headers: headers}) == string(k)
 }
 
 // mentions looks for the key as a whole word, because a key such as 7 is part of many others.
@@ -77,28 +88,17 @@ type textMatcher struct {
 	text []byte // in lower case
 }
 
-func (t textMatcher) match(m *record) match {
-	found := t.matchMessage(m.message)
-	if found.field == "" && m.original != nil {
-		first := t.matchMessage(m.original)
-		if first.field != "" {
-			return match{field: "original " + first.field, excerpt: first.excerpt}
-		}
-		found.binary = found.binary || first.binary
-	}
+func (t textMatcher) match(c *stored.Content) match {
+	found := t.matchMessage(c.Message)
 	if found.field != "" {
 		return found
 	}
-	fields := append([]field{{"key", m.orderKey}}, m.texts...)
-	for _, a := range m.history {
-		fields = append(fields, field{"earlier error", a.Error})
-	}
-	for _, f := range fields {
-		if excerpt := t.find([]byte(f.text)); excerpt != "" {
-			return match{field: f.name, excerpt: excerpt}
+	for _, text := range append([]stored.Text{{Name: "key", Value: c.OrderKey}}, c.Texts...) {
+		if excerpt := t.find([]byte(text.Value)); excerpt != "" {
+			return match{field: text.Name, excerpt: excerpt}
 		}
 	}
-	for _, data := range m.opaque {
+	for _, data := range c.Opaque {
 		if t.find(data) != "" {
 			return match{field: "metadata"}
 		}

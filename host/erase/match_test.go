@@ -9,10 +9,11 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func matchIn(q Query, m core.Message) match {
-	return newMatcher(q).match(letterRecord(&journal.DeadLetter{Letter: dlq.Letter{Message: m}}))
+	return find(newMatcher(q), stored.FromLetter(&journal.DeadLetter{Letter: dlq.Letter{Message: m}}))
 }
 
 func TestTextIsFoundInItsEncodingsOrThePayloadIsReported(t *testing.T) {

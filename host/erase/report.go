@@ -2,7 +2,11 @@
 
 package erase
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
 
 // Report is the result of [Run].
 type Report struct {
@@ -43,14 +47,6 @@ type Gap struct {
 	Advice string   `json:"advice"`          // what has happened and what to do, for people
 }
 
-// The kinds of messages.
-const (
-	kindOutbox    = "outbox"
-	kindScheduled = "scheduled"
-	kindRetry     = "retry"
-	kindLetter    = "dead_letter"
-)
-
 // The reasons for a gap.
 const (
 	running      = "running"
@@ -77,15 +73,23 @@ var advice = map[string]string{
 	unsupported:  "this kind of journal offers only its retries and dead letters: check its database for other tables and deleted data",
 }
 
+// inUse returns the reason for the gap of a message that is in use.
+func inUse(m *stored.Message) string {
+	if m.Kind == stored.KindDeadLetter {
+		return replaying
+	}
+	return running
+}
+
 // maxGapIDs bounds the size of a gap.
 const maxGapIDs = 20
 
 // addGap counts a message in the gap for its reason and kind.
-func (r *Report) addGap(reason, kind, id string) {
-	i := slices.IndexFunc(r.Gaps, func(g Gap) bool { return g.Reason == reason && g.Kind == kind })
+func (r *Report) addGap(reason string, kind stored.Kind, id string) {
+	i := slices.IndexFunc(r.Gaps, func(g Gap) bool { return g.Reason == reason && g.Kind == string(kind) })
 	if i < 0 {
 		i = len(r.Gaps)
-		r.Gaps = append(r.Gaps, Gap{Reason: reason, Kind: kind, Advice: advice[reason]})
+		r.Gaps = append(r.Gaps, Gap{Reason: reason, Kind: string(kind), Advice: advice[reason]})
 	}
 	g := &r.Gaps[i]
 	g.Count++

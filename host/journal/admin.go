@@ -9,9 +9,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
@@ -20,6 +21,8 @@ import (
 //
 // The methods for retries also work on scheduled messages, if the [Filter] asks for them.
 type Admin struct{ db *database }
+
+var _ operator.Builtin = (*Admin)(nil)
 
 // OpenAdmin opens an existing journal without keeping a host from using it. If there is no
 // journal at path, the error matches [fs.ErrNotExist].
@@ -71,30 +74,18 @@ func (a *Admin) Stats(ctx context.Context) (all []host.JournalStats, err error) 
 	}); err != nil {
 		return nil, err
 	}
-	return stored.AddNamed(ctx, all, scheduleStore{a.db})
+	return schedule.AddToStats(ctx, all, scheduleStore{a.db})
 }
 
 // List returns up to limit matching entries in the order they were stored, except that named
 // messages come last, sorted by name. after is the last ID of the previous page, or empty for the
 // first page. A page ends early at 16 MiB of messages, so only an empty page marks the end.
 func (a *Admin) List(ctx context.Context, f Filter, after string, limit int) ([]Entry, error) {
-	s, err := stored.Select(stored.Filter[State](f))
-	if err != nil {
-		return nil, err
-	}
-	return a.listing(ctx).Page(s, after, limit)
+	return a.listing().Page(ctx, f, after, limit)
 }
 
-func (a *Admin) listing(ctx context.Context) stored.Listing[Entry] {
-	return stored.Listing[Entry]{
-		Numbered: func(s stored.Selection, after int64, limit int) ([]Entry, error) {
-			return a.listNumbered(ctx, s, after, limit)
-		},
-		Named: func(s stored.Selection, after string, limit int) ([]Entry, error) {
-			return a.listNamed(ctx, s, after, limit)
-		},
-		Describe: func(e Entry) (string, core.Message, error) { return e.ID, e.Copy.Message, e.Err },
-	}
+func (a *Admin) listing() stored.Listing {
+	return stored.Listing{Numbered: a.listNumbered, Named: a.listNamed}
 }
 
 func (a *Admin) listNumbered(ctx context.Context, s stored.Selection, after int64, limit int) (page []Entry, err error) {
@@ -129,7 +120,7 @@ func (a *Admin) listNumbered(ctx context.Context, s stored.Selection, after int6
 func pageLength(entries []Entry, limit int) int {
 	size := 0
 	for i := range entries {
-		size += entries[i].Copy.Message.Size()
+		size += stored.EntrySize(&entries[i])
 		if i+1 == limit || size >= stored.PageBytes {
 			return i + 1
 		}
@@ -145,7 +136,7 @@ func (d *database) list(s stored.Selection, after, last int64, limit int) (entri
 	}
 	var n, size int
 	add := func(e Entry) bool {
-		entries, n, size = append(entries, e), n+1, size+e.Copy.Message.Size()
+		entries, n, size = append(entries, e), n+1, size+stored.EntrySize(&e)
 		return n < limit && size < stored.PageBytes
 	}
 	copies := copyCondition(s, after, last, running)

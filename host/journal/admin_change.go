@@ -6,18 +6,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-// Result counts the entries that matched in [Admin.RunNow] or [Admin.Cancel].
-type Result struct {
-	Changed int
-	// Publishing counts the entries that were skipped because the host has claimed
-	// them, to publish or to handle them. If the host's attempt fails, they can be
-	// changed again. On PostgreSQL, it also counts the named messages that an open
-	// transaction has locked.
-	Publishing int
-}
 
 // statement is an UPDATE or a DELETE without a WHERE clause.
 type statement struct {
@@ -67,11 +57,8 @@ func (a *Admin) Cancel(ctx context.Context, f Filter) (Result, error) {
 // change applies edits to the entries, and a statement to the named messages. It works page by
 // page and searches outside the write transactions, which leaves the host time to write.
 func (a *Admin) change(ctx context.Context, f Filter, named statement, edits ...edit) (total Result, err error) {
-	s, err := stored.Select(stored.Filter[State](f))
+	s, err := a.listing().Resolve(ctx, f)
 	if err != nil {
-		return total, err
-	}
-	if s, err = a.listing(ctx).Resolve(s); err != nil {
 		return total, err
 	}
 	err = a.withWriter(func(w *database) error {

@@ -6,12 +6,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/longshore-go/longshore/host/internal/erasure"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/scheduleid"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Erasure gives package erase access to the file. Do not call it. A type that wraps the Admin
+// Erasure gives the tools access to the file. Do not call it. A type that wraps the Admin
 // must embed the *Admin, so that it keeps this method.
 func (a *Admin) Erasure() erasure.Store { return eraser{a, maxOnlineVacuum} }
 
@@ -33,22 +32,38 @@ func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) 
 	return entry, name, err
 }
 
-func (e eraser) LocalBodies(ctx context.Context, ids []string) (map[string][]byte, error) {
-	var id string
-	var body []byte
-	bodies := make(map[string][]byte)
-	err := e.db.read(ctx, func() error {
-		return e.db.eachRow("SELECT id, body FROM local_entries WHERE "+idInList, []any{idList(ids)}, []any{&id, &body}, func() bool {
-			bodies[id] = body
-			return true
-		})
+func (e eraser) Split(ctx context.Context, s erasure.Split) (ids []string, done bool, _ error) {
+	if len(s.Copies) > 0 {
+		if err := e.checkVersion(ctx, scheduleVersion, "set publishes aside"); err != nil {
+			return nil, false, err
+		}
+	}
+	id := stored.ParseID(s.ID)
+	err := e.write(ctx, func(w *database) error {
+		running, err := hostRunning(w.path)
+		if err != nil {
+			return err
+		}
+		err = w.queryRow("SELECT EXISTS (SELECT * FROM local_entries WHERE id = ? AND body = ? AND NOT "+localClaimed+")", []any{id, s.Body, running}, &done)
+		switch {
+		case err != nil || !done:
+			return err
+		case s.Rest == nil:
+			err = w.removeLocal([]int64{id})
+		default:
+			_, err = w.exec("UPDATE local_entries SET body = ? WHERE id = ?", s.Rest, id)
+		}
+		if err == nil {
+			ids, err = w.addCopies(s.Copies)
+		}
+		return err
 	})
-	return bodies, err
+	return ids, done && err == nil, err
 }
 
-func (e eraser) Delete(ctx context.Context, t erasure.Table, rows []erasure.Row) (deleted []string, err error) {
+func (e eraser) Delete(ctx context.Context, t stored.Table, rows []erasure.Row) (deleted []string, err error) {
 	if err := e.write(ctx, func(w *database) (err error) {
-		if t == erasure.Entries {
+		if t == stored.Entries {
 			deleted, err = w.eraseEntries(erasure.IDs(rows))
 		} else {
 			deleted, err = w.eraseUnchanged(rows)
@@ -98,8 +113,8 @@ func (d *database) eraseUnchanged(rows []erasure.Row) (deleted []string, err err
 	const sameMessage = " AND (coalesce(length(?3), 0) = 0 OR message = ?3)"
 	for _, r := range rows {
 		var n int64
-		if name, ok := scheduleid.Parse(r.ID); ok {
-			n, err = d.exec("DELETE FROM scheduled WHERE name = ?1 AND due = ?2"+sameMessage, []byte(name), stored.Nanos(r.Due), r.Message)
+		if stored.TableOf(r.ID) == stored.Named {
+			n, err = d.exec("DELETE FROM scheduled WHERE name = ?1 AND due = ?2"+sameMessage, []byte(stored.NameOf(r.ID)), stored.Nanos(r.Due), r.Message)
 		} else {
 			n, err = d.exec("DELETE FROM letters AS l WHERE id = ?1 AND error = ?2 AND "+runningReplaySQL+" IS NULL"+sameMessage, stored.ParseID(r.ID), r.Error, r.Message)
 		}

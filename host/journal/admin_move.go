@@ -9,15 +9,8 @@ import (
 	"errors"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-// Moved counts what [Admin.Move] has moved.
-type Moved struct {
-	Retries     int // including held messages
-	DeadLetters int
-	Scheduled   int // with or without a name
-}
 
 // Move gives a subscription's local retries, held keys and dead letters to another subscription,
 // as after a rename. If from and to have no Name, it does that for all subscriptions of an
@@ -30,7 +23,7 @@ func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, err
 	if err := stored.CheckMove(from, to); err != nil {
 		return Moved{}, err
 	}
-	if err := a.checkEditVersion(ctx, "move messages"); err != nil {
+	if err := a.checkVersion(ctx, editVersion, "move messages"); err != nil {
 		return Moved{}, err
 	}
 	m := &mover{from: from, to: to}

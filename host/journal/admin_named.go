@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // namedCondition returns a SQL condition for the matching rows of the scheduled table that follow a name.
@@ -29,8 +29,7 @@ func (a *Admin) listNamed(ctx context.Context, s stored.Selection, after string,
 	err = a.readIfVersionAtLeast(ctx, scheduleVersion, func() error {
 		return a.db.eachRow("SELECT name, endpoint, due, message FROM scheduled WHERE "+where.String()+" ORDER BY name", where.args,
 			[]any{&name, &endpoint, &due, &message}, func() bool {
-				e := Entry{State: StateScheduled, Name: name}
-				e.JournalEntry, e.Err = stored.ShowNamed(name, endpoint, time.Unix(0, due), message)
+				e := stored.ShowNamed(name, endpoint, time.Unix(0, due), message)
 				page, size = append(page, e), size+len(message)
 				return len(page) < limit && size < stored.PageBytes
 			})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // runningReplaySQL is a subquery for the ID of the running replay that contains the
@@ -17,18 +17,6 @@ const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.i
 
 // heldLineSQL ends a subquery for the line k that the letter with the alias l holds.
 const heldLineSQL = " FROM local_lines k WHERE k.id = (SELECT min(line) FROM local_holds WHERE letter = l.id)"
-
-// DeadLetter is a stored dead letter, as [Admin] reports it.
-type DeadLetter struct {
-	dlq.Letter
-	Group  string // the ID of its [DeadLetterGroup]
-	Replay string // the ID of the running replay that it is in, if any
-	Err    error  // set if the stored message is damaged
-	// HeldKey is the ordering key that the letter holds under host.HoldOnDeadLetter, if any.
-	// Held is the number of later messages that wait for that key.
-	HeldKey string
-	Held    int
-}
 
 // ExpireDeadLetters implements [dlq.Store].
 func (j *Journal) ExpireDeadLetters(ctx context.Context, t time.Time) (int, error) {

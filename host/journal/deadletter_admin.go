@@ -6,16 +6,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-// Page selects a part of a list.
-type Page struct {
-	After       string // the last ID of the previous page; empty for the first page
-	Limit       int
-	NewestFirst bool
-}
 
 // DeadLetters returns a page of matching dead letters, by default in the order they were
 // stored. A page ends early at 16 MiB of messages, so only an empty page marks the end.
@@ -30,7 +22,7 @@ func (a *Admin) DeadLetters(ctx context.Context, f DeadLetterFilter, p Page) ([]
 	if err != nil {
 		return nil, err
 	}
-	return stored.ReadPage(s.After(p.After), p.Limit, func(l *DeadLetter) *dlq.Letter { return &l.Letter }, func(ids []int64, size int) (page []DeadLetter, err error) {
+	return stored.ReadPage(s.After(p.After), p.Limit, func(ids []int64, size int) (page []DeadLetter, err error) {
 		err = a.db.read(ctx, func() error {
 			page, err = a.db.readLetters("SELECT value FROM json_each(?)", []any{numberList(ids)}, direction(p.NewestFirst), size)
 			return err

@@ -9,16 +9,14 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-var _ Editor = (*Admin)(nil)
 
 // EditDeadLetter replaces the headers and the payload of a dead letter. The letter keeps its ID,
 // message ID, history and held keys, and its first message becomes its Original. It is no longer
 // Unreadable. If it is damaged or in a running replay, the error matches [fs.ErrInvalid].
 func (a *Admin) EditDeadLetter(ctx context.Context, id string, headers core.Headers, payload []byte) error {
-	if err := a.checkEditVersion(ctx, "edit dead letters"); err != nil {
+	if err := a.checkVersion(ctx, editVersion, "edit dead letters"); err != nil {
 		return err
 	}
 	l, err := a.DeadLetter(ctx, id)
@@ -48,7 +46,7 @@ func (a *Admin) EditDeadLetter(ctx context.Context, id string, headers core.Head
 // get a new ID and Key, and hold no order keys. They keep their Time, but their retention counts
 // from now.
 func (a *Admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added int, err error) {
-	if err := a.checkEditVersion(ctx, "import dead letters"); err != nil {
+	if err := a.checkVersion(ctx, editVersion, "import dead letters"); err != nil {
 		return 0, err
 	}
 	if err := a.withWriter(func(w *database) error {
@@ -70,11 +68,11 @@ func (a *Admin) AddDeadLetters(ctx context.Context, letters []dlq.Letter) (added
 	return added, nil
 }
 
-// checkEditVersion returns an error if the file is older than editVersion.
-func (a *Admin) checkEditVersion(ctx context.Context, action string) error {
+// checkVersion returns an error if the file is older than the version that an action needs.
+func (a *Admin) checkVersion(ctx context.Context, needed int, action string) error {
 	return a.db.read(ctx, func() error {
 		version, err := a.db.version()
-		if err == nil && version < editVersion {
+		if err == nil && version < needed {
 			err = fmt.Errorf("cannot %s in format %d: start the service with this version of longshore, which upgrades the file", action, version)
 		}
 		return err

@@ -5,28 +5,11 @@ package journal
 import (
 	"cmp"
 	"strings"
-	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// DeadLetterFilter selects the dead letters that match all of its non-empty fields. The
-// zero value selects all of them.
-type DeadLetterFilter struct {
-	IDs          []string // unknown IDs match nothing
-	Group        string   // the ID of a [DeadLetterGroup]
-	Endpoint     string
-	Subscription string
-	MessageID    string
-	Error        string // a substring of the latest error, case-sensitive
-	// Text is a case-sensitive substring of the latest error, a header's name or value, or
-	// the payload. It also matches the original of an edited letter. The values of headers
-	// that may hold credentials are not searched.
-	Text         string
-	Since, Until time.Time // stored at or after Since, and before Until
-}
-
-func (f DeadLetterFilter) groupCondition() (c condition) {
+func groupCondition(f DeadLetterFilter) (c condition) {
 	c.andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
 	c.andIf(f.Endpoint != "", "endpoint = ?", f.Endpoint)
 	c.andIf(f.Subscription != "", "subscription = ?", f.Subscription)
@@ -35,8 +18,8 @@ func (f DeadLetterFilter) groupCondition() (c condition) {
 
 // indexCondition returns the part of the filter that one index covers, as a condition on the
 // letters table.
-func (f DeadLetterFilter) indexCondition(version int) (c condition) {
-	g := f.groupCondition()
+func indexCondition(f DeadLetterFilter, version int) (c condition) {
+	g := groupCondition(f)
 	c.andIf(len(f.IDs) > 0, idInList, idList(f.IDs))
 	c.andIf(len(c.terms) == 0 && f.MessageID != "" && version >= editVersion, "message_id = ?", f.MessageID)
 	c.andIf(len(c.terms) == 0 && len(g.terms) > 0, "group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
@@ -45,8 +28,8 @@ func (f DeadLetterFilter) indexCondition(version int) (c condition) {
 
 // fullCondition adds the rest of the filter to indexCondition. Each + keeps SQLite from using
 // another index.
-func (f DeadLetterFilter) fullCondition(version int) condition {
-	c, g := f.indexCondition(version), f.groupCondition()
+func fullCondition(f DeadLetterFilter, version int) condition {
+	c, g := indexCondition(f, version), groupCondition(f)
 	text := []byte(f.Text)
 	c.andIf(len(g.terms) > 0, "+group_id IN (SELECT id FROM letter_groups WHERE "+g.String()+")", g.args...)
 	c.andIf(f.MessageID != "", "+message_id = ?", f.MessageID)

@@ -9,32 +9,18 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-// DeadLetterGroup counts the dead letters of one subscription whose errors differ only in
-// numbers, IDs and quoted strings.
-type DeadLetterGroup struct {
-	ID           string    `json:"id"`
-	Endpoint     string    `json:"endpoint"`
-	Subscription string    `json:"subscription"`
-	Pattern      string    `json:"pattern"` // the error, with * for each number, ID or quoted string
-	Example      string    `json:"example"` // the error of the newest letter
-	Count        int       `json:"count"`
-	First        time.Time `json:"first"`
-	Last         time.Time `json:"last"` // no letter in the group is newer
-}
 
 // DeadLetterGroups groups the matching dead letters, largest group first. A subscription
 // has at most 200 groups, and one more for all other errors. If f uses only Group, Endpoint
 // and Subscription, the cost does not depend on the number of letters.
 func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (groups []DeadLetterGroup, err error) {
 	var (
-		all         []stored.Group
-		g           stored.Group
+		g           DeadLetterGroup
 		first, last int64
 	)
-	where := f.groupCondition()
+	where := groupCondition(f)
 	err = a.db.read(ctx, func() error {
 		version, err := a.db.version()
 		if err != nil || version < deadLetterVersion {
@@ -45,20 +31,16 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 			"coalesce((SELECT "+letterTime(version)+" "+end+" LIMIT 1), 0), last FROM letter_groups g WHERE "+where.String()+" ORDER BY size DESC, id", where.args,
 			[]any{&g.ID, &g.Endpoint, &g.Subscription, &g.Pattern, &g.Example, &g.Count, &first, &last},
 			func() bool {
-				g.First, g.Last = time.Unix(0, first), time.Unix(0, last)
-				all = append(all, g)
+				g.First, g.Last = time.Unix(0, first).UTC(), time.Unix(0, last).UTC()
+				groups = append(groups, g)
 				return true
 			})
 	})
 	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
 		var s *stored.LetterSearch
 		if s, err = a.search(ctx, f, false); err == nil {
-			all, err = s.Recount(all)
+			groups, err = s.Recount(groups)
 		}
-	}
-	for _, g := range all {
-		g.First, g.Last = g.First.UTC(), g.Last.UTC()
-		groups = append(groups, DeadLetterGroup(g))
 	}
 	return groups, err
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // search starts a search of the letters that are stored now.
@@ -16,7 +16,7 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 	err := a.readIfVersionAtLeast(ctx, deadLetterVersion, func() error {
 		return a.db.queryRow("SELECT (SELECT coalesce(max(id), 0) FROM letters), user_version FROM pragma_user_version", nil, &s.High, &version)
 	})
-	index, full := f.indexCondition(version), f.fullCondition(version)
+	index, full := indexCondition(f, version), fullCondition(f, version)
 	s.Span = func(n int) (low, high, size int64, err error) {
 		err = a.step(ctx, func() error {
 			return a.db.queryRow("SELECT coalesce(min(id), 0), coalesce(max(id), 0), coalesce(sum(size), 0) FROM (SELECT id, length(message) + coalesce(length("+letterOriginal(version)+"), 0) AS size"+

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 var everything DeadLetterFilter
@@ -92,7 +92,7 @@ func TestDamagedLetterCountsAsFailedInAReplay(t *testing.T) {
 func TestSearchByMessageIDUsesItsIndex(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	f := DeadLetterFilter{MessageID: "m", Subscription: "s", Group: "1", Text: "t", Since: epoch}
-	for _, where := range []condition{f.indexCondition(schemaVersion), f.fullCondition(schemaVersion)} {
+	for _, where := range []condition{indexCondition(f, schemaVersion), fullCondition(f, schemaVersion)} {
 		var plan string
 		var n int
 		check(t, j.db.queryRow("EXPLAIN QUERY PLAN SELECT *"+lettersInRange(where, true), append(where.args, 1, 9), &n, &n, &n, &plan))

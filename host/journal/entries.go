@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (

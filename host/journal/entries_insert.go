@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // The limits of one INSERT statement. Similar entries share a statement, because one

@@ -11,6 +11,7 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
@@ -18,7 +19,7 @@ var (
 	// ErrInUse means that another host has the journal open.
 	ErrInUse = errors.New("in use by another host: stop that host, or give each host its own journal")
 	// ErrNotFound means that no retry, dead letter or replay has the given ID.
-	ErrNotFound = errors.New("no such entry")
+	ErrNotFound = stored.ErrNotFound
 
 	errAddress       = errors.New("the journal's path is a database address: use a path such as retries.db, or open a postgres:// URL with package pgjournal")
 	errCorrupt       = errors.New("the file is corrupt: restore a backup, or move it and its -wal file away to start with an empty journal")

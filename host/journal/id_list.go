@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // idList returns a JSON array for json_each, so that one parameter binds any number of IDs.

@@ -10,9 +10,8 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
@@ -34,11 +33,7 @@ type Journal struct {
 	claims   claims
 }
 
-var (
-	_ host.BatchJournal = (*Journal)(nil)
-	_ dlq.Store         = (*Journal)(nil)
-	_ localretry.Store  = (*Journal)(nil)
-)
+var _ durable.Single = (*Journal)(nil)
 
 // Open opens the journal at path, or creates it. The directory must exist. Entries that a
 // previous host had claimed can be claimed again at once.

@@ -7,8 +7,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace

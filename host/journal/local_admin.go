@@ -6,8 +6,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // SQL expressions for the state of a local entry. Their parameter is whether a host is
@@ -16,17 +16,6 @@ const (
 	localClaimed = "(? AND id IN (SELECT value FROM local_claims, json_each(ids)))"
 	localState   = "CASE WHEN " + localClaimed + " THEN 'running' WHEN damaged THEN 'parked' WHEN held THEN 'held' ELSE 'waiting' END"
 )
-
-// HeldKey describes an order key whose later messages have to wait.
-type HeldKey struct {
-	Endpoint     string
-	Subscription string
-	Key          string
-	Held         int       // the number of messages that wait behind First or DeadLetter
-	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
-	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
-	Due          time.Time // when First is due; zero if First is empty
-}
 
 // LocalStats describes each subscription that has local retries or held keys, sorted by
 // endpoint and subscription.
@@ -57,7 +46,7 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	}
 	var k HeldKey
 	var due int64
-	lines := f.lineCondition()
+	lines := lineCondition(f)
 	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
 		return a.db.eachRow(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
 			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), '')
@@ -95,7 +84,7 @@ func (d *database) scanLocal(where condition, n int, running bool, next func(Ent
 		func() bool {
 			e := row
 			e.Due = time.Unix(0, due)
-			e.History, e.Err = stored.ShowLocal(&e.JournalEntry, from.endpoint, from.subscription, body)
+			stored.ShowLocal(&e, from.endpoint, from.subscription, body)
 			return next(e)
 		})
 }

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // orderKeySQL is a SQL expression for the order key of the local entry with the alias

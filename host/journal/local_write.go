@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const queueByName = "SELECT id FROM local_queues WHERE endpoint = ? AND subscription = ?"

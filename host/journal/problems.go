@@ -14,8 +14,6 @@ import (
 // A host's problems are in its lock file, which works while the database does not, and keeps
 // handlers' errors out of the database and its backups.
 
-var _ diagnosis.Board = (*Journal)(nil)
-
 // PostProblems is for use by package host only. It stores what [Admin.Problems] reads.
 func (j *Journal) PostProblems(encoded []byte) error {
 	if _, err := j.lock.WriteAt(encoded, 0); err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // RunningReplays implements [dlq.Store].

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // RequestReplay asks the host to hand the matching dead letters to their subscriptions
@@ -25,7 +25,7 @@ func (a *Admin) RequestReplay(ctx context.Context, f DeadLetterFilter, o dlq.Rep
 		return nil, err
 	}
 	if o.ToEndpoint+o.ToSubscription != "" {
-		if err := a.checkEditVersion(ctx, "replay to another subscription"); err != nil {
+		if err := a.checkVersion(ctx, editVersion, "replay to another subscription"); err != nil {
 			return nil, err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Schedule gives package host access to the messages that are scheduled by name. Do not call it.
@@ -34,7 +34,7 @@ func (s scheduleStore) Write(ctx context.Context, changes []schedule.Change) ([]
 				found[i] = deleted > 0
 			} else if err == nil {
 				_, err = d.exec("INSERT INTO scheduled (name, endpoint, due, message) VALUES (?, ?, ?, ?)",
-					[]byte(c.Name), m.Endpoint, stored.Nanos(m.Due), stored.AppendCopy(nil, new(stored.CopyOf(m))))
+					[]byte(c.Name), m.Copy.To.Endpoint, stored.Nanos(m.Due), stored.AppendCopy(nil, &m.Copy))
 			}
 			if err != nil {
 				return err
@@ -63,7 +63,7 @@ func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[str
 }
 
 // Claim syncs to disk. If a power failure undid it, a cancel could win after the publish.
-func (s scheduleStore) Claim(ctx context.Context, c schedule.Claim) ([]schedule.Claimed, error) {
+func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.db
 	var entries []host.JournalEntry
 	err := d.write(ctx, synced, func() error {
@@ -80,11 +80,11 @@ func (s scheduleStore) Claim(ctx context.Context, c schedule.Claim) ([]schedule.
 	if err != nil {
 		return nil, err
 	}
-	return stored.ClaimedOf(entries), nil
+	return entries, nil
 }
 
 // moveDue turns due named messages into leased copies.
-func (d *database) moveDue(c schedule.Claim) error {
+func (d *database) moveDue(c host.JournalClaim) error {
 	var row, size, total int64
 	var rows []int64
 	if err := d.eachRow("SELECT rowid, length(message) FROM scheduled WHERE endpoint = ? AND due <= ? ORDER BY due LIMIT ?",

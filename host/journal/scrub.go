@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
 )
 
 // maxOnlineVacuum is the most data, in bytes, that is rewritten while a host is running. The host

@@ -9,7 +9,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
@@ -26,7 +27,7 @@ func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
 	must(j.Write(t.Context(), host.JournalBatch{Remove: store("finished", 10_000)}))
 	listed := store("listed", 1000) // alone in its table, so that no page split copies it
 	e := eraser{Admin: adminAt(t, j.db.path), onlineLimit: 1}
-	must(e.Delete(t.Context(), erasure.Entries, []erasure.Row{{ID: listed[0]}}))
+	must(e.Delete(t.Context(), stored.Entries, []erasure.Row{{ID: listed[0]}}))
 
 	if err := e.Scrub(t.Context()); !errors.Is(err, erasure.ErrBytesRemain) {
 		t.Errorf("got %v while the host runs, want ErrBytesRemain", err)

@@ -158,6 +158,9 @@ func checkInspectEdgeCaseLocalRetries(s *suite) {
 			got := must(s.admin.List(s.ctx, f, "", 9))
 			equal(s, "number of entries matching "+formatValue(f), len(got), 1)
 			want.ID = got[0].ID
+			if got[0].HostData != nil { // it is optional
+				want.HostData = e.State
+			}
 			equal(s, "List matching "+formatValue(f), got[0], want)
 			equal(s, "HeldKeys matching "+formatValue(f), must(s.admin.HeldKeys(s.ctx, f, 9)),
 				[]journal.HeldKey{{Endpoint: e.Endpoint, Subscription: e.Subscription, Key: e.OrderKey, First: want.ID, Due: e.Due}})
@@ -226,14 +229,13 @@ func checkCopyHistory(s *suite) {
 }
 
 func checkLetterStats(s *suite) {
-	counter, ok := s.letters.(dlq.Counter)
-	if !ok {
+	if s.counter == nil {
 		s.Skip("the store has no dlq.Counter")
 	}
-	equal(s, "DeadLetterStats of an empty store", must(counter.DeadLetterStats(s.ctx)), nil)
+	equal(s, "DeadLetterStats of an empty store", must(s.counter.DeadLetterStats(s.ctx)), nil)
 	s.addLettersFromSpecs("s expired", "s timeout", "t timeout", "s refused", "s timeout")
 	s.expire(timeAt(1))
-	equal(s, "DeadLetterStats", must(counter.DeadLetterStats(s.ctx)), []dlq.Stats{
+	equal(s, "DeadLetterStats", must(s.counter.DeadLetterStats(s.ctx)), []dlq.Stats{
 		{Endpoint: "a", Subscription: "s", Count: 3, Oldest: timeAt(1)}, {Endpoint: "a", Subscription: "t", Count: 1, Oldest: timeAt(2)},
 	})
 }

@@ -5,17 +5,19 @@ package journaltest
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/erase"
-	"github.com/longshore-go/longshore/host/internal/erasure"
 	"github.com/longshore-go/longshore/host/internal/local"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const needsAllParts = needsLocal | needsSchedule | needsEditor | needsErasure
@@ -23,6 +25,8 @@ const needsAllParts = needsLocal | needsSchedule | needsEditor | needsErasure
 var eraseChecks = []check{
 	{"Erase/TextFindsEveryKind", needsAllParts, checkEraseByText},
 	{"Erase/KeyIsExact", needsAllParts, checkEraseByKey},
+	{"Erase/KeepsOtherPeoplesPublishes", needsAllParts, checkEraseOfPublishes},
+	{"Park/TakesThePublishesOutOfARetry", needsAllParts, checkParkOfPublishes},
 	{"Erase/DeletesOnlyWhatItListed", needsAllParts, checkEraseOfListed},
 	{"Erase/SkipsARowThatChangesAfterItWasRead", needsAllParts, checkEraseOfChangedRow},
 	{"Erase/ReportsMessagesInUse", needsAllParts, checkEraseOfBusy},
@@ -117,6 +121,55 @@ func checkEraseByKey(s *suite) {
 	equal(s, "held keys", len(s.lineLengths("a", "s")), 2)
 }
 
+// publishing returns a retry with the ordering key k whose handler has published each of the keys.
+func publishing(keys ...string) localretry.Entry {
+	var all []stored.Outgoing
+	for _, key := range keys {
+		m := core.Message{Headers: core.Headers{{Name: "partition-key", Value: []byte(key)}}, Payload: []byte("for " + key)}
+		all = append(all, stored.Outgoing{Copy: copyWith(m)})
+	}
+	e := localWith(messageWith("handled"), "k")
+	e.State = new(stored.HostData{Publishes: stored.EncodePublishes(all)}).Encode()
+	return e
+}
+
+// contents returns the state of each matching entry, followed by the payloads inside it.
+func (s *suite) contents(f journal.Filter) []string {
+	return mapSlice(must(s.admin.List(s.ctx, f, "", 9)), func(e journal.Entry) string {
+		return fmt.Sprint(e.State, mapSlice(stored.FromEntry(&e).Contents, func(c stored.Content) string { return string(c.Message.Payload) }))
+	})
+}
+
+func checkEraseOfPublishes(s *suite) {
+	s.addLocal(publishing(person), publishing("bob", person, "", "k", "eve"))
+	s.expectErasure(erase.Query{Key: person}, nil, "retry publish key, retry publish key", "2 deleted")
+	s.expectErasure(erase.Query{Text: "for EVE"}, nil, "retry publish payload", "1 deleted")
+	equal(s, "retries", s.contents(journal.Filter{}), []string{"waiting[handled for bob for  for k]"})
+	s.expectErasure(erase.Query{Text: "handled"}, nil, "retry payload", "1 deleted")
+	equal(s, "scheduled messages after the retry's own is erased", s.contents(journal.Filter{State: journal.StateScheduled}), []string{"scheduled[for bob]"})
+	equal(s, "messages and held keys", []int{s.countStored(), len(s.lineLengths("a", "s"))}, []int{1, 0})
+}
+
+func checkParkOfPublishes(s *suite) {
+	s.addLocal(publishing("ann", "bob"), localWith(messageWith("next"), "k"))
+	tools, entries := operator.Of(s.admin), must(s.admin.List(s.ctx, journal.Filter{}, "", 9))
+	s.expectError("Park of a retry without publishes", errorOf(tools.Park(s.ctx, entries[1].ID)), fs.ErrInvalid)
+
+	asRead := stored.FromEntry(&entries[0])
+	claimed := s.claimLocal(1)
+	_, done, err := tools.Split(s.ctx, asRead, nil, nil)
+	equal(s, "Split of a claimed retry", must(done, err), false)
+	claimed[0].Attempts++
+	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Reschedule: claimed[:1], Release: mapSlice(claimed[1:], localID)}))
+	_, done, err = tools.Split(s.ctx, asRead, nil, nil)
+	equal(s, "Split of a retry that has changed", must(done, err), false)
+
+	ids := must(tools.Park(s.ctx, entries[0].ID))
+	equal(s, "the new retries", s.contents(journal.Filter{IDs: ids}), []string{"parked[for ann]", "parked[for bob]"})
+	equal(s, "retries", s.contents(journal.Filter{}), []string{"waiting[next]", "parked[for ann]", "parked[for bob]"})
+	equal(s, "parked retries in Stats", s.stats()[0].Parked, 2)
+}
+
 func checkEraseOfListed(s *suite) {
 	hers := messageWith(person)
 	for _, name := range names("published replaced delayed") {
@@ -144,14 +197,14 @@ func checkEraseOfChangedRow(s *suite) {
 	s.startReplay(journal.DeadLetterFilter{IDs: []string{letters[1].ID}})
 	s.changeNamed(scheduleCopy("n", c, 0))
 	s.addLocal(localWith(c.Message, ""))
-	for table, rows := range map[erasure.Table][]erasure.Row{
-		erasure.Named:   {{ID: "name:n", Due: timeAt(1)}, {ID: "name:n", Due: timeAt(0), Message: []byte("old")}},
-		erasure.Entries: {{ID: s.claimLocal(1)[0].ID}},
-		erasure.Letters: {
+	for table, rows := range map[stored.Table][]erasure.Row{
+		stored.Named:   {{ID: "name:n", Due: timeAt(1)}, {ID: "name:n", Due: timeAt(0), Message: []byte("old")}},
+		stored.Entries: {{ID: s.claimLocal(1)[0].ID}},
+		stored.Letters: {
 			{ID: letters[0].ID, Error: "old"}, {ID: letters[0].ID, Error: old.Error, Message: stored.LetterMessage(&old)}, {ID: letters[1].ID, Error: old.Error},
 		},
 	} {
-		equal(s, "deleted rows", len(must(s.erasure.Erasure().Delete(s.ctx, table, rows))), 0)
+		equal(s, "deleted rows", len(must(s.builtin.Erasure().Delete(s.ctx, table, rows))), 0)
 	}
 }
 

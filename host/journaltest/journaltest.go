@@ -97,7 +97,7 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		{needsEditor, s.editor != nil, "journal.Editor"},
 		{needsMover, s.mover != nil, "Move method"},
 		{needsSchedule, s.named != nil, "named messages"},
-		{needsErasure, s.erasure != nil, "Erasure method"},
+		{needsErasure, s.builtin != nil, "Erasure method"},
 	} {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)

@@ -3,7 +3,6 @@
 package journaltest
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 
@@ -13,11 +12,6 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
-
-// mover is the optional method of an Inspector that [journal.Admin.Move] documents.
-type mover interface {
-	Move(ctx context.Context, from, to core.Destination) (journal.Moved, error)
-}
 
 var moveChecks = []check{
 	{"Moves/MergeKeysInStoredOrder", needsLocal | needsMover, checkMoveMergesKeys},

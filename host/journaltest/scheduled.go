@@ -11,9 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 var scheduleChecks = []check{
@@ -32,11 +30,11 @@ func edgeCaseNames() []string {
 
 // scheduleCopy returns the change that schedules c under a name, for timeAt(due).
 func scheduleCopy(name string, c host.Copy, due int) schedule.Change {
-	m := stored.OutgoingOf(&c)
-	m.Due = timeAt(due)
-	m.Out.Schedule = &frame.Schedule{Name: name, At: m.Due}
-	return schedule.Change{Name: name, Message: &m}
+	return schedule.Change{Name: name, Message: &stored.Outgoing{Copy: published(c), Due: timeAt(due), Name: name}}
 }
+
+// published returns c without the parts that only a retry has.
+func published(c host.Copy) host.Copy { return stored.CopyOf(c.To.Endpoint, new(stored.FrameOf(&c))) }
 
 // named returns the change that schedules a message whose own name is also name.
 func named(endpoint, name string, due int) schedule.Change {
@@ -57,12 +55,12 @@ func (s *suite) changeNamed(changes ...schedule.Change) (found []bool) {
 }
 
 // claimNamed leases up to n named messages for a minute.
-func (s *suite) claimNamed(endpoint string, now time.Time, n int) []schedule.Claimed {
-	return must(s.named.Claim(s.ctx, schedule.Claim{Endpoint: endpoint, Now: now, Lease: time.Minute, Messages: n, Bytes: hugeLimit}))
+func (s *suite) claimNamed(endpoint string, now time.Time, n int) []host.JournalEntry {
+	return must(s.named.Claim(s.ctx, host.JournalClaim{Endpoint: endpoint, Now: now, Lease: time.Minute, Messages: n, Bytes: hugeLimit}))
 }
 
-func claimedNames(all []schedule.Claimed) []string {
-	return mapSlice(all, func(c schedule.Claimed) string { return c.Out.Message.Name })
+func claimedNames(all []host.JournalEntry) []string {
+	return mapSlice(all, func(c host.JournalEntry) string { return c.Copy.To.Name })
 }
 
 func checkNamedRoundTrip(s *suite) {
@@ -71,10 +69,9 @@ func checkNamedRoundTrip(s *suite) {
 	}
 	s.reopen()
 	for i, name := range edgeCaseNames() {
-		got := mapSlice(s.claimNamed(name, timeAt(99), 9), func(c schedule.Claimed) shared.Outgoing { return c.Outgoing })
-		want := *scheduleCopy(name, edgeCaseCopy(name), i).Message
-		want.Out.Schedule = nil
-		equal(s, "Claim for endpoint "+formatValue(name), got, []shared.Outgoing{want})
+		got := mapSlice(s.claimNamed(name, timeAt(99), 9), func(e host.JournalEntry) stored.Outgoing { return stored.Outgoing{Copy: e.Copy, Due: e.Due} })
+		want := stored.Outgoing{Copy: published(edgeCaseCopy(name)), Due: timeAt(i)}
+		equal(s, "Claim for endpoint "+formatValue(name), got, []stored.Outgoing{want})
 	}
 }
 
@@ -104,18 +101,18 @@ func checkNamedClaimByteLimit(s *suite) {
 	const size = 1000 // large enough that a journal may count its encoding too
 	for i := range 5 {
 		c := named("a", fmt.Sprint(i), 0)
-		c.Message.Out.Message.Payload = make([]byte, size)
+		c.Message.Copy.Message.Payload = make([]byte, size)
 		s.changeNamed(c)
 	}
 	for _, c := range []struct{ bytes, want int }{{1, 1}, {size * 3 / 2, 2}, {hugeLimit, 2}} {
-		got := must(s.named.Claim(s.ctx, schedule.Claim{Endpoint: "a", Now: timeAt(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
+		got := must(s.named.Claim(s.ctx, host.JournalClaim{Endpoint: "a", Now: timeAt(0), Lease: time.Minute, Messages: 9, Bytes: int64(c.bytes)}))
 		equal(s, fmt.Sprintf("number of %d-byte messages, of 5 in all, in the next Claim of %d bytes", size, c.bytes), len(got), c.want)
 	}
 }
 
 func checkClaimedLosesName(s *suite) {
 	s.changeNamed(named("a", "m", 0))
-	ids := mapSlice(s.claimNamed("a", timeAt(0), 9), func(c schedule.Claimed) string { return c.CopyID })
+	ids := mapSlice(s.claimNamed("a", timeAt(0), 9), func(c host.JournalEntry) string { return c.ID })
 	equal(s, "cancel of a claimed message", s.changeNamed(cancelName("m")), []bool{false})
 	s.changeNamed(named("a", "m", 0))
 	equal(s, "cancel of the next message with that name", s.changeNamed(cancelName("m")), []bool{true})
@@ -139,7 +136,7 @@ func checkScheduledStats(s *suite) {
 	equal(s, "Claim", claimedNames(claimed), names("due"))
 	expect("after a named message is claimed", 1, 3, 1)
 	for _, failures := range []int{1, 2} {
-		s.write(host.JournalBatch{Reschedule: mapSlice([]string{ids[0], claimed[0].CopyID}, func(id string) host.JournalEntry {
+		s.write(host.JournalBatch{Reschedule: mapSlice([]string{ids[0], claimed[0].ID}, func(id string) host.JournalEntry {
 			return host.JournalEntry{ID: id, Due: timeAt(0), Failures: failures}
 		})})
 		expect("after it and the retry have failed", 0, 2, 3)

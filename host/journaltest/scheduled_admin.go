@@ -105,7 +105,7 @@ func checkInspectEdgeCaseNames(s *suite) {
 
 func checkFindScheduledByMessageID(s *suite) {
 	first, last := unnamed("a", "first", 0), named("a", "last", 0)
-	first.Copy.Message.Payload, last.Message.Out.Message.Payload = []byte("wanted"), []byte("wanted")
+	first.Copy.Message.Payload, last.Message.Copy.Message.Payload = []byte("wanted"), []byte("wanted")
 	s.add(first, unnamed("a", "other", 0))
 	s.changeNamed(last, named("a", "another", 0))
 	found := journal.Filter{MessageID: first.Copy.Message.ID()}
@@ -118,7 +118,7 @@ func checkFindScheduledByMessageID(s *suite) {
 func checkScheduledPageByteLimit(s *suite) {
 	large, largeNamed := unnamed("a", "large", 0), named("a", "x", 0)
 	large.Copy.Message.Payload = make([]byte, 16<<20)
-	largeNamed.Message.Out.Message.Payload = large.Copy.Message.Payload
+	largeNamed.Message.Copy.Message.Payload = large.Copy.Message.Payload
 	ids := slices.Concat(s.add(large), s.add(unnamed("a", "small", 0)))
 	s.changeNamed(largeNamed, named("a", "y", 0))
 	for after, want := range map[string][]string{"": ids[:1], ids[1]: {"name:x"}} {

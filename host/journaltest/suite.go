@@ -12,10 +12,11 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/erasure"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // suite is one subtest with its store. The interfaces that the store lacks are nil.
@@ -28,12 +29,13 @@ type suite struct {
 	plain   host.Journal
 	batch   host.BatchJournal
 	letters dlq.Store
+	counter dlq.Counter
 	local   localretry.Store
 	admin   journal.Inspector
 	editor  journal.Editor
-	mover   mover
+	mover   operator.Mover
 	named   schedule.Store
-	erasure erasure.Journal
+	builtin operator.Builtin
 }
 
 func (s *suite) open() {
@@ -45,15 +47,10 @@ func (s *suite) open() {
 		s.Fatal("open the store: Store.Journal is nil: set it to the journal to test")
 	}
 	s.plain, s.admin, s.closer = store.Journal, store.Inspector, store.Close
-	s.batch, _ = s.plain.(host.BatchJournal)
-	s.letters, _ = s.plain.(dlq.Store)
-	s.local, _ = s.plain.(localretry.Store)
-	s.editor, _ = s.admin.(journal.Editor)
-	s.erasure, _ = s.admin.(erasure.Journal)
-	s.mover, _ = s.admin.(mover)
-	if j, ok := s.plain.(schedule.Journal); ok {
-		s.named = j.Schedule()
-	}
+	parts := durable.PartsOf(s.plain)
+	s.batch, s.letters, s.counter, s.local, s.named = parts.Batches, parts.Letters, parts.Counter, parts.Local, parts.Named
+	tools := operator.Of(s.admin)
+	s.editor, s.mover, s.builtin = tools.Editor, tools.Mover, tools.Builtin
 }
 
 func (s *suite) close() {

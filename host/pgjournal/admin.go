@@ -9,11 +9,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // SQL fragments for the state of an entry, where $1 is the service name. An entry
@@ -42,6 +43,8 @@ type admin struct {
 	j *Journal
 	d *database
 }
+
+var _ operator.Replicated = admin{}
 
 // read calls f with searchLock held, so that slow admin queries use only one
 // connection.
@@ -84,7 +87,7 @@ func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 	}); err != nil {
 		return nil, err
 	}
-	return stored.AddNamed(ctx, all, a.j.Schedule())
+	return schedule.AddToStats(ctx, all, a.j.Schedule())
 }
 
 func (a admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
@@ -125,7 +128,7 @@ func (a admin) entriesQuery(s stored.Selection, columns string, from int64, desc
 	c := a.d.newCondition("service = $1").andIf(true, id+follows, from).
 		andIf(len(s.IDs) > 0, "id = ANY(?)", stored.ParseIDs(s.IDs)).
 		andIf(s.Subscription != "", "subscription = ?", []byte(s.Subscription)).
-		andIf(s.State != "", entryState+" = ?", s.State)
+		andIf(s.State != "", entryState+" = ?", string(s.State))
 	if s.Retries != s.Unnamed {
 		c.andIf(true, isUnnamed+" = ?", s.Unnamed)
 	}
@@ -151,23 +154,11 @@ func idSortKey(secondary bool) string {
 }
 
 func (a admin) List(ctx context.Context, f journal.Filter, after string, limit int) ([]journal.Entry, error) {
-	s, err := stored.Select(stored.Filter[journal.State](f))
-	if err != nil {
-		return nil, err
-	}
-	return a.listing(ctx).Page(s, after, limit)
+	return a.listing().Page(ctx, f, after, limit)
 }
 
-func (a admin) listing(ctx context.Context) stored.Listing[journal.Entry] {
-	return stored.Listing[journal.Entry]{
-		Numbered: func(s stored.Selection, after int64, limit int) ([]journal.Entry, error) {
-			return a.listNumbered(ctx, s, after, limit)
-		},
-		Named: func(s stored.Selection, after string, limit int) ([]journal.Entry, error) {
-			return a.listNamed(ctx, s, after, limit)
-		},
-		Describe: func(e journal.Entry) (string, core.Message, error) { return e.ID, e.Copy.Message, e.Err },
-	}
+func (a admin) listing() stored.Listing {
+	return stored.Listing{Numbered: a.listNumbered, Named: a.listNamed}
 }
 
 func (a admin) listNumbered(ctx context.Context, s stored.Selection, after int64, limit int) (page []journal.Entry, err error) {
@@ -179,7 +170,7 @@ func (a admin) listNumbered(ctx context.Context, s stored.Selection, after int64
 		e := journal.Entry{State: state, Local: row.local, OrderKey: row.orderKey}
 		if r := row; r.local {
 			e.ID, e.Due, e.Key = stored.FormatID(r.id), r.Due, r.Key
-			e.History, e.Err = stored.ShowLocal(&e.JournalEntry, r.endpoint, r.subscription, r.body)
+			stored.ShowLocal(&e, r.endpoint, r.subscription, r.body)
 		} else {
 			e.Err = r.decode()
 			e.JournalEntry, e.History = r.JournalEntry, r.Copy.History
@@ -226,11 +217,8 @@ func (a admin) Cancel(ctx context.Context, f journal.Filter) (journal.Result, er
 
 // change applies a statement to the matching entries, and then changes the named messages.
 func (a admin) change(ctx context.Context, f journal.Filter, named namedChange, statement string, args ...any) (total journal.Result, err error) {
-	s, err := stored.Select(stored.Filter[journal.State](f))
+	s, err := a.listing().Resolve(ctx, f)
 	if err != nil {
-		return total, err
-	}
-	if s, err = a.listing(ctx).Resolve(s); err != nil {
 		return total, err
 	}
 	if s.Numbered() {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func (a admin) DeadLetters(ctx context.Context, f journal.DeadLetterFilter, p journal.Page) ([]journal.DeadLetter, error) {
@@ -27,7 +27,7 @@ func (a admin) DeadLetters(ctx context.Context, f journal.DeadLetterFilter, p jo
 	if p.NewestFirst {
 		order += " DESC"
 	}
-	return stored.ReadPage(s.After(p.After), p.Limit, func(l *journal.DeadLetter) *dlq.Letter { return &l.Letter }, func(ids []int64, size int) (page []journal.DeadLetter, err error) {
+	return stored.ReadPage(s.After(p.After), p.Limit, func(ids []int64, size int) (page []journal.DeadLetter, err error) {
 		err = a.read(ctx, func() error {
 			page, err = a.d.readLetters(ctx, new(condition).andIf(true, "id = ANY(?)", ids), order, len(ids), size)
 			return err
@@ -43,22 +43,20 @@ func (a admin) DeadLetter(ctx context.Context, id string) (journal.DeadLetter, e
 
 func (a admin) DeadLetterGroups(ctx context.Context, f journal.DeadLetterFilter) (groups []journal.DeadLetterGroup, err error) {
 	const end = " FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
-	var all []stored.Group
-	var g stored.Group
+	var g journal.DeadLetterGroup
 	c := a.d.newCondition().andIf(f.Group != "", "id = ?", stored.ParseID(f.Group))
 	err = a.eachRow(ctx, "SELECT id, "+queueNamesSQL("g")+", pattern, (SELECT error"+end+"DESC LIMIT 1), size, (SELECT "+letterTime+end+"LIMIT 1), last FROM longshore.letter_groups g WHERE "+
 		c.String()+" AND "+queueCondition(c, f.Endpoint, f.Subscription)+" ORDER BY size DESC, id", c,
 		[]any{&g.ID, scanText(&g.Endpoint), scanText(&g.Subscription), scanText(&g.Pattern), scanText(&g.Example), &g.Count, a.d.scanTime(&g.First), a.d.scanTime(&g.Last)},
-		func() { all = append(all, g) })
+		func() {
+			g.First, g.Last = g.First.UTC(), g.Last.UTC()
+			groups = append(groups, g)
+		})
 	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
 		var s *stored.LetterSearch
 		if s, err = a.search(ctx, f, false); err == nil {
-			all, err = s.Recount(all)
+			groups, err = s.Recount(groups)
 		}
-	}
-	for _, g := range all {
-		g.First, g.Last = g.First.UTC(), g.Last.UTC()
-		groups = append(groups, journal.DeadLetterGroup(g))
 	}
 	return groups, err
 }

@@ -10,15 +10,12 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // exportTolerance is how far an exported time may be from the stored one. Each process converts
 // times with its own estimate of the database's clock.
 const exportTolerance = time.Second
-
-var _ journal.Editor = admin{}
 
 func (a admin) EditDeadLetter(ctx context.Context, id string, headers core.Headers, payload []byte) error {
 	l, err := a.DeadLetter(ctx, id)

@@ -4,16 +4,16 @@ package pgjournal
 
 import (
 	"context"
+	"errors"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/host/internal/erasure"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/outboxid"
-	"github.com/longshore-go/longshore/internal/scheduleid"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Erasure implements erasure.Journal.
+// Erasure implements operator.Builtin.
 func (a admin) Erasure() erasure.Store { return eraser{a} }
 
 // eraser implements erasure.Store.
@@ -30,17 +30,23 @@ func (e eraser) Last(ctx context.Context) (entry int64, name string, err error) 
 	return entry, name, err
 }
 
-func (e eraser) LocalBodies(ctx context.Context, ids []string) (map[string][]byte, error) {
-	var id int64
-	var body []byte
-	bodies := make(map[string][]byte)
-	c := new(condition).andIf(true, "id = ANY(?)", stored.ParseIDs(ids))
-	err := e.eachRow(ctx, "SELECT id, body FROM longshore.entries WHERE "+c.String(), c, []any{&id, &body}, func() { bodies[stored.FormatID(id)] = body })
-	return bodies, err
+func (e eraser) Split(ctx context.Context, s erasure.Split) ([]string, bool, error) {
+	c := e.d.newCondition("service = $1", "local", "NOT "+isClaimed).andIf(true, "id = ?", stored.ParseID(s.ID)).andIf(true, "body = ?", s.Body)
+	statement := "DELETE FROM longshore.entries"
+	if s.Rest != nil {
+		statement = "UPDATE longshore.entries SET body = " + c.arg(s.Rest)
+	}
+	ids, err := e.replaceByCopies(ctx, func(b *pgx.Batch) {
+		b.Queue(statement+" WHERE "+c.String()+" RETURNING 1", c.args...).QueryRow(scanInto(new(int)))
+	}, func() []host.JournalEntry { return s.Copies })
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, false, nil
+	}
+	return ids, err == nil, e.d.wrapError(err)
 }
 
 // Delete skips locked rows. It holds the service's lock, so waiting for one would stop the service.
-func (e eraser) Delete(ctx context.Context, t erasure.Table, rows []erasure.Row) (deleted []string, err error) {
+func (e eraser) Delete(ctx context.Context, t stored.Table, rows []erasure.Row) (deleted []string, err error) {
 	if err := e.j.writeUnfenced(ctx, func(b *pgx.Batch) {
 		for _, r := range rows {
 			table, c := e.rowCondition(t, r)
@@ -55,16 +61,16 @@ func (e eraser) Delete(ctx context.Context, t erasure.Table, rows []erasure.Row)
 
 // rowCondition returns the table of a row, and the condition under which it may be deleted. The
 // table's alias is l.
-func (e eraser) rowCondition(t erasure.Table, r erasure.Row) (string, *condition) {
+func (e eraser) rowCondition(t stored.Table, r erasure.Row) (string, *condition) {
 	switch t {
-	case erasure.Outbox:
-		row, _ := outboxid.Parse(r.ID)
+	case stored.Outbox:
+		row := stored.OutboxRow(r.ID)
 		return "longshore.outbox", e.d.newCondition(arrivalsOf+"$1").andIf(true, "id + 0 = ?", row)
-	case erasure.Named:
-		name, _ := scheduleid.Parse(r.ID)
+	case stored.Named:
+		name := stored.NameOf(r.ID)
 		return "longshore.scheduled", e.d.newCondition("service = $1").andIf(true, "name = ?", []byte(name)).
 			andIf(true, "due + 0 = ?", e.d.toDBNanos(r.Due)).andIf(r.Message != nil, "body = ?", r.Message)
-	case erasure.Entries:
+	case stored.Entries:
 		return "longshore.entries", e.d.newCondition("service = $1", "NOT "+isClaimed).andIf(true, "id = ?", stored.ParseID(r.ID))
 	default:
 		return "longshore.letters", e.d.newCondition("service = $1", runningReplaySQL+" IS NULL").andIf(true, "id = ?", stored.ParseID(r.ID)).

@@ -16,9 +16,8 @@ import (
 	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func TestEraseReportsLockedRowsAndOutboxMessagesThatARelayMayHave(t *testing.T) {
@@ -33,8 +32,7 @@ func TestEraseReportsLockedRowsAndOutboxMessagesThatARelayMayHave(t *testing.T) 
 			j.Tx(tx).Enqueue(ctx, to("locked", "alice"), 0), j.Tx(tx).Enqueue(ctx, to("served", "alice"), 0), j.Tx(tx).Enqueue(ctx, to("idle", "alice"), 0),
 			j.Tx(tx).Enqueue(ctx, to("idle", "bob"), 0), other.Tx(tx).Enqueue(ctx, to("idle", "alice"), 0))
 	}))
-	named := stored.OutgoingOf(new(to("idle", "alice")))
-	named.Out.Schedule = &frame.Schedule{Name: "reminder"}
+	named := stored.Outgoing{Copy: to("idle", "alice"), Name: "reminder"}
 	_, err := j.Schedule().Write(ctx, []schedule.Change{{Name: "reminder", Message: &named}})
 	succeed(t, err)
 	succeed(t, j.Shared().Join(ctx, shared.Member{
@@ -61,7 +59,7 @@ func TestEraseReportsLockedRowsAndOutboxMessagesThatARelayMayHave(t *testing.T) 
 	succeed(t, tx.Rollback(ctx))
 	expect("2 deleted", nil)
 	for _, service := range []string{"shop", "other"} {
-		if n, _, err := (admin{j, j.db}).CountOutbox(ctx, outboxadmin.Filter{Service: service}); n != 1 || err != nil {
+		if n, _, err := (admin{j, j.db}).CountOutbox(ctx, operator.OutboxFilter{Service: service}); n != 1 || err != nil {
 			t.Errorf("the outbox of %s: got %d messages and the error %v, want 1", service, n, err)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Move is like journal.Admin.Move. It does not move the outbox. Named messages move last, in
@@ -39,7 +39,7 @@ func (a admin) Move(ctx context.Context, from, to core.Destination) (journal.Mov
 }
 
 func (a admin) moveNamed(ctx context.Context, from, to string) (moved int, err error) {
-	r, err := a.changeNamed(ctx, stored.Selection{Filter: stored.Filter[string]{Endpoint: from}}, func(c *condition) string {
+	r, err := a.changeNamed(ctx, stored.Selection{Filter: journal.Filter{Endpoint: from}}, func(c *condition) string {
 		return "UPDATE longshore.scheduled SET endpoint = " + c.arg([]byte(to))
 	})
 	if err == nil && r.Publishing > 0 {

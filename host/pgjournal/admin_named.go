@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // namedQuery returns a query for one page of the matching named messages that follow a name.
@@ -41,9 +41,7 @@ func (a admin) listNamed(ctx context.Context, s stored.Selection, after string, 
 	query := "SELECT name, endpoint, due, body FROM " + limitByBytes(rows, "name", c.arg(stored.PageBytes)) + " s ORDER BY name"
 	err = a.read(ctx, func() error {
 		return a.d.eachScheduled(ctx, query, c.args, []any{scanText(&name), scanText(&endpoint), a.d.scanTime(&due), &body}, func() {
-			e := journal.Entry{State: journal.StateScheduled, Name: name}
-			e.JournalEntry, e.Err = stored.ShowNamed(name, endpoint, due, body)
-			page = append(page, e)
+			page = append(page, stored.ShowNamed(name, endpoint, due, body))
 		})
 	})
 	return page, err

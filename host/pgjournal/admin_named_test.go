@@ -12,21 +12,20 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 var anyScheduled = journal.Filter{State: journal.StateScheduled}
 
 // putNamed schedules a message under each name, for the endpoint "bus".
-func putNamed(t *testing.T, j schedule.Journal, due time.Time, names ...string) {
+func putNamed(t *testing.T, j durable.Builtin, due time.Time, names ...string) {
 	for _, name := range names {
-		out := frame.Outgoing{Message: core.Message{Name: "orders", Payload: []byte(name)}, Schedule: &frame.Schedule{Name: name, At: due}}
-		must(j.Schedule().Write(t.Context(), []schedule.Change{{Name: name, Message: &shared.Outgoing{Endpoint: "bus", Due: due, Out: out}}}))
+		c := host.Copy{To: core.Destination{Endpoint: "bus", Name: "orders"}, Message: core.Message{Payload: []byte(name)}}
+		must(j.Schedule().Write(t.Context(), []schedule.Change{{Name: name, Message: &stored.Outgoing{Copy: c, Due: due, Name: name}}}))
 	}
 }
 
@@ -80,7 +79,7 @@ func TestOperatorReadsOnlyTheNamesItChanges(t *testing.T) {
 	execute(t, j.db.inbox.Pool, `INSERT INTO longshore.scheduled (service, name, endpoint, due, size, body)
 		SELECT 'shop', i::text::bytea, 'bus', i, 0, '' FROM generate_series(1, 3000) i`)
 	for _, names := range [][]string{{"777", "888"}, nil} {
-		s := stored.Selection{Filter: stored.Filter[string]{Endpoint: "bus"}, Names: names}
+		s := stored.Selection{Filter: journal.Filter{Endpoint: "bus"}, Names: names}
 		statement, c := j.Admin().(admin).namedStatement(s, "", func(*condition) string { return "DELETE FROM longshore.scheduled" })
 		var line, plan string
 		succeed(t, j.db.eachRow(t.Context(), "EXPLAIN ANALYZE "+statement, c.args, []any{&line}, func() { plan += line + "\n" }))
@@ -108,7 +107,7 @@ func TestDamagedNamedMessageIsListedAndThenParked(t *testing.T) {
 	e := must(j.Admin().Get(ctx, "name:damaged"))
 	equal(t, []any{e.State, e.Name, e.Copy.To.Endpoint, e.Err}, []any{journal.StateScheduled, "damaged", "bus", stored.ErrDamaged})
 
-	claimed := must(j.Schedule().Claim(ctx, schedule.Claim{Endpoint: "bus", Now: epoch, Lease: time.Hour, Messages: 9, Bytes: 99}))
+	claimed := must(j.Schedule().Claim(ctx, host.JournalClaim{Endpoint: "bus", Now: epoch, Lease: time.Hour, Messages: 9, Bytes: 99}))
 	equal(t, len(claimed)+len(claimAll(j)), 1) // the intact one may have been released, as a copy
 	equal(t, must(j.Admin().List(ctx, anyEntry, "", 9))[0].Err, stored.ErrDamaged)
 	equal(t, must(j.Admin().Stats(ctx)), []host.JournalStats{{Endpoint: "bus", Scheduled: 1, Parked: 1, NextDue: epoch.Add(time.Hour)}})

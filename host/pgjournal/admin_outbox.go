@@ -14,9 +14,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
-	"github.com/longshore-go/longshore/internal/outboxid"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // The limits of OutboxBacklogs.
@@ -25,8 +24,6 @@ const (
 	shownLanes        = 1000 // in all
 	previewBytes      = 256
 )
-
-var _ outboxadmin.Admin = admin{}
 
 // keyLaneDestination is the destination of a message in a key's lane, and NULL for other messages. In
 // the format of stored.AppendCopy, the name follows one byte and a varint of its length plus one.
@@ -54,10 +51,10 @@ WITH RECURSIVE services (name) AS (
 SELECT service, endpoint, total, messages, first, (SELECT message FROM longshore.outbox WHERE service = l.service AND endpoint = l.endpoint AND lane = l.lane AND id = l.first)
 FROM lanes l WHERE place <= $2 ORDER BY service <> $1, service, endpoint, place LIMIT $3`
 
-func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, err error) {
+func (a admin) OutboxBacklogs(ctx context.Context) (all []operator.Backlog, err error) {
 	var (
 		live     []shared.Replica
-		row      outboxadmin.Backlog
+		row      operator.Backlog
 		messages int
 		firstRow int64
 		first    []byte
@@ -70,7 +67,7 @@ func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, e
 		}
 		backlog := &all[len(all)-1]
 		found := describeLane(messages, firstRow, first)
-		isSame := func(d outboxadmin.Destination) bool { return d.Name == found.Name && d.Name != "" }
+		isSame := func(d operator.Destination) bool { return d.Name == found.Name && d.Name != "" }
 		if i := slices.IndexFunc(backlog.Destinations, isSame); i >= 0 {
 			backlog.Destinations[i].Messages += messages
 		} else {
@@ -88,8 +85,8 @@ func (a admin) OutboxBacklogs(ctx context.Context) (all []outboxadmin.Backlog, e
 	return all, err
 }
 
-func describeLane(messages int, firstRow int64, first []byte) outboxadmin.Destination {
-	d := outboxadmin.Destination{Messages: messages, OutboxID: outboxid.Format(firstRow)}
+func describeLane(messages int, firstRow int64, first []byte) operator.Destination {
+	d := operator.Destination{Messages: messages, OutboxID: stored.OutboxID(firstRow)}
 	if c, err := stored.DecodeCopy(first); err == nil {
 		payload := c.Message.Payload
 		d.Name, d.FirstID, d.Preview = c.To.Name, c.Message.ID(), bytes.Clone(payload[:min(len(payload), previewBytes)])
@@ -115,23 +112,30 @@ func (a admin) Serves(ctx context.Context, at core.Destination) (bool, error) {
 	return servedBy(live, at) != nil, a.d.wrapError(err)
 }
 
-func (a admin) outboxCondition(f outboxadmin.Filter) *condition {
+func (a admin) outboxCondition(f operator.OutboxFilter) *condition {
 	toDestination := fmt.Sprintf("(lane = %d OR %s = ?)", hash(f.Destination), keyLaneDestination)
 	return new(condition).andIf(true, "service = ?", cmp.Or(f.Service, a.d.service)).
 		andIf(f.Endpoint != "", "endpoint = ?", []byte(f.Endpoint)).
 		andIf(f.Destination != "", toDestination, []byte(f.Destination)).
-		andIf(len(f.Rows) > 0, "id = ANY(?)", f.Rows).
-		andIf(f.AfterID != 0, "id > ?", f.AfterID).
+		andIf(len(f.IDs) > 0, "id = ANY(?)", outboxRows(f.IDs)).
+		andIf(f.After != "", "id > ?", stored.OutboxRow(f.After)).
 		andIf(f.LastID != 0, "id <= ?", f.LastID)
 }
 
-func (a admin) CountOutbox(ctx context.Context, f outboxadmin.Filter) (n int, lastID int64, err error) {
+func outboxRows(ids []string) (rows []int64) {
+	for _, id := range ids {
+		rows = append(rows, stored.OutboxRow(id))
+	}
+	return rows
+}
+
+func (a admin) CountOutbox(ctx context.Context, f operator.OutboxFilter) (n int, lastID int64, err error) {
 	c := a.outboxCondition(f)
 	err = a.eachRow(ctx, "SELECT count(*), coalesce(max(id), 0) FROM longshore.outbox WHERE "+c.String(), c, []any{&n, &lastID}, func() {})
 	return n, lastID, err
 }
 
-func (a admin) DeleteOutbox(ctx context.Context, f outboxadmin.Filter) (int, error) {
+func (a admin) DeleteOutbox(ctx context.Context, f operator.OutboxFilter) (int, error) {
 	if err := a.refuseRunningService(ctx, f.Service); err != nil {
 		return 0, err
 	}
@@ -139,11 +143,11 @@ func (a admin) DeleteOutbox(ctx context.Context, f outboxadmin.Filter) (int, err
 	return a.changeOutbox(ctx, "DELETE FROM longshore.outbox WHERE "+c.String(), c)
 }
 
-func (a admin) MoveOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (int, error) {
+func (a admin) MoveOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (int, error) {
 	switch {
 	case len(to.Endpoint) > maxEndpointBytes:
 		return 0, stored.NotMoved("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
-	case to.Name != "" && len(f.Rows) == 0 && (f.Endpoint == "" || f.Destination == ""):
+	case to.Name != "" && len(f.IDs) == 0 && (f.Endpoint == "" || f.Destination == ""):
 		return 0, stored.NotMoved("the old destination is incomplete: give its endpoint and its name")
 	case cmp.Or(f.Service, a.d.service) == a.d.service && cmp.Or(to.Endpoint, f.Endpoint) == f.Endpoint && cmp.Or(to.Name, f.Destination) == f.Destination:
 		return 0, stored.NotMoved("the messages already have that name: change the service, endpoint or destination")
@@ -169,7 +173,7 @@ func (a admin) setOwner(c *condition, endpoint string) string {
 }
 
 // redirectOutbox moves messages to another destination. Those in the lane of a key stay there.
-func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core.Destination) (total int, err error) {
+func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (total int, err error) {
 	// A program may still be adding messages, which would keep the loop from ending.
 	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
 		return 0, err
@@ -187,7 +191,7 @@ func (a admin) redirectOutbox(ctx context.Context, f outboxadmin.Filter, to core
 
 // redirectLanes redirects the messages that match f and the SQL term lanes, and moves them to newLane
 // unless that is nil. The name is part of each message, so it rewrites them a page at a time, oldest first.
-func (a admin) redirectLanes(ctx context.Context, f outboxadmin.Filter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
+func (a admin) redirectLanes(ctx context.Context, f operator.OutboxFilter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
 	selection := func() *condition {
 		c := a.outboxCondition(f)
 		c.terms = append(c.terms, lanes)
@@ -214,7 +218,7 @@ func (a admin) redirectLanes(ctx context.Context, f outboxadmin.Filter, to core.
 		if err != nil {
 			return total, err
 		}
-		f.AfterID = id
+		f.After = stored.OutboxID(id)
 	}
 }
 

@@ -11,14 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
-	"github.com/longshore-go/longshore/internal/outboxid"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-const hintOutbox = "it may have been published, parked or cancelled"
 
 // arrivalsOf starts a condition on the service that selects the index outbox_arrivals.
 const arrivalsOf = "service || '' = "
@@ -29,7 +25,7 @@ func outboxPage(columns string, c *condition, order string, limit int) string {
 	return "SELECT " + columns + " FROM " + limitByBytes(page, "id", c.arg(stored.PageBytes)) + " o ORDER BY id"
 }
 
-func (a admin) ListOutbox(ctx context.Context, f outboxadmin.Filter, limit int) (page []journal.Entry, err error) {
+func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit int) (page []journal.Entry, err error) {
 	var (
 		row      int64
 		endpoint string
@@ -40,11 +36,11 @@ func (a admin) ListOutbox(ctx context.Context, f outboxadmin.Filter, limit int) 
 	// Without the index of arrivals, each page of a whole outbox would sort all of it.
 	byArrival := f.Endpoint == "" && f.Destination == ""
 	c.andIf(byArrival, arrivalsOf+"?", cmp.Or(f.Service, a.d.service)).
-		andIf(byArrival, "id + 0 > ?", f.AfterID).
-		andIf(byArrival && len(f.Rows) > 0, "id + 0 = ANY(?)", f.Rows)
+		andIf(byArrival, "id + 0 > ?", stored.OutboxRow(f.After)).
+		andIf(byArrival && len(f.IDs) > 0, "id + 0 = ANY(?)", outboxRows(f.IDs))
 	err = a.eachRow(ctx, outboxPage("id, endpoint, due, message", c, idSortKey(byArrival), limit), c, []any{&row, scanText(&endpoint), a.d.scanTime(&due), &message}, func() {
 		e := journal.Entry{State: journal.StateWaiting}
-		e.ID, e.Due = outboxid.Format(row), cmp.Or(due, time.Now())
+		e.ID, e.Due = stored.OutboxID(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)
 		e.Copy.To.Endpoint = endpoint // a move changes only the column
 		e.Copy.Endpoint = ""          // see outboxRow
@@ -53,54 +49,44 @@ func (a admin) ListOutbox(ctx context.Context, f outboxadmin.Filter, limit int) 
 	return page, err
 }
 
-func (a admin) GetOutbox(ctx context.Context, id string) (journal.Entry, error) {
-	row, _ := outboxid.Parse(id) // no message has the row 0
-	page, err := a.ListOutbox(ctx, outboxadmin.Filter{Rows: []int64{row}}, 1)
-	return stored.First(page, err, a.notFound(id, hintOutbox))
-}
-
 func (a admin) ParkOutbox(ctx context.Context, id string) (string, error) {
-	row, _ := outboxid.Parse(id)
-	var retryIDs []string
-	err := a.d.writeLock.with(ctx, func() error {
-		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {
-			o, err := a.takeOutgoing(ctx, tx, row)
-			if err != nil {
-				return err
-			}
-			if due := time.Now().Add(outboxadmin.ParkDelay); o.Due.Before(due) {
-				o.Due = due
-			}
-			o.Reason = cmp.Or(o.Reason, "an operator parked it while it was in the outbox")
-			var b pgx.Batch
-			a.d.findCopies(&b, a.d.insertCopies(&b, copyRows([]host.JournalEntry{entryOf(&o)})), &retryIDs)
-			return tx.SendBatch(ctx, &b).Close()
-		})
-	})
-	switch {
-	case errors.Is(err, pgx.ErrNoRows):
-		return "", a.notFound(id, hintOutbox)
-	case err != nil:
-		return "", a.d.wrapError(err)
-	}
-	return retryIDs[0], nil
-}
-
-// takeOutgoing locks the service's messages, and deletes and returns one from its outbox.
-func (a admin) takeOutgoing(ctx context.Context, tx pgx.Tx, row int64) (shared.Outgoing, error) {
 	var (
-		b        pgx.Batch
+		row      = stored.OutboxRow(id)
 		endpoint string
 		due      *int64
 		message  []byte
 	)
-	a.d.lockMessages(&b)
-	b.Queue("DELETE FROM longshore.outbox WHERE service = $1 AND id = $2 RETURNING endpoint, due, message", a.d.service, row).
-		QueryRow(scanInto(scanText(&endpoint), &due, &message))
-	if err := tx.SendBatch(ctx, &b).Close(); err != nil {
-		return shared.Outgoing{}, err
+	ids, err := a.replaceByCopies(ctx, func(b *pgx.Batch) {
+		b.Queue("DELETE FROM longshore.outbox WHERE service = $1 AND id = $2 RETURNING endpoint, due, message", a.d.service, row).
+			QueryRow(scanInto(scanText(&endpoint), &due, &message))
+	}, func() []host.JournalEntry {
+		o := a.d.decodeOutgoing(message, due)
+		o.ID, o.Copy.To.Endpoint = row, endpoint
+		return []host.JournalEntry{operator.Parked(o.Entry(), "in the outbox")}
+	})
+	switch {
+	case errors.Is(err, pgx.ErrNoRows):
+		return "", a.notFound(id, stored.HintOutbox)
+	case err != nil:
+		return "", a.d.wrapError(err)
 	}
-	o := a.d.decodeOutgoing(message, due)
-	o.ID, o.Endpoint = row, endpoint
-	return o, nil
+	return ids[0], nil
+}
+
+// replaceByCopies locks the service's messages and runs the statements of take. Unless those fail,
+// it adds the copies in the same transaction, and returns their IDs.
+func (a admin) replaceByCopies(ctx context.Context, take func(*pgx.Batch), copies func() []host.JournalEntry) (ids []string, _ error) {
+	err := a.d.writeLock.with(ctx, func() error {
+		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {
+			var first, second pgx.Batch
+			a.d.lockMessages(&first)
+			take(&first)
+			if err := tx.SendBatch(ctx, &first).Close(); err != nil {
+				return err
+			}
+			a.d.findCopies(&second, a.d.insertCopies(&second, copyRows(copies())), &ids)
+			return tx.SendBatch(ctx, &second).Close()
+		})
+	})
+	return ids, err
 }

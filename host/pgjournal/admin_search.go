@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // lettersInRange returns a condition on the letters table, and the order to read them in. It has

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 var (

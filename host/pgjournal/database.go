@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
 	"github.com/longshore-go/longshore/internal/pgprepare"
 )

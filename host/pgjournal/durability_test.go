@@ -14,11 +14,13 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -58,7 +60,7 @@ func TestCommitsRaiseSynchronousCommitOnlyFromOffAndOnlyIfTheyMustSurvive(t *tes
 		succeed(t, commitMark(ctx, j, "mark"))
 		must(j.Write(ctx, host.JournalBatch{Add: []host.JournalEntry{{Due: epoch}}, DeadLetters: []dlq.Letter{{Key: "letter", Time: epoch}}}))
 		must(j.Claim(ctx, host.JournalClaim{Now: time.Now(), Lease: time.Hour, Messages: 1, Bytes: 1}))
-		must(j.Schedule().Write(ctx, []schedule.Change{{Name: "timer", Message: &shared.Outgoing{Endpoint: "bus", Due: epoch}}}))
+		must(j.Schedule().Write(ctx, []schedule.Change{{Name: "timer", Message: &stored.Outgoing{Copy: host.Copy{To: core.Destination{Endpoint: "bus"}}, Due: epoch}}}))
 		var got []string
 		succeed(t, pool.QueryRow(ctx, "SELECT array_agg(what ORDER BY id) FROM commits").Scan(&got))
 		equal(t, got, []string{"INSERT inbox " + raised, "INSERT entries " + raised, "INSERT letters " + raised, "UPDATE entries off", "INSERT scheduled " + raised})

@@ -10,8 +10,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // neverDue is the due time of a damaged copy.

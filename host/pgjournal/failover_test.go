@@ -15,12 +15,14 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -233,7 +235,7 @@ func TestNoOperationSucceedsUntilTheStandbyConfirms(t *testing.T) {
 			if tx.Found([]byte("mark")) {
 				return tx.Commit(ctx, nil)
 			}
-			return tx.Commit(ctx, []shared.Outgoing{{Endpoint: "bus"}})
+			return tx.Commit(ctx, []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "bus"}}}})
 		}},
 		{"reading the inbox's message from the outbox", func() error {
 			_, _, err := j.Shared().ReadOutbox(ctx, "bus", nil, 1)

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // The SQLite schema versions that added dead letters, local retries, edits and named messages.

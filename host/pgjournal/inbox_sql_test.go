@@ -18,9 +18,11 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -92,7 +94,7 @@ func TestEndingTheTransactionThroughPgxLosesNothing(t *testing.T) {
 		pool := newPool(t)
 		tx, handler := beginMarked(t, newNode(t, pool).start(nil).journal, "id")
 		must(handler.Exec(t.Context(), statement))
-		equal(t, tx.Commit(t.Context(), []shared.Outgoing{{Endpoint: "other"}}), want)
+		equal(t, tx.Commit(t.Context(), []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "other"}}}}), want)
 		stored := must(pool.Exec(t.Context(), "SELECT FROM longshore.outbox")).RowsAffected()
 		equal(t, stored == 1, want == nil)
 	}

@@ -13,8 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // rollbackTimeout limits a rollback. After a timeout the connection is closed, which
@@ -87,7 +86,7 @@ func (t *inboxTx) Failed() bool {
 	return t.closeSQL() != nil || t.raw.IsClosed() || t.raw.IsBusy() || t.raw.TxStatus() != inTransaction
 }
 
-func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+func (t *inboxTx) Commit(ctx context.Context, messages []stored.Outgoing) error {
 	if err := t.closeSQL(); err != nil {
 		return err
 	}
@@ -96,8 +95,8 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 	}
 	t.release()
 	for i := range messages {
-		if m := &messages[i]; m.Out.ScheduleName() == "" {
-			t.db.writes.Report(m.Endpoint)
+		if m := &messages[i]; m.Name == "" {
+			t.db.writes.Report(m.Copy.To.Endpoint)
 		}
 	}
 	return nil
@@ -112,7 +111,7 @@ func (t *inboxTx) release() {
 }
 
 // commit takes one round trip, or two if there are other statements and pgx must end the transaction itself.
-func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error {
+func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error {
 	if t.undoErr != nil { // the transaction has work that should have been undone
 		return t.undoErr
 	}
@@ -121,10 +120,10 @@ func (t *inboxTx) commit(ctx context.Context, messages []shared.Outgoing) error 
 		t.queueMarkCheck(&b)
 	}
 	for i := range messages {
-		if m := &messages[i]; m.Out.ScheduleName() != "" {
+		if m := &messages[i]; m.Name != "" {
 			b.Queue(upsertScheduled, t.db.scheduledRow(m)...)
 		} else {
-			b.Queue(insertOutbox, t.db.outboxRow(new(stored.CopyOf(m)), m.Due)...)
+			b.Queue(insertOutbox, t.db.outboxRow(&m.Copy, m.Due)...)
 		}
 	}
 	tx := t.handler.Tx

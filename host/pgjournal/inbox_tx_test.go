@@ -16,8 +16,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
@@ -155,7 +157,7 @@ func TestEndOfAnInboxTransaction(t *testing.T) {
 	ctx, pool := t.Context(), newPool(t)
 	execute(t, pool, "CREATE TABLE once (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)")
 	j := newNode(t, pool).start(nil).journal
-	for name, messages := range map[string][]shared.Outgoing{"without a publish": nil, "with a publish": {{Endpoint: "other"}}} {
+	for name, messages := range map[string][]stored.Outgoing{"without a publish": nil, "with a publish": {{Copy: host.Copy{To: core.Destination{Endpoint: "other"}}}}} {
 		t.Run("prevents further use "+name, func(t *testing.T) {
 			for _, keep := range []func(pgx.Tx) (use func() error){
 				func(tx pgx.Tx) func() error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -27,6 +28,8 @@ type Journal struct {
 
 	repeating atomic.Bool // the latest WriteLocal failed
 }
+
+var _ durable.Replicated = (*Journal)(nil)
 
 // Option configures [Open].
 type Option func(*options)

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace an entry
@@ -53,7 +53,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		e := &batch.Add[i]
 		added[i] = entryRow{
 			JournalEntry: host.JournalEntry{Due: e.Due, Key: e.Key}, endpoint: e.Endpoint, subscription: e.Subscription, orderKey: e.OrderKey,
-			size: e.Message.Size(), body: stored.AppendLocal(nil, e),
+			size: e.Message.Size() + len(e.State), body: stored.AppendLocal(nil, e),
 		}
 	}
 	return j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {

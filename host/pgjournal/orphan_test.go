@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -95,10 +95,10 @@ func TestMistypedOutboxMessagesAreReportedAndPublishedInOrderOnceMoved(t *testin
 	}
 	wantBacklogs("shop bsu 5 unknown=false served=false: events 2 1; evnets 2 3; junk 1 x;shpo bus 2 unknown=true served=false: events 2 5;")
 
-	if _, err := typo.Admin().(admin).DeleteOutbox(ctx, outboxadmin.Filter{Service: "shop"}); !errors.Is(err, fs.ErrInvalid) {
+	if _, err := typo.Admin().(admin).DeleteOutbox(ctx, operator.OutboxFilter{Service: "shop"}); !errors.Is(err, fs.ErrInvalid) {
 		t.Errorf("got %v for the outbox of another running service, want a refusal", err)
 	}
-	junk := outboxadmin.Filter{Endpoint: "bsu", Destination: "junk"}
+	junk := operator.OutboxFilter{Endpoint: "bsu", Destination: "junk"}
 	_, lastID, err := a.CountOutbox(ctx, junk)
 	succeed(t, err)
 	store(n.journal, "bsu", "junk", "later")
@@ -107,13 +107,13 @@ func TestMistypedOutboxMessagesAreReportedAndPublishedInOrderOnceMoved(t *testin
 		t.Errorf("deleted %d, %v, want only the message that was counted", deleted, err)
 	}
 	for _, move := range []struct {
-		from outboxadmin.Filter
+		from operator.OutboxFilter
 		to   core.Destination
 		want int
 	}{
-		{outboxadmin.Filter{Endpoint: "bsu", Destination: "evnets"}, core.Destination{Name: "events"}, 2},
-		{outboxadmin.Filter{Endpoint: "bsu"}, core.Destination{Endpoint: "bus"}, 5},
-		{outboxadmin.Filter{Service: "shpo"}, core.Destination{}, 2},
+		{operator.OutboxFilter{Endpoint: "bsu", Destination: "evnets"}, core.Destination{Name: "events"}, 2},
+		{operator.OutboxFilter{Endpoint: "bsu"}, core.Destination{Endpoint: "bus"}, 5},
+		{operator.OutboxFilter{Service: "shpo"}, core.Destination{}, 2},
 	} {
 		if moved, err := a.MoveOutbox(ctx, move.from, move.to); err != nil || moved != move.want {
 			t.Fatalf("moved %d, %v from %+v, want %d", moved, err, move.from, move.want)

@@ -13,8 +13,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // maxEndpointBytes limits the length of an endpoint name in the outbox, so that it fits
@@ -61,6 +62,8 @@ type outboxTx struct {
 	run func(ctx context.Context, statement string, args []any, result any) error
 }
 
+var _ durable.Tx = outboxTx{}
+
 // Enqueue implements host.Tx.
 func (t outboxTx) Enqueue(ctx context.Context, c host.Copy, delay time.Duration) error {
 	if err := checkEndpointName(c.To.Endpoint); err != nil {
@@ -80,15 +83,15 @@ func (t outboxTx) Enqueue(ctx context.Context, c host.Copy, delay time.Duration)
 // ClockLag implements shared.Clock.
 func (t outboxTx) ClockLag() time.Duration { return t.db.clockLag() }
 
-// Schedule implements schedule.Tx.
-func (t outboxTx) Schedule(ctx context.Context, m *shared.Outgoing) error {
-	if err := checkEndpointName(m.Endpoint); err != nil {
+// Schedule implements durable.Tx.
+func (t outboxTx) Schedule(ctx context.Context, m *stored.Outgoing) error {
+	if err := checkEndpointName(m.Copy.To.Endpoint); err != nil {
 		return err
 	}
 	return t.db.wrapError(explainMissingSchedule(t.run(ctx, upsertScheduled, t.db.scheduledRow(m), nil)))
 }
 
-// CancelScheduled implements schedule.Tx.
+// CancelScheduled implements durable.Tx.
 func (t outboxTx) CancelScheduled(ctx context.Context, name string) (found bool, err error) {
 	err = t.run(ctx, cancelScheduled, []any{t.db.service, []byte(name)}, &found)
 	return found, t.db.wrapError(explainMissingSchedule(err))
@@ -125,7 +128,7 @@ func (s sharedStore) UseKeyLanes() { s.j.db.keyLanes.Store(true) }
 
 // laneOf returns the lane of a new message. Relays of all releases keep the order within a lane.
 func (d *database) laneOf(c *host.Copy) int64 {
-	if key := shared.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
+	if key := stored.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
 		return hash(key) % shared.KeyLanes
 	}
 	return hash(c.To.Name)

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func TestMessagesInTheLanesOfKeysAreCountedAndMovedByDestination(t *testing.T) {
@@ -43,7 +43,7 @@ func TestMessagesInTheLanesOfKeysAreCountedAndMovedByDestination(t *testing.T) {
 	}
 	move := func(from, to string, want int) {
 		t.Helper()
-		got, err := a.MoveOutbox(ctx, outboxadmin.Filter{Endpoint: "bus", Destination: from}, n.bus.To(to))
+		got, err := a.MoveOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: from}, n.bus.To(to))
 		if got != want || err != nil {
 			t.Fatalf("moved %d messages to %s with %v, want %d", got, to, err, want)
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -78,7 +79,7 @@ func TestWritesToTheOutboxAreReportedToTheirOwnJournal(t *testing.T) {
 	tx, handler := beginMarked(t, j, "mark")
 	succeed(t, host.PublishTx(t.Context(), j.Tx(handler), core.Destination{Endpoint: "other", Name: "events"}, 1))
 	equal(t, writes, 1)
-	succeed(t, tx.Commit(t.Context(), []shared.Outgoing{{Endpoint: "other"}}))
+	succeed(t, tx.Commit(t.Context(), []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "other"}}}}))
 	equal(t, writes, 2)
 }
 

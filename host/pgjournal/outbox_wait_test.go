@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
-	"github.com/longshore-go/longshore/internal/outboxid"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -35,7 +34,7 @@ func (n *node) wantOutbox(want ...string) (listed []journal.Entry) {
 	var got []string
 	if !waittest.Within(waittest.Timeout, func() bool {
 		var err error
-		listed, err = n.journal.Admin().(admin).ListOutbox(n.t.Context(), outboxadmin.Filter{}, 10)
+		listed, err = n.journal.Admin().(admin).ListOutbox(n.t.Context(), operator.OutboxFilter{}, 10)
 		succeed(n.t, err)
 		got = nil
 		for _, e := range listed {
@@ -48,9 +47,8 @@ func (n *node) wantOutbox(want ...string) (listed []journal.Entry) {
 	return listed
 }
 
-func only(e journal.Entry) outboxadmin.Filter {
-	row, _ := outboxid.Parse(e.ID)
-	return outboxadmin.Filter{Rows: []int64{row}}
+func only(e journal.Entry) operator.OutboxFilter {
+	return operator.OutboxFilter{IDs: []string{e.ID}}
 }
 
 func TestEndlessOutboxWaitStopsNoOtherMessageAndAnOperatorCanSeeAndEndIt(t *testing.T) {
@@ -125,7 +123,7 @@ func TestOutboxMessageOfAnotherServiceIsNotFoundByItsID(t *testing.T) {
 	n, other := newNode(t, pool), open(t, pool, "billing").Admin().(admin)
 	n.store(n.bus.To("events"), "x")
 	e := n.wantOutbox("x")[0]
-	_, getErr := other.GetOutbox(ctx, e.ID)
+	_, getErr := operator.Of(other).Get(ctx, e.ID)
 	_, parkErr := other.ParkOutbox(ctx, e.ID)
 	deleted, err := other.DeleteOutbox(ctx, only(e))
 	if !errors.Is(getErr, journal.ErrNotFound) || !errors.Is(parkErr, journal.ErrNotFound) || deleted != 0 || err != nil {

@@ -24,8 +24,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -189,7 +189,7 @@ func (in *interleaving) read() {
 		lanes, _, err := in.old.Shared().ReadOutbox(ctx, "bus", nil, 64)
 		in.checkAndDelete(lanes, err)
 	case step == 27 && in.rng.IntN(3) == 0:
-		moved, err := in.old.Admin().(outboxadmin.Admin).MoveOutbox(ctx, outboxadmin.Filter{Endpoint: "bus", Destination: "0"}, core.Destination{Name: "1"})
+		moved, err := in.old.Admin().(operator.Outbox).MoveOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: "0"}, core.Destination{Name: "1"})
 		succeed(in.t, err)
 		in.counts["moved"] += moved
 	case step < 34:
@@ -243,7 +243,7 @@ func (in *interleaving) committed() []int64 {
 
 // checkAndDelete requires a read to have every committed message, in order. It then deletes the
 // first few of each lane.
-func (in *interleaving) checkAndDelete(lanes [][]shared.Outgoing, err error) {
+func (in *interleaving) checkAndDelete(lanes [][]stored.Outgoing, err error) {
 	succeed(in.t, err)
 	got, published := []int64{}, []int64{}
 	for _, messages := range lanes {

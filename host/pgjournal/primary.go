@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // The defaults of connect_timeout, which applies to each host.
@@ -79,6 +81,16 @@ func (f *primaryFinder) remember(remote net.Addr, hosts []*pgconn.FallbackConfig
 func (f *primaryFinder) address(c *pgconn.Config) string {
 	last := cmp.Or(f.last.Load(), &serverAddress{host: c.Host, port: c.Port})
 	return net.JoinHostPort(last.host, strconv.Itoa(int(last.port)))
+}
+
+// IsServer implements shared.Store. With several hosts, it compares the first.
+func (s sharedStore) IsServer(text string) bool {
+	other, err := pgclient.Parse(text)
+	if err != nil {
+		return false
+	}
+	own := s.j.db.pool.Config().ConnConfig
+	return other.ConnConfig.Host == own.Host && other.ConnConfig.Port == own.Port
 }
 
 // refuseStandby accepts a read-only session on a primary, because tools that only read may use one.

@@ -14,9 +14,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
-	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // laneCursors has, by endpoint, the lane after which the next read starts.
@@ -57,7 +56,7 @@ const readGivenLanes = "SELECT " + outgoingColumns + ` FROM (
 var awaitOutboxOnStandby = awaitStandbyIf("(SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = $2 ORDER BY lane LIMIT 1) IS NOT NULL")
 
 // ReadOutbox implements shared.Outbox.
-func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
+func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]stored.Outgoing, more bool, err error) {
 	cursor, resumed := s.j.cursors.LoadAndDelete(endpoint)
 	if !resumed {
 		cursor = int64(-1)
@@ -73,7 +72,7 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 }
 
 // nextLanes reads up to n lanes after the cursor that are not busy.
-func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int64, busy []int64, n int) (lanes [][]shared.Outgoing, err error) {
+func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int64, busy []int64, n int) (lanes [][]stored.Outgoing, err error) {
 	outbox := s.j.replica.outbox
 	if outbox.isComplete() { // otherwise it catches up in the background
 		if err := outbox.scan(ctx); err != nil {
@@ -98,7 +97,7 @@ func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int6
 }
 
 // ReadOutboxLanes implements shared.Outbox.
-func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
+func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error) {
 	ids := make([]laneID, len(lanes))
 	for i, lane := range lanes {
 		ids[i] = laneID{endpoint, lane}
@@ -107,14 +106,14 @@ func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes
 }
 
 // readMarked reads the first n of m's lanes that are not empty. They all belong to one endpoint.
-func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]shared.Outgoing, error) {
+func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.Outgoing, error) {
 	if len(m.lanes) == 0 {
 		return nil, nil
 	}
 	outbox := s.j.replica.outbox
 	_, numbers := m.columns()
 	for {
-		var lanes [][]shared.Outgoing
+		var lanes [][]stored.Outgoing
 		var o observation
 		if err := outbox.transact(ctx, func(b *pgx.Batch) {
 			s.j.db.readLanes(b, m.lanes[0].endpoint, &lanes, readGivenLanes, numbers, m.floors, n)
@@ -132,7 +131,7 @@ func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]shared.
 }
 
 // firstIDs returns the first ID of each lane that a read of n lanes has looked at, or 0 for an empty one.
-func firstIDs(asked []laneID, found [][]shared.Outgoing, n int) map[laneID]int64 {
+func firstIDs(asked []laneID, found [][]stored.Outgoing, n int) map[laneID]int64 {
 	firsts := make(map[laneID]int64)
 	for _, l := range asked {
 		if len(found) < n || l.lane < found[n-1][0].Lane {
@@ -140,13 +139,13 @@ func firstIDs(asked []laneID, found [][]shared.Outgoing, n int) map[laneID]int64
 		}
 	}
 	for _, messages := range found {
-		firsts[laneID{messages[0].Endpoint, messages[0].Lane}] = messages[0].ID
+		firsts[laneID{messages[0].Copy.To.Endpoint, messages[0].Lane}] = messages[0].ID
 	}
 	return firsts
 }
 
 // readLanes adds a query that ends in firstMessages to a batch. selection is its further parameters.
-func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]shared.Outgoing, query string, selection ...any) {
+func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]stored.Outgoing, query string, selection ...any) {
 	var (
 		lane, id int64
 		server   int64
@@ -160,7 +159,7 @@ func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]shared.Out
 			lanes = append(lanes, nil)
 		}
 		o := d.decodeOutgoing(message, due)
-		o.ID, o.Lane, o.Server, o.Endpoint = id, lane, server, endpoint
+		o.ID, o.Lane, o.Server, o.Copy.To.Endpoint = id, lane, server, endpoint
 		lanes[len(lanes)-1] = append(lanes[len(lanes)-1], o)
 		*into = lanes
 	})
@@ -168,32 +167,23 @@ func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]shared.Out
 
 // decodeOutgoing decodes an outbox row. A damaged message gets its raw bytes as the
 // payload and a due time that never comes, so it stays parked.
-func (d *database) decodeOutgoing(message []byte, due *int64) shared.Outgoing {
+func (d *database) decodeOutgoing(message []byte, due *int64) stored.Outgoing {
 	c, err := stored.DecodeCopy(message)
 	if err != nil {
-		return shared.Outgoing{Out: frame.Outgoing{Message: core.Message{Payload: message}}, Due: time.Unix(0, math.MaxInt64), Reason: err.Error()}
+		return stored.Outgoing{Copy: host.Copy{Message: core.Message{Payload: message}}, Due: time.Unix(0, math.MaxInt64), Reason: err.Error()}
 	}
-	o := stored.OutgoingOf(&c)
-	o.Token = c.Endpoint // see outboxRow
+	o := stored.Outgoing{Copy: c}
+	o.Token, o.Copy.Endpoint = c.Endpoint, "" // see outboxRow
+	o.Copy.Message.Name = c.To.Name
 	if due != nil {
 		o.Due = d.fromDBNanos(*due)
 	}
 	return o
 }
 
-// entryOf returns the copy that stands for a delayed or parked message. Its key keeps a message
-// from being stored twice.
-func entryOf(o *shared.Outgoing) host.JournalEntry {
-	e := host.JournalEntry{Copy: stored.CopyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
-	if o.Reason != "" {
-		e.Failures = 1
-	}
-	return e
-}
-
 // SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that
 // the next relay starts after the commit. It keeps messages that were read under another server start.
-func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+func (s sharedStore) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	var (
 		endpoints  [][]byte
 		lanes, ids []int64
@@ -202,10 +192,10 @@ func (s sharedStore) SettleOutbox(ctx context.Context, done []shared.Outgoing) e
 	)
 	for i := range done {
 		o := &done[i]
-		endpoints, lanes, ids = append(endpoints, []byte(o.Endpoint)), append(lanes, o.Lane), append(ids, o.ID)
+		endpoints, lanes, ids = append(endpoints, []byte(o.Copy.To.Endpoint)), append(lanes, o.Lane), append(ids, o.ID)
 		servers = append(servers, o.Server)
 		if !o.Due.IsZero() {
-			copies = append(copies, entryOf(o))
+			copies = append(copies, o.Entry())
 		}
 	}
 	d, owner := s.j.db, s.View().Lease.Owner

@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -48,9 +48,9 @@ type scheduleStore struct{ j *Journal }
 
 // scheduledRow returns the parameters of upsertScheduled. They have only types that every SQL
 // driver accepts.
-func (d *database) scheduledRow(m *shared.Outgoing) []any {
-	body := stored.AppendCopy(nil, new(stored.CopyOf(m)))
-	return []any{d.service, []byte(m.Out.ScheduleName()), []byte(m.Endpoint), d.toDBNanos(m.Due), int64(m.Out.Message.Size()), body}
+func (d *database) scheduledRow(m *stored.Outgoing) []any {
+	body := stored.AppendCopy(nil, &m.Copy)
+	return []any{d.service, []byte(m.Name), []byte(m.Copy.To.Endpoint), d.toDBNanos(m.Due), int64(m.Copy.Message.Size()), body}
 }
 
 // hasSchedule reports whether the schema has named messages. A migration can add them at any time.
@@ -126,12 +126,12 @@ func (d *database) eachScheduled(ctx context.Context, query string, args, dest [
 }
 
 // Claim waits for the disk. If a crash undid it, a cancel could win after the publish.
-func (s scheduleStore) Claim(ctx context.Context, c schedule.Claim) ([]schedule.Claimed, error) {
+func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.j.db
 	rows, err := s.j.claimEntries(ctx, durably, claimScheduled, func(owner int64) []any {
 		return []any{d.service, owner, []byte(c.Endpoint), d.copyQueueID(c.Endpoint), d.toDBNanos(c.Now), d.toDBNanos(c.Now.Add(c.Lease)), max(c.Messages, 0), c.Bytes}
 	})
-	return stored.ClaimedOf(copiesOf(rows)), err
+	return copiesOf(rows), err
 }
 
 // Count leaves the plan to PostgreSQL, because an index scan of rows that vacuum has not seen is far

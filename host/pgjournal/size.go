@@ -74,7 +74,7 @@ SELECT marks, marks - (SELECT count(*) FROM (
 	coalesce(span, '0')
 FROM recent`
 
-// MarkRate implements inboxsize.Meter.
+// MarkRate implements operator.Replicated.
 func (a admin) MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error) {
 	var (
 		counted, written int

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/inboxsize"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
@@ -28,7 +28,7 @@ func TestHealthHasTheTablesSizesWithTheDocumentedGrants(t *testing.T) {
 	succeed(t, owner.QueryRow(t.Context(), "SELECT pg_total_relation_size('longshore.inbox')").Scan(&want))
 	n := newNode(t, postgres.Pool(t, strings.Replace(url, "postgres@", "sizer:x@", 1))).start(nil)
 	n.until("the inbox is measured", func(h host.Health) bool { return h.TableBytes["inbox"] == want })
-	succeed(t, errorOf(n.journal.Admin().(inboxsize.Meter).MarkRate(t.Context(), time.Hour)))
+	succeed(t, errorOf(n.journal.Admin().(operator.Replicated).MarkRate(t.Context(), time.Hour)))
 }
 
 func TestLockedTableKeepsTheOldSizes(t *testing.T) {
@@ -50,7 +50,7 @@ func TestMarkRateTellsRetentionsAndServicesApart(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	ctx, pool := t.Context(), newPool(t)
-	meter := open(t, pool, "shop").Admin().(inboxsize.Meter)
+	meter := open(t, pool, "shop").Admin().(operator.Replicated)
 	// write adds the marks of the given time before now.
 	write := func(service string, retention, since time.Duration, perSecond float64) {
 		succeed(t, errorOf(pool.Exec(ctx, `INSERT INTO longshore.inbox SELECT uuid_send(gen_random_uuid()), $1, now() + $2::interval - i / $3::float8 * interval '1 s'

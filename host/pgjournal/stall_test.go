@@ -16,9 +16,10 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -107,7 +108,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 	var waiting sync.WaitGroup
 	for range poolSize { // these must leave a connection for the remedy
 		waiting.Go(func() {
-			delayed := []shared.Outgoing{{Endpoint: "bus", Due: time.Now().Add(time.Hour)}}
+			delayed := []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "bus"}}, Due: time.Now().Add(time.Hour)}}
 			if err := b.journal.Shared().SettleOutbox(t.Context(), delayed); err != nil {
 				t.Error(err)
 			}

@@ -9,13 +9,6 @@ import (
 	"time"
 )
 
-// Meter is implemented by the result of pgjournal.Journal.Admin.
-type Meter interface {
-	// MarkRate estimates how many marks with the given retention the service has written per second
-	// in the last minutes. Its cost does not depend on the inbox's size.
-	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
-}
-
 type listenerKey struct{}
 
 // WithListener returns a context that makes Host.Check call listen with the retention of each

@@ -59,15 +59,20 @@ function failure({ endpoints }, m) {
   return m.error ?? endpoints.flatMap((e) => e.failing ?? []).find((d) => d.outbox_id === m.id)?.reason;
 }
 
-/** @param {Retry} message */
-function outboxButtons({ id }) {
-  const park = () =>
+/** @param {string} id */
+export function parkButton(id) {
+  return button("Park", () =>
     ask(
       `Park ${id}?`,
       h("p", {}, "It becomes a retry and is tried again later. Later messages pass it, even those with the same key."),
       h("button.primary", {}, "Park"),
       async () => `The message is now retry #${(await post(`retries/${id}/park`)).retry}.`,
-    );
+    ),
+  );
+}
+
+/** @param {Retry} message */
+function outboxButtons({ id }) {
   const cancel = () =>
     ask(
       `Cancel ${id}?`,
@@ -75,5 +80,5 @@ function outboxButtons({ id }) {
       h("button.danger", {}, "Discard message"),
       () => post(`retries/${id}/cancel`).then(() => "The outbox message was cancelled."),
     );
-  return [button("Park", park), button("Cancel", cancel, "bad")];
+  return [parkButton(id), button("Cancel", cancel, "bad")];
 }

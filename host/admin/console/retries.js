@@ -7,7 +7,7 @@ import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { inline, number, stored } from "./format.js";
 import { historyCard, messageCard, payloadCell } from "./message.js";
-import { outboxLink } from "./outbox.js";
+import { outboxLink, parkButton } from "./outbox.js";
 import { problemList } from "./problems.js";
 import { subscriptionsOf } from "./rates.js";
 import { scheduledMessageView } from "./scheduled.js";
@@ -90,12 +90,15 @@ export async function retryView(status, { id }) {
     heading(`Retry #${r.id}`, r.subscription || "Publish", retryButtons(r)),
     card("Next attempt", badge(r.state), summary),
     messageCard(r),
+    r.publishes?.map((p) => messageCard(p, `Publish to ${p.destination}`)),
+    !!r.omitted_publishes && h("p.muted", {}, `${number(r.omitted_publishes)} more publishes are not shown.`),
     historyCard(r.history),
   ];
 }
 
 /** @param {Retry} r */
 function destination(r) {
+  if (r.publishes) return r.publishes[0].destination;
   return r.local ? h("span.muted", {}, "local") : r.destination;
 }
 
@@ -105,7 +108,7 @@ function due(r) {
 }
 
 /** @param {Retry} retry */
-function retryButtons({ id, state }) {
+function retryButtons({ id, state, publishes }) {
   const warning = h("p", {}, "The message is discarded, and does not become a dead letter. This cannot be undone.");
   const cancel = () =>
     ask(`Cancel retry #${id}?`, warning, h("button.danger", {}, "Discard message"), async () => {
@@ -113,7 +116,11 @@ function retryButtons({ id, state }) {
       return "The retry was cancelled.";
     });
   const canRun = ["waiting", "parked"].includes(state);
-  return [canRun && runNowButton(id), (canRun || state === "held") && button("Cancel", cancel, "bad")];
+  return [
+    canRun && runNowButton(id),
+    publishes && parkButton(id),
+    (canRun || state === "held") && button("Cancel", cancel, "bad"),
+  ];
 }
 
 /**

@@ -154,6 +154,8 @@ export interface Retry extends Content {
   message_id?: string;
   name?: string;
   history?: Attempt[];
+  publishes?: (Content & { destination: string; due?: string })[];
+  omitted_publishes?: number;
 }
 
 export type Scheduled = Content & Pick<Retry, "id" | "name" | "due" | "destination" | "error" | "message_id">;

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/backoff"
 )
 
@@ -31,42 +31,9 @@ const (
 	parkJitter     = 0.25
 )
 
-// BatchJournal is host.BatchJournal in the scheduler's terms.
-type BatchJournal interface {
-	Write(ctx context.Context, add, reschedule []Entry, remove []string, dead []dlq.Letter) (ids []string, err error)
-	Claim(ctx context.Context, c Claim) ([]*Record, error)
-	Stats(ctx context.Context) ([]Stats, error)
-}
-
-// Entry is a record with the schedule to store for it.
-type Entry struct {
-	Record   *Record
-	Due      time.Time
-	Failures int
-	Reason   string
-}
-
-// Claim mirrors host.JournalClaim.
-type Claim struct {
-	Endpoint string
-	Now      time.Time
-	Lease    time.Duration
-	Messages int
-	Bytes    int64
-}
-
-// Stats mirrors host.JournalStats.
-type Stats struct {
-	Endpoint  string
-	Waiting   int
-	Parked    int
-	NextDue   time.Time
-	Scheduled int
-}
-
 // BatchOptions configure a BatchStore.
 type BatchOptions struct {
-	Journal        BatchJournal
+	Journal        journaltype.BatchJournal
 	Logger         *slog.Logger
 	PublishTimeout time.Duration
 	// Configured reports whether an endpoint exists. Records for others are left alone.
@@ -127,7 +94,7 @@ func (b *BatchStore) Wake() { b.writer.Wake() }
 
 // Save implements Store.
 func (b *BatchStore) Save(r *Record, done func(string, error)) {
-	w := write{opAdd, Entry{Record: r, Due: r.Due}, done}
+	w := write{op: opAdd, record: r, due: r.Due, done: done}
 	if r.Letter != nil {
 		w.op = opAddLetter
 	}
@@ -137,7 +104,7 @@ func (b *BatchStore) Save(r *Record, done func(string, error)) {
 // Park implements Store. The record is tried again after a growing delay.
 func (b *BatchStore) Park(r *Record, reason string, done func(error)) {
 	due := time.Now().Add(backoff.Jitter(backoff.Delay(firstParkDelay, maxParkDelay, r.Failures), parkJitter))
-	w := write{opReschedule, Entry{r, due, r.Failures + 1, reason}, func(_ string, err error) { done(err) }}
+	w := write{opReschedule, r, due, r.Failures + 1, reason, func(_ string, err error) { done(err) }}
 	if r.ID == "" {
 		w.op = opAdd
 	}
@@ -146,12 +113,12 @@ func (b *BatchStore) Park(r *Record, reason string, done func(error)) {
 
 // Remove implements Store.
 func (b *BatchStore) Remove(r *Record, done func(error)) {
-	b.enqueue(write{opRemove, Entry{Record: r}, func(_ string, err error) { done(err) }})
+	b.enqueue(write{op: opRemove, record: r, done: func(_ string, err error) { done(err) }})
 }
 
 // Release implements Store.
 func (b *BatchStore) Release(r *Record) {
-	b.enqueue(write{opReschedule, Entry{r, r.Due, r.Failures, r.Reason}, func(string, error) {}})
+	b.enqueue(write{opReschedule, r, r.Due, r.Failures, r.Reason, func(string, error) {}})
 }
 
 // Rewound implements Store.
@@ -214,6 +181,7 @@ func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 			orphans[core.Destination{Endpoint: s.Endpoint}] = total
 			continue
 		}
+		status.Endpoints = append(status.Endpoints, s)
 		status.Waiting += s.Waiting
 		status.Scheduled += s.Scheduled
 		status.Parked += s.Parked
@@ -243,11 +211,16 @@ func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int
 		to.Crowded(endpoint)
 		return 0, nil
 	}
-	records, err := b.o.Journal.Claim(ctx, Claim{endpoint, time.Now(), b.o.PublishTimeout + leaseMargin, room.messages, room.bytes})
+	entries, err := b.o.Journal.Claim(ctx, journaltype.JournalClaim{
+		Endpoint: endpoint, Now: time.Now(), Lease: b.o.PublishTimeout + leaseMargin, Messages: room.messages, Bytes: room.bytes,
+	})
 	if err != nil {
 		return 0, err
 	}
-	n := len(records)
+	records := make([]*Record, len(entries))
+	for i := range entries {
+		records[i] = recordOf(&entries[i])
+	}
 	b.mu.Lock()
 	// A record that outlived its lease here has just had it renewed.
 	records = slices.DeleteFunc(records, func(r *Record) bool { return !b.claims.add(r) })
@@ -255,5 +228,5 @@ func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int
 	for _, r := range records {
 		to.Restore(r)
 	}
-	return n, nil
+	return len(entries), nil
 }

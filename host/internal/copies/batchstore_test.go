@@ -20,7 +20,7 @@ func TestRecordWaitsOnDiskUntilItIsDue(t *testing.T) {
 		p.save(r)
 		time.Sleep(delay - 1)
 		p.expect(t, 1, 0)
-		if s := p.Status(); s != (Status{Waiting: 1, NextDue: r.Due}) || !p.Busy() || p.Bytes() != 0 {
+		if s := p.Status(); !sameCounts(s, Status{Waiting: 1, NextDue: r.Due}) || !p.Busy() || p.Bytes() != 0 {
 			t.Errorf("got %+v, busy %t, %d bytes in memory", s, p.Busy(), p.Bytes())
 		}
 		time.Sleep(time.Nanosecond)
@@ -133,7 +133,7 @@ func TestUnpublishableRecordIsParkedWithAGrowingDelay(t *testing.T) {
 					if r.failures != i+1 || got > want || got < want*3/4 { // jitter takes up to a quarter
 						t.Fatalf("got failure %d and %v, want %d and %v", r.failures, got, i+1, want)
 					}
-					if s := p.Status(); s != (Status{Parked: 1, NextDue: r.due}) || p.Busy() {
+					if s := p.Status(); !sameCounts(s, Status{Parked: 1, NextDue: r.due}) || p.Busy() {
 						t.Fatalf("got %+v, busy %t", s, p.Busy())
 					}
 					time.Sleep(got)
@@ -150,7 +150,7 @@ func TestRecordOfAnUnknownEndpointIsKept(t *testing.T) {
 		p.save(r)
 		time.Sleep(time.Minute)
 		p.expect(t, 1, 0)
-		if s := p.Status(); s != (Status{Orphaned: 1}) || p.Busy() {
+		if s := p.Status(); !sameCounts(s, Status{Orphaned: 1}) || p.Busy() {
 			t.Errorf("got %+v, busy %t", s, p.Busy())
 		}
 	})

@@ -6,15 +6,22 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/batch"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // write is a queued change to a BatchStore's journal.
 type write struct {
-	op op
-	Entry
+	op     op
+	record *Record
+	// The schedule to store for the record.
+	due      time.Time
+	failures int
+	reason   string
+
 	done func(id string, err error)
 }
 
@@ -31,8 +38,13 @@ func (w write) isRemoval() bool { return w.op == opRemove }
 
 func (w write) refuse(err error) { w.done("", err) }
 
+func (w write) entry() journaltype.JournalEntry {
+	r := w.record
+	return journaltype.JournalEntry{ID: r.ID, Copy: r.asCopy(), Due: w.due, Key: r.Key, Attempt: r.Attempt, Failures: w.failures, Reason: w.reason}
+}
+
 func (b *BatchStore) enqueue(w write) {
-	switch r := w.Record; {
+	switch r := w.record; {
 	case b.o.NewKey == nil:
 	case w.op == opAdd && r.Key == "":
 		r.Key = b.o.NewKey()
@@ -52,8 +64,8 @@ func (b *BatchStore) skip(w write) bool {
 		return false
 	}
 	var err error
-	id, seen := b.claims.recent(w.Record.Key)
-	if w.Record.withdrawn.Load() {
+	id, seen := b.claims.recent(w.record.Key)
+	if w.record.withdrawn.Load() {
 		id, err = "", batch.ErrWithdrawn
 	} else if !seen {
 		return false
@@ -65,37 +77,35 @@ func (b *BatchStore) skip(w write) bool {
 
 // apply writes a batch, and completes its writes if that succeeds.
 func (b *BatchStore) apply(ctx context.Context, writes []write) error {
-	var add, reschedule []Entry
-	var remove []string
-	var dead []dlq.Letter
+	var changes journaltype.JournalBatch
 	for _, w := range writes {
 		switch w.op {
 		case opAdd:
-			add = append(add, w.Entry)
+			changes.Add = append(changes.Add, w.entry())
 		case opReschedule:
-			reschedule = append(reschedule, w.Entry)
+			changes.Reschedule = append(changes.Reschedule, w.entry())
 		case opAddLetter:
-			l := *w.Record.Letter
-			l.Message = w.Record.Out.Message
-			dead = append(dead, l)
+			l := *w.record.Letter
+			l.Message = w.record.Out.Message
+			changes.DeadLetters = append(changes.DeadLetters, l)
 		case opRemove:
-			remove = append(remove, w.Record.ID)
+			changes.Remove = append(changes.Remove, w.record.ID)
 		}
 	}
-	ids, err := b.o.Journal.Write(ctx, add, reschedule, remove, dead)
+	ids, err := b.o.Journal.Write(ctx, changes)
 	if err != nil {
 		return err
 	}
-	if len(ids) != len(add) || slices.Contains(ids, "") {
-		return fmt.Errorf("journal did not return an ID for each of %d new entries", len(add))
+	if len(ids) != len(changes.Add) || slices.Contains(ids, "") {
+		return fmt.Errorf("journal did not return an ID for each of %d new entries", len(changes.Add))
 	}
 	b.mu.Lock()
 	for _, w := range writes {
 		// New records count until the next Stats, so that the host never looks idle in between.
 		switch {
 		case w.op != opAdd:
-			b.claims.remove(w.Record.ID)
-		case w.Record.Sender.Subscription == "":
+			b.claims.remove(w.record.ID)
+		case stored.IsScheduled(new(w.entry())):
 			b.status.Scheduled++
 		default:
 			b.status.Waiting++

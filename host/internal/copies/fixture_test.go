@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,9 +17,10 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -118,7 +120,7 @@ func (w *world) start(t *testing.T) *process {
 	log, timers := slog.New(slog.DiscardHandler), clock.New()
 	boxes := map[string]*publish.Window{"up": publish.New(publish.Options{}), "down": publish.New(publish.Options{})}
 	boxes["up"].Attach(p, 1, end)
-	store := NewBatchStore(BatchOptions{Journal: p, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
+	store := NewBatchStore(BatchOptions{Journal: fakeJournal{p: p}, Logger: log, Configured: func(e string) bool { return boxes[e] != nil }})
 	p.Scheduler = New(Options{
 		Logger: log, Clock: timers, Store: store, PublishWindows: func(e string) *publish.Window { return boxes[e] },
 		Reader: func(*Record) Reader { return &p.reader },
@@ -172,37 +174,43 @@ func (p *process) save(r *Record) <-chan error {
 	return result
 }
 
-func (p *process) Write(_ context.Context, add, reschedule []Entry, remove []string, _ []dlq.Letter) (ids []string, err error) {
-	w := p.world
+// fakeJournal is the journal of a process.
+type fakeJournal struct {
+	journaltype.Journal // a BatchStore calls none of these methods
+	p                   *process
+}
+
+func (d fakeJournal) Write(_ context.Context, b journaltype.JournalBatch) (ids []string, err error) {
+	p, w := d.p, d.p.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p.crashed.Load() || w.disk == diskDown || w.disk == diskFull && len(add)+len(reschedule) > 0 {
+	if p.crashed.Load() || w.disk == diskDown || w.disk == diskFull && len(b.Add)+len(b.Reschedule) > 0 {
 		return nil, errDisk
 	}
-	for _, e := range add {
-		r := w.find(e.Record.Key)
+	for _, e := range b.Add {
+		r := w.find(e.Key)
 		if r == nil {
 			w.lastID++
-			r = &row{id: strconv.Itoa(w.lastID), key: e.Record.Key, endpoint: e.Record.Endpoint, payload: e.Record.Out.Message.Payload, due: e.Due}
-			r.name, r.purpose = e.Record.Out.Message.Name, e.Record.Out.Purpose
+			r = &row{id: strconv.Itoa(w.lastID), key: e.Key, endpoint: e.Copy.To.Endpoint, payload: e.Copy.Message.Payload, due: e.Due}
+			r.name, r.purpose = e.Copy.Message.Name, uint8(e.Copy.Purpose)
 			w.rows = append(w.rows, r)
 		}
 		ids = append(ids, r.id)
 	}
-	for _, e := range reschedule {
-		if r := w.find(e.Record.Key); r != nil && r.id == e.Record.ID {
+	for _, e := range b.Reschedule {
+		if r := w.find(e.Key); r != nil && r.id == e.ID {
 			r.due, r.failures, r.reason, r.leased = e.Due, e.Failures, e.Reason, time.Time{}
 		}
 	}
-	w.rows = slices.DeleteFunc(w.rows, func(r *row) bool { return slices.Contains(remove, r.id) })
+	w.rows = slices.DeleteFunc(w.rows, func(r *row) bool { return slices.Contains(b.Remove, r.id) })
 	if w.disk == diskUncertain {
 		return nil, errDisk
 	}
 	return ids, nil
 }
 
-func (p *process) Claim(_ context.Context, c Claim) (records []*Record, err error) {
-	w := p.world
+func (d fakeJournal) Claim(_ context.Context, c journaltype.JournalClaim) (records []journaltype.JournalEntry, err error) {
+	p, w := d.p, d.p.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.crashed.Load() || w.disk == diskDown {
@@ -213,26 +221,26 @@ func (p *process) Claim(_ context.Context, c Claim) (records []*Record, err erro
 		if r.endpoint == c.Endpoint && !r.claimable().After(c.Now) && len(records) < c.Messages && c.Bytes > 0 {
 			r.leased = c.Now.Add(c.Lease)
 			c.Bytes -= int64(len(r.payload))
-			records = append(records, &Record{
-				Sender: &Sender{}, ID: r.id, Key: r.key, Endpoint: r.endpoint, Due: r.due, Failures: r.failures, Reason: r.reason,
-				Out: frame.Outgoing{Message: core.Message{Name: r.name, Payload: r.payload}, Purpose: r.purpose},
+			out := frame.Outgoing{Message: core.Message{Name: r.name, Payload: r.payload}, Purpose: r.purpose}
+			records = append(records, journaltype.JournalEntry{
+				ID: r.id, Key: r.key, Copy: stored.CopyOf(r.endpoint, &out), Due: r.due, Failures: r.failures, Reason: r.reason,
 			})
 		}
 	}
 	return records, nil
 }
 
-func (p *process) Stats(context.Context) (stats []Stats, err error) {
-	w := p.world
+func (d fakeJournal) Stats(context.Context) (stats []journaltype.JournalStats, err error) {
+	p, w := d.p, d.p.world
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if p.crashed.Load() || w.disk == diskDown {
 		return nil, errDisk
 	}
 	for _, r := range w.rows {
-		i := slices.IndexFunc(stats, func(s Stats) bool { return s.Endpoint == r.endpoint })
+		i := slices.IndexFunc(stats, func(s journaltype.JournalStats) bool { return s.Endpoint == r.endpoint })
 		if i < 0 {
-			i, stats = len(stats), append(stats, Stats{Endpoint: r.endpoint, NextDue: r.claimable()})
+			i, stats = len(stats), append(stats, journaltype.JournalStats{Endpoint: r.endpoint, NextDue: r.claimable()})
 		}
 		s := &stats[i]
 		s.Parked += min(r.failures, 1)
@@ -241,7 +249,7 @@ func (p *process) Stats(context.Context) (stats []Stats, err error) {
 			s.NextDue = r.claimable()
 		}
 	}
-	slices.SortFunc(stats, func(a, b Stats) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
+	slices.SortFunc(stats, func(a, b journaltype.JournalStats) int { return cmp.Compare(a.Endpoint, b.Endpoint) })
 	return stats, nil
 }
 
@@ -283,4 +291,10 @@ func (*process) CloseSend() error { return nil }
 func withProcess(t *testing.T, test func(t *testing.T, p *process)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, new(world).start(t)) })
+}
+
+// sameCounts compares all but the statistics of each endpoint.
+func sameCounts(got, want Status) bool {
+	got.Endpoints = nil
+	return reflect.DeepEqual(got, want)
 }

@@ -126,7 +126,7 @@ func TestRetriesSurviveOutagesAndCrashes(t *testing.T) {
 						t.Errorf("%s: acked %t, published %d times", r.key, r.acked, published[r.key])
 					}
 				}
-				if s := m.Status(); s != (Status{}) || m.Busy() || m.Bytes() != 0 {
+				if s := m.Status(); !sameCounts(s, Status{}) || m.Busy() || m.Bytes() != 0 {
 					t.Errorf("at the end: %+v, busy %t, %d bytes in use", s, m.Busy(), m.Bytes())
 				}
 			})

@@ -4,12 +4,12 @@ package copies
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -29,8 +29,11 @@ const (
 	addJournal      = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 )
 
-// ErrFull reports that a retry found no room in memory.
-var ErrFull = errors.New("too many retries are waiting in memory; further failed messages stay unacked, which can stall consumption")
+// Full says that a retry found no room in memory.
+var Full = stall.Blockage{
+	Reason: "too many retries are waiting in memory, so further failed messages stay unacked, which can stall consumption",
+	Fix:    addJournal + ", or raise the waiting limits",
+}
 
 type usage struct {
 	messages int
@@ -79,7 +82,7 @@ func (s *Scheduler) Reserve(o *Sender, size int64) bool {
 		if time.Since(o.refused) >= fullLogInterval {
 			o.refused = time.Now()
 			s.mu.After(func() {
-				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, ErrFull.Error(), "fix", addJournal+", or raise the waiting limits")
+				lograte.Log(o.Log, slog.LevelWarn, core.LogFull, Full.Reason, "fix", Full.Fix)
 			})
 		}
 		return false

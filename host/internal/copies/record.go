@@ -13,6 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -50,6 +52,22 @@ type Record struct {
 	seq       uint64    // keeps records with equal due times in order
 	claimed   time.Time // when it joined a lane
 	ticket    *Ticket   // set before its lane schedules it
+}
+
+// recordOf returns the record of a stored copy.
+func recordOf(e *journaltype.JournalEntry) *Record {
+	c := &e.Copy
+	return &Record{
+		Sender: &Sender{Endpoint: c.Endpoint, Subscription: c.Subscription}, Endpoint: c.To.Endpoint, Out: stored.FrameOf(c),
+		Due: e.Due, ID: e.ID, Key: e.Key, Failures: e.Failures, Reason: e.Reason, Attempt: e.Attempt,
+	}
+}
+
+// asCopy returns the record's message as a journal stores it.
+func (r *Record) asCopy() journaltype.Copy {
+	c := stored.CopyOf(r.Endpoint, &r.Out)
+	c.Endpoint, c.Subscription, c.History = r.Sender.Endpoint, r.Sender.Subscription, r.History
+	return c
 }
 
 // Outcome is what became of a Record.

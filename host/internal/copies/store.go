@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/batch"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // Store keeps records across restarts. Writes do not block: each calls done exactly
@@ -43,10 +44,11 @@ type Status struct {
 	Waiting   int
 	Scheduled int // see host.JournalStats
 	Parked    int
-	Orphaned  int       // for endpoints that are not configured
-	Writes    int       // outstanding
-	NextDue   time.Time // the earliest due time of an unclaimed record, or zero
-	Err       error     // why the journal does not work, or nil
+	Orphaned  int                        // for endpoints that are not configured
+	Writes    int                        // outstanding
+	NextDue   time.Time                  // the earliest due time of an unclaimed record, or zero
+	Endpoints []journaltype.JournalStats // of the configured ones; it must not be modified
+	Err       error                      // why the journal does not work, or nil
 }
 
 // Loader is the scheduler as a Store sees it.

@@ -7,28 +7,21 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 const loadBatch = 256
 
-// Journal is host.Journal in the scheduler's terms.
-type Journal interface {
-	Store(ctx context.Context, r *Record) (id string, err error)
-	Forget(ctx context.Context, id string) error
-	Park(ctx context.Context, r *Record, reason string) error
-	// Due returns up to n records of earlier runs, each only once.
-	Due(ctx context.Context, n int) ([]*Record, error)
-}
-
-// WriteThrough is a Store on a Journal. Records wait in memory, and the journal is
+// WriteThrough is a Store on a plain journal. Records wait in memory, and the journal is
 // read only after a restart. Each write runs on its own goroutine.
 type WriteThrough struct {
-	journal Journal
+	journal journaltype.Journal
 	health  *batch.Health
 
 	open, loading      context.Context
@@ -39,7 +32,7 @@ type WriteThrough struct {
 }
 
 // NewWriteThrough returns a store on j.
-func NewWriteThrough(j Journal, log *slog.Logger) *WriteThrough {
+func NewWriteThrough(j journaltype.Journal, log *slog.Logger) *WriteThrough {
 	w := &WriteThrough{journal: j, health: newHealth(log)}
 	w.open, w.close = context.WithCancel(context.Background())
 	w.loading, w.stopLoading = context.WithCancel(w.open)
@@ -63,14 +56,14 @@ func (w *WriteThrough) Load(ctx context.Context, to Loader) error {
 // Save implements Store.
 func (w *WriteThrough) Save(r *Record, done func(string, error)) {
 	w.call(func(ctx context.Context) {
-		id, err := w.journal.Store(ctx, r)
+		id, err := w.journal.Store(ctx, r.asCopy(), max(time.Until(r.Due), 0))
 		done(id, w.note(err))
 	})
 }
 
 // Park implements Store.
 func (w *WriteThrough) Park(r *Record, reason string, done func(error)) {
-	w.call(func(ctx context.Context) { done(w.note(w.journal.Park(ctx, r, reason))) })
+	w.call(func(ctx context.Context) { done(w.note(w.journal.Park(ctx, r.asCopy(), r.ID, reason))) })
 }
 
 // Remove implements Store.
@@ -110,14 +103,14 @@ func (w *WriteThrough) loadBatch(ctx context.Context, to Loader) (more bool, err
 		return false, err
 	}
 	n = min(n, loadBatch)
-	records, err := w.journal.Due(ctx, n)
+	rows, err := w.journal.Due(ctx, n)
 	if err != nil {
 		return false, fmt.Errorf("read stored copies: %w", err)
 	}
-	for _, r := range records {
-		to.Restore(r)
+	for _, row := range rows {
+		to.Restore(recordOf(&journaltype.JournalEntry{ID: row.ID, Copy: row.Copy, Due: time.Now().Add(row.Delay)}))
 	}
-	return len(records) == n, nil
+	return len(rows) == n, nil
 }
 
 func (w *WriteThrough) note(err error) error {

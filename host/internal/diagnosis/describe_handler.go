@@ -23,7 +23,8 @@ var retriesWait = map[string]string{
 const fixHandler = "Read the latest error, and fix the handler or the service that it calls."
 
 // Count is the recent calls that failed, Total all recent calls, and Detail where the retries wait.
-// Waiting is set if the failures have stopped the subscription.
+// Waiting is set if the failures have stopped the subscription. Cause is the message's ID if only
+// one has failed.
 func describeHandlersFailing(f *Finding) text {
 	share := fmt.Sprintf("%d of its last %d calls failed (%d%%).", f.Count, f.Total, 100*f.Count/max(f.Total, 1))
 	where := retriesWait[f.Detail]
@@ -33,6 +34,13 @@ func describeHandlersFailing(f *Finding) text {
 	var stopped string
 	if f.Waiting != "" {
 		stopped = "New messages wait too."
+	}
+	if f.Cause != "" {
+		return text{
+			headline: fmt.Sprintf("One message keeps failing in %s", name(f.Subscription)),
+			impact:   sentences(fmt.Sprintf("Message %s has failed %d times in a row. No other has failed.", name(f.Cause), f.Count), where, stopped),
+			advice:   "Read its error, and search the log for its ID. Fix the handler if the message is valid.",
+		}
 	}
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),

@@ -73,7 +73,7 @@ func describeJournalStalled(f *Finding) text {
 
 func describeParked(f *Finding) text {
 	return text{
-		headline: count(f.Count, "message", "messages") + " could not be published",
+		headline: count(f.Count, "message", "messages") + " could not be published to " + name(f.Endpoint),
 		impact:   "Parked messages are safe in the journal, and are tried again every few minutes.",
 		advice:   "Read the error of a parked message. Fix the cause and run it now, or cancel it, which deletes it.",
 	}
@@ -96,11 +96,18 @@ func describeKeysHeld(f *Finding) text {
 	}
 }
 
-func describeOverdue(*Finding) text {
+func describeOverdue(f *Finding) text {
+	if f.Subscription == "" {
+		return text{
+			headline: fmt.Sprintf("Retries or scheduled messages for %s are overdue", name(f.Endpoint)),
+			impact:   "They are due, but have not been published yet. They are safe in the journal.",
+			advice:   "Check whether the broker is slow, or the subscription that reads them is paused.",
+		}
+	}
 	return text{
-		headline: "Retries are overdue",
+		headline: fmt.Sprintf("Retries of %s are overdue", name(f.Subscription)),
 		impact:   "They are due, but no worker is free to start them. They are safe in the journal.",
-		advice:   "Find their subscription among the retries. Give it more workers or a higher rate limit, or add replicas.",
+		advice:   "Give the subscription more workers or a higher rate limit, or add replicas.",
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/longshore-go/longshore/core"
 )
@@ -71,6 +70,13 @@ func describeBroker(f *Finding) text {
 }
 
 func describeSubscriptionDown(f *Finding) text {
+	if f.Cause == ByJournal {
+		return text{
+			headline: fmt.Sprintf("Subscription %s waits for the journal", name(f.Subscription)),
+			impact:   "This replica lost the journal, and leaves the messages to the others meanwhile.",
+			advice:   "Wait. It reads again once the journal has answered for some seconds.",
+		}
+	}
 	return text{
 		headline: fmt.Sprintf("Subscription %s cannot read from %s", name(f.Subscription), name(f.Endpoint)),
 		impact:   "It gets no messages, although the broker is connected.",
@@ -109,16 +115,19 @@ func describeBrokerStalled(f *Finding) text {
 }
 
 // refusal is why a destination fails.
-type refusal struct{ singular, plural, advice string }
-
-var refusals = map[string]refusal{
-	"missing":   {"does not exist", "do not exist", "Create the topic, stream or queue. If its name is mistyped, fix the program."},
-	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker. If one large message is in the way, park it so that the others pass."},
-	"denied":    {"denies access", "deny access", "Grant the service permission to publish there."},
-	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit, or park the message so that the others pass."},
+type refusal struct {
+	singular, plural, advice string
+	blamesOne                bool // it may refuse only the first message
 }
 
-var otherRefusal = refusal{"does not accept messages", "do not accept messages", "Check that the topic or queue exists, has room and has a leader."}
+var refusals = map[string]refusal{
+	"missing":   {"does not exist", "do not exist", "Create the topic, stream or queue. If its name is mistyped, fix the program.", false},
+	"full":      {"is full", "are full", "Free some space there, or raise its limit at the broker.", true},
+	"denied":    {"denies access", "deny access", "Grant the service permission to publish there.", false},
+	"too_large": {"refuses a large message", "refuse large messages", "Raise the broker's size limit.", true},
+}
+
+var otherRefusal = refusal{"does not accept messages", "do not accept messages", "Check that the topic or queue exists, has room and has a leader.", false}
 
 // DestinationCause returns the Cause of a Destination finding, given the latest error.
 func DestinationCause(err error) string {
@@ -147,10 +156,13 @@ func describeDestination(f *Finding) text {
 	case InOutbox:
 		t.impact = "Messages wait safely in the outbox, behind the one that was refused."
 		if f.Cause == "missing" {
-			t.advice = strings.TrimSuffix(t.advice, ".") + " and redirect the messages with longshore retries move."
+			t.advice += " Redirect its messages with longshore retries move."
 		}
 	case InParked:
 		t.impact += " Parked messages are safe in the journal, and are tried again every few minutes."
+	}
+	if r.blamesOne && (f.Messages == InOutbox || f.Messages == InRetries) {
+		t.advice += " If one large message is in the way, it is the oldest. Set it aside with longshore retries park, so that the others pass."
 	}
 	t.impact = sentences(t.impact, f.waitingText())
 	return t

@@ -7,18 +7,18 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 func TestEveryKindHasBoundedWording(t *testing.T) {
 	long := strings.Repeat("é\n", 10_000)
 	for _, k := range kinds {
 		f := Finding{Kind: k.name, Endpoint: long, Subscription: long, Error: long, HoldsUp: []core.Destination{{Name: long}}}
-		p := List([]Report{{Findings: Causes([]Finding{f})}})[0]
+		p := List([]Report{{Findings: causesOf([]Finding{f})}})[0]
 		text := p.Headline + p.Impact + p.Advice
 		if p.Headline == "" || p.Advice == "" || len(text) > 600 || len(p.Error) > 2100 || strings.Contains(text, "\n") || !utf8.ValidString(text+p.Error) {
 			t.Errorf("%s is described as %q, with an error of %d bytes", k.name, text, len(p.Error))
@@ -44,7 +44,7 @@ func reaches(from, to Kind, steps int) bool {
 }
 
 func TestCauseExplainsOnlyTheWorkThatItHoldsUp(t *testing.T) {
-	causes := Causes([]Finding{
+	causes := causesOf([]Finding{
 		{Kind: SubscriptionDown, Endpoint: "a", Subscription: "orders"},
 		{Kind: SubscriptionDown, Endpoint: "b", Subscription: "orders"},
 		{Kind: Destination, Endpoint: "a"},
@@ -61,27 +61,84 @@ func TestCauseExplainsOnlyTheWorkThatItHoldsUp(t *testing.T) {
 }
 
 func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var o Onsets
-		effect := Finding{Kind: JournalStalled}
-		o.Lasting([]Finding{{Kind: Journal}, effect})
-		for _, want := range []int{0, 1} {
-			time.Sleep(recovery / 2)
-			if got := o.Lasting([]Finding{effect}); len(got) != want {
-				t.Errorf("got %v, want %d findings", got, want)
+	facts := Facts{Now: time.Now(), Findings: []Finding{{Kind: Journal}}, Stalls: []stall.Stall{{Wait: stall.Wait{For: stall.Journal}}}}
+	_, memory := Derive(facts, Memory{})
+	facts.Findings = nil
+	for _, want := range []int{0, 1} {
+		facts.Now = facts.Now.Add(recovery / 2)
+		var got Result
+		if got, memory = Derive(facts, memory); len(got.Problems) != want {
+			t.Errorf("got %v, want %d problems", got.Problems, want)
+		}
+	}
+}
+
+// eachFinding returns a finding of each kind at each of the places, as a warning and as a critical
+// problem if it can be both.
+func eachFinding(places ...core.Destination) (all []Finding) {
+	for _, k := range kinds {
+		for _, at := range places {
+			f := Finding{Kind: k.name, Endpoint: at.Endpoint, Subscription: at.Name, Messages: InDeadLetters, Since: time.Unix(1, 0)}
+			if all = append(all, f); !k.critical {
+				f.Critical = true
+				all = append(all, f)
 			}
 		}
-	})
+	}
+	return all
+}
+
+func TestEveryPairOfCauses(t *testing.T) {
+	findings := eachFinding(core.Destination{}, core.Destination{Endpoint: "a"}, core.Destination{Endpoint: "b"},
+		core.Destination{Endpoint: "a", Name: "orders"}, core.Destination{Endpoint: "a", Name: "mail"})
+	for _, cause := range findings {
+		for _, other := range findings {
+			got, _ := Derive(Facts{Now: time.Now(), Findings: []Finding{cause, other}}, Memory{})
+			if len(got.Causes) == 0 {
+				t.Fatalf("%+v and %+v hide each other", cause, other)
+			}
+			if len(got.Causes) == 2 || got.Causes[0].identity() != cause.identity() || cause.identity() == other.identity() {
+				continue
+			}
+			if other.critical() && !cause.critical() {
+				t.Errorf("the warning %+v hides the critical %+v", cause, other)
+			}
+			// None of these findings has HoldsUp, so only the journal reaches beyond its own place.
+			isJournal := cause.place() == core.Destination{} && other.Subscription == "" || cause.Kind == Journal && kindOf(other.Kind).serviceWide
+			if cause.place() != other.place() && !isJournal {
+				t.Errorf("%+v hides %+v, which it does not hold up", cause, other)
+			}
+		}
+	}
+}
+
+func TestPluginThatIsUpAgainHidesNothing(t *testing.T) {
+	restarted := Finding{Kind: Plugin, Endpoint: "a", Cause: PluginCrashing, Count: 2}
+	for _, other := range eachFinding(core.Destination{Endpoint: "a"}) {
+		if restarted.explains(&other) {
+			t.Errorf("it hides %+v", other)
+		}
+	}
+}
+
+func TestStalledDestinationIsCriticalBesideAnotherThatOnlyFails(t *testing.T) {
+	full := stall.Wait{Place: stall.Place{Endpoint: "a", Destination: "full"}, For: stall.Destination, Err: &core.Fault{Code: core.FaultExhausted}}
+	got, _ := Derive(Facts{
+		Now: time.Now(), Findings: []Finding{{Kind: Destination, Endpoint: "a", Destination: "gone", Cause: "missing"}}, Stalls: []stall.Stall{{Wait: full}},
+	}, Memory{})
+	if p := got.Problems; len(p) != 2 || p[0].Destination != "full" || !p[0].Critical || p[1].Critical {
+		t.Errorf("got %+v", p)
+	}
 }
 
 func TestLockIsTheCauseOfAFailingJournal(t *testing.T) {
-	if got := Causes([]Finding{{Kind: Journal}, {Kind: JournalStalled}, {Kind: Lock}}); len(got) != 1 || got[0].Kind != Lock {
+	if got := causesOf([]Finding{{Kind: Journal}, {Kind: JournalStalled}, {Kind: Lock}}); len(got) != 1 || got[0].Kind != Lock {
 		t.Errorf("got %v", got)
 	}
 }
 
 func TestFailingJournalHidesItsStaleCounts(t *testing.T) {
-	causes := Causes([]Finding{{Kind: DeadLetters, Endpoint: "a", Subscription: "orders"}, {Kind: Parked}, {Kind: Journal}})
+	causes := causesOf([]Finding{{Kind: DeadLetters, Endpoint: "a", Subscription: "orders"}, {Kind: Parked}, {Kind: Journal}})
 	if len(causes) != 1 || causes[0].Kind != Journal {
 		t.Errorf("got %+v, want only the journal", causes)
 	}

@@ -23,6 +23,8 @@ const (
 type Calls struct {
 	Failed, Passed uint64
 	Error          string    // of the latest failure
+	MessageID      string    // likewise
+	Changes        uint64    // counts the failures whose message is not that of the previous one
 	RetriesWait    string    // where the latest retry waits, such as AtBroker; empty if there was none
 	RetriesDue     time.Time // when the last of the retries is due
 }
@@ -37,12 +39,13 @@ type Failures struct {
 	failedAt time.Time
 }
 
-type interval struct{ failed, passed int }
+type interval struct{ failed, passed, changes int }
 
 // Sample takes the totals. Call it every stall.Interval.
 func (w *Failures) Sample(c Calls) {
 	now := time.Now()
-	added := interval{int(c.Failed - w.latest.Failed), int(c.Passed - w.latest.Passed)} //nolint:gosec // the calls of one interval
+	added := interval{failed: int(c.Failed - w.latest.Failed), passed: int(c.Passed - w.latest.Passed)} //nolint:gosec // the calls of one interval
+	changes := c.Changes - w.latest.Changes
 	w.latest = c
 	previous := w.window[(w.next+len(w.window)-1)%len(w.window)]
 	if added == (interval{}) && previous.failed > 0 && now.Before(c.RetriesDue) && now.Sub(w.failedAt) < maxBackoff {
@@ -51,7 +54,9 @@ func (w *Failures) Sample(c Calls) {
 	if added.failed > 0 {
 		if w.sum().failed == 0 {
 			w.since = now
+			changes = max(changes, 1) - 1 // the first failure has no other beside it
 		}
+		added.changes = int(changes) //nolint:gosec // as above
 		w.failedAt = now
 	}
 	w.window[w.next] = added
@@ -62,6 +67,7 @@ func (w *Failures) sum() (total interval) {
 	for _, i := range w.window {
 		total.failed += i.failed
 		total.passed += i.passed
+		total.changes += i.changes
 	}
 	return total
 }
@@ -73,6 +79,9 @@ func (w *Failures) Finding() (f Finding, ok bool) {
 	f = Finding{
 		Kind: HandlersFailing, Since: w.since, Error: w.latest.Error, Count: n.failed, Total: calls,
 		Critical: n.failed >= criticalFailures && n.failed >= n.passed,
+	}
+	if n.changes == 0 {
+		f.Cause, f.Critical = w.latest.MessageID, false
 	}
 	if w.latest.RetriesDue.Add(stall.After + stall.Interval).After(w.failedAt) {
 		f.Detail = w.latest.RetriesWait

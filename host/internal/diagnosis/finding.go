@@ -2,10 +2,11 @@
 
 // Package diagnosis turns what is wrong with a service into a short list for the person on call.
 //
-//  1. Each replica collects Findings, which are facts without wording.
-//  2. Causes removes the findings that another one explains.
-//  3. Encode makes them small enough for the journal, where other replicas and the CLI read them.
-//  4. List merges the findings of all replicas, ranks them and describes them.
+//  1. The parts of a replica report Findings, which are facts without wording, and stalls.
+//  2. Derive turns those into the replica's readiness and causes. A cause is a finding that no other
+//     one explains.
+//  3. Encode makes the causes small enough for the journal, where other replicas and the CLI read them.
+//  4. List merges the causes of all replicas, ranks them and describes them.
 package diagnosis
 
 import (
@@ -59,6 +60,9 @@ const (
 	InDeadLetters = "dead_letters"
 )
 
+// ByJournal is the Cause of a Broker or SubscriptionDown finding that the journal has brought about.
+const ByJournal = "journal"
+
 // Finding is one thing that is wrong on one replica. Replicas of different releases read each
 // other's JSON, so fields may only be added.
 type Finding struct {
@@ -79,7 +83,7 @@ type Finding struct {
 
 	// HoldsUp lists the subscriptions that wait because of it, apart from Subscription.
 	HoldsUp []core.Destination `json:"-"`
-	// Waiting has the names of HoldsUp as a phrase. Causes sets it.
+	// Waiting has the names of HoldsUp as a phrase. Derive sets it.
 	Waiting string `json:"waiting,omitempty"`
 }
 
@@ -97,23 +101,35 @@ func (f *Finding) place() core.Destination {
 	return core.Destination{Endpoint: f.Endpoint, Name: f.Subscription}
 }
 
-func (f *Finding) covers(subscription core.Destination) bool {
-	return f.Subscription != "" && f.place() == subscription || slices.Contains(f.HoldsUp, subscription)
+// holdsUp reports whether f can keep the work at a place from moving. The place is a subscription,
+// an endpoint's publishes if it has no Name, or the journal's own work if it is zero.
+func (f *Finding) holdsUp(place core.Destination) bool {
+	switch {
+	case f.Kind == Plugin && !f.Critical: // it is up again
+		return false
+	case place.Name != "":
+		return f.place() == place || slices.Contains(f.HoldsUp, place)
+	default:
+		return f.Subscription == "" && (f.Endpoint == "" || f.Endpoint == place.Endpoint)
+	}
 }
 
-// explains reports whether effect is probably a consequence of f.
+// explains reports whether effect is probably a consequence of f. A warning never explains a
+// critical problem, and a cause explains only what it holds up.
 func (f *Finding) explains(effect *Finding) bool {
 	switch {
+	case effect.critical() && !f.critical():
+		return false
+	case f.Kind == Journal && effect.Cause == ByJournal && kindOf(effect.Kind).unready:
+		return true
 	case !slices.Contains(kindOf(f.Kind).explains, effect.Kind):
 		return false
-	case f.Kind == HandlersFailing && effect.Kind == DeadLetters:
-		return f.Messages == InDeadLetters && f.covers(effect.place())
+	case f.Kind == HandlersFailing && effect.Kind == DeadLetters && f.Messages != InDeadLetters:
+		return false
 	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // its count is stale
 		return true
-	case effect.Subscription != "":
-		return f.covers(effect.place())
 	default:
-		return f.Endpoint == "" || effect.Endpoint == "" || f.Endpoint == effect.Endpoint
+		return f.holdsUp(effect.place())
 	}
 }
 
@@ -121,8 +137,8 @@ func (f *Finding) explainedBy(others []Finding) bool {
 	return slices.ContainsFunc(others, func(cause Finding) bool { return cause.explains(f) })
 }
 
-// Causes returns a replica's findings that no other one explains, worst first.
-func Causes(all []Finding) (causes []Finding) {
+// causesOf returns a replica's findings that no other one explains, worst first.
+func causesOf(all []Finding) (causes []Finding) {
 	for _, f := range all {
 		if !f.explainedBy(all) {
 			f.Waiting = subscriptionNames(f.HoldsUp)
@@ -136,7 +152,7 @@ func Causes(all []Finding) (causes []Finding) {
 // HoldingUp returns the kind of the first of the causes that holds up a subscription, or "".
 func HoldingUp(causes []Finding, subscription core.Destination) Kind {
 	for i := range causes {
-		if f := &causes[i]; f.covers(subscription) && !kindOf(f.Kind).harmless {
+		if f := &causes[i]; f.holdsUp(subscription) && !kindOf(f.Kind).harmless {
 			return f.Kind
 		}
 	}

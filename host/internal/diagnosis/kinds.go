@@ -15,6 +15,8 @@ type kind struct {
 	name     Kind
 	describe func(*Finding) text
 	critical bool // otherwise Finding.Critical decides
+	// unready means that it makes the host unready, if it is critical.
+	unready bool
 	// explains lists the kinds that are its effects, where it holds up their work.
 	explains []Kind
 	// after is how long it must last to be a problem.
@@ -39,14 +41,14 @@ var kinds = []kind{
 	{name: Lost, describe: describeLost, critical: true, harmless: true, sums: true},
 	{name: Lock, describe: describeLock, critical: true, explains: waiting(Journal, Pool, JournalStalled, HandlerSlow)},
 	{
-		name: Journal, describe: describeJournal, critical: true,
+		name: Journal, describe: describeJournal, unready: true, critical: true,
 		explains: waiting(Pool, JournalStalled, HandlersFailing, CircuitOpen, HandlerSlow, Parked, Orphaned, DeadLetters),
 	},
 	{name: Pool, describe: describePool, critical: true, sampled: true, explains: waiting(JournalStalled, HandlerSlow, PoolShort)},
 	{name: JournalStalled, describe: describeJournalStalled, critical: true, sampled: true, explains: waiting()},
-	{name: Plugin, describe: describePlugin, sums: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
-	{name: Broker, describe: describeBroker, critical: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
-	{name: SubscriptionDown, describe: describeSubscriptionDown, critical: true, explains: waiting(BrokerStalled)},
+	{name: Plugin, describe: describePlugin, unready: true, sums: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
+	{name: Broker, describe: describeBroker, unready: true, critical: true, explains: waiting(SubscriptionDown, Destination, BrokerStalled, Parked)},
+	{name: SubscriptionDown, describe: describeSubscriptionDown, unready: true, critical: true, explains: waiting(BrokerStalled)},
 	{name: Registry, describe: describeRegistry, critical: true, explains: waiting(BrokerStalled)},
 	{name: Destination, describe: describeDestination, sampled: true, explains: waiting(Parked)},
 	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, sampled: true, explains: []Kind{Overdue, Backlog}},

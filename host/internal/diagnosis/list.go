@@ -28,6 +28,7 @@ type Problem struct {
 	Subscription string
 	Destination  string
 	Messages     string
+	MessageID    string
 	Replicas     []string
 }
 
@@ -101,11 +102,15 @@ func (m *merged) add(f *Finding) {
 func (m *merged) describe() Problem {
 	kind := kindOf(m.Kind)
 	t := kind.describe(&m.Finding)
-	return Problem{
+	p := Problem{
 		Kind: string(m.Kind), Critical: m.critical(), Headline: t.headline, Since: m.Since, Impact: t.impact, Advice: t.advice,
 		Error: errtext.Screenful(m.Error), Endpoint: m.Endpoint, Subscription: m.Subscription, Destination: m.Destination,
 		Messages: m.Messages, Replicas: m.replicas,
 	}
+	if m.Kind == HandlersFailing {
+		p.MessageID = m.Cause
+	}
+	return p
 }
 
 func (f *Finding) critical() bool { return f.Critical || kindOf(f.Kind).critical }

@@ -17,12 +17,6 @@ const MaxBytes = 1400
 // maxSharedText bounds each string of an encoded finding.
 const maxSharedText = 200
 
-// Board is implemented by a journal that is not shared, but can show its host's findings to the CLI.
-type Board interface {
-	// PostProblems replaces the posted result of Encode.
-	PostProblems(encoded []byte) error
-}
-
 type encoding struct {
 	Findings []Finding `json:"findings"`
 	Omitted  int       `json:"omitted,omitempty"`

@@ -3,12 +3,8 @@
 package diagnosis
 
 import (
-	"cmp"
 	"math"
-	"slices"
 	"time"
-
-	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 // This file has the findings that need a memory. The zero value of each type is ready to use.
@@ -65,47 +61,4 @@ func (g *Growth) Update(backlog *int) (growing bool, since time.Time) {
 		g.steps++
 	}
 	return g.steps >= growthSteps && *backlog > minBacklog, g.since
-}
-
-// recovery is how long a sampled finding may outlast its cause.
-const recovery = 3 * stall.Interval
-
-// Onsets remembers when findings first appeared, and when another one last explained them.
-type Onsets struct{ seen, explained map[identity]time.Time }
-
-// Lasting takes all current findings, and sets Since in those that lack it. It returns the ones that
-// have lasted long enough to be problems, and are not left over from a cause that has just ended.
-func (o *Onsets) Lasting(all []Finding) (lasting []Finding) {
-	earlier, now := o.seen, time.Now()
-	o.seen = nil
-	for _, f := range all {
-		if f.Since.IsZero() {
-			id := f.identity()
-			id.cause = "" // an outage goes on when its error changes
-			f.Since = cmp.Or(earlier[id], now)
-			if o.seen == nil {
-				o.seen = make(map[identity]time.Time)
-			}
-			o.seen[id] = f.Since
-		}
-		if after := kindOf(f.Kind).after; after == 0 || now.Sub(f.Since) >= after {
-			lasting = append(lasting, f)
-		}
-	}
-	return o.withoutAftereffects(lasting)
-}
-
-// withoutAftereffects removes the sampled findings whose cause has just ended.
-func (o *Onsets) withoutAftereffects(all []Finding) []Finding {
-	earlier, now := o.explained, time.Now()
-	o.explained = make(map[identity]time.Time)
-	return slices.DeleteFunc(slices.Clone(all), func(f Finding) bool {
-		id := f.identity()
-		if f.explainedBy(all) {
-			o.explained[id] = now
-			return false
-		}
-		o.explained[id] = earlier[id]
-		return kindOf(f.Kind).sampled && now.Sub(earlier[id]) < recovery
-	})
 }

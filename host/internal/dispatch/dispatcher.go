@@ -197,7 +197,7 @@ func (d *Dispatcher) discard(j job) bool {
 // UpdateCredit implements settlement.Dispatcher.
 func (d *Dispatcher) UpdateCredit() {
 	d.resize()
-	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen || d.executor.BacklogFull() != "")
+	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen || d.executor.BacklogFull().Reason != "")
 	d.Sweep(nil)
 	d.Wake()
 }

@@ -8,21 +8,24 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/stall"
 )
 
 // The reasons why deliveries that wait in memory have stopped the intake.
-const (
-	retriesFillWindow = "waiting retries fill the window, so no new messages arrive; add a journal, or raise the window"
-	snoozesFillWindow = "snoozed messages fill the window, so no new messages arrive; fix what their handler waits for, or raise the window"
+var (
+	retriesFillWindow = stall.Blockage{Reason: "waiting retries fill the window, so no new messages arrive", Fix: "add a journal, or raise the window"}
+	snoozesFillWindow = stall.Blockage{
+		Reason: "snoozed messages fill the window, so no new messages arrive", Fix: "fix what their handler waits for, or raise the window",
+	}
 )
 
 // Waiting counts the deliveries that wait in memory.
 type Waiting struct {
-	Retries     int    // local retries without a journal
-	Snoozed     int    // the others
-	BlockedKeys int    // ordering keys that wait for a retry or a snooze
-	Blocked     int    // deliveries behind those
-	Full        string // why no new messages arrive, or ""
+	Retries     int            // local retries without a journal
+	Snoozed     int            // the others
+	BlockedKeys int            // ordering keys that wait for a retry or a snooze
+	Blocked     int            // deliveries behind those
+	Full        stall.Blockage // why no new messages arrive
 }
 
 // delayCounts counts the deliveries in Dispatcher.snoozed.
@@ -56,12 +59,11 @@ func (d *Dispatcher) Waiting() Waiting {
 }
 
 // windowFull returns a reason if the window is as large as it gets, and mostly taken by waiting.
-// Otherwise it returns "".
-func (d *Dispatcher) windowFull() string {
+func (d *Dispatcher) windowFull() stall.Blockage {
 	source, n := d.executor.Source, d.delayed.retries+d.delayed.unacked
 	switch {
 	case n == 0, !source.Full(d.auto.MaxWaiting), 2*(n+d.queue.backlog) <= source.Flow().Unsettled:
-		return ""
+		return stall.Blockage{}
 	case d.delayed.retries >= d.delayed.unacked:
 		return retriesFillWindow
 	default:
@@ -71,8 +73,8 @@ func (d *Dispatcher) windowFull() string {
 
 // warnIfFull logs a full window, at most once a minute.
 func (d *Dispatcher) warnIfFull() {
-	if reason := d.windowFull(); reason != "" && time.Since(d.fullLogged) >= time.Minute {
+	if full := d.windowFull(); full.Reason != "" && time.Since(d.fullLogged) >= time.Minute {
 		d.fullLogged = time.Now()
-		d.mu.After(func() { lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogFull, reason) })
+		d.mu.After(func() { lograte.Log(d.executor.Sender.Log, slog.LevelWarn, core.LogFull, full.String()) })
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // How long after a failure its work counts as waiting. Each is longer than the delay before the
@@ -66,11 +67,11 @@ func newCalls() *calls {
 	return c
 }
 
-func (c *calls) addRelayed(done []shared.Outgoing) {
+func (c *calls) addRelayed(done []stored.Outgoing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i := range done {
-		c.relayed[done[i].Endpoint]++
+		c.relayed[done[i].Copy.To.Endpoint]++
 	}
 }
 
@@ -141,7 +142,7 @@ func (c *call) sample() (w stall.Wait, waits bool) {
 	if err == nil {
 		err = errNoAnswer
 	}
-	w = stall.Wait{Check: c.what, Progress: succeeded, For: stall.Journal, Reason: stall.Because("cannot "+c.what, err)}
+	w = stall.Wait{Check: c.what, Progress: succeeded, For: stall.Journal, Reason: "cannot " + c.what, Err: err}
 	if errors.Is(err, shared.ErrPoolFull) {
 		w.For = stall.Pool
 	}

@@ -60,7 +60,7 @@ func (c *counter[T]) count(ctx context.Context) (rest time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	began := time.Now()
-	result, err := Query(func() (T, error) { return c.query(ctx) })
+	result, err := isolateQuery(func() (T, error) { return c.query(ctx) })
 	took, interval := time.Since(began), countInterval
 	if err == nil {
 		c.result.Store(&result)

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/guard"
 )
 
-// Call calls a method of a user's journal. A panic or runtime.Goexit becomes an error.
-func Call(method func() error) (err error) {
+// isolate calls a method of a user's journal. A panic or runtime.Goexit becomes an error.
+func isolate(method func() error) (err error) {
 	panicked, exited := guard.Isolate(func() { err = guard.Printable(method()) })
 	switch {
 	case panicked != nil:
@@ -25,24 +25,24 @@ func Call(method func() error) (err error) {
 	return err
 }
 
-// Query is like Call, for a method that has a result.
-func Query[T any](method func() (T, error)) (T, error) {
+// isolateQuery is like isolate, for a method that has a result.
+func isolateQuery[T any](method func() (T, error)) (T, error) {
 	var result T
-	err := Call(func() (err error) {
+	err := isolate(func() (err error) {
 		result, err = method()
 		return err
 	})
 	return result, err
 }
 
-// guardedCall is like Call, and records the result in c.
+// guardedCall is like isolate, and records the result in c.
 func guardedCall(c *call, method func() error) error {
-	return c.do(func() error { return Call(method) })
+	return c.do(func() error { return isolate(method) })
 }
 
-// guardedQuery is like Query, and records the result in c.
+// guardedQuery is like isolateQuery, and records the result in c.
 func guardedQuery[T any](c *call, method func() (T, error)) (T, error) {
-	return query(c, func() (T, error) { return Query(method) })
+	return query(c, func() (T, error) { return isolateQuery(method) })
 }
 
 // guardedLetters turns the panics of a dead-letter store into errors, and records the calls.

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -31,7 +31,7 @@ type namedCounts struct{ waiting, orphaned int }
 
 // newNamed calls wake when messages are due.
 func newNamed(r *Runtime, wake func()) *named {
-	store := r.o.Journal.schedule
+	store := r.o.Journal.parts.Named
 	n := &named{r: r}
 	n.watch = schedule.NewWatch(schedule.WatchOptions{Store: store, CanPublish: n.canPublish, Wake: wake})
 	n.writer = schedule.NewWriter(store, n.watch.Expect)
@@ -49,13 +49,13 @@ func (n *named) canPublish(endpoint string) bool {
 
 func (n *named) count(ctx context.Context) (counts namedCounts, err error) {
 	j := &n.r.o.Journal
-	byEndpoint, err := j.schedule.Count(ctx)
+	byEndpoint, err := j.parts.Named.Count(ctx)
 	if err != nil {
 		return counts, err
 	}
 	orphans := make(orphan.Counts)
 	for endpoint, count := range byEndpoint {
-		if n.r.configured(endpoint) || j.IsShared() && hasEndpoint(j.shared.View(), endpoint) {
+		if n.r.configured(endpoint) || j.IsShared() && hasEndpoint(j.parts.Shared.View(), endpoint) {
 			counts.waiting += count
 		} else {
 			counts.orphaned += count
@@ -110,9 +110,9 @@ func (r *Runtime) ChangeSchedule(ctx context.Context, changes ...schedule.Change
 }
 
 // Expect records that this host has added a message to the outbox, or a named one to the journal.
-func (r *Runtime) Expect(out *frame.Outgoing) {
-	if out.ScheduleName() != "" {
-		r.named.watch.Expect(out.Schedule.At)
+func (r *Runtime) Expect(m *stored.Outgoing) {
+	if m.Name != "" {
+		r.named.watch.Expect(m.Due)
 	} else {
 		r.relay.Expect()
 	}
@@ -130,8 +130,8 @@ func (d namedDelayer) Store(out frame.Outgoing, retains core.Retention, done fun
 		d.Delayer.Store(out, retains, done)
 		return
 	}
-	m := &shared.Outgoing{Endpoint: d.endpoint, Out: out, Due: out.Schedule.At}
-	d.named.writer.Submit(schedule.Change{Name: out.ScheduleName(), Message: m}, func(_ bool, err error) { done(namedReceipt(err)) })
+	m := stored.NewOutgoing(d.endpoint, &out)
+	d.named.writer.Submit(schedule.Change{Name: m.Name, Message: &m}, func(_ bool, err error) { done(namedReceipt(err)) })
 }
 
 func namedReceipt(err error) frame.Receipt {

@@ -6,29 +6,29 @@ import (
 	"context"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // withNamed shows a journal's due named messages among its copies, so that a copies.BatchStore
 // claims both kinds within the same limits, earliest first.
 type withNamed struct {
-	copies.BatchJournal
+	journaltype.BatchJournal
 	watch *schedule.Watch
 	// namedFirst has the endpoints whose earliest message is a named one, as of the latest Stats.
 	namedFirst map[string]bool
 }
 
-func (w *withNamed) Stats(ctx context.Context) ([]copies.Stats, error) {
+func (w *withNamed) Stats(ctx context.Context) ([]journaltype.JournalStats, error) {
 	all, err := w.BatchJournal.Stats(ctx)
 	if err != nil {
 		return nil, err
 	}
 	clear(w.namedFirst)
 	for endpoint, due := range w.watch.Due() {
-		switch i := slices.IndexFunc(all, func(s copies.Stats) bool { return s.Endpoint == endpoint }); {
+		switch i := slices.IndexFunc(all, func(s journaltype.JournalStats) bool { return s.Endpoint == endpoint }); {
 		case i < 0:
-			all = append(all, copies.Stats{Endpoint: endpoint, NextDue: due})
+			all = append(all, journaltype.JournalStats{Endpoint: endpoint, NextDue: due})
 		case all[i].NextDue.Before(due):
 			continue
 		default:
@@ -39,18 +39,16 @@ func (w *withNamed) Stats(ctx context.Context) ([]copies.Stats, error) {
 	return all, nil
 }
 
-func (w *withNamed) Claim(ctx context.Context, c copies.Claim) ([]*copies.Record, error) {
+func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
 	if !w.namedFirst[c.Endpoint] {
 		return w.BatchJournal.Claim(ctx, c)
 	}
-	claimed, err := w.watch.Claim(ctx, schedule.Claim(c))
+	claimed, err := w.watch.Claim(ctx, c)
 	if err != nil || len(claimed) == 0 { // the failure shows as a stall, and must not hold up the copies
 		return w.BatchJournal.Claim(ctx, c)
 	}
-	records := make([]*copies.Record, len(claimed))
 	for i := range claimed {
-		m := &claimed[i]
-		records[i] = &copies.Record{ID: m.CopyID, Due: m.Due, Sender: &copies.Sender{Endpoint: c.Endpoint}, Endpoint: c.Endpoint, Out: m.Out}
+		claimed[i].Copy.Endpoint = c.Endpoint // for the log
 	}
-	return records, nil
+	return claimed, nil
 }

@@ -26,21 +26,20 @@ func (r *Runtime) ShareProblems(encoded []byte) {
 		return
 	}
 	// The next sample tries again. Health has the problems in any case.
-	if board := r.o.Journal.board; board == nil || Call(func() error { return board.PostProblems(encoded) }) == nil {
+	if post := r.o.Journal.parts.PostProblems; post == nil || isolate(func() error { return post(encoded) }) == nil {
 		r.problems.encoded.Store(&encoded)
 	}
 }
 
-// Reports returns this replica's causes, followed by those that the other replicas have shared.
-func (s *Status) Reports(causes []diagnosis.Finding) []diagnosis.Report {
-	reports := []diagnosis.Report{{Findings: causes}}
+// Reports returns this replica's name, and the causes that the other replicas have shared.
+func (s *Status) Reports() (self string, others []diagnosis.Report) {
 	for _, r := range s.Replicas {
 		switch {
 		case r.ID == s.Self:
-			reports[0].Replica = r.Name
+			self = r.Name
 		case len(r.Problems) > 0 && !s.viewFailed:
-			reports = append(reports, diagnosis.Decode(r.Name, r.Problems))
+			others = append(others, diagnosis.Decode(r.Name, r.Problems))
 		}
 	}
-	return reports
+	return self, others
 }

@@ -24,7 +24,7 @@ func (r *Runtime) Sample() (waits []stall.Wait) {
 		}
 	}
 	if err := r.Err(); err != nil {
-		waits = append(waits, stall.Wait{Check: "failure", For: stall.Journal, Reason: stall.Because("the journal fails", err)})
+		waits = append(waits, stall.Wait{Check: "failure", For: stall.Journal, Reason: "the journal fails", Err: err})
 	}
 	if due := r.copies.Unclaimed(); !due.IsZero() && due.Before(time.Now()) {
 		waits = append(waits, stall.Wait{
@@ -43,7 +43,7 @@ func (r *Runtime) Sample() (waits []stall.Wait) {
 // Outbox returns the number of messages in an endpoint's outbox at the latest heartbeat.
 func (r *Runtime) Outbox(endpoint string) int {
 	if j := &r.o.Journal; j.IsShared() {
-		return j.shared.View().Outbox[endpoint]
+		return j.parts.Shared.View().Outbox[endpoint]
 	}
 	return 0
 }
@@ -55,7 +55,7 @@ func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 	if !j.IsShared() {
 		return w, false
 	}
-	view := j.shared.View()
+	view := j.parts.Shared.View()
 	if view.Err != nil || view.Outbox[endpoint] == 0 || !slices.Contains(view.Relays, endpoint) {
 		return w, false
 	}
@@ -76,7 +76,7 @@ func (r *Runtime) Alone(at core.Destination) bool {
 	if !j.IsShared() {
 		return false
 	}
-	view := j.shared.View()
+	view := j.parts.Shared.View()
 	return view.Err == nil && !servedByOthers(view, at)
 }
 

@@ -104,16 +104,16 @@ func New(o Options) *Runtime {
 	})
 	j := &o.Journal
 	if j.StoresLocalRetries() {
-		r.feeder = local.NewFeeder(j.local, j.shared, o.Log)
-		r.guard = crash.NewGuard(j.local, j.shared, o.Log)
+		r.feeder = local.NewFeeder(j.parts.Local, j.parts.Shared, o.Log)
+		r.guard = crash.NewGuard(j.parts.Local, j.parts.Shared, o.Log)
 	}
-	if j.counter != nil {
-		r.letters = newCounter(j.counter.DeadLetterStats, countInterval, countInterval)
+	if j.parts.Counter != nil {
+		r.letters = newCounter(j.parts.Counter.DeadLetterStats, countInterval, countInterval)
 	}
 	if j.IsShared() {
-		r.relay = relay.New(relay.Options{Store: j.shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
+		r.relay = relay.New(relay.Options{Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
 		self := shared.Member{Connected: r.relay.Claim, Problems: r.problems.load}
-		r.member = &membership{store: j.shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard}
+		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard}
 	}
 	return r
 }
@@ -125,16 +125,16 @@ func (r *Runtime) newCopyStore() copies.Store {
 		return nil
 	}
 	if !j.Offloads() {
-		return copies.NewWriteThrough(j.plain, r.o.Log)
+		return copies.NewWriteThrough(j.parts.Plain, r.o.Log)
 	}
-	o := copies.BatchOptions{Journal: j.batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
+	o := copies.BatchOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
 	if j.IsShared() {
 		o.NewKey = shared.NewKeys()
 	}
 	var store *copies.BatchStore
 	if j.KeepsNames() {
 		r.named = newNamed(r, func() { store.Wake() })
-		o.Journal = &withNamed{BatchJournal: j.batches, watch: r.named.watch, namedFirst: make(map[string]bool)}
+		o.Journal = &withNamed{BatchJournal: j.parts.Batches, watch: r.named.watch, namedFirst: make(map[string]bool)}
 	}
 	store = copies.NewBatchStore(o)
 	return store
@@ -209,7 +209,7 @@ func (r *Runtime) Start() {
 	r.feeder.Start()
 	r.relay.Start()
 	if j := &r.o.Journal; j.StoresDeadLetters() {
-		r.replayer = replay.Start(replay.Options{Store: j.letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention})
+		r.replayer = replay.Start(replay.Options{Store: j.parts.Letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention})
 	}
 }
 

@@ -13,14 +13,14 @@ import (
 // ReadScheduled is a kit.ScheduleReader. The journal must keep named messages.
 func (j *Journal) ReadScheduled(ctx context.Context, endpoints []string) (s kit.Scheduled, err error) {
 	// Named messages become copies, so reading them first misses none.
-	named, err := j.schedule.NextDue(ctx, endpoints)
+	named, err := j.parts.Named.NextDue(ctx, endpoints)
 	if err != nil {
 		return s, err
 	}
 	for _, due := range named {
 		s.NextNamed = clock.Earliest(s.NextNamed, due)
 	}
-	all, err := j.batches.Stats(ctx)
+	all, err := j.parts.Batches.Stats(ctx)
 	for _, stats := range all {
 		if slices.Contains(endpoints, stats.Endpoint) {
 			s.Unnamed += stats.Scheduled

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
@@ -23,6 +24,7 @@ type Status struct {
 	NextDue    time.Time // the earliest due time of a stored retry that has not started, or zero
 	Err        error     // see Runtime.Err
 
+	Copies      []journaltype.JournalStats // see copies.Status.Endpoints
 	DeadLetters []dlq.Stats
 
 	Outbox int // messages in the outbox at the latest heartbeat
@@ -47,6 +49,7 @@ func (r *Runtime) Status() Status {
 		Orphaned:    copied.Orphaned + local.Orphaned + named.orphaned,
 		NextDue:     clock.Earliest(copied.NextDue, local.NextDue),
 		Err:         r.Err(),
+		Copies:      copied.Endpoints,
 		DeadLetters: r.letters.latest(),
 	}
 	switch {
@@ -58,7 +61,7 @@ func (r *Runtime) Status() Status {
 		s.OrphanedIn = diagnosis.InOutbox
 	}
 	if j := &r.o.Journal; j.IsShared() {
-		s.addView(j.shared.View())
+		s.addView(j.parts.Shared.View())
 		s.OutboxBusy = r.relay.Busy()
 	}
 	return s

@@ -8,29 +8,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
-
-// watchedBatches records the calls to a store of copies.
-type watchedBatches struct {
-	store copies.BatchJournal
-	calls *calls
-}
-
-func (w watchedBatches) Write(ctx context.Context, add, reschedule []copies.Entry, remove []string, dead []dlq.Letter) ([]string, error) {
-	return query(w.calls.writeCopies, func() ([]string, error) { return w.store.Write(ctx, add, reschedule, remove, dead) })
-}
-
-func (w watchedBatches) Claim(ctx context.Context, c copies.Claim) ([]*copies.Record, error) {
-	return query(w.calls.claimCopies, func() ([]*copies.Record, error) { return w.store.Claim(ctx, c) })
-}
-
-func (w watchedBatches) Stats(ctx context.Context) ([]copies.Stats, error) {
-	return query(w.calls.readCopies, func() ([]copies.Stats, error) { return w.store.Stats(ctx) })
-}
 
 // watchedShared records those calls to a shared journal that messages wait for.
 type watchedShared struct {
@@ -49,18 +31,18 @@ func (w watchedShared) CrashCount(ctx context.Context, key string, within time.D
 	return count, certain, err
 }
 
-func (w watchedShared) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]shared.Outgoing, bool, error) {
+func (w watchedShared) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]stored.Outgoing, bool, error) {
 	w.calls.readOutbox.begin()
 	lanes, more, err := w.Store.ReadOutbox(ctx, endpoint, busy, n)
 	w.calls.readOutbox.end(err)
 	return lanes, more, err
 }
 
-func (w watchedShared) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
-	return query(w.calls.readOutbox, func() ([][]shared.Outgoing, error) { return w.Store.ReadOutboxLanes(ctx, endpoint, lanes) })
+func (w watchedShared) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error) {
+	return query(w.calls.readOutbox, func() ([][]stored.Outgoing, error) { return w.Store.ReadOutboxLanes(ctx, endpoint, lanes) })
 }
 
-func (w watchedShared) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+func (w watchedShared) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	err := w.calls.settleOutbox.do(func() error { return w.Store.SettleOutbox(ctx, done) })
 	if err == nil {
 		w.calls.addRelayed(done)
@@ -83,7 +65,7 @@ type watchedTx struct {
 	commit *call
 }
 
-func (w watchedTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+func (w watchedTx) Commit(ctx context.Context, messages []stored.Outgoing) error {
 	w.commit.begin()
 	err := w.InboxTx.Commit(ctx, messages)
 	w.commit.end(outageOnly(err))
@@ -112,6 +94,6 @@ func (w watchedSchedule) NextDue(ctx context.Context, endpoints []string) (map[s
 	return query(w.calls.readNamed, func() (map[string]time.Time, error) { return w.Store.NextDue(ctx, endpoints) })
 }
 
-func (w watchedSchedule) Claim(ctx context.Context, c schedule.Claim) ([]schedule.Claimed, error) {
-	return query(w.calls.claimNamed, func() ([]schedule.Claimed, error) { return w.Store.Claim(ctx, c) })
+func (w watchedSchedule) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
+	return query(w.calls.claimNamed, func() ([]journaltype.JournalEntry, error) { return w.Store.Claim(ctx, c) })
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/local"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -90,8 +91,9 @@ type State struct {
 
 // Delays describes work that takes long without being stalled.
 type Delays struct {
-	OldestHandler time.Time // see dispatch.Dispatcher.OldestHandler
-	Blocked       string    // see settlement.Executor.BacklogFull and stall.Intake.Blocked
+	OldestHandler time.Time      // see dispatch.Dispatcher.OldestHandler
+	RetriesDue    time.Time      // of the earliest stored retry that has not started, or zero
+	Blocked       stall.Blockage // see settlement.Executor.BacklogFull and stall.Intake.Blocked
 }
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
@@ -217,7 +219,7 @@ func (c *Consumer) State() State {
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 		Throttled:  c.dispatcher.Throttled(),
-		Backlogged: c.executor.BacklogFull() != "",
+		Backlogged: c.executor.BacklogFull().Reason != "",
 		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
 		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left,
 	}
@@ -227,7 +229,10 @@ func (c *Consumer) State() State {
 func (c *Consumer) Delays() Delays {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Delays{OldestHandler: c.dispatcher.OldestHandler(), Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked())}
+	return Delays{
+		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: c.o.Local.Stats().NextDue,
+		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()),
+	}
 }
 
 func (c *Consumer) locked(f func()) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // journal is one in memory whose calls can fail.
@@ -19,20 +19,20 @@ type journal struct {
 	failStore bool
 	failPark  bool
 	next      int
-	rows      map[string]*copies.Record
-	parked    map[string]*copies.Record
+	rows      map[string]journaltype.Copy
+	parked    map[string]journaltype.Copy
 	calls     []string
-	due       []*copies.Record
+	due       []journaltype.Row
 }
 
 func newJournal() *journal {
-	return &journal{rows: make(map[string]*copies.Record), parked: make(map[string]*copies.Record)}
+	return &journal{rows: make(map[string]journaltype.Copy), parked: make(map[string]journaltype.Copy)}
 }
 
-func (j *journal) Store(_ context.Context, c *copies.Record) (string, error) {
+func (j *journal) Store(_ context.Context, c journaltype.Copy, delay time.Duration) (string, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.calls = append(j.calls, fmt.Sprintf("store %s %v", c.Out.Message.Name, time.Until(c.Due)))
+	j.calls = append(j.calls, fmt.Sprintf("store %s %v", c.To.Name, delay))
 	if j.failStore {
 		return "", errors.New("disk is full")
 	}
@@ -50,14 +50,14 @@ func (j *journal) Forget(_ context.Context, row string) error {
 	return nil
 }
 
-func (j *journal) Park(_ context.Context, c *copies.Record, reason string) error {
+func (j *journal) Park(_ context.Context, c journaltype.Copy, row, reason string) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.calls = append(j.calls, "park "+c.ID)
+	j.calls = append(j.calls, "park "+row)
 	if j.failPark {
 		return errors.New("disk is full")
 	}
-	delete(j.rows, c.ID)
+	delete(j.rows, row)
 	j.next++
 	j.parked[fmt.Sprint("parked", j.next)] = c
 	if reason == "" {
@@ -66,7 +66,7 @@ func (j *journal) Park(_ context.Context, c *copies.Record, reason string) error
 	return nil
 }
 
-func (j *journal) Due(_ context.Context, n int) ([]*copies.Record, error) {
+func (j *journal) Due(_ context.Context, n int) ([]journaltype.Row, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	n = min(n, len(j.due))
@@ -84,7 +84,7 @@ func (j *journal) kept() (rows, parked int) {
 
 // seed adds a row of an earlier run.
 func (j *journal) seed(id, payload string, delay time.Duration) {
-	r := &copies.Record{ID: id, Sender: &copies.Sender{Endpoint: "in", Subscription: "former"}, Endpoint: "in", Due: time.Now().Add(delay)}
-	r.Out.Message = message(payload, core.CountHeader, "2").Message
-	j.rows[id], j.due = r, append(j.due, r)
+	m := message(payload, core.CountHeader, "2").Message
+	c := journaltype.Copy{To: core.Destination{Endpoint: "in", Name: m.Name}, Message: m, Endpoint: "in", Subscription: "former"}
+	j.rows[id], j.due = c, append(j.due, journaltype.Row{ID: id, Copy: c, Delay: delay})
 }

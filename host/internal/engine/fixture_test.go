@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/settlement"
 	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -76,7 +77,7 @@ type setup struct {
 	o        Options
 	waiting  copies.Options
 	box      publish.Options
-	journal  copies.Journal
+	journal  journaltype.Journal
 	caps     []core.Capabilities
 	plugin   func(p *plugin)
 	observed bool // see observe

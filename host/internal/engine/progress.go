@@ -119,12 +119,12 @@ func (c *Consumer) ownershipWaits(flow *stream.Flow, n *settlement.Counters) []s
 func (c *Consumer) backlogWaits() (waits []stall.Wait) {
 	for _, b := range c.executor.Backlogs() {
 		reason := fmt.Sprintf("%s in the journal for a publish from subscription %s", stall.Messages(b.Messages), c.o.Subscription)
-		if b.Messages >= settlement.MaxBacklog && c.executor.BacklogFull() != "" {
+		if b.Messages >= settlement.MaxBacklog && c.executor.BacklogFull().Reason != "" {
 			reason += ", which has stopped reading"
 		}
 		waits = append(waits, stall.Wait{
 			Place: stall.Place{Endpoint: b.To.Endpoint, Destination: b.To.Name}, Check: fmt.Sprint(c.place(), "backlog"),
-			For: stall.Destination, Reason: stall.Because(reason, c.o.PublishWindows(b.To.Endpoint).Cause(b.To.Name)),
+			For: stall.Destination, Reason: reason, Err: c.o.PublishWindows(b.To.Endpoint).Cause(b.To.Name),
 		})
 	}
 	return waits

@@ -125,6 +125,6 @@ func (g *pendingGroup) wait(from stall.Place, outage bool) stall.Wait {
 	if outage {
 		w.For = stall.Broker
 	}
-	w.Reason = stall.Because(fmt.Sprintf("%s in subscription %s for %s", stall.Messages(g.messages), from.Subscription, what), g.err)
+	w.Reason, w.Err = fmt.Sprintf("%s in subscription %s for %s", stall.Messages(g.messages), from.Subscription, what), g.err
 	return w
 }

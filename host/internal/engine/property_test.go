@@ -16,9 +16,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/dispatch"
 	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -309,9 +309,9 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for _, kept := range []map[string]*copies.Record{j.rows, j.parked} {
+	for _, kept := range []map[string]journaltype.Copy{j.rows, j.parked} {
 		for _, c := range kept {
-			elsewhere[string(c.Out.Message.Payload)] = true
+			elsewhere[string(c.Message.Payload)] = true
 		}
 	}
 	for _, p := range all {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/copies"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -87,11 +87,11 @@ type shaky struct {
 	fails func() bool
 }
 
-func (j *shaky) Store(ctx context.Context, c *copies.Record) (string, error) {
+func (j *shaky) Store(ctx context.Context, c journaltype.Copy, delay time.Duration) (string, error) {
 	if j.fails() {
 		return "", io.ErrShortWrite
 	}
-	return j.journal.Store(ctx, c)
+	return j.journal.Store(ctx, c, delay)
 }
 
 func (j *shaky) Forget(ctx context.Context, row string) error {
@@ -101,9 +101,9 @@ func (j *shaky) Forget(ctx context.Context, row string) error {
 	return j.journal.Forget(ctx, row)
 }
 
-func (j *shaky) Park(ctx context.Context, c *copies.Record, reason string) error {
+func (j *shaky) Park(ctx context.Context, c journaltype.Copy, row, reason string) error {
 	if j.fails() {
 		return io.ErrShortWrite
 	}
-	return j.journal.Park(ctx, c, reason)
+	return j.journal.Park(ctx, c, row, reason)
 }

@@ -3,18 +3,16 @@
 package local
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"math"
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -41,61 +39,24 @@ func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Durat
 	return e
 }
 
-// setPast records a delivery's attempts and metadata in its entry. Entry.State is a stored
-// format: two varints, followed by length-prefixed fields. Add new fields at the end.
+// setPast records a delivery's attempts and metadata in its entry.
 func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
-	var firstFailure int64
-	if !past.FirstFailure.IsZero() {
-		firstFailure = past.FirstFailure.UnixNano()
+	data := stored.HostData{
+		PublishedAt: d.PublishedAt, Identity: d.Identity, Position: d.Position, Carry: d.Carry, Scope: d.Scope, Undecodable: d.Undecodable,
+		FirstFailure: past.FirstFailure, Span: past.Span, Publishes: past.Publishes,
 	}
-	var undecodable string
-	if d.Undecodable != nil {
-		undecodable = "!" + d.Undecodable.Message
-	}
-	const roomForLengths = 32
-	b := make([]byte, 0, roomForLengths+len(d.Identity)+len(d.Position)+len(d.Carry)+len(d.Scope)+len(past.Span))
-	b = protowire.AppendVarint(protowire.AppendVarint(b, uint64(d.PublishedAt)), uint64(firstFailure))
-	for _, field := range [...][]byte{d.Identity, d.Position, d.Carry} {
-		b = protowire.AppendBytes(b, field)
-	}
-	for _, field := range [...]string{d.Scope, past.Span, undecodable} {
-		b = protowire.AppendString(b, field)
-	}
-	if len(past.Publishes) > 0 { // a release that does not know this field runs the handler again
-		b = protowire.AppendBytes(b, past.Publishes)
-	}
-	e.Attempts, e.History, e.State = past.Attempts, past.History, b
+	e.Attempts, e.History, e.State = past.Attempts, past.History, data.Encode()
 	if !past.Due.IsZero() {
 		e.Due = past.Due
 	}
 }
 
-// restore rebuilds the delivery that NewEntry stored. Fields that State lacks are left empty.
+// restore rebuilds the delivery that NewEntry stored.
 func restore(e *localretry.Entry) (frame.Delivery, *stream.Past) {
-	rest := e.State
-	number := func() int64 {
-		v, n := protowire.ConsumeVarint(rest)
-		rest = rest[max(n, 0):]
-		return int64(v)
+	data := stored.DecodeHostData(e.State)
+	d := frame.Delivery{
+		Message: e.Message, Attempt: uint32(min(e.Attempts, math.MaxUint32-1)) + 1,
+		PublishedAt: data.PublishedAt, Identity: data.Identity, Position: data.Position, Carry: data.Carry, Scope: data.Scope, Undecodable: data.Undecodable,
 	}
-	field := func() []byte {
-		v, n := protowire.ConsumeBytes(rest)
-		rest = rest[max(n, 0):]
-		if len(v) == 0 {
-			return nil
-		}
-		return v[:len(v):len(v)]
-	}
-	d := frame.Delivery{Message: e.Message, Attempt: uint32(min(e.Attempts, math.MaxUint32-1)) + 1, PublishedAt: number()}
-	past := &stream.Past{Attempts: e.Attempts, History: e.History}
-	if at := number(); at != 0 {
-		past.FirstFailure = time.Unix(0, at)
-	}
-	d.Identity, d.Position, d.Carry = field(), field(), field()
-	d.Scope, past.Span = string(field()), string(field())
-	if reason, ok := bytes.CutPrefix(field(), []byte("!")); ok {
-		d.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: string(reason)}
-	}
-	past.Publishes = field()
-	return d, past
+	return d, &stream.Past{Attempts: e.Attempts, History: e.History, FirstFailure: data.FirstFailure, Span: data.Span, Publishes: data.Publishes}
 }

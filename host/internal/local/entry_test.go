@@ -11,11 +11,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // storedState is the format that existing journals contain, so it must always decode.
 const storedState = "\x07\x09\x01i\x01p\x01c\x01s\x04span\x04!bad"
+
+var withPublishes = cmp.AllowUnexported(stored.Publishes{})
 
 func TestStateKeepsItsStoredFormat(t *testing.T) {
 	d := frame.Delivery{
@@ -26,9 +29,8 @@ func TestStateKeepsItsStoredFormat(t *testing.T) {
 	if got := string(NewEntry(&d, past, "", 0).State); got != storedState {
 		t.Errorf("state = %q, want %q", got, storedState)
 	}
-	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x04sent\x05later")})
-	past.Publishes = []byte("sent")
-	if diff := cmp.Diff([]any{d, past}, []any{gotDelivery, gotPast}); diff != "" {
+	gotDelivery, gotPast := restore(&localretry.Entry{Attempts: 2, State: []byte(storedState + "\x00\x00\x05later")})
+	if diff := cmp.Diff([]any{d, past}, []any{gotDelivery, gotPast}, withPublishes); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -40,7 +42,7 @@ func FuzzState(f *testing.F) {
 		d, past := restore(&localretry.Entry{State: state})
 		e := NewEntry(&d, past, "", 0)
 		again, pastAgain := restore(&e)
-		if diff := cmp.Diff([]any{d, past}, []any{again, pastAgain}); diff != "" {
+		if diff := cmp.Diff([]any{d, past}, []any{again, pastAgain}, withPublishes); diff != "" {
 			t.Error(diff)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // sweepInterval is how often a replica releases claims whose replies it never got.

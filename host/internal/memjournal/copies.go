@@ -9,8 +9,8 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/stored"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Write implements [host.BatchJournal].
@@ -105,7 +105,7 @@ func (d *Database) copyStats(q queue) host.JournalStats {
 		switch {
 		case e.copied.Failures > 0:
 			s.Parked++
-		case e.copied.Copy.Subscription == "":
+		case stored.IsScheduled(&e.copied):
 			s.Scheduled++
 		default:
 			s.Waiting++

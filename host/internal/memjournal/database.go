@@ -26,6 +26,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Database holds what the replicas of one service share. It is safe for concurrent use.
@@ -38,8 +39,8 @@ type Database struct {
 
 	entries     []*entry // oldest first, like the other lists
 	letters     []localretry.DeadLetter
-	outbox      []shared.Outgoing
-	named       map[string]shared.Outgoing
+	outbox      []stored.Outgoing
+	named       map[string]stored.Outgoing
 	lockedNames map[string]*nameTx
 
 	replicas   []*shared.Replica
@@ -77,15 +78,15 @@ type Contents struct {
 	Copies       []host.JournalEntry
 	LocalRetries []localretry.Entry
 	DeadLetters  []dlq.Letter
-	Outbox       []shared.Outgoing
-	Named        []shared.Outgoing // in the order of their due times
+	Outbox       []stored.Outgoing
+	Named        []stored.Outgoing // in the order of their due times
 }
 
 // New returns an empty database.
 func New() *Database {
 	return &Database{
 		pauses:      make(map[core.Destination]shared.Pause),
-		named:       make(map[string]shared.Outgoing),
+		named:       make(map[string]stored.Outgoing),
 		lockedNames: make(map[string]*nameTx),
 		relays:      make(map[string]int64),
 		inbox:       make(map[string]time.Time),

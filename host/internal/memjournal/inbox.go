@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 var errTerminated = errors.New("the transaction was terminated")
@@ -93,6 +94,9 @@ func (d *Database) hasMark(mark string) bool { return time.Now().Before(d.inbox[
 // InboxLimit implements [shared.Store]. There is no limit.
 func (*Journal) InboxLimit() int { return 0 }
 
+// IsServer implements [shared.Store]. The database's address is [Address].
+func (*Journal) IsServer(text string) bool { return text == Address }
+
 // ClockLag implements shared.Clock.
 func (*Journal) ClockLag() time.Duration { return 0 }
 
@@ -133,11 +137,11 @@ func (t *inboxTx) Failed() bool {
 	return t.terminated
 }
 
-func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error {
+func (t *inboxTx) Commit(ctx context.Context, messages []stored.Outgoing) error {
 	defer t.Rollback() // a failed commit closes the connection
 	d := t.j.db
 	for i := range messages {
-		if m := &messages[i]; m.Out.ScheduleName() != "" {
+		if m := &messages[i]; m.Name != "" {
 			if err := t.Schedule(ctx, m); err != nil {
 				return unavailable(CallCommitInbox, err)
 			}
@@ -150,9 +154,9 @@ func (t *inboxTx) Commit(ctx context.Context, messages []shared.Outgoing) error 
 		t.storeMarks()
 		t.applyChanges()
 		for i := range messages {
-			if m := &messages[i]; m.Out.ScheduleName() == "" {
+			if m := &messages[i]; m.Name == "" {
 				d.addOutgoing(m)
-				t.j.writes.Report(m.Endpoint)
+				t.j.writes.Report(m.Copy.To.Endpoint)
 			}
 		}
 		for _, work := range t.work {

@@ -10,12 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/localretry"
 )
+
+// Address stands for the connection string of every [Database].
+const Address = "memory://journal"
 
 var errClosed = errors.New("the journal is closed")
 
@@ -45,14 +45,7 @@ const (
 	CallOther        Call = "other"
 )
 
-// Unshared is what a journal implements even if only one host can use it.
-type Unshared interface {
-	host.BatchJournal
-	dlq.Store
-	dlq.Counter
-	localretry.Store
-	schedule.Journal
-}
+var _ durable.Replicated = (*Journal)(nil)
 
 // Journal is one replica's connection to a [Database]. It is safe for concurrent use.
 type Journal struct {
@@ -95,7 +88,7 @@ func (d *Database) Open(name string, link Link) *Journal {
 
 // Alone returns j as the journal of a single host, like a SQLite file. It ends the claims of all
 // earlier hosts, which must have stopped, and sends no heartbeats. Call it right after Open.
-func (j *Journal) Alone() Unshared {
+func (j *Journal) Alone() durable.Single {
 	d := j.db
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -106,10 +99,13 @@ func (j *Journal) Alone() Unshared {
 		d.register(j)
 	}
 	j.view.Store(&shared.View{Lease: shared.Lease{Owner: d.replicas[0].ID}})
-	return struct{ Unshared }{j}
+	return struct{ durable.Single }{j}
 }
 
-// Shared implements [shared.Journal].
+// PostProblems implements [durable.Single]. It does nothing, because no tool can read this journal.
+func (*Journal) PostProblems([]byte) error { return nil }
+
+// Shared implements [durable.Replicated].
 func (j *Journal) Shared() shared.Store { return j }
 
 // Close hands this replica's claims to the others. Closing twice is harmless.

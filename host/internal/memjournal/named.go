@@ -12,12 +12,10 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Schedule implements [schedule.Journal].
+// Schedule implements [durable.Builtin].
 func (j *Journal) Schedule() schedule.Store { return namedStore{j} }
 
 // namedStore implements [schedule.Store].
@@ -44,38 +42,38 @@ func (s namedStore) NextDue(ctx context.Context, endpoints []string) (map[string
 	return query(ctx, s.j, CallReadNamed, func() map[string]time.Time {
 		next := make(map[string]time.Time)
 		for _, m := range s.j.db.named {
-			if slices.Contains(endpoints, m.Endpoint) {
-				next[m.Endpoint] = clock.Earliest(next[m.Endpoint], m.Due)
+			if slices.Contains(endpoints, m.Copy.To.Endpoint) {
+				next[m.Copy.To.Endpoint] = clock.Earliest(next[m.Copy.To.Endpoint], m.Due)
 			}
 		}
 		return next
 	})
 }
 
-func (s namedStore) Claim(ctx context.Context, c schedule.Claim) ([]schedule.Claimed, error) {
+func (s namedStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.j.db
 	taken, err := s.j.claimEntries(ctx, func(int64) (added []*entry) {
 		for _, m := range d.namedByDue() {
-			name := m.Out.ScheduleName()
-			if m.Endpoint != c.Endpoint || m.Due.After(c.Now) || d.lockedNames[name] != nil || len(added) == c.Messages || c.Bytes <= 0 {
+			name := m.Name
+			if m.Copy.To.Endpoint != c.Endpoint || m.Due.After(c.Now) || d.lockedNames[name] != nil || len(added) == c.Messages || c.Bytes <= 0 {
 				continue
 			}
 			delete(d.named, name)
-			e := d.insertCopy(s.j.name, &host.JournalEntry{Copy: stored.CopyOf(&m), Due: m.Due})
+			e := d.insertCopy(s.j.name, &host.JournalEntry{Copy: m.Copy, Due: m.Due})
 			e.lease = c.Now.Add(c.Lease)
 			added = append(added, e)
-			c.Bytes -= int64(m.Out.Message.Size())
+			c.Bytes -= int64(m.Copy.Message.Size())
 		}
 		return added
 	})
-	return stored.ClaimedOf(asCopies(taken)), err
+	return asCopies(taken), err
 }
 
 func (s namedStore) Count(ctx context.Context) (map[string]int, error) {
 	return query(ctx, s.j, CallReadNamed, func() map[string]int {
 		counts := make(map[string]int)
 		for _, m := range s.j.db.named {
-			counts[m.Endpoint]++
+			counts[m.Copy.To.Endpoint]++
 		}
 		return counts
 	})
@@ -85,7 +83,7 @@ func (s namedStore) Count(ctx context.Context) (map[string]int, error) {
 func (d *Database) changeNamed(c schedule.Change) bool {
 	if c.Message != nil {
 		d.named[c.Name] = *c.Message
-		d.report("", Named, c.Message.Out.Message)
+		d.report("", Named, c.Message.Copy.Message)
 		return false
 	}
 	_, found := d.named[c.Name]
@@ -93,9 +91,9 @@ func (d *Database) changeNamed(c schedule.Change) bool {
 	return found
 }
 
-func (d *Database) namedByDue() []shared.Outgoing {
-	return slices.SortedFunc(maps.Values(d.named), func(a, b shared.Outgoing) int {
-		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Out.ScheduleName(), b.Out.ScheduleName()))
+func (d *Database) namedByDue() []stored.Outgoing {
+	return slices.SortedFunc(maps.Values(d.named), func(a, b stored.Outgoing) int {
+		return cmp.Or(a.Due.Compare(b.Due), cmp.Compare(a.Name, b.Name))
 	})
 }
 
@@ -103,7 +101,7 @@ func (d *Database) namedByDue() []shared.Outgoing {
 func cloneChange(c schedule.Change) schedule.Change {
 	if c.Message != nil {
 		c.Message = new(cloneOutgoing(c.Message))
-		c.Message.Out.Schedule = &frame.Schedule{Name: c.Name, At: c.Message.Due}
+		c.Message.Name = c.Name
 	}
 	return c
 }

@@ -8,13 +8,13 @@ import (
 	"maps"
 
 	"github.com/longshore-go/longshore/host/internal/schedule"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 var errEnded = errors.New("the transaction has ended; use it before the handler, or the function passed to Transact, returns")
 
-// nameTx is the part of a transaction that changes named messages. It implements [schedule.Tx], and
-// locks each name until it ends. The database's lock guards its fields.
+// nameTx is the part of a transaction that changes named messages. It locks
+// each name until it ends. The database's lock guards its fields.
 type nameTx struct {
 	db       *Database
 	changes  []schedule.Change
@@ -24,8 +24,8 @@ type nameTx struct {
 
 func (d *Database) newNameTx() *nameTx { return &nameTx{db: d, ended: make(chan struct{})} }
 
-func (t *nameTx) Schedule(ctx context.Context, m *shared.Outgoing) error {
-	_, err := t.change(ctx, cloneChange(schedule.Change{Name: m.Out.ScheduleName(), Message: m}))
+func (t *nameTx) Schedule(ctx context.Context, m *stored.Outgoing) error {
+	_, err := t.change(ctx, cloneChange(schedule.Change{Name: m.Name, Message: m}))
 	return err
 }
 

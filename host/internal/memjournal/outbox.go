@@ -8,9 +8,8 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // UseKeyLanes implements [shared.Outbox]. It applies to the whole database.
@@ -22,14 +21,14 @@ func (j *Journal) UseKeyLanes() {
 
 // ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
 // lane gets its turn.
-func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]shared.Outgoing, more bool, err error) {
+func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]stored.Outgoing, more bool, err error) {
 	skipped := setOf(busy)
 	lanes, err = j.readLanes(ctx, endpoint, n, func(lane int64) bool { return !skipped[lane] })
 	return lanes, len(lanes) == n, err
 }
 
 // ReadOutboxLanes implements [shared.Outbox].
-func (j *Journal) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]shared.Outgoing, error) {
+func (j *Journal) ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error) {
 	return j.readLanes(ctx, endpoint, len(lanes), func(lane int64) bool { return slices.Contains(lanes, lane) })
 }
 
@@ -42,17 +41,17 @@ func setOf(lanes []int64) map[int64]bool {
 }
 
 // readLanes returns the first messages of up to n wanted lanes.
-func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted func(lane int64) bool) ([][]shared.Outgoing, error) {
-	return query(ctx, j, CallReadOutbox, func() (lanes [][]shared.Outgoing) {
+func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted func(lane int64) bool) ([][]stored.Outgoing, error) {
+	return query(ctx, j, CallReadOutbox, func() (lanes [][]stored.Outgoing) {
 		for i := range j.db.outbox {
 			o := &j.db.outbox[i]
-			if o.Endpoint != endpoint || !wanted(o.Lane) {
+			if o.Copy.To.Endpoint != endpoint || !wanted(o.Lane) {
 				continue
 			}
-			at := slices.IndexFunc(lanes, func(lane []shared.Outgoing) bool { return lane[0].Lane == o.Lane })
+			at := slices.IndexFunc(lanes, func(lane []stored.Outgoing) bool { return lane[0].Lane == o.Lane })
 			switch {
 			case at < 0 && len(lanes) < n:
-				lanes = append(lanes, []shared.Outgoing{cloneOutgoing(o)})
+				lanes = append(lanes, []stored.Outgoing{cloneOutgoing(o)})
 			case at >= 0 && len(lanes[at]) < shared.MaxLaneMessages:
 				lanes[at] = append(lanes[at], cloneOutgoing(o))
 			}
@@ -62,31 +61,26 @@ func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted 
 }
 
 // SettleOutbox implements [shared.Outbox].
-func (j *Journal) SettleOutbox(ctx context.Context, done []shared.Outgoing) error {
+func (j *Journal) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	d, owner := j.db, j.View().Lease.Owner
 	return j.transact(ctx, CallSettleOutbox, func() {
 		for i := range done {
 			o := &done[i]
-			if d.relays[o.Endpoint] == owner {
-				d.outbox = slices.DeleteFunc(d.outbox, func(other shared.Outgoing) bool { return other.ID == o.ID })
+			if d.relays[o.Copy.To.Endpoint] == owner {
+				d.outbox = slices.DeleteFunc(d.outbox, func(other stored.Outgoing) bool { return other.ID == o.ID })
 			}
-			if o.Due.IsZero() {
-				continue
+			if !o.Due.IsZero() {
+				d.insertCopy(j.name, new(o.Entry()))
 			}
-			e := host.JournalEntry{Copy: stored.CopyOf(o), Due: o.Due, Key: "outbox-" + stored.FormatID(o.ID), Reason: o.Reason}
-			if o.Reason != "" {
-				e.Failures = 1
-			}
-			d.insertCopy(j.name, &e)
 		}
 	})
 }
 
-func (d *Database) addOutgoing(o *shared.Outgoing) {
+func (d *Database) addOutgoing(o *stored.Outgoing) {
 	added := cloneOutgoing(o)
 	added.Token = rand.Text()
-	added.ID, added.Lane = d.newID(), shared.KeyLanes+int64(crc32.ChecksumIEEE([]byte(o.Out.Message.Name)))
-	if key := shared.KeyOf(&o.Out.Message); d.keyLanes && key != "" {
+	added.ID, added.Lane = d.newID(), shared.KeyLanes+int64(crc32.ChecksumIEEE([]byte(o.Copy.To.Name)))
+	if key := stored.KeyOf(&o.Copy.Message); d.keyLanes && key != "" {
 		added.Lane = int64(crc32.ChecksumIEEE([]byte(key)))
 	}
 	d.outbox = append(d.outbox, added)
@@ -114,14 +108,15 @@ func (d *Database) leaseRelays(owner int64, connected []string) (leased []string
 func (d *Database) countOutbox() map[string]int {
 	counts := make(map[string]int)
 	for i := range d.outbox {
-		counts[d.outbox[i].Endpoint]++
+		counts[d.outbox[i].Copy.To.Endpoint]++
 	}
 	return counts
 }
 
-func cloneOutgoing(o *shared.Outgoing) shared.Outgoing {
-	clone := stored.OutgoingOf(new(cloneCopy(new(stored.CopyOf(o)))))
-	clone.ID, clone.Lane, clone.Due, clone.Token = o.ID, o.Lane, o.Due, o.Token
+func cloneOutgoing(o *stored.Outgoing) stored.Outgoing {
+	clone := *o
+	clone.Copy = cloneCopy(&o.Copy)
+	clone.Copy.Message.Name = o.Copy.To.Name
 	return clone
 }
 

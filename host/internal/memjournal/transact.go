@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/host/internal/stored"
+	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // outboxTx is an application's transaction. The database's lock guards its fields.
 type outboxTx struct {
 	*nameTx
-	messages []shared.Outgoing
+	messages []stored.Outgoing
 }
+
+var _ durable.Tx = (*outboxTx)(nil)
 
 // Transact calls f, and commits its messages to the outbox if it returns nil.
 func (d *Database) Transact(f func(host.Tx) error) error {
@@ -40,7 +42,7 @@ func (d *Database) Enqueue(ctx context.Context, c host.Copy, delay time.Duration
 }
 
 func (t *outboxTx) Enqueue(_ context.Context, c host.Copy, delay time.Duration) error {
-	o := stored.OutgoingOf(new(cloneCopy(&c))) // the publisher reuses its buffers
+	o := cloneOutgoing(&stored.Outgoing{Copy: c}) // the publisher reuses its buffers
 	if delay > 0 {
 		o.Due = time.Now().Add(delay)
 	}
@@ -52,3 +54,6 @@ func (t *outboxTx) Enqueue(_ context.Context, c host.Copy, delay time.Duration) 
 	t.messages = append(t.messages, o)
 	return nil
 }
+
+// ClockLag implements [shared.Clock].
+func (*outboxTx) ClockLag() time.Duration { return 0 }

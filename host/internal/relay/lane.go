@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/errtext"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // parkDelay is when a parked message is tried again.
@@ -25,14 +26,14 @@ type lane struct {
 	silent map[string]bool // see pump.silent
 
 	mu      sync.Mutex
-	done    []shared.Outgoing
-	blocked *shared.Outgoing // see result
+	done    []stored.Outgoing
+	blocked *stored.Outgoing // see result
 	outage  publish.Outcome
 }
 
-func (l *lane) publish(messages []shared.Outgoing) result {
-	l.done = make([]shared.Outgoing, 0, len(messages))
-	pending := make([]*shared.Outgoing, len(messages))
+func (l *lane) publish(messages []stored.Outgoing) result {
+	l.done = make([]stored.Outgoing, 0, len(messages))
+	pending := make([]*stored.Outgoing, len(messages))
 	dedups := l.p.Caps.Dedups
 	for i := range messages {
 		m := &messages[i]
@@ -42,7 +43,7 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 			m.Token = ""
 		}
 		if l.p.Caps.Headers == core.HeadersNone {
-			m.Out.Message.Headers = m.Out.Message.Headers.Without(core.IDHeader)
+			m.Copy.Message.Headers = m.Copy.Message.Headers.Without(core.IDHeader)
 		}
 		pending[i] = m
 	}
@@ -61,24 +62,24 @@ func (l *lane) publish(messages []shared.Outgoing) result {
 
 // isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
 // than the ones known here.
-func isLargeRead(messages []shared.Outgoing) bool {
+func isLargeRead(messages []stored.Outgoing) bool {
 	size := 0
 	for i := range messages {
-		size += messages[i].Out.Message.Size()
+		size += messages[i].Copy.Message.Size()
 	}
 	return len(messages) >= shared.MaxLaneMessages || size >= shared.MaxLaneBytes/2
 }
 
 // isDelayed reports whether the journal must keep m until it is due. It still leaves the outbox only
 // in its turn, or it could overtake a message that waits for an outage to end.
-func isDelayed(m *shared.Outgoing) bool { return m.Due.After(time.Now()) }
+func isDelayed(m *stored.Outgoing) bool { return m.Due.After(time.Now()) }
 
 // stopsLane reports whether a message that was not published stays in the outbox, with the later
 // ones behind it. Window.Blame decides what is an outage.
 func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
 
 // publishSerially has one message in flight.
-func (l *lane) publishSerially(messages []*shared.Outgoing) {
+func (l *lane) publishSerially(messages []*stored.Outgoing) {
 	for _, m := range messages {
 		if isDelayed(m) {
 			l.finish(m, m.Due)
@@ -97,11 +98,11 @@ func (l *lane) publishSerially(messages []*shared.Outgoing) {
 }
 
 // publishByKey has one message of each key in flight.
-func (l *lane) publishByKey(messages []*shared.Outgoing) {
-	byKey := make(map[string][]*shared.Outgoing, len(messages))
+func (l *lane) publishByKey(messages []*stored.Outgoing) {
+	byKey := make(map[string][]*stored.Outgoing, len(messages))
 	keys := make(chan string, len(messages))
 	for _, m := range messages {
-		key := shared.KeyOf(&m.Out.Message)
+		key := stored.KeyOf(&m.Copy.Message)
 		if byKey[key] == nil {
 			keys <- key
 		}
@@ -121,8 +122,8 @@ func (l *lane) publishByKey(messages []*shared.Outgoing) {
 
 // publishChains has one chain in flight. A refusal within a chain may be another message's fault,
 // so the refused messages are then tried one at a time.
-func (l *lane) publishChains(messages []*shared.Outgoing) {
-	var refused []*shared.Outgoing
+func (l *lane) publishChains(messages []*stored.Outgoing) {
+	var refused []*stored.Outgoing
 	for len(messages) > 0 && len(refused) == 0 {
 		if m := messages[0]; isDelayed(m) {
 			l.finish(m, m.Due)
@@ -148,25 +149,25 @@ func (l *lane) publishChains(messages []*shared.Outgoing) {
 }
 
 // nextChain returns the first messages that are due, have one destination and fit in the lane's width.
-func (l *lane) nextChain(messages []*shared.Outgoing) []*shared.Outgoing {
+func (l *lane) nextChain(messages []*stored.Outgoing) []*stored.Outgoing {
 	for i, m := range messages {
-		if i == l.width || isDelayed(m) || m.Out.Message.Name != messages[0].Out.Message.Name {
+		if i == l.width || isDelayed(m) || m.Copy.To.Name != messages[0].Copy.To.Name {
 			return messages[:i]
 		}
 	}
 	return messages
 }
 
-func (l *lane) park(m *shared.Outgoing, cause *core.Fault) {
+func (l *lane) park(m *stored.Outgoing, cause *core.Fault) {
 	m.Reason = errtext.Fault(cause)
 	l.finish(m, time.Now().Add(parkDelay))
-	to := core.Destination{Endpoint: l.p.Name, Name: m.Out.Message.Name}
+	to := core.Destination{Endpoint: l.p.Name, Name: m.Copy.To.Name}
 	l.p.r.parks.Warn("outbox message could not be published",
-		"message_id", m.Out.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
+		"message_id", m.Copy.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
 }
 
 // finish lets m leave the outbox. Unless due is zero, the journal publishes it at that time.
-func (l *lane) finish(m *shared.Outgoing, due time.Time) {
+func (l *lane) finish(m *stored.Outgoing, due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	m.Due = due
@@ -174,7 +175,7 @@ func (l *lane) finish(m *shared.Outgoing, due time.Time) {
 }
 
 // stop notes why m stays in the outbox.
-func (l *lane) stop(m *shared.Outgoing, o publish.Outcome) {
+func (l *lane) stop(m *stored.Outgoing, o publish.Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if o.Outage && (l.blocked == nil || m.ID < l.blocked.ID) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -68,8 +68,8 @@ type pump struct {
 type result struct {
 	lane    int64
 	tenure  tenure
-	done    []shared.Outgoing
-	blocked *shared.Outgoing // the oldest message that an outage has stopped, or nil
+	done    []stored.Outgoing
+	blocked *stored.Outgoing // the oldest message that an outage has stopped, or nil
 	outage  publish.Outcome  // of that message
 	backlog bool             // the lane probably has more messages
 }
@@ -174,7 +174,7 @@ func (p *pump) round() (time.Duration, error) {
 // record deletes the messages that the finished lanes have published. It keeps those of an earlier
 // tenure: another relay may have repeated only the first of them, so the rest must follow again.
 func (p *pump) record(ctx context.Context) error {
-	var done []shared.Outgoing
+	var done []stored.Outgoing
 	for _, r := range p.finished {
 		if r.tenure == p.role.tenure() {
 			done = append(done, r.done...)
@@ -238,7 +238,7 @@ func (p *pump) findLanes(ctx context.Context) error {
 	return err
 }
 
-func (p *pump) start(lanes [][]shared.Outgoing) {
+func (p *pump) start(lanes [][]stored.Outgoing) {
 	for _, messages := range lanes {
 		p.busy[messages[0].Lane] = struct{}{}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/internal/outboxid"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // maxResting bounds the memory of the lanes that wait for their destination, at about 1 KB each.
@@ -50,7 +50,7 @@ func (rs *rests) note(tried result) {
 	if tried.blocked == nil {
 		return
 	}
-	m, r := &tried.blocked.Out.Message, rs.lanes[tried.lane]
+	m, r := &tried.blocked.Copy.Message, rs.lanes[tried.lane]
 	if r != nil && r.name != m.Name { // an operator has moved or removed a key's message
 		rs.end(r.lane, false)
 		r = nil
@@ -64,7 +64,7 @@ func (rs *rests) note(tried result) {
 		rs.lanes[r.lane] = r
 	}
 	if tried.outage.Blame == publish.BlameDestination {
-		r.waiter.ReportOutbox(publish.Head{OutboxID: outboxid.Format(tried.blocked.ID), MessageID: m.ID(), Fault: tried.outage.Fault})
+		r.waiter.ReportOutbox(publish.Head{OutboxID: stored.OutboxID(tried.blocked.ID), MessageID: m.ID(), Fault: tried.outage.Fault})
 	}
 	r.waiter.Retry(r.delays.Next())
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // errSilent is why a key waits without a try.
@@ -17,9 +18,9 @@ var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "
 
 // send publishes one message, or several as a chain, and returns their outcomes. It tries until an
 // outage or the publish timeout, or until the lane's term ends.
-func (l *lane) send(messages ...*shared.Outgoing) []publish.Outcome {
+func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 	p := l.p
-	if shared.IsKeyLane(l.id) && l.silent[messages[0].Out.Message.Name] {
+	if shared.IsKeyLane(l.id) && l.silent[messages[0].Copy.To.Name] {
 		return []publish.Outcome{{Result: core.ResultTransient, Outage: true, Blame: publish.BlameDestination, Fault: errSilent}}
 	}
 	f := &flight{messages: messages, tasks: make([]*publish.Task, len(messages)), began: time.Now()}
@@ -28,14 +29,14 @@ func (l *lane) send(messages ...*shared.Outgoing) []publish.Outcome {
 	chain := p.chains.Add(1)
 	for i, m := range messages {
 		t := &publish.Task{
-			Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: m.Out,
+			Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: stored.FrameOf(&m.Copy),
 			ResendUnknown: true, LeaveOutages: true, Deadline: f.began.Add(p.r.PublishTimeout),
 			Done: func(o publish.Outcome) {
 				outcomes[i] = o
 				ended <- struct{}{}
 			},
 		}
-		t.Message.DedupID = cmp.Or(m.Out.DedupID, m.Token)
+		t.Message.DedupID = cmp.Or(m.Copy.DedupID, m.Token)
 		if len(messages) > 1 {
 			t.Message.Chain, t.Message.ChainIndex = chain, uint64(i)
 		}

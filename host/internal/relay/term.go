@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // overdueAfter is how long a receipt may take before its destination counts as not answering.
@@ -29,7 +30,7 @@ type term struct {
 
 // flight is one message or chain that is being published.
 type flight struct {
-	messages []*shared.Outgoing
+	messages []*stored.Outgoing
 	tasks    []*publish.Task
 	began    time.Time
 }
@@ -93,7 +94,7 @@ func (t *term) overdueKeys() (lanes map[int64]bool, destinations map[string]bool
 	defer t.mu.Unlock()
 	for f := range t.flights {
 		if m := f.messages[0]; shared.IsKeyLane(m.Lane) && time.Since(f.began) >= overdueAfter {
-			lanes[m.Lane], destinations[m.Out.Message.Name] = true, true
+			lanes[m.Lane], destinations[m.Copy.To.Name] = true, true
 		}
 	}
 	return lanes, destinations

@@ -12,14 +12,12 @@ import (
 	"errors"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // ErrLocked means that a write has changed nothing, because a transaction has locked one of its names.
 var ErrLocked = errors.New("an open transaction has scheduled or cancelled the same name: end that transaction, or use it for this call")
-
-// Journal is implemented by a host.BatchJournal that keeps named messages.
-type Journal interface{ Schedule() Store }
 
 // Store is a journal's named messages. It is safe for concurrent use.
 type Store interface {
@@ -29,37 +27,13 @@ type Store interface {
 	// NextDue returns the earliest due time of each of the endpoints that has messages.
 	NextDue(ctx context.Context, endpoints []string) (map[string]time.Time, error)
 	// Claim durably turns due messages into leased copies, earliest first. It skips locked ones.
-	Claim(ctx context.Context, c Claim) ([]Claimed, error)
+	Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error)
 	// Count returns the number of messages for each endpoint. It may read them all.
 	Count(ctx context.Context) (map[string]int, error)
-}
-
-// Tx is implemented by a host.Tx that can change named messages. Each call locks its name until
-// the transaction ends.
-type Tx interface {
-	// Schedule stores a message under its name, in place of any other.
-	Schedule(ctx context.Context, m *shared.Outgoing) error
-	// CancelScheduled deletes a message, and reports whether there was one.
-	CancelScheduled(ctx context.Context, name string) (bool, error)
 }
 
 // Change stores a message under a name, in place of any other.
 type Change struct {
 	Name    string
-	Message *shared.Outgoing // nil to cancel
-}
-
-// Claim mirrors host.JournalClaim.
-type Claim struct {
-	Endpoint string
-	Now      time.Time
-	Lease    time.Duration
-	Messages int
-	Bytes    int64
-}
-
-// Claimed is a message that has become a copy.
-type Claimed struct {
-	CopyID string
-	shared.Outgoing
+	Message *stored.Outgoing // nil to cancel
 }

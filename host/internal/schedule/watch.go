@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // pollInterval bounds how long a message from another process goes unnoticed. It is short enough
@@ -112,7 +113,7 @@ func (w *Watch) Stuck() (due time.Time) {
 
 // Claim takes an endpoint's due messages. The endpoint is not in Due again before the next poll,
 // which follows at once if there were any.
-func (w *Watch) Claim(ctx context.Context, c Claim) (claimed []Claimed, err error) {
+func (w *Watch) Claim(ctx context.Context, c journaltype.JournalClaim) (claimed []journaltype.JournalEntry, err error) {
 	w.mu.Lock()
 	due := w.due[c.Endpoint]
 	delete(w.due, c.Endpoint)

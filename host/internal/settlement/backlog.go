@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
@@ -36,7 +37,7 @@ const (
 type backlogs struct {
 	e    *Executor
 	all  map[core.Destination]*backlog // the name is empty for an endpoint that is down
-	full string                        // why the subscription does not read, or ""
+	full stall.Blockage                // why the subscription does not read
 }
 
 type backlog struct {
@@ -64,8 +65,8 @@ func (e *Executor) Backlogs() (all []Backlog) {
 	return all
 }
 
-// BacklogFull returns why the subscription must not read, or "". The caller holds the lock.
-func (e *Executor) BacklogFull() string { return e.backlogs.full }
+// BacklogFull returns why the subscription must not read, if it must not. The caller holds the lock.
+func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
 // add counts a message that is about to be stored, and returns when it is due. returning means that
 // it comes from the journal. The caller does not hold the lock.
@@ -125,19 +126,19 @@ func (bs *backlogs) review() {
 
 // checkLimit stops or resumes reading. A source that drops its overflow is read in any case.
 func (bs *backlogs) checkLimit() {
-	e, was := bs.e, bs.full
-	bs.full = ""
+	e, was := bs.e, bs.full.Reason
+	bs.full = stall.Blockage{}
 	for to, b := range bs.all {
 		if !e.o.DropsOverflow && bs.size(b) >= MaxBacklog {
-			bs.full = fmt.Sprintf("reading has stopped, because %d messages wait in the journal for %s; "+
-				"fix the destination, or remove them with longshore retries cancel", MaxBacklog, cmp.Or(to.Name, "endpoint "+to.Endpoint))
+			bs.full.Reason = fmt.Sprintf("reading has stopped, because %d messages wait in the journal for %s", MaxBacklog, cmp.Or(to.Name, "endpoint "+to.Endpoint))
+			bs.full.Fix = "fix the destination, or remove them with longshore retries cancel"
 		}
 	}
-	switch reason := bs.full; {
-	case was == "" && reason != "":
-		e.Lock.After(func() { lograte.Log(e.Sender.Log, slog.LevelWarn, core.LogFull, reason) })
+	switch full := bs.full; {
+	case was == "" && full.Reason != "":
+		e.Lock.After(func() { lograte.Log(e.Sender.Log, slog.LevelWarn, core.LogFull, full.String()) })
 		e.Dispatcher.UpdateCredit()
-	case was != "" && reason == "":
+	case was != "" && full.Reason == "":
 		e.Lock.After(func() {
 			lograte.Log(e.Sender.Log, slog.LevelInfo, core.LogFull, "reading resumes, because the journal has room again")
 		})

@@ -15,8 +15,9 @@ import (
 // callLog counts the handler calls that did not end in an ack. The tally has the acks, so a
 // success costs nothing here.
 type callLog struct {
-	mu    sync.Mutex
-	calls diagnosis.Calls
+	mu      sync.Mutex
+	calls   diagnosis.Calls
+	attempt uint64 // of the latest failure
 }
 
 // Calls returns the totals of the handler calls. Snoozes and waits for an outage do not count. The
@@ -40,6 +41,10 @@ func (p planner) noteCall() {
 	if result.Err != nil {
 		text = strings.Clone(errtext.Truncate(result.Err.Error(), errtext.Long)) // it may point into the frame
 	}
+	var id string
+	if failed {
+		id = strings.Clone(errtext.OneLine(p.Delivery.ID(), errtext.Short))
+	}
 	place := p.retryPlace()
 	log.mu.Lock()
 	defer log.mu.Unlock()
@@ -48,7 +53,11 @@ func (p planner) noteCall() {
 		return
 	}
 	log.calls.Failed++
-	log.calls.Error = text
+	// Messages with equal contents can have one ID, but each of them has its own first attempt.
+	if number := p.Delivery.Number; id != log.calls.MessageID || number != 0 && number <= log.attempt {
+		log.calls.Changes++
+	}
+	log.calls.Error, log.calls.MessageID, log.attempt = text, id, p.Delivery.Number
 	if place == "" {
 		return
 	}

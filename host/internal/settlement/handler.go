@@ -115,6 +115,16 @@ type Publish struct {
 	Schedule     *frame.Schedule // package host takes out the messages with a name, and stores them itself
 }
 
+// Frame returns the message to send. carry is that of the delivery.
+func (p *Publish) Frame(carry []byte) frame.Outgoing {
+	out := frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter, Schedule: p.Schedule}
+	out.Message.Name = p.To.Name
+	if p.WithCarry {
+		out.Carry = carry
+	}
+	return out
+}
+
 // Finished describes a delivery whose settlement is over.
 type Finished struct {
 	// Delivery has a Message, Scope, Identity and Position only if Options.Keep asked for

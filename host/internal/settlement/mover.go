@@ -10,6 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/stream"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -51,7 +53,11 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 	if !s.stored() {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
-	past.Publishes = encodePublishes(unsent)
+	outgoing := make([]stored.Outgoing, len(unsent))
+	for i := range unsent {
+		outgoing[i] = stored.NewOutgoing(unsent[i].To.Endpoint, new(unsent[i].Frame(s.item.Delivery().Carry)))
+	}
+	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	if cause.blame == fate.BlameDependency {
 		return past
@@ -63,6 +69,29 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 		past.History = AppendAttempt(past.History, note)
 	}
 	return past
+}
+
+// storedResult returns what is left to do for a delivery that comes from the journal after its
+// handler has succeeded. If that fails, the next attempt runs the handler.
+func storedResult(item *stream.Item) HandlerResult {
+	outgoing, err := item.Past.Publishes.Decode(item.Delivery().Carry)
+	if err != nil {
+		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
+	}
+	// The destination's delay limit is not stored. With a limit of zero, the journal provides any delay.
+	noDelays := new(core.Publishing)
+	publishes := make([]Publish, len(outgoing))
+	for i := range outgoing {
+		c, due := &outgoing[i].Copy, outgoing[i].Due
+		publishes[i] = Publish{
+			To: c.To, Caps: noDelays, Message: c.Message, Purpose: uint8(c.Purpose), WithCarry: len(c.Carry) > 0, Fixed: true,
+			Options: c.Options, DedupID: c.DedupID, DeliverAfter: max(time.Until(due), 0),
+		}
+		if !due.IsZero() {
+			publishes[i].Schedule = &frame.Schedule{At: due}
+		}
+	}
+	return HandlerResult{Outcome: plainAck, Publishes: publishes}
 }
 
 // NearDeliveryLimit reports whether a delivery that has to wait must go back to its queue, before

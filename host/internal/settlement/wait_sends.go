@@ -111,11 +111,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	one.Kind, one.Receiver, one.Token, one.to = publish.KindHandler, d, uint64(i), p.To
 	one.Waits, one.ResendUnknown = true, !d.assumesSent()
 	one.Fixed = p.Fixed && d.inOutage.Action.Waits()
-	one.Out = frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter, Schedule: p.Schedule}
-	one.Out.Message.Name, one.Caps = p.To.Name, p.Caps
-	if p.WithCarry {
-		one.Out.Carry = d.s.item.Delivery().Carry
-	}
+	one.Out, one.Caps = p.Frame(d.s.item.Delivery().Carry), p.Caps
 	if p.LacksSchema {
 		d.s.e.log.droppedSchema(&d.s.Delivery, p.To)
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // ErrUnavailable marks a failure of the database or the connection, which says nothing about a
@@ -33,9 +33,6 @@ var ErrLocked = errors.New("the message's inbox row has been locked")
 // serialization failure or a deadlock. It may succeed if it runs again.
 var ErrConflict = errors.New("the inbox transaction conflicted with another")
 
-// Journal is implemented by a host.Journal that replicas share.
-type Journal interface{ Shared() Store }
-
 // Store is the part of a shared journal that a single host does not need.
 type Store interface {
 	Membership
@@ -48,6 +45,8 @@ type Store interface {
 	// It only reads the mark lookUp, which may be nil, and may do so before that wait.
 	// All errors match ErrUnavailable.
 	BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts InboxOptions) (InboxTx, error)
+	// IsServer reports whether text is a connection string for the journal's database server.
+	IsServer(text string) bool
 	// InboxLimit returns how many inbox transactions can be open at once, or 0 if that is unknown.
 	InboxLimit() int
 }
@@ -165,12 +164,12 @@ type Outbox interface {
 	UseKeyLanes()
 	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
 	// may have missed others. Successive calls take the lanes in turn.
-	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]Outgoing, more bool, err error)
+	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]stored.Outgoing, more bool, err error)
 	// ReadOutboxLanes returns the first messages of the given lanes, except those that are empty.
-	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]Outgoing, error)
+	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error)
 	// SettleOutbox deletes messages. Those with a Due time become ordinary copies. It deletes
 	// nothing unless the replica is their relay, because the next one must repeat all or none.
-	SettleOutbox(ctx context.Context, done []Outgoing) error
+	SettleOutbox(ctx context.Context, done []stored.Outgoing) error
 }
 
 // KeyLanes is the number of lanes for keys, which are the lowest ones. The lane of a destination is a
@@ -179,22 +178,6 @@ const KeyLanes = 1 << 40
 
 // IsKeyLane reports whether a lane has the messages of a key, for any destinations.
 func IsKeyLane(lane int64) bool { return lane < KeyLanes }
-
-// KeyOf returns the key of an outbox message, or "".
-func KeyOf(m *core.Message) string { return m.Headers.Value("partition-key") }
-
-// Outgoing is a message in the outbox.
-type Outgoing struct {
-	ID, Lane int64 // assigned by the store
-	Server   int64 // identifies the start of the database server that it was read from
-	Endpoint string
-	Out      frame.Outgoing
-	Due      time.Time // zero unless it is delayed or parked
-	Reason   string    // why it is parked
-	// Token is a random deduplication ID that the store assigns. Message IDs and row numbers would not
-	// do, because they can repeat. It is empty in the rows of earlier releases.
-	Token string
-}
 
 // InboxOptions are the settings of a subscription's inbox transactions.
 type InboxOptions struct {
@@ -214,10 +197,10 @@ type InboxTx interface {
 	// Failed reports, after the handler has returned, whether the transaction is known to refuse
 	// further statements.
 	Failed() bool
-	// CancelScheduled implements part of schedule.Tx.
+	// CancelScheduled deletes a named message, and reports whether there was one.
 	CancelScheduled(ctx context.Context, name string) (bool, error)
 	// Commit adds messages to the outbox, schedules those that have a name, and commits.
-	Commit(ctx context.Context, messages []Outgoing) error
+	Commit(ctx context.Context, messages []stored.Outgoing) error
 	// Abort rolls back after a handler has failed. If the transaction had already ended, had met
 	// a conflict or was misused, it returns the reason.
 	Abort() error

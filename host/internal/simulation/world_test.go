@@ -334,10 +334,10 @@ func (w *world) remains() (events []history.Event) {
 		add(e.Message.Payload, "as a local retry")
 	}
 	for _, o := range contents.Outbox {
-		add(o.Out.Message.Payload, "in the outbox")
+		add(o.Copy.Message.Payload, "in the outbox")
 	}
 	for _, o := range contents.Named {
-		add(o.Out.Message.Payload, "under its name")
+		add(o.Copy.Message.Payload, "under its name")
 	}
 	// Without acks, only a host knows of its messages in flight.
 	if w.source().Ack == core.AckNone {

@@ -56,7 +56,7 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	w = Wait{For: Broker, Progress: in.moves}
 	switch {
 	case r.Withheld != "": // redeliveries are no progress
-		w.Check, w.Reason, w.Progress = "withheld", r.Withheld, nil
+		w.Check, w.Reason, w.Err, w.Progress = "withheld", "new messages are held back", Reported(r.Withheld), nil
 	case r.Busy:
 		return w, false
 	case in.blocked():
@@ -71,13 +71,13 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	return w, true
 }
 
-// Blocked returns why reading has stopped behind an unsettled message for a minute, or "". That is
-// no stall while the message is in a handler or waits for a retry.
-func (in *Intake) Blocked() string {
+// Blocked reports that reading has stopped behind an unsettled message for a minute. That is no
+// stall while the message is in a handler or waits for a retry.
+func (in *Intake) Blocked() Blockage {
 	if in.quiet < Samples || !in.blocked() {
-		return ""
+		return Blockage{}
 	}
-	return in.blockedReason()
+	return Blockage{Reason: in.blockedReason()}
 }
 
 func (in *Intake) note(r Reading) {

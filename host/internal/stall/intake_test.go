@@ -62,7 +62,7 @@ func TestIntakeStallsOnlyIfTheMessagesAreForThisReplica(t *testing.T) {
 				}
 				tracker.Update(waits)
 				for _, s := range tracker.Stalls() {
-					got = s.Reason
+					got = s.Text()
 				}
 			}
 			if !strings.Contains(got, c.want) || c.want == "" && got != "" {

@@ -10,6 +10,7 @@ package stall
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -53,17 +54,32 @@ type Wait struct {
 	// Progress is a comparable value that changes when the work moves.
 	Progress any
 	For      string
-	Reason   string
+	Reason   string // describes the work in our own words, so it quotes no message
+	Err      error  // the latest, if there is one
 }
 
-// Stall converts to host.Stall, which documents it.
+// Stall is a Wait that has not moved for After.
 type Stall struct {
-	WaitsFor     string
-	Endpoint     string
-	Subscription string
-	Destination  string
-	Reason       string
-	Since        time.Time
+	Wait
+	Since time.Time
+}
+
+// Text returns the reason with the latest error, on one line.
+func (s *Stall) Text() string {
+	if s.Err == nil {
+		return errtext.OneLine(s.Reason, errtext.Long)
+	}
+	return errtext.OneLine(s.Reason+": "+s.Err.Error(), errtext.Long)
+}
+
+// Blockage is why a subscription takes no more messages. It is zero if there is none.
+type Blockage struct{ Reason, Fix string }
+
+func (b Blockage) String() string {
+	if b.Fix == "" {
+		return b.Reason
+	}
+	return b.Reason + "; " + b.Fix
 }
 
 // Tracker finds the stalls in a series of samples, and logs when each begins and ends.
@@ -121,7 +137,7 @@ func (t *Tracker) prolong(stalled map[Place]Stall, waits []Wait, streaks map[che
 	for _, w := range waits {
 		earlier, wasStalled := t.stalled[w.Place]
 		_, reported := stalled[w.Place]
-		if wasStalled && !reported && earlier.WaitsFor == w.For && streaks[check{w.Place, w.Check}].samples > 0 {
+		if wasStalled && !reported && earlier.For == w.For && streaks[check{w.Place, w.Check}].samples > 0 {
 			stalled[w.Place] = t.describe(&w, earlier.Since)
 		}
 	}
@@ -150,10 +166,9 @@ func (t *Tracker) describe(w *Wait, since time.Time) Stall {
 	if earlier, ok := t.stalled[w.Place]; ok {
 		since = earlier.Since
 	}
-	return Stall{
-		WaitsFor: w.For, Endpoint: w.Endpoint, Subscription: w.Subscription, Destination: Name(w.Destination),
-		Reason: errtext.OneLine(w.Reason, errtext.Long), Since: since,
-	}
+	s := Stall{*w, since}
+	s.Destination = Name(w.Destination)
+	return s
 }
 
 // replace publishes the new stalls, and then logs the changes.
@@ -177,7 +192,7 @@ func (t *Tracker) replace(stalled map[Place]Stall) {
 		t.log(slog.LevelInfo, "stall has ended", &s)
 	}
 	for _, s := range begun {
-		t.log(slog.LevelWarn, "work is stalled", &s, "reason", s.Reason)
+		t.log(slog.LevelWarn, "work is stalled", &s, "reason", s.Text())
 	}
 }
 
@@ -187,7 +202,7 @@ func compare(a, b Stall) int {
 }
 
 func (t *Tracker) log(level slog.Level, text string, s *Stall, more ...any) {
-	attrs := []any{"waits_for", s.WaitsFor}
+	attrs := []any{"waits_for", s.For}
 	add := func(key, value string) {
 		if value != "" {
 			attrs = append(attrs, key, value)
@@ -211,10 +226,10 @@ func Messages(n int) string {
 	return fmt.Sprintf("%d messages wait", n)
 }
 
-// Because adds an error to a reason, unless the error is nil.
-func Because(reason string, err error) string {
-	if err == nil {
-		return reason
+// Reported returns the error that a plugin has reported as text, or nil if that is empty.
+func Reported(text string) error {
+	if text == "" {
+		return nil
 	}
-	return reason + ": " + err.Error()
+	return errors.New(text)
 }

@@ -23,7 +23,7 @@ func TestReportsAreBounded(t *testing.T) {
 		tracker.Update(waits)
 	}
 	got := tracker.Stalls()
-	if text := got[0].Destination + got[0].Reason; len(got) != 100 || len(text) > 2000 || strings.Contains(text, "\n") {
+	if text := got[0].Destination + got[0].Text(); len(got) != 100 || len(text) > 2000 || strings.Contains(text, "\n") {
 		t.Errorf("got %d stalls such as %+v, want 100 with short lines", len(got), got[0])
 	}
 }

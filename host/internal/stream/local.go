@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -47,15 +48,15 @@ type Past struct {
 	FirstFailure time.Time // zero unless there is a time limit
 	Span         string    // the traceparent of the last attempt
 	History      []dlq.Attempt
-	// Publishes, if set, means that the handler has succeeded. Only these messages are left to send.
-	Publishes []byte
+	// Publishes, unless empty, means that the handler has succeeded. Only these messages are left to send.
+	Publishes stored.Publishes
 	// Due, if set, replaces the delay of the journal entry that is about to be written. Entries with
 	// the same Due keep their order.
 	Due time.Time
 }
 
 // Handled reports whether the delivery comes from the journal after its handler has succeeded.
-func (i *Item) Handled() bool { return i.Past != nil && len(i.Past.Publishes) > 0 }
+func (i *Item) Handled() bool { return i.Past != nil && !i.Past.Publishes.Empty() }
 
 // Line links local retries of one ordering key that were injected together.
 type Line struct {

@@ -11,12 +11,15 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
 // DelaysFull says that a plugin accepts no more delayed requeues, and so returns no credit.
-const DelaysFull = "the plugin's queue of delayed retries is full, so new messages wait until retries fall due; " +
-	"add a journal and set retry: local (LocalRetries in Go)"
+var DelaysFull = stall.Blockage{
+	Reason: "the plugin's queue of delayed retries is full, so new messages wait until retries fall due",
+	Fix:    "add a journal and set retry: local (LocalRetries in Go)",
+}
 
 // redeliveryTimeout is how long after its delay a requeued message is still expected.
 const redeliveryTimeout = 5 * time.Second
@@ -102,7 +105,7 @@ func (c *conn) onRequeuesPassed() {
 	}
 	if len(q.overflow) > 0 && time.Since(s.fullLogged) >= time.Minute {
 		s.fullLogged = time.Now()
-		c.mu.After(func() { lograte.Log(s.o.Log, slog.LevelWarn, core.LogFull, DelaysFull) })
+		c.mu.After(func() { lograte.Log(s.o.Log, slog.LevelWarn, core.LogFull, DelaysFull.String()) })
 	}
 }
 

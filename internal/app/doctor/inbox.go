@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/inboxsize"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 )
 
 // checkInbox reports the size at which the inbox will stop growing. retentions is a set.
-func (r *Report) checkInbox(ctx context.Context, m inboxsize.Meter, retentions map[time.Duration]bool) error {
+func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, retentions map[time.Duration]bool) error {
 	if len(retentions) == 0 {
 		return nil
 	}

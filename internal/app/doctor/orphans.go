@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // configuredNames is the endpoints and subscriptions of a service. If its configuration is so broken
@@ -67,7 +67,7 @@ func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names co
 
 // checkOutbox reports outbox messages that no service will publish. Those of an unknown service are
 // no risk for this one, because they may belong to another that is not yet deployed.
-func (r *Report) checkOutbox(ctx context.Context, j outboxadmin.Admin, names configuredNames) error {
+func (r *Report) checkOutbox(ctx context.Context, j operator.Outbox, names configuredNames) error {
 	backlogs, err := j.OutboxBacklogs(ctx)
 	for _, b := range backlogs {
 		switch {

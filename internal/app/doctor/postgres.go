@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/inboxsize"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
@@ -30,15 +29,16 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 		r.Add("journal", "", err)
 		return
 	}
+	admin := operator.Of(j.Admin()).Replicated
 	replicas, warnings, err := j.Check(ctx)
 	if err == nil {
-		err = r.checkOrphans(ctx, j.Admin(), names)
+		err = r.checkOrphans(ctx, admin, names)
 	}
 	if err == nil {
-		err = r.checkOutbox(ctx, j.Admin().(outboxadmin.Admin), names)
+		err = r.checkOutbox(ctx, admin, names)
 	}
 	if err == nil {
-		err = r.checkInbox(ctx, j.Admin().(inboxsize.Meter), retentions)
+		err = r.checkInbox(ctx, admin, retentions)
 	}
 	err = errors.Join(err, j.Close())
 	r.Add("journal", "service "+c.Service+" in PostgreSQL", err)

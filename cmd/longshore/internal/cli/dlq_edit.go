@@ -56,7 +56,7 @@ frame is kept, unless the new payload has its own or you add --raw.`,
 			if err := a.applyEdit(cmd, e, &l.Message); err != nil {
 				return err
 			}
-			if err := s.EditDeadLetter(cmd.Context(), id, l.Message.Headers, l.Message.Payload); err != nil {
+			if err := s.Editor.EditDeadLetter(cmd.Context(), id, l.Message.Headers, l.Message.Payload); err != nil {
 				return usageIfInvalid(err)
 			}
 			schema := l.Message.Headers.Value(core.SchemaHeader)

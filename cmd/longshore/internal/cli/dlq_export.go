@@ -67,7 +67,7 @@ and checked there. Retention and the age in metrics count from the import.`,
 				}
 				defer func() { _ = in.Close() }() // a close error cannot affect data already read
 			}
-			added, skipped, err := letterfile.Import(cmd.Context(), in, s)
+			added, skipped, err := letterfile.Import(cmd.Context(), in, s.Editor)
 			if err != nil {
 				err = usageIfInvalid(fmt.Errorf("import %s: %w", path, err))
 				if added == 0 {

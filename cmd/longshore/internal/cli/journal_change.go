@@ -31,10 +31,8 @@ func (f *cancelFlags) add(cmd *cobra.Command, noun retries.Noun) {
 // prepareChange fails on an unknown ID, and reports the scheduled messages that f leaves out.
 // It returns the word for the selected entries.
 func (a *App) prepareChange(ctx context.Context, s *retries.Store, f journal.Filter) (retries.Noun, error) {
-	for _, id := range f.IDs {
-		if _, err := s.Find(ctx, id, f.State); err != nil {
-			return "", fmt.Errorf("%w; nothing was changed", err)
-		}
+	if err := s.CheckIDs(ctx, f); err != nil {
+		return "", err
 	}
 	note, err := s.LeftOutNote(ctx, f)
 	if err != nil {

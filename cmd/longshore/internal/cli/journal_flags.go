@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/internal/scheduleid"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -87,11 +87,11 @@ func checkID(cmd *cobra.Command, id string) error {
 	switch {
 	case flagValue(cmd, "outbox") == "true":
 		return checkOutboxIDs(id)
-	case scheduleid.Is(id) && cmd.Parent().Annotations[takesNamedID] != "":
+	case stored.TableOf(id) == stored.Named && cmd.Parent().Annotations[takesNamedID] != "":
 		return nil
-	case retries.IsOutboxID(id) && cmd.Annotations[takesOutboxID] != "":
+	case isOutboxID(id) && cmd.Annotations[takesOutboxID] != "":
 		return nil
-	case retries.IsOutboxID(id):
+	case isOutboxID(id):
 		return fmt.Errorf("%s is an outbox message: use it with longshore retries show, park, move, cancel or list --outbox", id)
 	}
 	if _, err := strconv.ParseUint(id, 10, 63); err != nil || id[0] == '0' {

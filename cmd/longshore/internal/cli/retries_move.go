@@ -10,13 +10,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 var errNoNewName = errors.New("the new name is missing: add --to or --to-endpoint")
 
 func (a *App) retriesMoveCommand() *cobra.Command {
 	var (
-		m      retries.Move
+		m      operator.Move
 		output string
 	)
 	cmd := &cobra.Command{
@@ -67,7 +68,7 @@ the new name can keep running, and notice within a second.`,
 	return cmd
 }
 
-func checkMoveFlags(m retries.Move) error {
+func checkMoveFlags(m operator.Move) error {
 	named := m.Subscription != "" || m.Destination != ""
 	switch {
 	case len(m.IDs) > 0 && (named || m.Endpoint != "" || m.FromService != ""):

@@ -11,7 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // retryFilters are the flags that select retries and have no meaning for the outbox.
@@ -60,7 +62,7 @@ func (s *outboxSelection) addToCancel(cmd *cobra.Command) {
 			return errors.New("JOURNAL is missing")
 		}
 		s.ids = args[1:]
-		s.selected = s.selected || slices.ContainsFunc(s.ids, retries.IsOutboxID)
+		s.selected = s.selected || slices.ContainsFunc(s.ids, isOutboxID)
 		if err := s.checkFlags(cmd); err != nil {
 			return err
 		}
@@ -76,17 +78,19 @@ func (s *outboxSelection) addToCancel(cmd *cobra.Command) {
 	}
 }
 
+func isOutboxID(id string) bool { return stored.OutboxRow(id) != 0 }
+
 func checkOutboxIDs(ids ...string) error {
 	for _, id := range ids {
-		if !retries.IsOutboxID(id) {
+		if !isOutboxID(id) {
 			return fmt.Errorf("%s is not the ID of an outbox message: use one from longshore retries list --outbox, such as outbox-17", quoteArg(id))
 		}
 	}
 	return nil
 }
 
-func (s *outboxSelection) filter(endpoint string) outboxadmin.Filter {
-	return outboxadmin.Filter{Service: s.service, Endpoint: endpoint, Destination: s.destination}
+func (s *outboxSelection) filter(endpoint string) operator.OutboxFilter {
+	return operator.OutboxFilter{Service: s.service, Endpoint: endpoint, Destination: s.destination}
 }
 
 func (a *App) retriesParkCommand() *cobra.Command {
@@ -96,20 +100,22 @@ func (a *App) retriesParkCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "park JOURNAL ID...",
-		Short: "Set outbox messages aside, so that later ones are published",
-		Long: `Set outbox messages aside, so that later ones are published before them. Use it
-when a destination refuses one message but would accept the others.
+		Short: "Set waiting publishes aside, so that later ones are published",
+		Long: `Set waiting publishes aside, so that later ones are published before them. Use it
+when a destination refuses one message but would accept the others. Give the IDs
+of outbox messages, or of retries that wait to publish.
 
-Each message becomes a parked retry with a new ID. The service tries it again
+Each publish becomes a parked retry with a new ID. The service tries it again
 after 5 minutes, and keeps trying until it is published or cancelled. A message
 that the service is publishing at that moment may be sent twice.`,
-		Example: "  longshore retries park service.yaml outbox-17",
+		Example: `  longshore retries park service.yaml outbox-17
+  longshore retries park service.yaml 42`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return errors.New("expected JOURNAL and the IDs of outbox messages")
+				return errors.New("expected JOURNAL and the IDs of outbox messages or retries")
 			}
 			ids = args[1:]
-			return checkOutboxIDs(ids...)
+			return nil
 		},
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			parked, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Parked, error) { return s.Park(ctx, ids) })
@@ -125,12 +131,13 @@ that the service is publishing at that moment may be sent twice.`,
 
 // cancelOutbox deletes the matching outbox messages, except those stored after it has counted them.
 // ids, if there are any, select the messages without a confirmation.
-func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f outboxadmin.Filter, ids []string, flags cancelFlags) error {
+func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f operator.OutboxFilter, ids []string, flags cancelFlags) error {
 	outbox, err := s.Outbox()
 	if err != nil {
 		return usageIfInvalid(err)
 	}
-	if f.Rows, err = s.OutboxRows(cmd.Context(), ids); err != nil {
+	f.IDs = ids
+	if err := s.CheckIDs(cmd.Context(), journal.Filter{IDs: ids}); err != nil {
 		return err
 	}
 	report := func(verb string, n int) error {

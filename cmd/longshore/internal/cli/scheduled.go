@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/scheduleid"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func (a *App) scheduledCommand() *cobra.Command {
@@ -176,7 +176,7 @@ func addNameFlag(cmd *cobra.Command, ids *[]string) {
 		if name == "" {
 			return errors.New("give a name, or omit the flag")
 		}
-		*ids = append(*ids, scheduleid.Format(name))
+		*ids = append(*ids, stored.NamedID(name))
 		return nil
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/host/erase"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -39,7 +40,7 @@ func ErasePreview(r erase.Report) string { return EraseList(r) + gapsText(r.Gaps
 // EraseResult formats what an erasure has done.
 func (s *Store) EraseResult(r erase.Report) string {
 	text := "Deleted " + Messages.Count(r.Deleted) + ".\n" + gapsText(r.Gaps)
-	if s.outbox != nil {
+	if s.Replicated != nil {
 		text += "PostgreSQL keeps deleted rows in its files until it reuses their space, and in its WAL.\n"
 	}
 	return text
@@ -62,7 +63,9 @@ func gapsText(gaps []erase.Gap) string {
 }
 
 // erasedNouns has the word for each kind of message.
-var erasedNouns = map[string]Noun{"outbox": "outbox messages", "scheduled": Scheduled, "retry": Retries, "dead_letter": "dead letters"}
+var erasedNouns = map[stored.Kind]Noun{
+	stored.KindOutbox: "outbox messages", stored.KindScheduled: Scheduled, stored.KindRetry: Retries, stored.KindDeadLetter: "dead letters",
+}
 
 // gapMessages returns a phrase such as "2 retries (17, 18)".
 func gapMessages(g erase.Gap) string {
@@ -73,5 +76,5 @@ func gapMessages(g erase.Gap) string {
 	if g.Count > len(ids) {
 		ids = append(ids, "...")
 	}
-	return fmt.Sprintf("%s (%s)", erasedNouns[g.Kind].Count(g.Count), strings.Join(ids, ", "))
+	return fmt.Sprintf("%s (%s)", erasedNouns[stored.Kind(g.Kind)].Count(g.Count), strings.Join(ids, ", "))
 }

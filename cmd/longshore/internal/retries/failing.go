@@ -12,14 +12,9 @@ import (
 	"github.com/longshore-go/longshore/internal/term"
 )
 
-// problemReader reads the problems that running hosts share through their journal.
-type problemReader interface {
-	Problems(ctx context.Context) ([]host.Problem, error)
-}
-
 // failingHandlers returns the problems of failing handlers, whose retries may not be in the journal.
 func (s *Store) failingHandlers(ctx context.Context) ([]host.Problem, error) {
-	problems, err := s.problems.Problems(ctx)
+	problems, err := s.Builtin.Problems(ctx)
 	return slices.DeleteFunc(problems, func(p host.Problem) bool { return p.Kind != "handlers_failing" }), err
 }
 

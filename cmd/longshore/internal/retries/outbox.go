@@ -8,11 +8,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/outboxadmin"
 	"github.com/longshore-go/longshore/internal/term"
 )
-
-var errNoOutbox = invalidError("a SQLite journal has no outbox: give the service's PostgreSQL journal")
 
 // OutboxTotal counts the unpublished outbox messages for one endpoint.
 type OutboxTotal struct {
@@ -34,19 +31,11 @@ type OutboxDestination struct {
 	preview string
 }
 
-// Outbox returns the journal's outbox, or an error if it has none.
-func (s *Store) Outbox() (outboxadmin.Admin, error) {
-	if s.outbox == nil {
-		return nil, errNoOutbox
-	}
-	return s.outbox, nil
-}
-
 func (s *Store) outboxTotals(ctx context.Context) (totals []OutboxTotal, err error) {
-	if s.outbox == nil {
+	if s.Replicated == nil {
 		return nil, nil
 	}
-	backlogs, err := s.outbox.OutboxBacklogs(ctx)
+	backlogs, err := s.Replicated.OutboxBacklogs(ctx)
 	for _, b := range backlogs {
 		t := OutboxTotal{Service: b.Service, Endpoint: b.Endpoint, Waiting: b.Messages, UnknownService: b.UnknownService}
 		t.Orphaned = b.UnknownService || s.hasRunningReplicas && !b.Served || s.lacksEndpoint(b.Endpoint)

@@ -9,8 +9,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
-	"github.com/longshore-go/longshore/internal/outboxid"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -25,17 +24,17 @@ type Parked struct {
 	Changed int      `json:"changed"`
 	Retries []string `json:"retries"` // the new ID of each message
 
-	from []string
+	text string
 }
 
 // OutboxPage returns up to limit matching outbox messages after afterID.
-func (s *Store) OutboxPage(ctx context.Context, f outboxadmin.Filter, afterID string, limit int) (p OutboxPage, err error) {
+func (s *Store) OutboxPage(ctx context.Context, f operator.OutboxFilter, afterID string, limit int) (p OutboxPage, err error) {
 	outbox, err := s.Outbox()
 	if err != nil {
 		return p, err
 	}
 	list := func(after string) ([]journal.Entry, error) {
-		f.AfterID, _ = outboxid.Parse(after)
+		f.After = after
 		return outbox.ListOutbox(ctx, f, min(limit+1, batchSize))
 	}
 	p.Messages, p.NextAfter, err = s.summarize(paged(afterID, func(e journal.Entry) string { return e.ID }, list), limit)
@@ -57,58 +56,25 @@ func (p OutboxPage) Text() string {
 	return align(b.String())
 }
 
-// IsOutboxID reports whether id names an outbox message rather than a retry.
-func IsOutboxID(id string) bool {
-	_, ok := outboxid.Parse(id)
-	return ok
-}
-
-// get returns a retry or an outbox message.
-func (s *Store) get(ctx context.Context, id string) (journal.Entry, error) {
-	if !IsOutboxID(id) {
-		return s.Get(ctx, id)
-	}
-	outbox, err := s.Outbox()
-	if err != nil {
-		return journal.Entry{}, err
-	}
-	return outbox.GetOutbox(ctx, id)
-}
-
-// OutboxRows returns the rows of outbox messages. It fails on an unknown ID, so that a command
-// changes nothing.
-func (s *Store) OutboxRows(ctx context.Context, ids []string) (rows []int64, err error) {
+// Park sets messages aside. It changes nothing if one of them cannot be parked. After any other
+// error, the result has those parked so far.
+func (s *Store) Park(ctx context.Context, ids []string) (p Parked, _ error) {
 	for _, id := range ids {
-		if _, err := s.get(ctx, id); err != nil {
-			return nil, fmt.Errorf("%w; nothing was changed", err)
+		if _, err := s.Parkable(ctx, id); err != nil {
+			return p, fmt.Errorf("%w; nothing was changed", err)
 		}
-		row, _ := outboxid.Parse(id)
-		rows = append(rows, row)
-	}
-	return rows, nil
-}
-
-// Park turns outbox messages into parked retries. After an error, the result has those parked so far.
-func (s *Store) Park(ctx context.Context, ids []string) (p Parked, err error) {
-	if _, err := s.OutboxRows(ctx, ids); err != nil {
-		return p, err
 	}
 	for _, id := range ids {
-		retryID, err := s.outbox.ParkOutbox(ctx, id)
+		retries, err := s.Journal.Park(ctx, id)
 		if err != nil {
 			return p, err
 		}
 		p.Changed++
-		p.from, p.Retries = append(p.from, id), append(p.Retries, retryID)
+		p.Retries = append(p.Retries, retries...)
+		p.text += fmt.Sprintf("Parked %s as retry %s.\n", id, strings.Join(retries, " and retry "))
 	}
 	return p, nil
 }
 
 // Text returns a line for each message.
-func (p Parked) Text() string {
-	var b strings.Builder
-	for i, id := range p.from {
-		fmt.Fprintf(&b, "Parked %s as retry %s.\n", id, p.Retries[i])
-	}
-	return b.String()
-}
+func (p Parked) Text() string { return p.text }

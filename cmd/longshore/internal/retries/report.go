@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -57,9 +58,21 @@ type Summary struct {
 	Orphaned     bool              `json:"orphaned"`      // the service file no longer has its endpoint or subscription
 	Key          *letterfile.Bytes `json:"key,omitempty"` // the ordering key, for a local retry with keep_order
 	ScheduleName string            `json:"schedule_name,omitempty"`
+	// Publishes are what the handler of a local retry has published. A list leaves out their content.
+	Publishes []Publish `json:"publishes,omitempty"`
 
 	preview string
 	local   bool
+}
+
+// Publish is a message that waits for its destination inside a local retry.
+type Publish struct {
+	MessageID string    `json:"message_id"`
+	Endpoint  string    `json:"endpoint"`
+	Name      string    `json:"name"`
+	Due       time.Time `json:"due,omitzero"`
+	Size      int       `json:"payload_bytes"`
+	*letterfile.Content
 }
 
 // Detail is the output of retries show and scheduled show.
@@ -78,27 +91,25 @@ type Change struct {
 const kindDamaged = "damaged"
 
 func newSummary(e journal.Entry, orphaned bool) Summary {
-	c := e.Copy
+	c, m := e.Copy, stored.FromEntry(&e)
 	s := Summary{
-		ID: e.ID, State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
-		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: e.Reason,
+		ID: e.ID, MessageID: m.MessageID(), State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
+		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: m.LatestError(),
 		Size: len(c.Message.Payload), Orphaned: orphaned, preview: payloadCell(c.Message), local: e.Local,
 		ScheduleName: e.Name,
-	}
-	if e.Err == nil {
-		s.MessageID = c.Message.ID()
 	}
 	if e.OrderKey != "" {
 		s.Key = new(letterfile.NewBytes([]byte(e.OrderKey)))
 	}
-	if n := len(e.History); n > 0 && s.Error == "" {
-		s.Error = e.History[n-1].Error
+	for _, p := range m.Publishes() {
+		to, message := p.Copy.To, &p.Copy.Message
+		s.Publishes = append(s.Publishes, Publish{MessageID: message.ID(), Endpoint: to.Endpoint, Name: to.Name, Due: p.Due.UTC(), Size: len(message.Payload)})
 	}
 	switch {
 	case e.Err != nil:
-		s.Kind, s.Error = kindDamaged, e.Err.Error()
-	case IsOutboxID(e.ID):
-		s.Kind = "outbox"
+		s.Kind = kindDamaged
+	case m.Kind == stored.KindOutbox:
+		s.Kind = string(m.Kind)
 	case e.Local:
 		s.Kind = "local"
 	case c.Purpose == pluginapi.PurposeRetry:
@@ -110,5 +121,9 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 }
 
 func newDetail(e journal.Entry, orphaned bool) Detail {
-	return Detail{newSummary(e, orphaned), e.History, letterfile.NewContent(e.Copy.Message)}
+	d := Detail{newSummary(e, orphaned), e.History, letterfile.NewContent(e.Copy.Message)}
+	for i, p := range stored.FromEntry(&e).Publishes() {
+		d.Publishes[i].Content = new(letterfile.NewContent(p.Copy.Message))
+	}
+	return d
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/scheduleid"
 	"github.com/longshore-go/longshore/internal/term"
 )
 
@@ -67,22 +66,6 @@ func (p ScheduledPage) Text(now time.Time) string {
 		b.WriteString("\n")
 	}
 	return align(b.String())
-}
-
-// Find returns one retry, scheduled message or outbox message. If state is that of scheduled
-// messages, it finds only those.
-func (s *Store) Find(ctx context.Context, id string, state journal.State) (journal.Entry, error) {
-	if state != journal.StateScheduled && !scheduleid.Is(id) {
-		return s.get(ctx, id)
-	}
-	found, err := s.List(ctx, journal.Filter{IDs: []string{id}, State: journal.StateScheduled}, "", 1)
-	if err != nil {
-		return journal.Entry{}, err
-	}
-	if len(found) == 0 {
-		return journal.Entry{}, fmt.Errorf("%w %q among the scheduled messages: it may have been sent or cancelled", journal.ErrNotFound, id)
-	}
-	return found[0], nil
 }
 
 // LeftOutNote returns a note if a filter for retries leaves out scheduled messages.

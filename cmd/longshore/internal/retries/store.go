@@ -22,7 +22,8 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/outboxadmin"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // batchSize limits the entries that one journal call reads or cancels.
@@ -30,13 +31,9 @@ const batchSize = 1000
 
 // Store is the journal of a service, which may be running.
 type Store struct {
-	journal.Inspector
-	journal.Editor
+	*operator.Journal
 	io.Closer
-	mover    mover
-	problems problemReader
-	outbox   outboxadmin.Admin // nil for SQLite
-	file     *config.File      // nil without a service file
+	file *config.File // nil without a service file
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is
 	// reported as orphaned.
@@ -60,7 +57,7 @@ func Open(ctx context.Context, c storage.Config, f *config.File) (*Store, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Store{Inspector: admin, Editor: admin, Closer: admin, mover: admin, problems: admin, file: f}, nil
+	return &Store{Journal: operator.Of(admin), Closer: admin, file: f}, nil
 }
 
 func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store, error) {
@@ -71,11 +68,7 @@ func openPostgres(ctx context.Context, c storage.Config, f *config.File) (*Store
 	if err != nil {
 		return nil, err
 	}
-	admin := j.Admin()
-	s := &Store{
-		Inspector: admin, Editor: admin.(journal.Editor), Closer: j,
-		mover: admin.(mover), problems: admin.(problemReader), outbox: admin.(outboxadmin.Admin), file: f,
-	}
+	s := &Store{Journal: operator.Of(j.Admin()), Closer: j, file: f}
 	if s.hasRunningReplicas, err = s.HostRunning(); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -132,9 +125,13 @@ func (s *Store) summarize(entries iter.Seq2[journal.Entry, error], limit int) (p
 	return page, "", nil
 }
 
-// Detail is like [Store.Find], and returns the message with its content.
+// Detail returns a message with its content. If state is that of scheduled messages, it finds only those.
 func (s *Store) Detail(ctx context.Context, id string, state journal.State) (Detail, error) {
-	e, err := s.Find(ctx, id, state)
+	get := s.Get
+	if state == journal.StateScheduled {
+		get = s.GetScheduled
+	}
+	e, err := get(ctx, id)
 	if err != nil {
 		return Detail{}, err
 	}
@@ -159,7 +156,7 @@ func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result
 		switch {
 		case err != nil:
 			return r, err
-		case e.State == journal.StateRunning || e.State == journal.StatePublishing:
+		case stored.FromEntry(&e).InUse:
 			r.Publishing++
 		default:
 			r.Changed++

@@ -63,7 +63,7 @@ func (p Page) storedText(now time.Time) string {
 		if keyTitle != "" {
 			b.WriteString(term.Escape(string(cmp.Or(s.Key, &letterfile.Bytes{}).Raw), cellLimit) + "\t")
 		}
-		b.WriteString(s.preview + "\n")
+		b.WriteString(s.preview + s.publishesNote() + "\n")
 	}
 	b.WriteString(nextPageText(p.noun, p.NextAfter) + leftOutText(p.leftOut))
 	b.WriteString(heldKeysText(p.HeldKeys, now) + "\n")
@@ -100,6 +100,13 @@ func (d Detail) Text(now time.Time) string {
 	}
 	b.addHistory(d.History)
 	b.addContent(d.Content, "Header", "Payload")
+	for _, p := range d.Publishes {
+		b.add("Publish to", core.Destination{Endpoint: p.Endpoint, Name: p.Name})
+		if !p.Due.IsZero() {
+			b.add("Publish due", p.Due.Format(time.RFC3339))
+		}
+		b.addContent(*p.Content, "Publish header", "Publish payload")
+	}
 	return align(b.String())
 }
 
@@ -151,6 +158,18 @@ func (b *detailBuilder) addHistory(history []dlq.Attempt) {
 		}
 		b.add(name, a.Time.Format(time.RFC3339)+" "+a.Error)
 	}
+}
+
+// publishesNote says what a handled message still has to publish, if anything.
+func (s Summary) publishesNote() string {
+	if len(s.Publishes) == 0 {
+		return ""
+	}
+	size := 0
+	for _, p := range s.Publishes {
+		size += p.Size
+	}
+	return fmt.Sprintf(" (handled; waits to publish %s of %d bytes)", Messages.Count(len(s.Publishes)), size)
 }
 
 func (s Summary) endpointCell() string {

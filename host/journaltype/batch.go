@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package journaltype
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+)
+
+// BatchJournal is a [Journal] that the host reads while it runs, so that waiting
+// retries take no memory. Package journal implements it on SQLite. The host then calls
+// only the three methods below, from one goroutine, and groups its writes.
+//
+// Claims have leases and the journal assigns the IDs, so an implementation can be shared
+// by several hosts with the same configuration.
+type BatchJournal interface {
+	Journal
+	// Write applies a batch atomically and durably, and returns the ID of each added
+	// entry. IDs are never empty and never reused.
+	Write(ctx context.Context, b JournalBatch) (ids []string, err error)
+	// Claim leases and returns due entries, earliest first. An entry is not returned
+	// again until its lease expires or it is rescheduled. Leases need not be durable.
+	// The host retains the returned entries, so the journal must not reuse their
+	// memory.
+	Claim(ctx context.Context, c JournalClaim) ([]JournalEntry, error)
+	// Stats describes each destination endpoint that has entries. The host calls it after
+	// every batch and once a second, so it must not scan the entries.
+	Stats(ctx context.Context) ([]JournalStats, error)
+}
+
+// JournalEntry is a message that a [BatchJournal] holds until it is published.
+type JournalEntry struct {
+	ID   string
+	Copy Copy
+	Due  time.Time
+	// Key, if not empty, identifies the delivery and attempt that the copy was made for.
+	Key string
+	// Attempt is the number of the handler attempt that failed, or 0.
+	Attempt uint64
+	// Failures counts the times that publishing failed, and Reason is the last error. An
+	// entry with failures is called parked.
+	Failures int
+	Reason   string
+}
+
+// JournalBatch is a group of writes, applied in the order of the fields. An ID that does
+// not exist is ignored.
+type JournalBatch struct {
+	// Add inserts entries. If one with the same non-empty Key exists, it stays unchanged
+	// and its ID is returned.
+	Add []JournalEntry
+	// Reschedule sets Due, Failures and Reason by ID, and ends the entry's lease.
+	Reschedule []JournalEntry
+	// Remove deletes entries by ID.
+	Remove []string
+	// DeadLetters inserts dead letters, except those whose non-empty Key is already stored.
+	// It is empty unless the journal is a [dlq.Store].
+	DeadLetters []dlq.Letter
+}
+
+// JournalClaim selects the entries for [BatchJournal.Claim].
+type JournalClaim struct {
+	Endpoint string // the destination's endpoint
+	Now      time.Time
+	Lease    time.Duration
+	// Messages is the maximum number of entries to return. Claim also stops adding
+	// entries once their messages total at least Bytes.
+	Messages int
+	Bytes    int64
+}
+
+// JournalStats describes the entries for one destination endpoint.
+type JournalStats struct {
+	Endpoint string
+	Waiting  int // entries without failures, leased or not, except those in Scheduled
+	Parked   int // entries with failures, leased or not
+	// NextDue is the earliest time at which Claim returns an entry.
+	NextDue time.Time
+	// Scheduled counts the entries without failures whose Copy has no Subscription. The application
+	// has published them with a delay. A journal may count them in Waiting instead.
+	Scheduled int
+}

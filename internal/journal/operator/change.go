@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+const (
+	// parkDelay is when a message that an operator has parked is tried again. It leaves time to fix
+	// the destination, or to cancel the message.
+	parkDelay = 5 * time.Minute
+	// A host tries waiting publishes in rounds. Park looks for the gap between two for this long.
+	parkTimeout  = 20 * time.Second
+	parkInterval = 50 * time.Millisecond
+)
+
+// outboxIDs returns those of the IDs of f that select outbox messages.
+func (j *Journal) outboxIDs(f journaltype.Filter) []string {
+	if j.Replicated == nil || f.State != "" {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(f.IDs), func(id string) bool { return stored.TableOf(id) != stored.Outbox })
+}
+
+func checkOutboxIDs(ids []string) error {
+	for _, id := range ids {
+		if stored.OutboxRow(id) == 0 {
+			return stored.Invalid("%q is not the ID of an outbox message: use one from the list of the outbox, such as outbox-17", id)
+		}
+	}
+	return nil
+}
+
+// RunNow is like the Inspector's, but refuses the ID of an outbox message.
+func (j *Journal) RunNow(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
+	if len(j.outboxIDs(f)) > 0 {
+		return journaltype.Result{}, stored.Invalid("an outbox message is published as soon as its destination accepts it: park, move or cancel it instead")
+	}
+	return j.Inspector.RunNow(ctx, f)
+}
+
+// Cancel is like the Inspector's, but also takes the IDs of outbox messages.
+func (j *Journal) Cancel(ctx context.Context, f journaltype.Filter) (r journaltype.Result, err error) {
+	ids := j.outboxIDs(f)
+	if len(ids) == 0 || len(ids) < len(f.IDs) {
+		r, err = j.Inspector.Cancel(ctx, f)
+	}
+	if len(ids) == 0 || err != nil {
+		return r, err
+	}
+	if err := checkOutboxIDs(ids); err != nil {
+		return r, err
+	}
+	n, err := j.Replicated.DeleteOutbox(ctx, OutboxFilter{IDs: ids})
+	r.Changed += n
+	return r, err
+}
+
+// Park sets an outbox message aside, or the publishes that wait in a local retry, so that later ones
+// can pass. Each becomes a parked retry, whose ID it returns.
+func (j *Journal) Park(ctx context.Context, id string) ([]string, error) {
+	for deadline := time.Now().Add(parkTimeout); time.Now().Before(deadline); {
+		m, err := j.Parkable(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		if m.Kind == stored.KindOutbox {
+			retry, err := j.Replicated.ParkOutbox(ctx, id)
+			return []string{retry}, err
+		}
+		var copies []journaltype.JournalEntry
+		for _, p := range m.Publishes() {
+			copies = append(copies, Parked(journaltype.JournalEntry{Copy: p.Copy, Due: p.Due}, "in retry "+id))
+		}
+		if ids, done, err := j.Split(ctx, m, nil, copies); done || err != nil {
+			return ids, err
+		}
+		if !backoff.Sleep(ctx, parkInterval) {
+			return nil, ctx.Err()
+		}
+	}
+	return nil, fmt.Errorf("park retry %s: %w", id, ErrInUse)
+}
+
+// ErrInUse means that a message could not be changed, because a host kept using it.
+var ErrInUse = errors.New("the service is publishing it: pause its subscription, and try again")
+
+// Parkable returns a message that Park takes. For any other, the error matches fs.ErrInvalid.
+func (j *Journal) Parkable(ctx context.Context, id string) (*stored.Message, error) {
+	e, err := j.Get(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	m := stored.FromEntry(&e)
+	if m.Kind != stored.KindOutbox && (len(m.Publishes()) == 0 || j.Builtin == nil) {
+		return nil, stored.Invalid("%q holds up no publishes: park an outbox message, or a retry that waits for a publish", id)
+	}
+	return m, nil
+}
+
+// Parked returns e as it is stored once an operator has parked it. where is its former place.
+func Parked(e journaltype.JournalEntry, where string) journaltype.JournalEntry {
+	if due := time.Now().Add(parkDelay); e.Due.Before(due) {
+		e.Due = due
+	}
+	e.Failures, e.Reason = 1, cmp.Or(e.Reason, "an operator parked it while it was "+where)
+	return e
+}
+
+// Split leaves only the publishes rest in a local retry, or deletes it if there are none. In the
+// same transaction it adds copies, whose IDs it returns. It changes nothing and reports false if the
+// retry has changed or is in use, or the journal is not a built-in one.
+func (j *Journal) Split(ctx context.Context, m *stored.Message, rest []stored.Outgoing, copies []journaltype.JournalEntry) (ids []string, done bool, err error) {
+	if j.Builtin == nil || m.InUse {
+		return nil, false, nil
+	}
+	s := erasure.Split{ID: m.ID, Body: stored.LocalBody(m.Entry, m.Entry.HostData), Copies: copies}
+	if len(rest) > 0 {
+		data := stored.DecodeHostData(m.Entry.HostData)
+		data.Publishes = stored.EncodePublishes(rest)
+		s.Rest = stored.LocalBody(m.Entry, data.Encode())
+	}
+	return j.Builtin.Erasure().Split(ctx, s)
+}
+
+// Delete deletes messages of one table in the given order, and returns their IDs. It skips those
+// that are in use. A built-in journal also skips those that have changed since they were read.
+func (j *Journal) Delete(ctx context.Context, messages []*stored.Message) (deleted []string, err error) {
+	if j.Builtin != nil && len(messages) > 0 {
+		rows := make([]erasure.Row, len(messages))
+		for i, m := range messages {
+			rows[i] = erasure.RowOf(m)
+		}
+		return j.Builtin.Erasure().Delete(ctx, messages[0].Table, rows)
+	}
+	// An Inspector returns only counts, so it needs a call for each message.
+	for _, m := range messages {
+		var r journaltype.Result
+		if m.Table == stored.Letters {
+			r.Changed, err = j.DeleteDeadLetters(ctx, journaltype.DeadLetterFilter{IDs: []string{m.ID}})
+		} else {
+			r, err = j.Cancel(ctx, journaltype.Filter{IDs: []string{m.ID}})
+		}
+		if err != nil {
+			return deleted, err
+		}
+		if r.Changed > 0 {
+			deleted = append(deleted, m.ID)
+		}
+	}
+	return deleted, nil
+}
+
+// Move gives stored messages a new name. An empty new name leaves the old one unchanged.
+type Move struct {
+	Endpoint     string
+	Subscription string
+	Destination  string   // selects only outbox messages
+	FromService  string   // likewise
+	IDs          []string // of outbox messages, instead of the names above
+	ToEndpoint   string
+	To           string // the new Subscription or Destination
+}
+
+// Move applies m to a built-in journal. After an error, the results count what has moved so far.
+func (j *Journal) Move(ctx context.Context, m Move) (moved journaltype.Moved, outboxMessages int, err error) {
+	from := core.Destination{Endpoint: m.Endpoint, Name: m.Subscription}
+	if m.Destination == "" && m.FromService == "" && len(m.IDs) == 0 {
+		moved, err = j.Mover.Move(ctx, from, core.Destination{Endpoint: cmp.Or(m.ToEndpoint, from.Endpoint), Name: cmp.Or(m.To, from.Name)})
+		if err != nil || from.Name != "" || j.Replicated == nil {
+			return moved, 0, err
+		}
+	}
+	outbox, err := j.Outbox()
+	if err := cmp.Or(err, checkOutboxIDs(m.IDs)); err != nil {
+		return moved, 0, err
+	}
+	if err := j.CheckIDs(ctx, journaltype.Filter{IDs: m.IDs}); err != nil {
+		return moved, 0, err
+	}
+	f := OutboxFilter{Service: m.FromService, Endpoint: m.Endpoint, Destination: m.Destination, IDs: m.IDs}
+	outboxMessages, err = outbox.MoveOutbox(ctx, f, core.Destination{Endpoint: m.ToEndpoint, Name: m.To})
+	return moved, outboxMessages, err
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package operator finds, cancels, parks and moves stored messages of any kind, in any journal. The
+// CLI, the admin API, doctor and package erase go through it, so none of them needs to know which
+// table has a message.
+package operator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// Builtin is what the tools need of the Inspector of the SQLite and the PostgreSQL journal.
+// journal.Admin documents the methods.
+type Builtin interface {
+	journaltype.Inspector
+	journaltype.Editor
+	Mover
+	Problems(ctx context.Context) ([]host.Problem, error)
+	Erasure() erasure.Store
+}
+
+// Mover is the optional method of an Inspector that journal.Admin.Move documents.
+type Mover interface {
+	Move(ctx context.Context, from, to core.Destination) (journaltype.Moved, error)
+}
+
+// Replicated is the Inspector of a journal that replicas share.
+type Replicated interface {
+	Builtin
+	Outbox
+	// MarkRate estimates how many inbox marks with the given retention the service has written per
+	// second in the last minutes. Its cost does not depend on the inbox's size.
+	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
+}
+
+// Journal is a journal as the tools see it. The parts that it lacks are nil.
+type Journal struct {
+	journaltype.Inspector
+	Editor     journaltype.Editor
+	Mover      Mover
+	Builtin    Builtin
+	Replicated Replicated
+}
+
+// Of finds out what a built-in or a third party's Inspector can do.
+func Of(i journaltype.Inspector) *Journal {
+	j := &Journal{Inspector: i}
+	j.Editor, _ = i.(journaltype.Editor)
+	j.Mover, _ = i.(Mover)
+	j.Builtin, _ = i.(Builtin)
+	j.Replicated, _ = i.(Replicated)
+	return j
+}
+
+// Outbox returns the journal's outbox, or an error that matches fs.ErrInvalid.
+func (j *Journal) Outbox() (Outbox, error) {
+	if j.Replicated == nil {
+		return nil, stored.Invalid("this journal has no outbox: give the service's PostgreSQL journal")
+	}
+	return j.Replicated, nil
+}
+
+// Get returns a retry, a scheduled message or an outbox message. Its error can match
+// stored.ErrNotFound.
+func (j *Journal) Get(ctx context.Context, id string) (journaltype.Entry, error) {
+	switch stored.TableOf(id) {
+	case stored.Named:
+		return j.GetScheduled(ctx, id)
+	case stored.Outbox:
+		outbox, err := j.Outbox()
+		if err != nil {
+			return journaltype.Entry{}, fmt.Errorf("%w %q: %w", stored.ErrNotFound, id, err)
+		}
+		page, err := outbox.ListOutbox(ctx, OutboxFilter{IDs: []string{id}}, 1)
+		return stored.First(page, err, fmt.Errorf("%w %q: %s", stored.ErrNotFound, id, stored.HintOutbox))
+	default:
+		return j.Inspector.Get(ctx, id)
+	}
+}
+
+// GetScheduled is like Get, but finds only a scheduled message.
+func (j *Journal) GetScheduled(ctx context.Context, id string) (journaltype.Entry, error) {
+	page, err := j.List(ctx, journaltype.Filter{IDs: []string{id}, State: journaltype.StateScheduled}, "", 1)
+	return stored.First(page, err, fmt.Errorf("%w %q among the scheduled messages: it may have been sent or cancelled", stored.ErrNotFound, id))
+}
+
+// CheckIDs fails on the first unknown ID, so that a command can change all messages or none.
+func (j *Journal) CheckIDs(ctx context.Context, f journaltype.Filter) error {
+	get := j.Get
+	if f.State == journaltype.StateScheduled {
+		get = j.GetScheduled
+	}
+	for _, id := range f.IDs {
+		if _, err := get(ctx, id); err != nil {
+			return fmt.Errorf("%w; nothing was changed", err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journaltype"
+)
+
+// hostHeaders describe one delivery, so a stored letter has none of them.
+var hostHeaders = []string{core.CountHeader, core.FirstFailureHeader, core.JournalHeader}
+
+var startsJSONObject = regexp.MustCompile(`^\s*\{\s*["}]`)
+
+// Edit gives a letter new headers and a new payload. damage is the error from [DecodeLetter].
+func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) error {
+	if damage != nil {
+		return fmt.Errorf("edit dead letter %s: %w: %w", l.ID, fs.ErrInvalid, damage)
+	}
+	headers = headers.Without(hostHeaders...)
+	if !slices.EqualFunc(headers, l.Message.Headers, func(a, b core.Header) bool { return a.Name == b.Name && bytes.Equal(a.Value, b.Value) }) {
+		l.Carry = nil // it can repeat old values, such as a key, and would put them on replies
+	}
+	if schemaIsStale(l.Message, headers, payload) {
+		headers = headers.Without(core.SchemaHeader)
+	}
+	l.Original, l.Edited = cmp.Or(l.Original, new(l.Message)), time.Now()
+	l.Message.Headers, l.Message.Payload = headers, payload
+	return nil
+}
+
+// schemaIsStale reports whether an edit leaves the schema of the old payload on one that it may not
+// describe. JSON names its own fields, so it cannot be misread. The old JSON may be malformed.
+func schemaIsStale(old core.Message, headers core.Headers, payload []byte) bool {
+	if bytes.Equal(payload, old.Payload) || headers.Value(core.SchemaHeader) != old.Headers.Value(core.SchemaHeader) {
+		return false
+	}
+	return !startsJSONObject.Match(old.Payload) || !json.Valid(payload)
+}
+
+// NotEdited returns the error for an edit that found its letter in a running replay.
+func NotEdited(id string) error {
+	return fmt.Errorf("edit dead letter %s: %w: it is being replayed: wait for the replay to end, or cancel it", id, fs.ErrInvalid)
+}
+
+// Imports returns the letters to insert for an import. It omits those that were exported from
+// this journal: present has the message ID and time of each stored letter whose ID is among the
+// letters', and the times may differ by tolerance. The others get a key that recognizes them in
+// a second import.
+func Imports(letters []dlq.Letter, present map[string]dlq.Letter, tolerance time.Duration) (fresh []dlq.Letter) {
+	for _, l := range letters {
+		l.Message.Headers = l.Message.Headers.Without(hostHeaders...)
+		first := cmp.Or(l.Original, &l.Message)
+		if l.MessageID == "" {
+			l.MessageID = first.ID()
+		}
+		if p, ok := present[l.ID]; ok && p.MessageID == l.MessageID && p.Time.Sub(l.Time).Abs() <= tolerance {
+			continue
+		}
+		l.Key = ""
+		if l.ID != "" {
+			source := fmt.Appendf(nil, "%q %q %q %q %d ", l.ID, l.MessageID, l.Endpoint, l.Subscription, Nanos(l.Time))
+			l.Key = fmt.Sprintf("import-%.16x", sha256.Sum256(AppendCopy(source, &journaltype.Copy{Message: *first})))
+		}
+		if l.Time.IsZero() {
+			l.Time = time.Now()
+		}
+		fresh = append(fresh, l)
+	}
+	return fresh
+}
+
+// LetterIDs returns the row IDs of the letters.
+func LetterIDs(letters []dlq.Letter) (ids []int64) {
+	for i := range letters {
+		ids = append(ids, ParseID(letters[i].ID))
+	}
+	return ids
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Table is a part of a journal, with IDs of its own. A message only ever moves to a later table.
+type Table int
+
+// The tables of a journal.
+const (
+	Outbox  Table = iota
+	Named         // scheduled messages with a name
+	Entries       // retries, and scheduled messages without a name
+	Letters
+)
+
+const (
+	// OutboxPrefix begins the ID of an outbox message. Retries and outbox messages are numbered
+	// separately, so a bare number could select the wrong one.
+	OutboxPrefix = "outbox-"
+	namedPrefix  = "name:"
+)
+
+// TableOf returns the table that an entry's ID is meant for.
+func TableOf(id string) Table {
+	switch {
+	case strings.HasPrefix(id, OutboxPrefix):
+		return Outbox
+	case strings.HasPrefix(id, namedPrefix):
+		return Named
+	default:
+		return Entries
+	}
+}
+
+// OutboxID returns the ID of the outbox message with a row number.
+func OutboxID(row int64) string { return OutboxPrefix + FormatID(row) }
+
+// OutboxRow reverses OutboxID. It returns 0, which no message has, for any other string.
+func OutboxRow(id string) int64 {
+	if TableOf(id) != Outbox {
+		return 0
+	}
+	return ParseID(id[len(OutboxPrefix):])
+}
+
+// NamedID returns the ID of the scheduled message with a name, such as name:reminder-17.
+func NamedID(name string) string { return namedPrefix + name }
+
+// NameOf reverses NamedID. It returns "" for any other string.
+func NameOf(id string) string {
+	if TableOf(id) != Named {
+		return ""
+	}
+	return id[len(namedPrefix):]
+}
+
+// Nanos returns Unix nanoseconds. Unlike UnixNano it saturates, so that a huge delay does
+// not wrap into the past.
+func Nanos(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) }
+
+// FormatID returns the public form of a row ID.
+func FormatID(id int64) string { return strconv.FormatInt(id, 10) }
+
+// ParseID returns 0, which no entry has, for a string that is not an ID.
+func ParseID(s string) int64 {
+	id, err := strconv.ParseInt(s, 10, 64)
+	if err != nil || s[0] < '1' {
+		return 0
+	}
+	return id
+}
+
+// ParseIDs applies ParseID to each string.
+func ParseIDs(ids []string) []int64 {
+	numbers := make([]int64, len(ids))
+	for i, id := range ids {
+		numbers[i] = ParseID(id)
+	}
+	return numbers
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// AppendLocal appends a value for the body column: the attempt count, the length of the
+// history and its attempts, three fields, two fields for each header, and a checksum.
+// Numbers are uvarints. Fields and the checksum are those of AppendCopy.
+func AppendLocal(buf []byte, e *localretry.Entry) []byte {
+	b := appendHistory(binary.AppendUvarint(buf, e.Attempts), e.History)
+	b = appendNullable(appendNullable(appendField(b, e.Message.Name), e.State), e.Message.Payload)
+	return appendChecksum(appendHeaders(b, e.Message.Headers), len(buf))
+}
+
+// DecodeLocal reverses AppendLocal. The result shares memory with b.
+func DecodeLocal(b []byte) (localretry.Entry, error) {
+	r := verified(b)
+	e := localretry.Entry{Attempts: r.number(), History: r.history()}
+	name := string(r.next())
+	e.State, e.Message = r.next(), core.Message{Name: name, Payload: r.next(), Headers: r.headers()}
+	if r.failed {
+		return localretry.Entry{}, ErrDamagedLocal
+	}
+	return e, nil
+}
+
+func appendHistory(b []byte, history []dlq.Attempt) []byte {
+	b = binary.AppendUvarint(b, uint64(len(history)))
+	for _, a := range history {
+		for _, n := range [...]uint64{a.Number, uint64(a.Time.Unix()), uint64(a.Time.Nanosecond())} {
+			b = binary.AppendUvarint(b, n)
+		}
+		b = appendField(appendField(b, a.Error), a.Replay)
+	}
+	return b
+}
+
+func (r *fieldReader) history() (history []dlq.Attempt) {
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		history = append(history, dlq.Attempt{
+			Number: r.number(), Time: time.Unix(int64(r.number()), int64(r.number())).UTC(), Error: string(r.next()), Replay: string(r.next()),
+		})
+	}
+	return history
+}
+
+// ShowLocal decodes a body into e, which is the form in which a local retry is listed among copies.
+func ShowLocal(e *journaltype.Entry, endpoint, subscription string, body []byte) {
+	saved, err := DecodeLocal(body)
+	if err != nil {
+		e.Err, e.Reason = err, err.Error()
+	}
+	e.Attempt, e.History, e.HostData = saved.Attempts, saved.History, saved.State
+	e.Copy = journaltype.Copy{
+		Message: saved.Message, Endpoint: endpoint, Subscription: subscription, To: core.Destination{Endpoint: endpoint, Name: saved.Message.Name},
+	}
+}
+
+// LocalBody reverses ShowLocal, with the given host data.
+func LocalBody(e *journaltype.Entry, hostData []byte) []byte {
+	return AppendLocal(nil, &localretry.Entry{Attempts: e.Attempt, History: e.History, Message: e.Copy.Message, State: hostData})
+}
+
+// EntrySize returns what an entry counts towards the size of a page.
+func EntrySize(e *journaltype.Entry) int { return e.Copy.Message.Size() + len(e.HostData) }

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+var errDamagedPublishes = errors.New("the publishes that waited in the journal are damaged")
+
+// Publishes are the messages that a handler has published and that a destination has not accepted
+// yet. They wait in the local retry of the handler's message.
+type Publishes struct {
+	// encoded is a stored format. Each publish has four varints (purpose, carry, delay and the number
+	// of headers), five length-prefixed fields, and two more fields for each header.
+	encoded []byte
+	// delaysFrom is zero in the entries of earlier releases, whose delays count from the publish.
+	delaysFrom time.Time
+}
+
+// EncodePublishes returns publishes that share no memory with all. Of a message's Carry, it keeps
+// only whether there is one, because that is the retry's own.
+func EncodePublishes(all []Outgoing) Publishes {
+	now := time.Now()
+	var b []byte
+	for i := range all {
+		c, delay := &all[i].Copy, max(all[i].Due.Sub(now), 0)
+		for _, n := range [...]uint64{uint64(c.Purpose), protowire.EncodeBool(len(c.Carry) > 0), uint64(delay), uint64(len(c.Message.Headers))} {
+			b = protowire.AppendVarint(b, n)
+		}
+		for _, text := range [...]string{c.To.Endpoint, c.To.Name, c.DedupID} {
+			b = protowire.AppendString(b, text)
+		}
+		b = protowire.AppendBytes(b, c.Options)
+		b = appendFlagged(b, c.Message.Payload)
+		for _, h := range c.Message.Headers {
+			b = appendFlagged(protowire.AppendString(b, h.Name), h.Value)
+		}
+	}
+	return Publishes{b, now}
+}
+
+// appendFlagged keeps nil apart from empty, because a nil payload is a tombstone on Kafka.
+func appendFlagged(b, v []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendVarint(b, protowire.EncodeBool(v == nil)), v)
+}
+
+// Empty reports whether there are no publishes.
+func (p Publishes) Empty() bool { return len(p.encoded) == 0 }
+
+// Decode reverses EncodePublishes. carry is that of the retry. The result shares memory with p.
+func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
+	r := wireReader{rest: p.encoded}
+	for len(r.rest) > 0 {
+		var o Outgoing
+		c := &o.Copy
+		c.Purpose = pluginapi.Purpose(r.number())
+		if r.number() != 0 {
+			c.Carry = carry
+		}
+		if delay := time.Duration(r.number()); delay > 0 {
+			o.Due = cmp.Or(p.delaysFrom, time.Now()).Add(delay)
+		}
+		headers := r.number()
+		c.To.Endpoint, c.To.Name, c.DedupID = string(r.field()), string(r.field()), string(r.field())
+		c.Options, c.Message.Name, c.Message.Payload = r.optional(), c.To.Name, r.flagged()
+		for ; headers > 0 && !r.failed; headers-- {
+			c.Message.Headers = append(c.Message.Headers, core.Header{Name: string(r.field()), Value: r.flagged()})
+		}
+		all = append(all, o)
+	}
+	if r.failed {
+		return nil, errDamagedPublishes
+	}
+	return all, nil
+}

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"fmt"
+
+	"github.com/longshore-go/longshore/host/journaltype"
+)
+
+// Selection is a valid filter, with the kinds of entries that it can match.
+type Selection struct {
+	// Filter has no State if it asks for scheduled messages, which may also be publishing.
+	journaltype.Filter
+
+	Retries bool // local retries, and the copies that are not Unnamed
+	Unnamed bool // scheduled messages without a name: the copies with no subscription and no failures
+	Named   bool // scheduled messages with a name, for which only Endpoint and Names remain to check
+
+	Names []string // the names in IDs; if it is empty, any name matches
+}
+
+// Select checks f and decides which kinds of entries it selects. Scheduled messages are left out,
+// unless f asks for them by state or by ID.
+func Select(f journaltype.Filter) (Selection, error) {
+	s := Selection{Filter: f}
+	switch s.State {
+	case journaltype.StateScheduled:
+		s.State, s.Unnamed = "", true
+	case "", journaltype.StateWaiting, journaltype.StateParked, journaltype.StatePublishing, journaltype.StateHeld, journaltype.StateRunning:
+		s.Retries, s.Unnamed = true, len(f.IDs) > 0 || f.MessageID != ""
+	default:
+		return Selection{}, fmt.Errorf("unknown state %q: use waiting, parked, publishing, held, running or scheduled", f.State)
+	}
+	s.Named = s.Unnamed && s.State == "" && s.Subscription == "" && s.OrderKey == ""
+	if len(f.IDs) > 0 {
+		s = s.only(f.IDs)
+	}
+	return s, nil
+}
+
+// Numbered reports whether s can match an entry whose ID is a number.
+func (s Selection) Numbered() bool { return s.Retries || s.Unnamed }
+
+// only limits s to the given IDs. If there are none, it matches nothing.
+func (s Selection) only(ids []string) Selection {
+	s.IDs, s.Names = ids, nil
+	for _, id := range ids {
+		if TableOf(id) == Named {
+			s.Names = append(s.Names, NameOf(id))
+		}
+	}
+	if len(s.Names) == 0 {
+		s.Named = false
+	}
+	if len(s.Names) == len(ids) {
+		s.Retries, s.Unnamed = false, false
+	}
+	return s
+}
