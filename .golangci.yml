@@ -96,6 +96,8 @@ linters:
     rules:
       - path: _test\.go
         linters: [errcheck, unparam, forbidigo, revive]
+      - text: "SA1019: .* is deprecated: It is internal to the host" # deprecated only for users
+        linters: [staticcheck]
       - path: ^examples/
         linters: [forbidigo]
 formatters:

@@ -10,6 +10,8 @@ import (
 
 // Declared holds the handler and host options that [Check] and [Explain] need in
 // addition to the [Policy].
+//
+// Deprecated: It is internal to the host.
 type Declared struct {
 	Cap            bool          // MaxAttempts was set explicitly, possibly to 0
 	RetryTo        bool          // RetryTo or RetryToFunc is set
@@ -38,12 +40,16 @@ type Declared struct {
 
 // Reaction is the outcome that a failure maps to. The zero value selects the
 // default.
+//
+// Deprecated: It is internal to the host.
 type Reaction struct {
 	Outcome Outcome // Cause is ignored
 	Spent   bool    // treat the failure as the last attempt, so that it is not retried
 }
 
 // ErrorClass maps a class of handler errors to a reaction.
+//
+// Deprecated: It is internal to the host.
 type ErrorClass struct {
 	Match string // description of the class
 	Reaction
@@ -51,6 +57,8 @@ type ErrorClass struct {
 
 // Snooze limits how often and how long a handler may postpone one delivery. With
 // the zero value, [Explain] omits snoozing.
+//
+// Deprecated: It is internal to the host.
 type Snooze struct {
 	Times int
 	Total time.Duration
@@ -84,6 +92,8 @@ func (f Finding) String() string {
 // If a destination cannot be published to, give its route the state [RouteRefused]. For
 // a RetryToFunc, use [RouteOpen], or use [RouteNone] and set Declared.RetryTo. Check
 // does not detect dead letters that loop back to their own subscription.
+//
+// Deprecated: It is internal to the host. Use Host.Check.
 func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
 	c := checker{policy: p, retry: retry, dead: dead, declared: d}
 	c.checkRanges()

@@ -35,12 +35,16 @@ func saturatingIncrement(n uint64) uint64 {
 // Admit reports whether the handler may run. Call it before decoding; it ignores
 // c.Outcome. It returns false if the source's delivery count exceeds the attempt
 // limit. In that case, skip the handler and execute the plan from [Decide].
+//
+// Deprecated: It is internal to the host.
 func Admit(p *Policy, c *Case) bool {
 	return c.Source.Counts != CountNative || !p.rules().IsOver(uint64(c.Attempt.Native))
 }
 
 // Decide builds the plan for the case c under the policy p, and writes it to dst.
 // It is a pure function and does not allocate.
+//
+// Deprecated: It is internal to the host. Use Host.Explain.
 func Decide(p *Policy, c *Case, dst *Plan) {
 	*dst = Plan{}
 	if c.Void == VoidReturns {

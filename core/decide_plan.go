@@ -8,6 +8,8 @@ import (
 )
 
 // RouteState says whether a destination can be published to.
+//
+// Deprecated: It is internal to the host.
 type RouteState uint8
 
 // The states of a route.
@@ -18,6 +20,8 @@ const (
 )
 
 // Route is a destination with its capabilities and state.
+//
+// Deprecated: It is internal to the host.
 type Route struct {
 	To       Destination
 	Caps     Publishing
@@ -34,6 +38,8 @@ type Route struct {
 }
 
 // Case is the input to [Decide] for one delivery.
+//
+// Deprecated: It is internal to the host.
 type Case struct {
 	Source  Capabilities
 	Retry   Route // where retries go: a local route, RetryTo, or else the subscription's own address
@@ -49,6 +55,8 @@ type Case struct {
 }
 
 // Action is what a step does.
+//
+// Deprecated: It is internal to the host.
 type Action uint8
 
 // The actions.
@@ -84,6 +92,8 @@ func (a Action) isVerdict() bool {
 }
 
 // Target says whether a step publishes to [Case.Retry] or [Case.Dead].
+//
+// Deprecated: It is internal to the host.
 type Target uint8
 
 // The targets.
@@ -94,6 +104,8 @@ const (
 )
 
 // LogLevel is the level of a log step.
+//
+// Deprecated: It is internal to the host.
 type LogLevel uint8
 
 // The levels of log steps.
@@ -148,6 +160,8 @@ const (
 )
 
 // Step is one step of a plan.
+//
+// Deprecated: It is internal to the host.
 type Step struct {
 	Do    Action
 	To    Target
@@ -162,9 +176,13 @@ type Step struct {
 }
 
 // MaxSteps is the maximum length of a plan, including failure branches.
+//
+// Deprecated: It is internal to the host.
 const MaxSteps = 16
 
 // Plan is the sequence of steps that settles one delivery. Plans are comparable.
+//
+// Deprecated: It is internal to the host.
 type Plan struct {
 	Steps [MaxSteps]Step
 	N     uint8 // number of entries of Steps in use
@@ -172,6 +190,8 @@ type Plan struct {
 }
 
 // Note is a set of flags that describe a plan.
+//
+// Deprecated: It is internal to the host.
 type Note uint8
 
 // The notes.
@@ -197,6 +217,8 @@ func (n Note) String() string {
 }
 
 // Result is the result of executing a step.
+//
+// Deprecated: It is internal to the host.
 type Result uint8
 
 // The results of steps.

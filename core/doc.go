@@ -23,7 +23,7 @@
 //
 // # For the host and tools
 //
-// Services and transports can ignore the rest of the package.
+// The names that only the host needs are marked as deprecated. They keep working.
 //
 // [Decide] takes a retry [Policy] and a [Case], which holds a handler's outcome and
 // the source's capabilities. It produces a [Plan]: the steps that settle the

@@ -14,6 +14,8 @@ import (
 // capability sets. It calls [Decide] and [Fate], so it describes the plans that the
 // host executes. If the retry destination is computed per message, Explain assumes that
 // every such destination has the capabilities of the retry route.
+//
+// Deprecated: It is internal to the host. Use Host.Explain.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
 	t := Table{
 		Policy:   describePolicy(&p, &retry, &dead, &d),

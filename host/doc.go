@@ -27,8 +27,7 @@
 //
 //   - Connect: [Host.Endpoint] attaches a transport, which a [Plugin] selects.
 //   - Receive: [Endpoint.Subscription] names a topic or queue. [Handle] registers
-//     its handler, which gets a decoded [Message]. [HandleBatch] takes several at once.
-//     [HandleTypes] and [On] give each type of message its own handler.
+//     its handler, which gets a decoded [Message].
 //   - Choose an outcome: return nil to ack, or an error to retry. Return
 //     [RetryAfter], [Drop] or [DeadLetter] for other outcomes.
 //   - Tune retries: pass [MaxAttempts], or [Backoff] with an [Exponential] schedule, to Handle.
@@ -36,6 +35,8 @@
 //     in order, and [Timeout] bounds each call.
 //   - Publish: [Endpoint.To] names a destination, [To] creates a publisher for it,
 //     and [Publisher.Publish] sends a value.
+//   - Set timers: [WithDelay] and [WithSendAt] send a message later. [WithScheduleName] names it,
+//     so that you can replace it or call [Host.CancelScheduled].
 //   - Use PostgreSQL: [Publisher.PublishTx] publishes as part of a transaction, and [Inbox]
 //     skips duplicates.
 //
@@ -66,6 +67,7 @@
 //
 // # Optional features
 //
+//   - Handlers: [HandleBatch] for batches, [HandleTypes] and [On] for several types.
 //   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
 //     [LocalRetries], [RetryTo], [DeadLetterTo], [StoreDeadLetters].
 //   - Flow control: [Window], [RateLimit], [CircuitBreaker], [Subscription.Pause].
@@ -83,9 +85,8 @@
 //
 //   - Tools and test kits use [Host.Describe], [EndpointDescription],
 //     [Host.LookupSubscription] and [WithPlugins].
-//   - Journals implement [Journal], [BatchJournal] and [Tx], using [Copy], [Row],
-//     [JournalEntry], [JournalBatch], [JournalClaim] and [JournalStats]. Packages
-//     journal (SQLite) and pgjournal (PostgreSQL) are ready to use.
+//   - Journals implement [Journal], [BatchJournal] and [Tx], using the types of package
+//     journaltype. Packages journal (SQLite) and pgjournal (PostgreSQL) are ready to use.
 //   - Telemetry adapters implement [Meter], [PollingMeter], [Tracer] and
 //     [PropagatingTracer], using [TraceInfo] and event types such as [HandledEvent].
 //     Package telemetry does this for OpenTelemetry and Prometheus.

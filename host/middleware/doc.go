@@ -7,9 +7,8 @@
 //
 // # Order
 //
-// The first middleware is outermost. Put [RateLimit] and [Deduplicate] before
-// [Timeout], so that waiting does not use up the handler's time. Put [Recover]
-// last, so that the others see a panic as an error.
+// The first middleware is outermost. Put [Recover] last, so that the others see a
+// panic as an error.
 //
 // # Caveats
 //

@@ -31,8 +31,9 @@ func PublishRecover() func(host.PublishNext) host.PublishNext {
 }
 
 // PublishTimeout cancels a publish's context after d, which ends the wait for
-// capacity or confirmation. A publish that timed out may still have been sent. For
-// a single publisher or message, see [host.PublishTimeout] and [host.WithTimeout].
+// capacity or confirmation. A publish that timed out may still have been sent.
+//
+// Deprecated: Use [host.PublishTimeout] for a publisher, or [host.WithTimeout] for one message.
 func PublishTimeout(d time.Duration) func(host.PublishNext) host.PublishNext {
 	if d <= 0 {
 		return failPublishSetup("middleware.PublishTimeout: invalid timeout %v; use a positive duration", d)

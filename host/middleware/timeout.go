@@ -11,7 +11,9 @@ import (
 
 // Timeout cancels the context of the handler and inner middleware after d. The
 // handler's return value still determines the outcome, and a handler that ignores
-// its context keeps running. Use [host.Timeout] to cover the whole chain.
+// its context keeps running.
+//
+// Deprecated: Use [host.Timeout], which covers the whole chain.
 func Timeout(d time.Duration) func(host.Next) host.Next {
 	if d <= 0 {
 		return failSetup("middleware.Timeout: invalid timeout %v; use a positive duration", d)
