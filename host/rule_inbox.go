@@ -3,14 +3,12 @@
 package host
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/inboxsize"
 )
 
 const defaultInboxRetention = 7 * 24 * time.Hour
@@ -139,15 +137,4 @@ func (h *Host) inboxWorkers() (total int, busiest *Subscription) {
 		}
 	}
 	return total, busiest
-}
-
-// reportRetentions passes the retention of each inbox subscription to doctor.
-func (h *Host) reportRetentions(ctx context.Context) {
-	for _, e := range h.endpoints {
-		for _, s := range e.subs {
-			if s.handler != nil && s.handler.rules.inbox != nil {
-				inboxsize.Report(ctx, s.handler.rules.inbox.Retention)
-			}
-		}
-	}
 }

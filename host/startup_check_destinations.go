@@ -8,18 +8,20 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/destination"
+	"github.com/longshore-go/longshore/internal/probe"
 )
 
 // checkDestinations warns of fixed destinations that do not exist. It asks the brokers in the
 // background, so that a slow one cannot delay startup.
 func (r *run) checkDestinations(ctx context.Context) {
-	check := destination.Checker(ctx)
+	view := probe.ViewOf(ctx)
 	for _, a := range r.endpoints {
-		if check == nil {
+		if view == nil {
 			r.goroutines.Go(func() { a.warnOfMissingDestinations(ctx) })
 		} else if g := a.supervisor.Current(); g != nil && g.FindsDestinations {
-			check(g.Link(), g.FindsSources)
+			e := view[a.config.name]
+			e.Finder, e.FindsSources = g.Link(), g.FindsSources
+			view[a.config.name] = e
 		}
 	}
 }
@@ -38,16 +40,17 @@ func (a *attachedEndpoint) warnOfMissingDestinations(ctx context.Context) {
 	}
 	ctx, done := context.WithTimeout(ctx, a.run.opts.connectLimit)
 	defer done()
-	for _, result := range destination.Find(ctx, g.Link(), fixed) {
+	for _, result := range probe.Find(ctx, g.Link(), fixed) {
 		switch {
 		case result.Missing:
-			message, fix := result.Problem()
 			for _, u := range result.Uses {
 				a.run.logWarning(Finding{
 					Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places,
-					Message: errtext.Screenful(message), Fix: errtext.Screenful(fix),
+					Message: errtext.Screenful(result.Message), Fix: errtext.Screenful(result.Fix),
 				})
 			}
+		case result.Doubtful:
+			a.log.Debug("destination may refuse messages", "destination", result.To.Name, "error", errtext.Screenful(result.Message))
 		case result.Err != nil:
 			a.log.Debug("destination could not be checked", "destination", result.To.Name, "error", errtext.Sanitize(result.Err))
 		}
@@ -71,15 +74,15 @@ func (a *attachedEndpoint) awaitGeneration(ctx context.Context) *endpoint.Genera
 }
 
 // fixedDestinations returns the endpoint's destinations that the configuration names.
-func (a *attachedEndpoint) fixedDestinations() []destination.Fixed {
-	var all []destination.Fixed
+func (a *attachedEndpoint) fixedDestinations() []probe.Fixed {
+	var all []probe.Fixed
 	for i, target := range a.usage.request.GetDestinations() {
-		d := destination.Fixed{To: core.Destination{Endpoint: a.config.name, Name: target.GetName()}, Target: target}
+		d := probe.Fixed{To: core.Destination{Endpoint: a.config.name, Name: target.GetName()}, Target: target}
 		d.Subscribed = i < len(a.targetReports) && len(a.targetReports[i].GetExactly()) > 0
 		for _, u := range a.usage.users[i] {
 			if u.namesDestination() {
 				f := u.newFinding(a)
-				d.Uses = append(d.Uses, destination.Use{Endpoint: f.Endpoint, Subscription: f.Subscription, Option: f.Option, Places: f.Places})
+				d.Uses = append(d.Uses, probe.Use{Endpoint: f.Endpoint, Subscription: f.Subscription, Option: f.Option, Places: f.Places})
 			}
 		}
 		if len(d.Uses) > 0 {
@@ -90,13 +93,13 @@ func (a *attachedEndpoint) fixedDestinations() []destination.Fixed {
 }
 
 // sources returns what the endpoint's subscriptions read.
-func (a *attachedEndpoint) sources() []destination.Fixed {
-	var all []destination.Fixed
+func (a *attachedEndpoint) sources() []probe.Fixed {
+	var all []probe.Fixed
 	for _, source := range a.usage.request.GetRegistrations() {
 		s := a.subs[source.GetId()].config
-		all = append(all, destination.Fixed{
+		all = append(all, probe.Fixed{
 			To: core.Destination{Endpoint: a.config.name, Name: s.name}, Source: source,
-			Uses: []destination.Use{{Endpoint: a.config.name, Subscription: s.name, Option: "Subscription", Places: locationStrings(s.location)}},
+			Uses: []probe.Use{{Endpoint: a.config.name, Subscription: s.name, Option: "Subscription", Places: locationStrings(s.location)}},
 		})
 	}
 	return all

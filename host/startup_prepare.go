@@ -15,9 +15,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/endpoint"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/probe"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -41,7 +40,6 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.assemble()...)
 	found = append(found, r.eachEndpoint(func(a *attachedEndpoint) []Finding { return a.startPlugin(ctx) })...)
 	for _, a := range r.endpoints {
-		identity.Report(ctx, a.config.name, a.spec)
 		for _, f := range a.checkEnv() {
 			found = append(found, f)
 			if !a.configured { // a StartError omits warnings, but this one may be the cause
@@ -49,16 +47,29 @@ func (r *run) prepare(ctx context.Context) []Finding {
 			}
 		}
 	}
-	r.host.reportRetentions(ctx)
 	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
 	found = append(found, r.check(found)...)
-	if list := destination.Lister(ctx); list != nil && len(errorsOnly(found)) == 0 {
+	if view := probe.ViewOf(ctx); view != nil {
 		for _, a := range r.endpoints {
-			list(a.config.name, append(a.sources(), a.fixedDestinations()...))
+			view[a.config.name] = a.view(len(errorsOnly(found)) == 0)
 		}
 	}
 	return found
+}
+
+// view describes the endpoint to a tool.
+func (a *attachedEndpoint) view(isValid bool) probe.Endpoint {
+	e := probe.Endpoint{Description: a.spec}
+	for _, s := range a.config.subs {
+		if s.handler != nil && s.handler.rules.inbox != nil {
+			e.InboxRetentions = append(e.InboxRetentions, s.handler.rules.inbox.Retention)
+		}
+	}
+	if isValid {
+		e.Fixed = append(a.sources(), a.fixedDestinations()...)
+	}
+	return e
 }
 
 // inspectAll has every plugin validate its subscriptions and destinations. The first

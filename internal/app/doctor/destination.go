@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/destination"
-	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/probe"
 )
 
 // The names of the checks of fixed destinations, and of what subscriptions read.
@@ -21,31 +20,25 @@ const (
 // destinations are an endpoint's sources and fixed destinations, and what its plugin has found out
 // about them.
 type destinations struct {
-	fixed   []destination.Fixed
-	results []destination.Result // nil if the plugin was not asked
+	fixed   []probe.Fixed
+	results []probe.Result // nil if the plugin was not asked
 
-	// These are set before the host is ready, if the plugin can look for destinations.
-	finder       link.Link
-	findsSources bool
-}
-
-func (d *destinations) setFinder(plugin link.Link, findsSources bool) {
-	d.finder, d.findsSources = plugin, findsSources
+	connected probe.Endpoint // as the host of the latest probe saw it
 }
 
 // find asks the connected plugin about all that it can look for.
 func (d *destinations) find(ctx context.Context, timeout time.Duration) {
-	if d.finder == nil {
+	if d.connected.Finder == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	asked := slices.DeleteFunc(slices.Clone(d.fixed), func(f destination.Fixed) bool { return f.Source != nil && !d.findsSources })
-	d.results = destination.Find(ctx, d.finder, asked)
+	asked := slices.DeleteFunc(slices.Clone(d.fixed), func(f probe.Fixed) bool { return f.Source != nil && !d.connected.FindsSources })
+	d.results = probe.Find(ctx, d.connected.Finder, asked)
 }
 
 // addDestinations records a check for each source and destination. A missing one is a risk.
-func (r *Report) addDestinations(results []destination.Result, format func(host.Finding) string) {
+func (r *Report) addDestinations(results []probe.Result, format func(host.Finding) string) {
 	var checks []Check
 	add := func(c Check) {
 		if slices.Contains(checks, c) { // a destination has a result for each of its purposes
@@ -63,9 +56,8 @@ func (r *Report) addDestinations(results []destination.Result, format func(host.
 		}
 		switch {
 		case result.Missing, result.Doubtful:
-			message, fix := result.Problem()
 			for _, u := range result.Uses {
-				f := host.Finding{Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places, Message: message, Fix: fix}
+				f := host.Finding{Endpoint: u.Endpoint, Subscription: u.Subscription, Option: u.Option, Places: u.Places, Message: result.Message, Fix: result.Fix}
 				add(Check{Name: name, Status: "warn", Detail: format(f), Risk: result.Missing})
 			}
 		case result.Err != nil:

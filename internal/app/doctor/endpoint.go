@@ -49,9 +49,9 @@ func (s Service) checkEndpoint(ctx context.Context, e endpoint, isRead func() bo
 		return "", inUseWarning(err)
 	case ok && fault.Transient && e.plugin.Optional:
 		return "", warning{err}
-	case tools.GetImplicitTopics(), e.destinations.findsSources:
+	case tools.GetImplicitTopics(), e.destinations.connected.FindsSources:
 		return "connected to " + transport, err
-	case e.destinations.finder != nil:
+	case e.destinations.connected.Finder != nil:
 		return "connected to " + transport + "; subscriptions were not checked, because the plugin cannot look for their sources", err
 	}
 	return "connected to " + transport + "; topics and queues were not checked", err

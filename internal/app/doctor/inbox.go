@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/probe"
 )
 
 const (
@@ -18,8 +19,14 @@ const (
 	largeInbox = 10e9
 )
 
-// checkInbox reports the size at which the inbox will stop growing. retentions is a set.
-func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, retentions map[time.Duration]bool) error {
+// checkInbox reports the size at which the inbox will stop growing.
+func (r *Report) checkInbox(ctx context.Context, m operator.Replicated, view probe.View) error {
+	retentions := make(map[time.Duration]bool)
+	for _, e := range view {
+		for _, retention := range e.InboxRetentions {
+			retentions[retention] = true
+		}
+	}
 	if len(retentions) == 0 {
 		return nil
 	}

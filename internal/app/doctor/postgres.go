@@ -13,11 +13,12 @@ import (
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/probe"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its
 // replicas. It neither migrates the schema nor registers as a replica.
-func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration, names configuredNames, retentions map[time.Duration]bool) {
+func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout time.Duration, names configuredNames, view probe.View) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	j, err := postgres.Open(ctx, c.WithoutMigration())
@@ -38,7 +39,7 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 		err = r.checkOutbox(ctx, admin, names)
 	}
 	if err == nil {
-		err = r.checkInbox(ctx, admin, retentions)
+		err = r.checkInbox(ctx, admin, view)
 	}
 	err = errors.Join(err, j.Close())
 	r.Add("journal", "service "+c.Service+" in PostgreSQL", err)

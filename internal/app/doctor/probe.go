@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/destination"
-	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/probe"
 	"github.com/longshore-go/longshore/internal/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -45,7 +44,7 @@ func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object,
 	if err := decoder.Decode((*map[string]any)(&settings)); err != nil {
 		return nil, err
 	}
-	identity.Remove(e.description.GetTools(), settings, timeout)
+	probe.Anonymize(e.description.GetTools(), settings, timeout)
 	return settings, nil
 }
 
@@ -59,10 +58,11 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if subscribe != nil {
 		subscribe(attached)
 	}
-	if identity.HasTimeout(e.description.GetTools(), settings) {
+	if probe.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
-	running, stop := context.WithCancel(destination.WithChecker(ctx, e.destinations.setFinder))
+	view := probe.View{}
+	running, stop := context.WithCancel(probe.WithView(ctx, view))
 	defer stop()
 	connecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -70,6 +70,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	go func() { ran <- h.Run(running) }()
 	connected := h.WaitReady(connecting) == nil
 	if connected {
+		e.destinations.connected = view[e.name]
 		e.destinations.find(ctx, s.Timeout)
 	}
 	// After a failure Run returns by itself, and stopping it early would hide its error.

@@ -19,11 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/destination"
-	"github.com/longshore-go/longshore/internal/identity"
-	"github.com/longshore-go/longshore/internal/inboxsize"
 	"github.com/longshore-go/longshore/internal/journalpath"
-	"github.com/longshore-go/longshore/internal/wire/transportpb"
+	"github.com/longshore-go/longshore/internal/probe"
 )
 
 // The help texts and defaults of the command's flags.
@@ -53,13 +50,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		endpoints = append(endpoints, endpoint{name: name, plugin: p, settings: settings})
 		return p, settings
 	}))
-	fixed := map[string][]destination.Fixed{}
-	listing := destination.WithLister(ctx, func(endpoint string, all []destination.Fixed) { fixed[endpoint] = all })
-	described := map[string]*transportpb.DescribeResponse{}
-	listing = identity.WithListener(listing, func(endpoint string, d *transportpb.DescribeResponse) { described[endpoint] = d })
-	retentions := map[time.Duration]bool{}
-	listing = inboxsize.WithListener(listing, func(retention time.Duration) { retentions[retention] = true })
-	broken := r.checkConfiguration(listing, h, problems, s.Format)
+	view := probe.View{}
+	broken := r.checkConfiguration(probe.WithView(ctx, view), h, problems, s.Format)
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
@@ -70,17 +62,17 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 	})
 	names := configuredNames{endpoints, tables}
 	if s.Journal.Postgres != "" {
-		r.checkPostgres(ctx, s.Journal, s.Timeout, names, retentions)
+		r.checkPostgres(ctx, s.Journal, s.Timeout, names, view)
 	} else if s.Journal.Path != "" {
 		r.checkJournal(ctx, s.Journal.Path, names)
 	}
 	for _, e := range endpoints {
-		e.description = described[e.name]
+		e.description = view[e.name].Description
 		if broken[e.name] || e.description == nil {
 			r.Skip("endpoint "+e.name, "fix its configuration first")
 			continue
 		}
-		e.destinations = &destinations{fixed: fixed[e.name]}
+		e.destinations = &destinations{fixed: view[e.name].Fixed}
 		detail, err := s.checkEndpoint(ctx, e, func() bool {
 			return slices.ContainsFunc(tables(), func(t core.Table) bool { return t.Endpoint == e.name })
 		})

@@ -15,11 +15,9 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/destination"
 	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/probe"
 	"github.com/longshore-go/longshore/internal/settingvalue"
-	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -66,9 +64,11 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 
 // describe starts the plugin without connecting it, and returns its description. If the plugin does
 // not start, it sets startErr. That is reported later, so that usage errors come first.
-func (c *Client) describe(ctx context.Context) (described *transportpb.DescribeResponse) {
+func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 	h, _ := c.newHost(slog.New(slog.DiscardHandler))
-	_, err := h.Check(identity.WithListener(ctx, func(_ string, d *transportpb.DescribeResponse) { described = d }))
+	view := probe.View{}
+	_, err := h.Check(probe.WithView(ctx, view))
+	described := view[c.target.Endpoint].Description
 	if described == nil {
 		c.startErr = err
 		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
@@ -205,11 +205,11 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	defer stop()
 	ran := make(chan error, 1)
 	go func() {
-		ran <- h.Run(destination.WithChecker(ctx, func(link.Link, bool) {})) // a publish itself reports a missing destination
+		ran <- h.Run(probe.WithView(ctx, probe.View{})) // a publish itself reports a missing destination
 		stop()
 	}()
 	timeout := c.target.Timeout
-	if identity.HasTimeout(c.tools, c.endpoint.Settings) {
+	if probe.HasTimeout(c.tools, c.endpoint.Settings) {
 		timeout += connectGrace
 	}
 	connecting, cancel := context.WithTimeout(ctx, timeout)

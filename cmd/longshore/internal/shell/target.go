@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/internal/identity"
+	"github.com/longshore-go/longshore/internal/probe"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -75,7 +75,7 @@ func (t Target) resolve(e config.Endpoint, d *transportpb.DescribeResponse) (set
 	tools := d.GetTools()
 	settings, options = map[string]any{}, map[string]any{}
 	maps.Copy(settings, e.Settings)
-	identity.Remove(tools, settings, t.Timeout)
+	probe.Anonymize(tools, settings, t.Timeout)
 	if tools.GetLocalFile() && t.Mode != Send {
 		settings["existing_only"] = true // otherwise a mistyped path becomes an empty stream
 	}

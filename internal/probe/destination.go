@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package destination checks that a service's fixed destinations exist. The host does that at
-// startup. The doctor does it on a connection of its own, where it also checks the sources of
-// subscriptions. It reaches into the host through contexts, which keeps that out of the public API.
-package destination
+package probe
 
 import (
 	"context"
@@ -44,18 +41,10 @@ type Result struct {
 	Missing bool
 	// Doubtful reports that the destination may refuse or discard messages.
 	Doubtful bool
-	// Err describes a missing or doubtful destination, or why the plugin cannot tell. It is nil
-	// if the destination exists or would be created.
+	// Message and Fix describe a missing or doubtful destination.
+	Message, Fix string
+	// Err is why the plugin cannot tell.
 	Err error
-}
-
-// Problem returns what is wrong with a missing or doubtful destination, and the fix.
-func (r Result) Problem() (message, fix string) {
-	message, fix, _ = strings.Cut(r.Err.Error(), "; ")
-	if r.Source != nil { // its use names it
-		return message, fix
-	}
-	return r.To.String() + ": " + message, fix
 }
 
 // Find asks a connected plugin about each destination, until ctx is done.
@@ -82,21 +71,26 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 		request.Destination = &transportpb.Target{Name: t.GetName(), Purpose: t.GetPurpose(), Options: t.GetOptions()}
 	}
 	r, err := plugin.FindDestination(ctx, request)
+	result := Result{Fixed: d}
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return Result{Fixed: d, Err: errNoAnswer}
+		result.Err = errNoAnswer
 	case err != nil:
-		return Result{Fixed: d, Err: err}
+		result.Err = err
 	case r.GetFault() != nil:
 		fault := convert.ToFault(r.GetFault())
-		return Result{Fixed: d, Missing: fault.Code == core.FaultNotFound, Err: fault}
+		if fault.Code != core.FaultNotFound {
+			return Result{Fixed: d, Err: fault}
+		}
+		result.Missing = true
+		result.Message, result.Fix, _ = strings.Cut(fault.Error(), "; ") // a plugin's fault has no field for its fix
 	case r.GetRisk() != nil:
-		return Result{Fixed: d, Missing: true, Err: asError(r.GetRisk())}
+		result.Missing, result.Message, result.Fix = true, r.GetRisk().GetMessage(), r.GetRisk().GetFix()
 	case r.GetWarning() != nil:
-		return Result{Fixed: d, Doubtful: true, Err: asError(r.GetWarning())}
-	default:
-		return Result{Fixed: d}
+		result.Doubtful, result.Message, result.Fix = true, r.GetWarning().GetMessage(), r.GetWarning().GetFix()
 	}
+	if result.Message != "" && d.Source == nil { // the use of a source names it
+		result.Message = d.To.String() + ": " + result.Message
+	}
+	return result
 }
-
-func asError(f *transportpb.Finding) error { return errors.New(f.GetMessage() + "; " + f.GetFix()) }
