@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/kit"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/process"
 	"github.com/longshore-go/longshore/internal/schemacheck"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -40,7 +40,7 @@ type attachedEndpoint struct {
 	usage                 usage
 	targetReports         []*transportpb.TargetReport // the plugin's report on each destination in usage
 	publishSchema         *schemacheck.Schema         // validates message options
-	validOptions          optioncache.Cache           // message options that passed publishSchema
+	validOptions          frame.OptionCache           // message options that passed publishSchema
 
 	supervisor    *endpoint.Supervisor // nil until the engine is built; so is window
 	window        *publish.Window

@@ -10,8 +10,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/guard"
-	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -49,7 +49,7 @@ type server struct {
 	// channel so that waiting can be canceled.
 	lifecycleLock chan struct{}
 
-	validOptions optioncache.Cache // publish options that passed validation
+	validOptions frame.OptionCache // publish options that passed validation
 
 	mu          sync.Mutex
 	description *description

@@ -8,8 +8,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/guard"
-	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -38,7 +38,7 @@ func describe(log *slog.Logger, t Transport) (*description, error) {
 	if path, problem := invalidPublishingField(spec.Publishing); path != "" {
 		return nil, contractFault(subject, "publishing."+path, problem, "use 0 for no limit")
 	}
-	if err := origin.Check(spec.OriginFormat); err != nil {
+	if err := frame.CheckOriginFormat(spec.OriginFormat); err != nil {
 		return nil, contractFault(subject, "origin_format", "has an "+err.Error(), "use {varint}, {text}, or {uint:N} or {skip:N} with N from 1 to 8")
 	}
 	if f := spec.Tools.check(subject); f != nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/guard"
-	"github.com/longshore-go/longshore/internal/optioncache"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -205,7 +204,7 @@ func (p *publisher) checkMessage(validator publishValidator, m *frame.Outgoing, 
 // schema before the transport sees them.
 type publishValidator struct {
 	spec         *Spec
-	validOptions *optioncache.Cache // cache of options that passed validation
+	validOptions *frame.OptionCache // cache of options that passed validation
 	targets      map[string]core.Publishing
 }
 

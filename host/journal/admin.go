@@ -13,7 +13,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Admin inspects and changes a journal, whether or not a host has it open. A running host
@@ -27,7 +26,7 @@ var _ operator.Builtin = (*Admin)(nil)
 // OpenAdmin opens an existing journal without keeping a host from using it. If there is no
 // journal at path, the error matches [fs.ErrNotExist].
 func OpenAdmin(path string) (*Admin, error) {
-	if journalpath.IsMistake(path) {
+	if stored.IsMistakenPath(path) {
 		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, errAddress)
 	}
 	db, err := openExisting(path)

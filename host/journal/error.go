@@ -12,7 +12,6 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/diagnosis"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 var (
@@ -72,5 +71,5 @@ func wrapError(path string, err error) error {
 		err = fmt.Errorf("%w: %s", err, f.fix)
 	}
 	err = diagnosis.Explain(err, f.headline, f.fix)
-	return fmt.Errorf("journal %s: %w", journalpath.Printable(path), err)
+	return fmt.Errorf("journal %s: %w", stored.PrintablePath(path), err)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/durable"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/journalpath"
 )
 
 // Journal is a [host.BatchJournal], a [dlq.Store] and a [localretry.Store] in a SQLite file.
@@ -45,7 +44,7 @@ func Open(path string) (*Journal, error) {
 	if path == "" {
 		return nil, errors.New("journal path is empty: use a path such as retries.db")
 	}
-	if journalpath.IsMistake(path) {
+	if stored.IsMistakenPath(path) {
 		return nil, errAddress
 	}
 	j, err := open(path)

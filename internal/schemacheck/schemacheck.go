@@ -18,7 +18,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/suggest"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // Schema is a compiled JSON Schema. It is safe for concurrent use.
@@ -129,7 +129,7 @@ const maxListedFields = 12
 
 // unknownFieldFix suggests a fix for a field name that is not in known.
 func unknownFieldFix(name string, known []string) string {
-	if suggestion := suggest.Nearest(name, known); suggestion != "" {
+	if suggestion := settingvalue.Nearest(name, known); suggestion != "" {
 		return "did you mean " + suggestion + "?"
 	}
 	switch n := len(known); {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package settingvalue reads values as people type them, such as yes, 10MB and 1d.
+// Package settingvalue reads values as people type them, such as yes, 10MB and 1d, or as
+// editors save them in secret files. It also suggests corrections for misspelled names.
 package settingvalue
 
 import (

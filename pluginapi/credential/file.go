@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/secretfile"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // maxFileSize limits the size of a credential file. The largest CA bundles are far
@@ -32,7 +32,7 @@ func ReadFile(setting, path string) ([]byte, error) {
 	if err != nil {
 		return nil, invalid(setting, err.Error(), "use a non-empty file that this process may read")
 	}
-	secret, err := secretfile.Decode(data)
+	secret, err := settingvalue.DecodeSecret(data)
 	if err != nil {
 		return nil, invalid(setting, fmt.Sprintf("%s %v", path, err), "use a non-empty file in UTF-8")
 	}

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/origin"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
@@ -56,7 +56,7 @@ func FuzzResume(f *testing.F) {
 
 func TestOriginShowsOffsetAndSequence(t *testing.T) {
 	position := appendPosition(nil, &reader.Record{Sequence: 7, At: reader.Place{Created: 1, Offset: 128}})
-	if got, want := origin.Describe(originFormat, position), "offset 128, sequence 7"; got != want {
+	if got, want := frame.DescribeOrigin(originFormat, position), "offset 128, sequence 7"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

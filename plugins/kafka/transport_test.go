@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/origin"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -125,7 +125,7 @@ func FuzzParseBrokers(f *testing.F) {
 
 func TestOriginShowsPartitionAndOffset(t *testing.T) {
 	position := appendIdentity(nil, 9, &kgo.Record{Partition: 3, Offset: 42})[:positionSize]
-	if got, want := origin.Describe(originFormat, position), "partition 3, offset 42"; got != want {
+	if got, want := frame.DescribeOrigin(originFormat, position), "partition 3, offset 42"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/backoff"
@@ -50,7 +50,7 @@ type BatchOptions struct {
 type BatchStore struct {
 	o       BatchOptions
 	health  *batch.Health
-	orphans *orphan.Log
+	orphans *lograte.Orphans
 
 	mu     monitor.Monitor
 	writer *batch.Writer[write]
@@ -62,7 +62,7 @@ type BatchStore struct {
 func NewBatchStore(o BatchOptions) *BatchStore {
 	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
 	b := &BatchStore{o: o, health: newHealth(o.Logger), claims: newClaims()}
-	b.orphans = orphan.NewLog(o.Logger, "journal holds retries or scheduled messages for an endpoint that is not configured; they are kept",
+	b.orphans = lograte.NewOrphans(o.Logger, "journal holds retries or scheduled messages for an endpoint that is not configured; they are kept",
 		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore retries cancel and longshore scheduled cancel")
 	b.writer = batch.NewWriter(batch.Options[write]{
 		Lock: &b.mu, Health: b.health,
@@ -171,7 +171,7 @@ func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 		return 0, err
 	}
 	var status Status
-	orphans := make(orphan.Counts)
+	orphans := make(lograte.OrphanCounts)
 	defer b.orphans.Update(orphans)
 	wait = batch.PollInterval
 	for _, s := range stats {

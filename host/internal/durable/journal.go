@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/journaltype"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Journal is a user's journal, resolved into what it can do. A nil field is an ability that the
@@ -85,7 +85,7 @@ func (j *Journal) SharesServer(settings []byte) bool {
 		return false
 	}
 	for _, value := range values {
-		if text, ok := value.(string); ok && journalpath.IsAddress(text) && j.parts.Shared.IsServer(text) {
+		if text, ok := value.(string); ok && stored.IsAddress(text) && j.parts.Shared.IsServer(text) {
 			return true
 		}
 	}

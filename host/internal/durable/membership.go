@@ -11,7 +11,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/crash"
 	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/shared"
 )
 
@@ -26,10 +25,10 @@ type membership struct {
 	self          shared.Member
 	subscriptions []Subscription
 	joined        bool
-	previous      shared.View // only onHeartbeat uses it
-	orphans       *orphan.Log // likewise
-	contact       contact     // likewise
-	shortageAt    time.Time   // likewise; when a shortage was last logged
+	previous      shared.View      // only onHeartbeat uses it
+	orphans       *lograte.Orphans // likewise
+	contact       contact          // likewise
+	shortageAt    time.Time        // likewise; when a shortage was last logged
 }
 
 func (m *membership) addEndpoint(name string) {

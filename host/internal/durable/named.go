@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/batch"
-	"github.com/longshore-go/longshore/host/internal/orphan"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/schedule"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -24,7 +24,7 @@ type named struct {
 	writer  *schedule.Writer
 	watch   *schedule.Watch
 	counter *counter[namedCounts]
-	orphans *orphan.Log // used by the counter alone
+	orphans *lograte.Orphans // used by the counter alone
 }
 
 type namedCounts struct{ waiting, orphaned int }
@@ -36,7 +36,7 @@ func newNamed(r *Runtime, wake func()) *named {
 	n.watch = schedule.NewWatch(schedule.WatchOptions{Store: store, CanPublish: n.canPublish, Wake: wake})
 	n.writer = schedule.NewWriter(store, n.watch.Expect)
 	n.counter = newCounter(n.count, batch.Timeout, time.Minute)
-	n.orphans = orphan.NewLog(r.o.Log, "journal holds scheduled messages for an endpoint that is not configured; they are kept",
+	n.orphans = lograte.NewOrphans(r.o.Log, "journal holds scheduled messages for an endpoint that is not configured; they are kept",
 		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore scheduled cancel")
 	return n
 }
@@ -53,7 +53,7 @@ func (n *named) count(ctx context.Context) (counts namedCounts, err error) {
 	if err != nil {
 		return counts, err
 	}
-	orphans := make(orphan.Counts)
+	orphans := make(lograte.OrphanCounts)
 	for endpoint, count := range byEndpoint {
 		if n.r.configured(endpoint) || j.IsShared() && hasEndpoint(j.parts.Shared.View(), endpoint) {
 			counts.waiting += count

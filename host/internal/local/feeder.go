@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/batch"
 	"github.com/longshore-go/longshore/host/internal/clock"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
-	"github.com/longshore-go/longshore/host/internal/orphan"
 	"github.com/longshore-go/longshore/host/internal/shared"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -35,7 +35,7 @@ type Feeder struct {
 	newKey  func() string // nil unless replicas share the journal
 	queues  map[core.Destination]*Queue
 	health  *batch.Health
-	orphans *orphan.Log
+	orphans *lograte.Orphans
 
 	// Only the feeder's goroutine uses these fields.
 	stats       []localretry.Stats
@@ -60,7 +60,7 @@ type Status struct {
 // NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
 func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) *Feeder {
 	f := &Feeder{store: store, queues: make(map[core.Destination]*Queue)}
-	f.orphans = orphan.NewLog(log, "journal holds retries for a subscription that is not configured; they are kept",
+	f.orphans = lograte.NewOrphans(log, "journal holds retries for a subscription that is not configured; they are kept",
 		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore retries cancel")
 	f.health = &batch.Health{
 		Log:       log,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/orphan"
+	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -51,7 +51,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 		return nil, err
 	}
 	f.stats, f.statsReadAt = stats, time.Now()
-	orphans := make(orphan.Counts)
+	orphans := make(lograte.OrphanCounts)
 	defer f.orphans.Update(orphans) // after the lock is released
 	f.mu.Lock()
 	defer f.mu.Unlock()

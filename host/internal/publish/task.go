@@ -7,7 +7,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/internal/backoff"
 	"github.com/longshore-go/longshore/internal/wire/frame"
@@ -142,7 +141,7 @@ func (t *Task) try() {
 	}
 	if m := &t.Message; t.tries == 1 && m.Purpose == uint8(transportpb.Purpose_PURPOSE_RETRY) && m.DeliverAfter == 0 {
 		t.expected = true // before it is sent, because the delivery can precede the receipt
-		t.Window.retries.Add(expected.KeyOf(m.Message.Payload), time.Now())
+		t.Window.retries.Add(FingerprintOf(m.Message.Payload), time.Now())
 	}
 	due := t.Deadline
 	if least := time.Now().Add(minReceiptWait); !t.ResendUnknown && due.Before(least) {
@@ -293,7 +292,7 @@ func (t *Task) finish(r core.Result) {
 	t.enter(taskDone, time.Time{})
 	t.outcome.Result = r
 	if sent := r == core.ResultDone && !t.outcome.Unrouted || r == core.ResultUnknown; t.expected && !sent {
-		t.Window.retries.Remove(expected.KeyOf(t.Message.Message.Payload))
+		t.Window.retries.Remove(FingerprintOf(t.Message.Message.Payload))
 	}
 	if t.waiter != nil {
 		t.mu.After(func() { t.waiter.End(r == core.ResultDone) })

@@ -18,7 +18,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -61,7 +60,7 @@ type Window struct {
 	goroutines  sync.WaitGroup
 	downFault   *core.Fault
 	closedFault *core.Fault
-	retries     expected.Set
+	retries     Expected
 	turns       turns
 
 	mu           monitor.Monitor
@@ -197,7 +196,7 @@ func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault 
 func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication).messages }
 
 // Retries returns the retry copies that were published, for subscriptions to check off.
-func (w *Window) Retries() *expected.Set { return &w.retries }
+func (w *Window) Retries() *Expected { return &w.retries }
 
 // Counts returns the publish counters.
 func (w *Window) Counts() Counts {

@@ -13,7 +13,6 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/copies"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/origin"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -114,7 +113,7 @@ func (p planner) origin() string {
 	if len(place) == 0 {
 		place = p.Delivery.Identity
 	}
-	return strings.Clone(errtext.OneLine(origin.Describe(p.e.o.OriginFormat, place), errtext.Short))
+	return strings.Clone(errtext.OneLine(frame.DescribeOrigin(p.e.o.OriginFormat, place), errtext.Short))
 }
 
 // letterOf returns the dead letter of a record from newLetterRecord.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/expected"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -40,8 +40,8 @@ type Item struct {
 	frame *frame.Deliveries // nil after DropFrame
 	index int               // in the frame
 	scope string
-	key   expected.Key  // recognizes the message after a requeue
-	void  atomic.Uint32 // a core.Void
+	key   publish.Fingerprint // recognizes the message after a requeue
+	void  atomic.Uint32       // a core.Void
 
 	handover *handover // nil unless its scope is being handed over
 	revoked  bool      // it is void, and its key may have gone to another replica

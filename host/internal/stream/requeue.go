@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/host/internal/stall"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -29,7 +29,7 @@ const redeliveryTimeout = 5 * time.Second
 // A plugin answers verdicts in order, except for delayed requeues that its queue has no room
 // for. So one that is unanswered when a later barrier returns shows that the queue is full.
 type requeues struct {
-	expected expected.Set
+	expected publish.Expected
 
 	// Unanswered delayed requeues, by delivery.
 	latest   map[uint64]struct{} // not yet followed by a barrier
@@ -57,16 +57,16 @@ func (s *Source) DelaysFull() bool { return s.conn != nil && len(s.conn.requeues
 func (c *conn) arrived(i *Item, d *frame.Delivery) {
 	if i.Caps.Requeue != core.RequeueNone {
 		if len(d.Identity) > 0 {
-			i.key = expected.KeyOf(d.Identity)
+			i.key = publish.FingerprintOf(d.Identity)
 		} else {
-			i.key = expected.KeyOf(d.Message.Payload)
+			i.key = publish.FingerprintOf(d.Message.Payload)
 		}
 		if set := &c.requeues.expected; !set.Empty() {
 			set.Remove(i.key)
 		}
 	}
 	if !c.Copies.Empty() && d.Message.Headers.Has(core.CountHeader) {
-		c.Copies.Remove(expected.KeyOf(d.Message.Payload))
+		c.Copies.Remove(publish.FingerprintOf(d.Message.Payload))
 	}
 }
 
@@ -126,6 +126,6 @@ func (q *requeues) accepted(first, n uint64) {
 
 // rewound forgets the messages that a seek has voided.
 func (q *requeues) rewound() {
-	q.expected = expected.Set{}
+	q.expected = publish.Expected{}
 	clear(q.overflow)
 }

@@ -17,9 +17,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/clock"
 	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/expected"
 	"github.com/longshore-go/longshore/host/internal/lograte"
 	"github.com/longshore-go/longshore/host/internal/monitor"
+	"github.com/longshore-go/longshore/host/internal/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -59,8 +59,8 @@ type Attachment struct {
 	Cancel   context.CancelFunc // ends the stream
 	Profiles []core.Capabilities
 	Plugin   string
-	Number   uint64        // of the generation
-	Copies   *expected.Set // the retry copies published to the endpoint; may be nil
+	Number   uint64            // of the generation
+	Copies   *publish.Expected // the retry copies published to the endpoint; may be nil
 
 	ConfirmsOwnership bool
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/probe"
 )
 
@@ -122,9 +122,9 @@ func (r *Report) checkJournal(ctx context.Context, path string, names configured
 	if err == nil {
 		err = errors.Join(r.checkOrphans(ctx, admin, names), admin.Close())
 	}
-	r.Add("journal", journalpath.Printable(path), err)
-	if journalpath.IsAddress(path) {
-		r.Warn("journal", journalpath.Warning+"; "+journalpath.Fix)
+	r.Add("journal", stored.PrintablePath(path), err)
+	if stored.IsAddress(path) {
+		r.Warn("journal", stored.AddressWarning+"; "+stored.AddressFix)
 	}
 }
 

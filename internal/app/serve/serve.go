@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Config describes a process.
@@ -71,8 +71,8 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 // openJournal opens the journal, adds it to parts, and gives the admin server access to it.
 func (c *Config) openJournal(ctx context.Context, parts *Parts) (closeJournal func() error, _ error) {
 	if c.Journal.Postgres == "" {
-		if journalpath.IsAddress(c.Journal.Path) {
-			c.Log.Warn(journalpath.Warning, "code", core.LogCheck.String(), "fix", journalpath.Fix)
+		if stored.IsAddress(c.Journal.Path) {
+			c.Log.Warn(stored.AddressWarning, "code", core.LogCheck.String(), "fix", stored.AddressFix)
 		}
 		j, err := journal.Open(c.Journal.Path)
 		c.Admin.JournalPath = c.Journal.Path

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
@@ -30,7 +30,7 @@ type Config struct {
 // Parse returns the journal at location, which is a path or a PostgreSQL connection string.
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
-	likeAddress := journalpath.IsAddress(location) || hasServerKeyword.MatchString(location) || pgclient.MayHoldPassword(location)
+	likeAddress := stored.IsAddress(location) || hasServerKeyword.MatchString(location) || pgclient.MayHoldPassword(location)
 	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file may have any name
 		return Config{Path: location}, nil
 	}

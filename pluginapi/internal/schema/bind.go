@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/suggest"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // Check validates the JSON object raw. Empty input counts as an empty object.
@@ -375,7 +375,7 @@ func (t *Type) unknownFieldFix(name string) string {
 	if len(names) == 0 {
 		return "remove it: nothing can be set here"
 	}
-	if nearest := suggest.Nearest(name, names); nearest != "" {
+	if nearest := settingvalue.Nearest(name, names); nearest != "" {
 		return "did you mean " + nearest + "?"
 	}
 	return "remove it, or use one of " + strings.Join(names, ", ")

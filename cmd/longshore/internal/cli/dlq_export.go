@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func (a *App) dlqExportCommand() *cobra.Command {
@@ -53,7 +53,7 @@ To change a payload or header in the file, edit its "text" and remove its "base6
 The file can be indented, as by jq, or in UTF-16. It is first copied to $TMPDIR
 and checked there. Retention and the age in metrics count from the import.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 || journalpath.IsMistake(args[1]) {
+			if len(args) != 2 || stored.IsMistakenPath(args[1]) {
 				return errors.New("expected JOURNAL and then FILE, or - for standard input")
 			}
 			path = args[1]

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
@@ -54,8 +54,8 @@ func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, er
 	if err != nil {
 		return nil, err
 	}
-	if journalpath.IsAddress(c.Path) {
-		a.note("Warning: " + journalpath.Warning + "; " + journalpath.Fix + ".\n")
+	if stored.IsAddress(c.Path) {
+		a.note("Warning: " + stored.AddressWarning + "; " + stored.AddressFix + ".\n")
 	}
 	s, err := retries.Open(cmd.Context(), c, f)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 func (a *App) journalCommand() *cobra.Command {
@@ -125,7 +125,7 @@ JSON output has the counts copies, local, named, dead_letters, replays, skipped
 (already imported) and superseded (the service already has that schedule name).
 Copies include the scheduled messages without a name.`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) != 2 || journalpath.IsMistake(args[1]) {
+			if len(args) != 2 || stored.IsMistakenPath(args[1]) {
 				return errors.New("expected JOURNAL and SQLITE_FILE")
 			}
 			return nil

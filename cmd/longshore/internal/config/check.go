@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/longshore-go/longshore/internal/suggest"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // checker validates the rules that involve more than one field.
@@ -91,7 +91,7 @@ func (c *checker) checkEndpointName(path, name string) {
 	if len(known) > 0 {
 		fix += ", or use " + oneOf(known)
 	}
-	if s := suggest.Nearest(name, known); s != "" {
+	if s := settingvalue.Nearest(name, known); s != "" {
 		fix = "did you mean " + s + "?"
 	}
 	c.fail(path, fix, "unknown endpoint %q", name)

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/suggest"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // These limits stop YAML aliases from expanding a small file without bound.
@@ -242,7 +242,7 @@ func isSubscriptionField(name string) bool {
 }
 
 func didYouMean(name string, valid []string) string {
-	if s := suggest.Nearest(name, valid); s != "" {
+	if s := settingvalue.Nearest(name, valid); s != "" {
 		return "did you mean " + s + "?"
 	}
 	if slices.Contains(valid, "settings") {

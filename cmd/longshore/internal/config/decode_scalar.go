@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/settingvalue"
-	"github.com/longshore-go/longshore/internal/suggest"
 )
 
 // octal matches integers with a leading zero, such as 010, that YAML reads as a
@@ -139,7 +138,7 @@ func (d *decoder) decodeString(n *yaml.Node, path string, v reflect.Value, f fie
 		return
 	case len(f.enum) > 0 && !slices.Contains(f.enum, s):
 		fix := "use " + cmp.Or(f.hint, oneOf(f.enum))
-		if m := suggest.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
+		if m := settingvalue.Nearest(s, f.enum); m != "" && len(f.enum) > 1 {
 			fix = "did you mean " + m + "? Use " + oneOf(f.enum)
 		}
 		d.fail(n, path, fix, "cannot be %q", s)

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journalpath"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
@@ -44,7 +44,7 @@ func (d *decoder) checkJournalValue(n *yaml.Node, path, s string) {
 	switch problem, fix := pgclient.CheckForm(s); {
 	case !d.shouldExpand(path):
 		return
-	case path == "journal.path" && journalpath.IsMistake(s):
+	case path == "journal.path" && stored.IsMistakenPath(s):
 		d.fail(n, path, "write journal: {postgres: URL, service: NAME}", "is a database address, not a file")
 	case path == "journal.service" && !serviceName.MatchString(s):
 		d.fail(n, path, "use 1 to 100 letters, digits, dots, hyphens and underscores, starting with a letter or digit", "is not a valid name")

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/pgclient"
-	"github.com/longshore-go/longshore/internal/secretfile"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 // maxFileBytes is the file size limit in bytes. It is far larger than any real service file.
@@ -87,7 +87,7 @@ func readSecret(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	secret, err := secretfile.Decode(text)
+	secret, err := settingvalue.DecodeSecret(text)
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("the secret file %w", err)

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/origin"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
@@ -72,7 +72,7 @@ func TestPosition(t *testing.T) {
 
 func TestOriginShowsTheMessageID(t *testing.T) {
 	position := topic.AppendPosition(nil, "orders", topic.ID{Ledger: 900, Entry: 1, Partition: 2, Batch: topic.NoBatch})
-	if got, want := origin.Describe(topic.OriginFormat, position), "message ID 900:1:2:-1"; got != want {
+	if got, want := frame.DescribeOrigin(topic.OriginFormat, position), "message ID 900:1:2:-1"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package suggest finds "did you mean" suggestions for misspelled names.
-package suggest
+package settingvalue
 
 import "strings"
 

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package origin turns a delivery's position into text, by a format that its transport declares.
-// Only dead letters need the text, so transports do not send it with every message. The syntax is
-// part of the plugin protocol; see pluginapi.Spec.OriginFormat.
-package origin
+package frame
 
 import (
 	"encoding/binary"
@@ -12,27 +9,29 @@ import (
 	"strconv"
 )
 
+// A transport declares a format that turns a delivery's position into text. Only dead letters need
+// that text, so it is not sent with every message. See pluginapi.Spec.OriginFormat for the syntax.
 var (
-	placeholder = regexp.MustCompile(`\{[^{}]*\}?`)
-	known       = regexp.MustCompile(`^\{(?:(skip|uint):([1-8])|varint|text)\}$`)
+	placeholder      = regexp.MustCompile(`\{[^{}]*\}?`)
+	knownPlaceholder = regexp.MustCompile(`^\{(?:(skip|uint):([1-8])|varint|text)\}$`)
 )
 
-// Check returns an error if format has a placeholder that Describe does not know.
-func Check(format string) error {
+// CheckOriginFormat returns an error if format has a placeholder that DescribeOrigin does not know.
+func CheckOriginFormat(format string) error {
 	for _, p := range placeholder.FindAllString(format, -1) {
-		if !known.MatchString(p) {
+		if !knownPlaceholder.MatchString(p) {
 			return fmt.Errorf("unknown placeholder %q", p)
 		}
 	}
 	return nil
 }
 
-// Describe fills the placeholders of format from position. It returns "" if position is too short,
+// DescribeOrigin fills the placeholders of format from position. It returns "" if position is too short,
 // or if a placeholder is unknown, as one from a newer plugin may be.
-func Describe(format string, position []byte) string {
+func DescribeOrigin(format string, position []byte) string {
 	complete := true
 	text := placeholder.ReplaceAllStringFunc(format, func(p string) string {
-		value, size := read(p, position)
+		value, size := readPlaceholder(p, position)
 		complete = complete && size > 0
 		position = position[size:]
 		return value
@@ -43,9 +42,9 @@ func Describe(format string, position []byte) string {
 	return text
 }
 
-// read returns the value of the placeholder p and the number of bytes that it uses, or 0 if it fails.
-func read(p string, data []byte) (value string, size int) {
-	parts := known.FindStringSubmatch(p)
+// readPlaceholder returns the value of the placeholder p and the number of bytes that it uses, or 0 if it fails.
+func readPlaceholder(p string, data []byte) (value string, size int) {
+	parts := knownPlaceholder.FindStringSubmatch(p)
 	switch {
 	case parts == nil:
 		return "", 0

@@ -1,19 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package journalpath recognizes a database address that was given as the path of a SQLite
-// journal. Creating such a file would hide the mistake, and give each replica its own journal.
-// A file that already has such a name may hold messages, so it must still open.
-package journalpath
+package stored
 
 import (
 	"os"
 	"regexp"
 )
 
-// Warning and Fix describe an existing journal whose name is an address.
+// AddressWarning and AddressFix describe an existing journal whose name is an address.
 const (
-	Warning = "the journal is a SQLite file, although its name looks like a database address"
-	Fix     = `stop the service, and rename the file or move it to PostgreSQL with "longshore journal import"`
+	AddressWarning = "the journal is a SQLite file, although its name looks like a database address"
+	AddressFix     = `stop the service, and rename the file or move it to PostgreSQL with "longshore journal import"`
 )
 
 var (
@@ -32,8 +29,10 @@ func IsAddress(path string) bool {
 	return url.MatchString(path) || settings.MatchString(path) && !fileName.MatchString(path)
 }
 
-// IsMistake reports whether path looks like a database address, and no file has that name.
-func IsMistake(path string) bool {
+// IsMistakenPath reports whether path looks like a database address, and no file has that name.
+// Creating it would hide the mistake, and give each replica its own journal. An existing file may
+// hold messages, so it must still open.
+func IsMistakenPath(path string) bool {
 	if !IsAddress(path) {
 		return false
 	}
@@ -41,8 +40,8 @@ func IsMistake(path string) bool {
 	return err != nil
 }
 
-// Printable returns path, or a placeholder if it holds a password.
-func Printable(path string) string {
+// PrintablePath returns path, or a placeholder if it holds a password.
+func PrintablePath(path string) string {
 	if password.MatchString(path) {
 		return "(hidden, because it may hold a password)"
 	}

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package optioncache
+package frame
 
 import (
 	"fmt"
 	"testing"
 )
 
-func TestTexts(t *testing.T) {
-	var texts Cache
+func TestOptionCache(t *testing.T) {
+	var texts OptionCache
 	if texts.Has(nil) {
 		t.Error("the zero value has a text")
 	}
@@ -18,19 +18,19 @@ func TestTexts(t *testing.T) {
 	if texts.Has(text) || !texts.Has([]byte(`{"qos":0}`)) {
 		t.Error("a text is remembered as the caller's memory, not as it was")
 	}
-	long := make([]byte, maxSize+1)
+	long := make([]byte, maxCachedSize+1)
 	texts.Add(long)
 	texts.Add(long[1:])
 	if texts.Has(long) || !texts.Has(long[1:]) {
-		t.Errorf("texts of %d B are remembered, or those of %d B are not", maxSize+1, maxSize)
+		t.Errorf("texts of %d B are remembered, or those of %d B are not", maxCachedSize+1, maxCachedSize)
 	}
-	for i := range 10 * maxEntries {
+	for i := range 10 * maxCachedOptions {
 		text := fmt.Appendf(nil, "%d", i)
 		texts.Add(text)
 		if !texts.Has(text) {
 			t.Fatalf("%s is not remembered", text)
 		}
-		if len(texts.valid) > maxEntries {
+		if len(texts.valid) > maxCachedOptions {
 			t.Fatalf("%d texts are remembered", len(texts.valid))
 		}
 	}

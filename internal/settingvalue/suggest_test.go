@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package suggest_test
+package settingvalue_test
 
 import (
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/suggest"
+	"github.com/longshore-go/longshore/internal/settingvalue"
 )
 
 func TestNearest(t *testing.T) {
@@ -21,11 +21,11 @@ func TestNearest(t *testing.T) {
 		"":             "",
 		"x":            "",
 	} {
-		if is := suggest.Nearest(got, known); is != want {
+		if is := settingvalue.Nearest(got, known); is != want {
 			t.Errorf("%q: got %q, want %q", got, is, want)
 		}
 	}
-	if is := suggest.Nearest("path", nil); is != "" {
+	if is := settingvalue.Nearest("path", nil); is != "" {
 		t.Errorf("of none: got %q", is)
 	}
 }

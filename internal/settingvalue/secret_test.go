@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package secretfile
+package settingvalue
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func TestTextIsDecodedAndBinaryIsKept(t *testing.T) {
 		"\xff\xfe\x81\x12\x34\x56":          "\xff\xfe\x81\x12\x34\x56",
 		"a\x00\x01\x00":                     "a\x00\x01\x00",
 	} {
-		if got, err := Decode([]byte(content)); string(got) != want || err != nil {
+		if got, err := DecodeSecret([]byte(content)); string(got) != want || err != nil {
 			t.Errorf("Decode(%q) = %q, %v, want %q", content, got, err, want)
 		}
 	}
@@ -30,16 +30,16 @@ func TestUnusableContentIsNamed(t *testing.T) {
 		"\xff\xfe\r\x00\n\x00":          "is empty",
 		"\xff\xfe\x00\x00a\x00\x00\x00": "is UTF-32 text",
 	} {
-		if _, err := Decode([]byte(content)); fmt.Sprint(err) != want {
+		if _, err := DecodeSecret([]byte(content)); fmt.Sprint(err) != want {
 			t.Errorf("Decode(%q): got %v, want %s", content, err, want)
 		}
 	}
 }
 
-func FuzzDecode(f *testing.F) {
+func FuzzDecodeSecret(f *testing.F) {
 	f.Add([]byte("\xff\xfea\x00\n\x00"))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		got, err := Decode(content)
+		got, err := DecodeSecret(content)
 		if (len(got) == 0) != (err != nil) || bytes.HasSuffix(got, []byte("\n")) {
 			t.Errorf("got %q, %v", got, err)
 		}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package journalpath
+package stored
 
 import "testing"
 
@@ -26,7 +26,7 @@ func TestAddressesAreToldFromPaths(t *testing.T) {
 		if got := IsAddress(path); got != want {
 			t.Errorf("IsAddress(%q) = %t, want %t", path, got, want)
 		}
-		if got := Printable(path); got != path {
+		if got := PrintablePath(path); got != path {
 			t.Errorf("Printable(%q) = %q, want it unchanged", path, got)
 		}
 	}

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package secretfile undoes what editors and shells add to a file that holds a secret.
-package secretfile
+package settingvalue
 
 import (
 	"bytes"
@@ -10,10 +9,10 @@ import (
 	"unicode/utf16"
 )
 
-// Decode returns the secret in a file's content, without a byte order mark or final blank
+// DecodeSecret returns the secret in a file's content, without a byte order mark or final blank
 // lines. It converts UTF-16, which PowerShell writes, to UTF-8. Other bytes stay as they are,
 // because a password may be binary. An error completes a sentence about the file.
-func Decode(data []byte) ([]byte, error) {
+func DecodeSecret(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
 		return nil, errors.New("is UTF-32 text")
 	}
