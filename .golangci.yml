@@ -48,10 +48,10 @@ linters:
           files: ["**/plugins/**/*.go", "!$test"]
           list-mode: lax
           allow:
-            - github.com/longshore-go/longshore/internal/backoff
-            - github.com/longshore-go/longshore/internal/deadpeer
-            - github.com/longshore-go/longshore/internal/pgclient
-            - github.com/longshore-go/longshore/internal/redact
+            - github.com/longshore-go/longshore/internal/base/backoff
+            - github.com/longshore-go/longshore/internal/client/deadpeer
+            - github.com/longshore-go/longshore/internal/client/pgclient
+            - github.com/longshore-go/longshore/internal/text/redact
           deny:
             - {pkg: github.com/longshore-go/longshore/host, desc: "plugins import only pluginapi, core and the internal packages that CONTRIBUTING.md lists"}
             - {pkg: github.com/longshore-go/longshore/internal, desc: "plugins import only pluginapi, core and the internal packages that CONTRIBUTING.md lists"}
@@ -70,7 +70,7 @@ linters:
           files: ["**/host/**/*.go", "!$test"]
           deny:
             - {pkg: github.com/longshore-go/longshore/cmd, desc: "imports point one way: core, pluginapi, host, cmd"}
-            - {pkg: github.com/hashicorp/go-plugin, desc: go-plugin is used in internal/process and pluginapi only}
+            - {pkg: github.com/hashicorp/go-plugin, desc: go-plugin is used in internal/plugin/process and pluginapi only}
     forbidigo:
       forbid:
         - {pattern: '^time\.After$', msg: leaks a timer in loops; use time.NewTimer}

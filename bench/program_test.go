@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/bench/workload"
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // A consumerProgram runs package workload in a child process, so that its CPU time and memory

@@ -101,7 +101,7 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 // The exception is the handling of connection strings, which must be the journal's. That package may
 // therefore use nothing of the host, the SDK or the protocol.
 func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
-	const pgclient = module + "internal/pgclient"
+	const pgclient = module + "internal/client/pgclient"
 	all, err := imports()
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +111,7 @@ func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
 			if strings.HasPrefix(pkg, module+"plugins/") && strings.HasPrefix(i, module) && strings.Contains(i, "/internal") && i != pgclient {
 				t.Errorf("%s imports %s", pkg, i)
 			}
-			if pkg == pgclient && strings.HasPrefix(i, module) && i != module+"internal/redact" {
+			if pkg == pgclient && strings.HasPrefix(i, module) && i != module+"internal/text/redact" {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 		}
@@ -145,7 +145,7 @@ func TestOnlyTheDemoLinksABroker(t *testing.T) {
 // TestAServiceLinksNoTests proves that what is made for tests is in no service.
 func TestAServiceLinksNoTests(t *testing.T) {
 	for _, dep := range linked(t, "host") {
-		if dep == module+"host/hosttest" || strings.HasPrefix(dep, module+"internal/memory") {
+		if dep == module+"host/hosttest" || strings.HasPrefix(dep, module+"internal/testkit/memory") {
 			t.Errorf("%s is linked", dep)
 		}
 	}
@@ -172,13 +172,13 @@ func TestImportsPointOneWay(t *testing.T) {
 		top, _, _ := strings.Cut(inner, "/")
 		for _, i := range imported {
 			// Plugins that break the rules on purpose need it as well.
-			user := pkg == module+"internal/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testkit/testplugin")
+			user := pkg == module+"internal/plugin/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testkit/testplugin")
 			if strings.HasPrefix(i, "github.com/hashicorp/go-plugin") && !user {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			leaf := inner == "internal/backoff" || inner == "internal/deadpeer" || (inner == "internal/redact" || inner == "internal/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
+			leaf := inner == "internal/base/backoff" || inner == "internal/client/deadpeer" || (inner == "internal/text/redact" || inner == "internal/client/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
 			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !leaf) {
 				t.Errorf("%s imports %s", pkg, i)
 			}

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/windowtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // A backoff grows on every source that can bring a message back, by whoever

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 )
 
 // CloudEvent holds the attributes of an event in the CloudEvents 1.0 format. Send one with

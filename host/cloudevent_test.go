@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 )
 
 func eventIn(t *testing.T, headers core.Headers, payload []byte) (_ cloudevent.Event, data string) {

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )

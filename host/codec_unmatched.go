@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
 // maxLoggedMembers is enough to recognize an envelope.

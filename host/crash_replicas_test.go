@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 // fleet runs replicas that the message "boom" kills, and restarts them as Kubernetes does.

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/windowtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // hostStorm is one host under random rules, failures and stops.

@@ -5,9 +5,9 @@ package host
 import (
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 // pluginEnv returns the variables that the user has allowed a plugin to inherit. The plugin's

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 func TestAWSVariablesReachOnlyAKafkaPluginWithIAM(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"runtime/debug"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"

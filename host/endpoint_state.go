@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/schemacheck"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/plugin/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -106,7 +106,7 @@ func (a *attachedEndpoint) plugin() string {
 // in-memory broker gets that of the transport that it replaces.
 func (a *attachedEndpoint) chooseEventPrefix() string {
 	prefix := cmp.Or(a.config.eventPrefix, a.spec.CloudEventsPrefix)
-	if _, fake := a.config.plugin.InProcess.(kit.Repeatable); fake && prefix == nil {
+	if _, fake := a.config.plugin.InProcess.(hostlink.Repeatable); fake && prefix == nil {
 		prefix = fallback.For(a.config.replaced).CloudEventsPrefix
 	}
 	if prefix == nil {

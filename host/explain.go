@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
 // Explain describes, for each subscription, what happens after each handler

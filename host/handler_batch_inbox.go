@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // inboxBatcher passes batches to an inboxRunner, and is its inboxHandler.

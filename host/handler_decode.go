@@ -7,9 +7,9 @@ import (
 	"errors"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 var errNull = errors.New("the message has no value: it is a tombstone or an event without data; add the AllowNull rule to handle it")

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 

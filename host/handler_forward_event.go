@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // rewritesEvent reports whether a forward of e must be encoded again. An unchanged structured event

@@ -9,8 +9,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 const (

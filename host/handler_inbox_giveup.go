@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 var errGaveUpBefore = errors.New("the message was redelivered after it had been given up, and later messages of its key may have run since")

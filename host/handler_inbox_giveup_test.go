@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 func TestRedeliveryOfAGivenUpMessageDoesNotOverwriteALaterOne(t *testing.T) {

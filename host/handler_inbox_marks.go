@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
 var errNoInboxID = errors.New("the inbox cannot identify the message; have its producer set the " + core.IDHeader + " header, or use InboxID")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 func TestInboxMarkHasTheEventAsItWasWritten(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
 )
 
 // maxDisconnected bounds the messages in a disconnectCounts. An entry stays if its message

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
-	"github.com/longshore-go/longshore/host/internal/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 )
 
 // PanicError reports that a handler panicked or called runtime.Goexit. Middleware

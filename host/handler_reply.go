@@ -10,9 +10,9 @@ import (
 	"reflect"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // The headers of requests and replies.

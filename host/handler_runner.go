@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // handlerRunner runs the user's code of one subscription.

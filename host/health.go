@@ -5,7 +5,7 @@ package host
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // Health is a snapshot of the host's status. It can be marshaled as JSON, where

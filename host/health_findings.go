@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
 // How long after its latest event a problem stays listed.

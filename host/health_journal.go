@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
 // addStored adds the journal's counts and replicas to a snapshot that has its State.

@@ -6,7 +6,7 @@ import (
 	"cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
 // outages returns the findings that make a serving host unready. They need no lock of the

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 var errProvider = errors.New("provider answered 503")

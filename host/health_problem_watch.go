@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
 // problemWatch is what a run remembers in order to find problems. Its lock also guards the trends

@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
 // registryWatch notices that a subscription's messages wait for a schema registry. Messages with a

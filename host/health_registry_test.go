@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 )
 
 // flakyRegistry is a registry's codec that has only the schema of the payload "cached" while it is down.

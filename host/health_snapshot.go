@@ -8,13 +8,13 @@ import (
 	"math"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/stall"
-	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/copies"
 )
 
 // Health returns a snapshot of the status of the host, its endpoints and its

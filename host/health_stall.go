@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
 // How long after a refused publish its work counts as waiting.

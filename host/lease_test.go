@@ -11,8 +11,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
 // A handler that takes several times the lease of its delivery is not run twice,

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/crash"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/journal"
 )
 

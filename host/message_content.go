@@ -6,10 +6,10 @@ import (
 	"cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/charset"
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
-	"github.com/longshore-go/longshore/internal/framed"
+	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/internal/text/framed"
 )
 
 // content is what the host learns about a message before it decodes the value. It is nil unless the

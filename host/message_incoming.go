@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/shared"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // Incoming is an untyped view of a delivery, used by middleware and tracers.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // ReuseBuffers lets the host reuse a [Message] and its bytes once the handler has

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 func TestKeptMessagesDoNotChange(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // handlerMeter times the handler of one subscription. For speed, it calls time.Since on

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // Next is the next step in a [Middleware] chain. Its result has the same meaning as

@@ -7,9 +7,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/lograte"
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 // Option configures a host; see [New]. Invalid values are reported at startup.

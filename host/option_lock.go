@@ -2,7 +2,7 @@
 
 package host
 
-import "github.com/longshore-go/longshore/internal/lockfile"
+import "github.com/longshore-go/longshore/internal/plugin/lockfile"
 
 // WithLockFile starts only the plugins that the lock file at path pins. Create it with
 // "longshore plugin lock DIR", where DIR holds the plugins. [New] reads the file once.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

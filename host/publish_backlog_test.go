@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/operator"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
 // twoTopics is a service with a journal. It publishes messages that end in "!" to the topic

@@ -13,7 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

@@ -15,9 +15,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
-	"github.com/longshore-go/longshore/internal/memory/settings"
-	"github.com/longshore-go/longshore/internal/memory/transport"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )

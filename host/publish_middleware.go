@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/publish"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

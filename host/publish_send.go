@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 // outbox is the outbox of a shared journal, as an application sees it.

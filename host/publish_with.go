@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

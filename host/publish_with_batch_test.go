@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
 // TestBatchesHoldBackForEachElement: what belongs to an element that fails does

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/longshore-go/longshore/host/internal/cloudevent"
+	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 )
 
 type decodeRules struct {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // ErrorMatch selects errors for [OnError]. Create one with [Is], [As] or [When].

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 // Schedule is a sequence of retry delays for [Backoff]. Create one with [Constant],

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
 // run holds the state of one call of Run or Explain.
@@ -100,12 +100,12 @@ func (h *Host) Run(ctx context.Context) error {
 
 // notifyTestKit passes parts of the host to hosttest, if it supplied ctx.
 func (h *Host) notifyTestKit(ctx context.Context) {
-	notify := kit.Observer(ctx)
+	notify := hostlink.Observer(ctx)
 	if notify == nil {
 		return
 	}
 	h.mu.Lock()
-	var parts kit.Parts
+	var parts hostlink.Parts
 	for _, e := range h.endpoints {
 		if t := e.plugin.InProcess; t != nil {
 			parts.InProcess = append(parts.InProcess, t)

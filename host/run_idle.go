@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 )
 
 // caughtUpGrace is how long the host waits for more messages from a caught-up source

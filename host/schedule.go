@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

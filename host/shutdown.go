@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 )
 
 func (r *run) drainLimitAttr() any {

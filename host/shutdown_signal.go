@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 )
 
 // abortTimeout limits the wait for Run to return after an abort. Plugins get the same
@@ -102,15 +102,15 @@ func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
 
 // runWithApp calls Run, or lets package service call it between an application's setup and cleanup.
 func (h *Host) runWithApp(ctx context.Context) error {
-	run := kit.RunnerFrom(ctx)
+	run := hostlink.RunnerFrom(ctx)
 	if run == nil {
 		return h.Run(ctx)
 	}
-	ctx = kit.WithRunner(ctx, nil) // the application may pass ctx to another host
+	ctx = hostlink.WithRunner(ctx, nil) // the application may pass ctx to another host
 	return run(ctx, appLifecycle{h, h.abortCtx})
 }
 
-// appLifecycle implements [kit.Lifecycle].
+// appLifecycle implements [hostlink.Lifecycle].
 type appLifecycle struct {
 	*Host
 	aborted context.Context // the host's abortCtx, before BeginShutdown gives it a deadline
@@ -118,17 +118,17 @@ type appLifecycle struct {
 
 func (l appLifecycle) StayUp() { l.options.stayUp = true }
 
-func (l appLifecycle) Phase() (kit.Phase, <-chan struct{}) {
+func (l appLifecycle) Phase() (hostlink.Phase, <-chan struct{}) {
 	changed := l.changed.next()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch l.state {
 	case StateServing:
-		return kit.Serving, changed
+		return hostlink.Serving, changed
 	case StateStopping, StateStopped:
-		return kit.Stopping, changed
+		return hostlink.Stopping, changed
 	}
-	return kit.Starting, changed
+	return hostlink.Starting, changed
 }
 
 func (l appLifecycle) BeginShutdown() (ctx context.Context, cancel context.CancelFunc) {

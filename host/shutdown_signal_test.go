@@ -18,7 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 )
 
 // untilSignal runs the host until a signal.
@@ -228,7 +228,7 @@ func TestDrainGetsTheTimeThatTheApplicationLeaves(t *testing.T) {
 			return nil
 		})
 		b.Deliver("orders", hosttest.JSON(1))
-		slowRequests := func(ctx context.Context, l kit.Lifecycle) error {
+		slowRequests := func(ctx context.Context, l hostlink.Lifecycle) error {
 			ctx, stop := context.WithTimeout(ctx, 8*time.Second)
 			defer stop()
 			ran := make(chan error)
@@ -238,7 +238,7 @@ func TestDrainGetsTheTimeThatTheApplicationLeaves(t *testing.T) {
 			defer release()
 			return <-ran
 		}
-		if err := h.RunUntil(kit.WithRunner(t.Context(), slowRequests), nil); err != nil || cancelledAfter != 19*time.Second {
+		if err := h.RunUntil(hostlink.WithRunner(t.Context(), slowRequests), nil); err != nil || cancelledAfter != 19*time.Second {
 			t.Errorf("got %v, and the handler was cancelled after %v; want nil and 19s", err, cancelledAfter)
 		}
 	})

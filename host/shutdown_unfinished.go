@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/longshore-go/longshore/host/internal/copies"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/store/copies"
 )
 
 // unfinishedWork collects the contents of an AbandonedError from several goroutines.

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/windowtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // A delivery that is put off is the same attempt each time, up to the bounds of

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/settlement"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
 // A Snooze is told to the engine as one, with what holds where it cannot be: a

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 )
 
 // start validates the configuration, connects the endpoints, opens the subscriptions

@@ -6,19 +6,19 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/engine"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/publish"
-	"github.com/longshore-go/longshore/host/internal/relay"
-	"github.com/longshore-go/longshore/host/internal/replay"
-	"github.com/longshore-go/longshore/host/internal/settlement"
-	"github.com/longshore-go/longshore/host/internal/stream"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/replay"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/relay"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 )
 
@@ -97,7 +97,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		Window: s.declaredWindow(), Broken: s.endpoint.supervisor.StreamBroken, Changed: r.notifyChanged,
 		DrainLimit: r.opts.drainLimit,
 	}
-	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(kit.Repeatable)
+	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(hostlink.Repeatable)
 	o.Config = dispatch.Config{
 		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
 		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/stream"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 )
 
 // ackDeadlineFindings reports settings that make deliveries wait past the transport's

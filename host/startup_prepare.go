@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/probe"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/schemacheck"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/plugin/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )

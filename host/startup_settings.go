@@ -4,9 +4,9 @@ package host
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/schemacheck"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/plugin/schemacheck"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/endpoint"
+	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )

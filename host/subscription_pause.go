@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
 )
 
 // pauseState holds a subscription's pause flag, which can be set before Run, and its

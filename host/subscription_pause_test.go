@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/windowtest"
+	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
 // A host does not end while one of its subscriptions is paused that had caught up

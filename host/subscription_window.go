@@ -5,8 +5,8 @@ package host
 import (
 	"fmt"
 
-	"github.com/longshore-go/longshore/host/internal/dispatch"
-	"github.com/longshore-go/longshore/host/internal/engine"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 // endlessWait is a way in which messages wait, with a cause that does not end by itself. The table

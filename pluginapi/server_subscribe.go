@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

@@ -14,7 +14,7 @@ command -v sha256sum >/dev/null || sha256=(shasum -a 256)
 owner=(--uid 0 --gid 0)
 [[ $(tar --version) != *GNU* ]] || owner=(--owner 0 --group 0)
 
-CGO_ENABLED=0 "$go" build -o "$work/releasedocs" ./internal/releasedocs
+CGO_ENABLED=0 "$go" -C tools build -o "$work/releasedocs" ./releasedocs
 revision=$(git rev-parse HEAD 2>/dev/null) || revision=main
 
 for platform in $platforms; do

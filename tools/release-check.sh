@@ -22,7 +22,7 @@ on_postgres() { # VERSION
 	fi
 	"$bin/postgres" --version &&
 		make needs &&
-		PATH=$bin:$PATH go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/pgprepare ./test/compat
+		PATH=$bin:$PATH go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/client/pgprepare ./test/compat
 }
 
 run_part() {

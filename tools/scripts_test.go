@@ -53,7 +53,7 @@ func TestTierFailsIfAnyModuleFails(t *testing.T) {
 
 func TestIntegrationTierLeavesOutPackagesWithoutConcurrency(t *testing.T) {
 	fakeProgram(t, "go", `case $1 in
-		list) for dir in host internal/settingvalue docs; do echo "$PWD/$dir"; done ;;
+		list) for dir in host internal/text/settingvalue docs; do echo "$PWD/$dir"; done ;;
 		test) echo "$@" ;;
 		esac`)
 	t.Setenv("GO", "go")

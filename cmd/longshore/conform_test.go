@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 // pluginUser runs commands with one data directory.

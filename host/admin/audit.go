@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/lograte"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
 )
 
 // auditLog records the changes and exports that clients request.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
 // Readiness is the response of /readyz.

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/framed"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/framed"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 // These limits keep responses small and the page responsive, whatever a message holds.

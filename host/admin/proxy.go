@@ -13,8 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 const defaultUserHeader = "X-Forwarded-User"

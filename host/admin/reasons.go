@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/stall"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/crash"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
 	"github.com/longshore-go/longshore/internal/journal/stored"

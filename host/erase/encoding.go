@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/charset"
+	"github.com/longshore-go/longshore/host/internal/codec/charset"
 )
 
 // frameBytes is the length of the zero byte and the schema ID that start a payload from a schema registry.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
 // Polling intervals for state that has no change notification. A broker event resets

@@ -9,7 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

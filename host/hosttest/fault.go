@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
 // Always is a count that makes a fault last until [Broker.Heal] is called.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 // memoryJournal is the default journal of StartService.

@@ -4,8 +4,8 @@ package hosttest
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
 // Own is a value for core.Capabilities.Address. It means that messages published to

@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

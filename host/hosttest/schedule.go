@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/clock"
-	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
 const (
@@ -82,7 +82,7 @@ func (s *Service) scheduledWork() string {
 }
 
 // scheduled asks the journal if it can, because the host's count lags and includes named messages.
-func (s *Service) scheduled() kit.Scheduled {
+func (s *Service) scheduled() hostlink.Scheduled {
 	h := s.host.Health()
 	if s.readScheduled != nil {
 		var endpoints []string
@@ -97,5 +97,5 @@ func (s *Service) scheduled() kit.Scheduled {
 			return scheduled
 		}
 	}
-	return kit.Scheduled{Unnamed: h.Scheduled}
+	return hostlink.Scheduled{Unnamed: h.Scheduled}
 }

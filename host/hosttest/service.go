@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/host/internal/memjournal"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -31,8 +31,8 @@ type Service struct {
 	errReported atomic.Bool     // the test has seen err, so cleanup does not report it
 	changed     chan struct{}   // signalled on any broker event
 
-	readScheduled kit.ScheduleReader // nil unless the journal keeps named messages
-	nextHost      func() *host.Host  // set by StartService; call it after the host has stopped
+	readScheduled hostlink.ScheduleReader // nil unless the journal keeps named messages
+	nextHost      func() *host.Host       // set by StartService; call it after the host has stopped
 
 	brokersUnused bool // Start was given brokers, but no endpoint runs in-process
 }
@@ -110,7 +110,7 @@ func (s *Service) launch(h *host.Host) (inProcess []pluginapi.Transport, reporte
 	running, ended := context.WithCancel(context.Background())
 	s.host, s.cancel, s.running = h, cancel, running
 	notified := make(chan struct{})
-	ctx = kit.WithObserver(ctx, func(p kit.Parts) {
+	ctx = hostlink.WithObserver(ctx, func(p hostlink.Parts) {
 		inProcess, reported, s.readScheduled = p.InProcess, true, p.ReadScheduled
 		close(notified)
 	})

@@ -4,10 +4,10 @@ package hosttest
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/kit"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/memory/transport"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -51,5 +51,5 @@ func (t *fakeTransport) Began(endpoint string, g process.Generation) {
 	t.broker.recordPlugin(endpoint, g)
 }
 
-// Repeatable implements kit.Repeatable.
-func (*fakeTransport) Repeatable(kit.Token) {}
+// Repeatable implements hostlink.Repeatable.
+func (*fakeTransport) Repeatable(hostlink.Token) {}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
 // The default wait timeouts. The one for synctest bubbles is far longer, because hours

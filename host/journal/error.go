@@ -10,7 +10,7 @@ import (
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
 
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/durable"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 

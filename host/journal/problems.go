@@ -8,7 +8,7 @@ import (
 	"os"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
 // A host's problems are in its lock file, which works while the database does not, and keeps

@@ -8,7 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/erase"
-	"github.com/longshore-go/longshore/host/internal/local"
+	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/erasure"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/durable"
-	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"

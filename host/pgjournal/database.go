@@ -11,10 +11,10 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgprepare"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/pgclient"
-	"github.com/longshore-go/longshore/internal/pgprepare"
 )
 
 // poolSize allows one connection each for the heartbeat, copies, local retries and the outbox.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 // fixBySQLState has advice for the SQLSTATE codes that a configuration or an operator can cause.

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
 // noSQLTx is the inbox transaction of hosttest's in-memory journal. A handler can pass it to a fake

@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/stdlib"
 
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
 // inboxPool has the connections of inbox transactions. Once the server has run out of connections,

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/longshore-go/longshore/internal/pgprepare"
+	"github.com/longshore-go/longshore/internal/client/pgprepare"
 )
 
 // setKeepalives makes the server end a transaction about 30 s after its connection is lost. By

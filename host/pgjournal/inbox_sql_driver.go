@@ -14,7 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 var (

@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 const (

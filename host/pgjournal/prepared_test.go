@@ -13,7 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/pgprepare"
+	"github.com/longshore-go/longshore/internal/client/pgprepare"
 )
 
 // preparingPool is like the pool of package service, with one connection.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 // The defaults of connect_timeout, which applies to each host.

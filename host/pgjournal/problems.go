@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
 // Problems is like journal.Admin.Problems, for all live replicas.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/shared"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // laneCursors has, by endpoint, the lane after which the next read starts.

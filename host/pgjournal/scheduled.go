@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/schedule"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 

@@ -5,7 +5,7 @@ package pgjournal
 import (
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 // A failover to an asynchronous standby can undo the commit of a handler or a publish, and then accept

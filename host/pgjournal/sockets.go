@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // cancelTimeout limits a cancel request. A broken connection keeps its place in the pool until

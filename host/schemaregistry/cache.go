@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 const (

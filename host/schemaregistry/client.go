@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/longshore-go/longshore/host/internal/errtext"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 )
 
 // client calls the registry. Each method names the error codes that answer its question. Every

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 )
 
 // codec adapts a Registry to the host.

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr/srfake"
 	"google.golang.org/protobuf/testing/protocmp"
 
-	"github.com/longshore-go/longshore/host/internal/schemacodec"
+	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 

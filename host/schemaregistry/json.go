@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/longshore-go/longshore/host/internal/charset"
-	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/codec/charset"
 )
 
 // maxJSONSchemaDepth limits the schemas that are compiled, which takes seconds at 1,000 levels.

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 const (

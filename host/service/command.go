@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/admin"
 	"github.com/longshore-go/longshore/internal/app/serve"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const usage = `Commands:

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/doctor"
 	"github.com/longshore-go/longshore/internal/app/serve"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func (s Service) doctor(ctx context.Context, args []string, stdout io.Writer) error {

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
 // forwarder returns a service that forwards handled orders to "shipped".

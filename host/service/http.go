@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // httpServer is a server of the application, with its open port.

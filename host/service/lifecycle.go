@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/app/serve"
 )
 
@@ -19,7 +19,7 @@ const minCleanupTime = time.Second
 // lifecycle runs the phases that [App] describes.
 type lifecycle struct {
 	app  *App
-	host kit.Lifecycle
+	host hostlink.Lifecycle
 }
 
 func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) error) error {
@@ -78,10 +78,10 @@ func (l lifecycle) serve(ctx context.Context, servers httpServers) error {
 	var failed <-chan error
 	for {
 		phase, changed := l.host.Phase()
-		if phase == kit.Stopping {
+		if phase == hostlink.Stopping {
 			return nil
 		}
-		if phase == kit.Serving && failed == nil {
+		if phase == hostlink.Serving && failed == nil {
 			failed = servers.start(l.app.log)
 		}
 		select {

@@ -25,7 +25,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/admin"
-	"github.com/longshore-go/longshore/host/internal/kit"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/app/storage"
@@ -86,7 +86,7 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 	}
 	app := &App{log: s.logger()}
 	if s.Setup != nil {
-		ctx = kit.WithRunner(ctx, func(ctx context.Context, h kit.Lifecycle) error {
+		ctx = hostlink.WithRunner(ctx, func(ctx context.Context, h hostlink.Lifecycle) error {
 			return lifecycle{app, h}.run(ctx, s.Setup)
 		})
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
 const (

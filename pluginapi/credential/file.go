@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // maxFileSize limits the size of a credential file. The largest CA bundles are far

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/guard"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 

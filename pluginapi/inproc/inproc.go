@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"

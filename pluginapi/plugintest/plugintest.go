@@ -26,8 +26,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 )
 
 // Placeholders that each case expands in names and in all strings of settings and
@@ -219,7 +219,7 @@ func reportResult(t *testing.T, r conform.Result) {
 }
 
 // hostPackage is the test host, a program that some cases start and then kill.
-const hostPackage = "github.com/longshore-go/longshore/internal/conform/longshore-conform-host"
+const hostPackage = "github.com/longshore-go/longshore/internal/plugin/conform/longshore-conform-host"
 
 // buildHost compiles the test host and returns its command line.
 func buildHost(t *testing.T) ([]string, error) {

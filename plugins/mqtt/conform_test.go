@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/external"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform/external"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"

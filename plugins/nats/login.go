@@ -18,7 +18,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/internal/secret"
 	"github.com/longshore-go/longshore/plugins/nats/settings"

@@ -21,7 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"

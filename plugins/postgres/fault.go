@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 var (

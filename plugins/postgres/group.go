@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"

@@ -15,7 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"

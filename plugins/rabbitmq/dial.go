@@ -18,7 +18,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/internal/abortive"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"

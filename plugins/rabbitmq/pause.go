@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/secret"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )

@@ -23,8 +23,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/conform/reportfile"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"

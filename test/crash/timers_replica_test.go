@@ -19,7 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/pgjournal"
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 // cancellerEnv holds a replica as JSON. It makes the test binary run a canceller.

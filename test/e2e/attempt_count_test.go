@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
 // The attempt count travels with the copy. After SIGKILL, the next host repeats the

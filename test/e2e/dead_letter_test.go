@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 

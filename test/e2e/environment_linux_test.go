@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
 // Plugins get a short list of variables and what is passed on by name to

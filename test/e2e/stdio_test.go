@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 

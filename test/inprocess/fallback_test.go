@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/longshore-go/longshore/internal/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/inproc"
 	"github.com/longshore-go/longshore/plugins/file"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 // otherBrokers matches the modules of all brokers but Kafka, and the Kubernetes client

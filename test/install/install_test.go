@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 

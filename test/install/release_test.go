@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 // withScratchCheckout returns a user whose $SRC is a copy of the checkout, renamed to the module

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/probe"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
 // The names of the checks of fixed destinations, and of what subscriptions read.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // localTimeout applies to checks that use no network. It is long to allow for a busy

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/journal/operator"
-	"github.com/longshore-go/longshore/internal/probe"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/journal/operator"
-	"github.com/longshore-go/longshore/internal/probe"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
 // checkPostgres checks the connection and schema of a PostgreSQL journal, and lists its

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/probe"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Report is the output of longshore doctor.

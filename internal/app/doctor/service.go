@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/probe"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
 // The help texts and defaults of the command's flags.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 // openTimeout ends the wait for a server that accepts connections but does not answer.

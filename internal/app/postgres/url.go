@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
-	"github.com/longshore-go/longshore/internal/pgclient"
-	"github.com/longshore-go/longshore/internal/pgprepare"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgprepare"
 )
 
 // nextHostTimeout is the journal's default connect_timeout for several hosts. This package's own

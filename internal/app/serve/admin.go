@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // The variables that hold the admin tokens. Flags would show them in the process list.

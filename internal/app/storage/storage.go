@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 var hasServerKeyword = regexp.MustCompile(`(^|\s)(host|dbname)\s*=`)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journaltype"
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )

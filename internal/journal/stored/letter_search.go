@@ -12,7 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journaltype"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 // One step of a search covers this much at most, which takes a few milliseconds.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 

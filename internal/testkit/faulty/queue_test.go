@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/queuebroker"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/testkit/faulty"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
@@ -58,7 +58,7 @@ func lengthen(path string) error {
 // repeatedly, once the suite has inspected the plugin and is choosing cases.
 func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []conform.Result {
 	t.Helper()
-	host := programtest.Path(t, "github.com/longshore-go/longshore/internal/conform/longshore-conform-host")
+	host := programtest.Path(t, "github.com/longshore-go/longshore/internal/plugin/conform/longshore-conform-host")
 	r, err := conform.Run(t.Context(), s, conform.Options{
 		Only: func(id string) bool {
 			prepared()

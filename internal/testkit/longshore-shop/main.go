@@ -20,7 +20,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/memory"
-	"github.com/longshore-go/longshore/internal/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -81,5 +81,5 @@ func Broker(tb testing.TB) *memory.Broker {
 // Plugin returns the path of the memory plugin's binary.
 func Plugin(tb testing.TB) string {
 	tb.Helper()
-	return programtest.Path(tb, "github.com/longshore-go/longshore/internal/memory/longshore-transport-memory")
+	return programtest.Path(tb, "github.com/longshore-go/longshore/internal/testkit/memory/longshore-transport-memory")
 }

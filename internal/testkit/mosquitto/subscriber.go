@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 

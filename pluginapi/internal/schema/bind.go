@@ -17,7 +17,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // Check validates the JSON object raw. Empty input counts as an empty object.

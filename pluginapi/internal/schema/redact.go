@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 // Redact returns the JSON object raw with a placeholder for each secret, login and

@@ -11,7 +11,7 @@ import (
 	"crypto/tls"
 	"net"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // Dial opens a TCP connection whose Close resets it. Before a graceful close, wait for the peer's

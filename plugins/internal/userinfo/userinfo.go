@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
 // Redact hides a URL's login and query, either of which may be a token.

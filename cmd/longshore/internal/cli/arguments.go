@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/longshore-go/longshore/internal/pgclient"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
 // maxSuggestionDistance is the largest edit distance at which a command name is

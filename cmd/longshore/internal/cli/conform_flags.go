@@ -13,9 +13,9 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/command"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/external"
-	"github.com/longshore-go/longshore/internal/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform/external"
+	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 )
 
 type conformFlags struct {

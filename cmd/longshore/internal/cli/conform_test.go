@@ -18,10 +18,10 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func TestWords(t *testing.T) {

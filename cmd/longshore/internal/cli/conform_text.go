@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/conform/reportfile"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 type progressPrinter struct {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/framed"
+	"github.com/longshore-go/longshore/internal/text/framed"
 )
 
 // editFlags are the changes that dlq edit makes.

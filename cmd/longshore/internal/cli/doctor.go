@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/doctor"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func (a *App) doctorCommand() *cobra.Command {

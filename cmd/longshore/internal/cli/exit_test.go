@@ -12,8 +12,8 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/conform"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/conform"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 func TestStatus(t *testing.T) {

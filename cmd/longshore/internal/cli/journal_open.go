@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/describe"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func (a *App) pluginCommand() *cobra.Command {

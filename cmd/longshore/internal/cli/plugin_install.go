@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/install"
-	"github.com/longshore-go/longshore/internal/lockfile"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // pluginTextLimit is the number of characters at which printed text from plugins and

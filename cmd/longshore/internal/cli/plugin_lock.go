@@ -19,9 +19,9 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/install"
-	"github.com/longshore-go/longshore/internal/lockfile"
-	"github.com/longshore-go/longshore/internal/process"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 

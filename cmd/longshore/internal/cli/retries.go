@@ -11,7 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func (a *App) retriesCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const targetHelp = `NAME is a topic, key or queue. Without a service file, use --transport and --set

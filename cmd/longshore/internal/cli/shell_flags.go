@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/childproc"
+	"github.com/longshore-go/longshore/internal/base/childproc"
 )
 
 // The exit statuses that select an outcome, taken from sysexits.h. Status 0 acks the

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // ExitError describes how a command failed.

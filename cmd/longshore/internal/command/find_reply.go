@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // defaultAdvice is the fix suggested when a worker times out, unless findReply has a

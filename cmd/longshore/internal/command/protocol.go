@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // request is the line that a persistent command reads. JSON strings cannot hold

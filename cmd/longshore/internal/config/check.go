@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // checker validates the rules that involve more than one field.

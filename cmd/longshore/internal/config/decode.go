@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // These limits stop YAML aliases from expanding a small file without bound.

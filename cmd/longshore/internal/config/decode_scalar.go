@@ -15,7 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // octal matches integers with a leading zero, such as 010, that YAML reads as a

@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/pgclient"
 )
 
 // Journal configures durable retries. Exactly one of Path and Postgres is set.

@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/longshore-go/longshore/internal/pgclient"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/client/pgclient"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 )
 
 // maxFileBytes is the file size limit in bytes. It is far larger than any real service file.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 	file "github.com/longshore-go/longshore/plugins/file/settings"
 	zmq "github.com/longshore-go/longshore/plugins/zmq/settings"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/term"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi"

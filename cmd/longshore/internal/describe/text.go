@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Write writes p as human-readable text.

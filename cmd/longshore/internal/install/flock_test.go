@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 func TestConcurrentEditsKeepEveryEntryAndLeaveNoOtherFile(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/longshore-go/longshore/internal/lockfile"
-	"github.com/longshore-go/longshore/internal/process"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/framed"
+	"github.com/longshore-go/longshore/internal/text/framed"
 )
 
 // LetterPage is the output of dlq list.

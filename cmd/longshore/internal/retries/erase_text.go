@@ -8,7 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // shownErased is how many messages the text of an erasure lists.

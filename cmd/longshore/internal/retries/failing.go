@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // failingHandlers returns the problems of failing handlers, whose retries may not be in the journal.

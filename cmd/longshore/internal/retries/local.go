@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const shownKeys = 10

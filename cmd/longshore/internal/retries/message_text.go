@@ -7,9 +7,9 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/framed"
-	"github.com/longshore-go/longshore/internal/redact"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/framed"
+	"github.com/longshore-go/longshore/internal/text/redact"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const tombstone = "(tombstone)"

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // OutboxTotal counts the unpublished outbox messages for one endpoint.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/operator"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // OutboxPage is the output of retries list --outbox.

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // Character limits for one value in a list and in a detail view. JSON output is never

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 // optionCommand is the Finding.Option for problems with a command.

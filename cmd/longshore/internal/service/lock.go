@@ -9,7 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 // LockOption enforces the lock file beside a service file, if there is one.

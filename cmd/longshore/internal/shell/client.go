@@ -15,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/fallback"
-	"github.com/longshore-go/longshore/internal/probe"
-	"github.com/longshore-go/longshore/internal/settingvalue"
+	"github.com/longshore-go/longshore/internal/plugin/fallback"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
+	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 

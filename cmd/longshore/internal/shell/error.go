@@ -10,7 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/lockfile"
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 // Explain rewords a client's error for the command line.

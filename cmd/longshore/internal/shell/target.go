@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
-	"github.com/longshore-go/longshore/internal/probe"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 

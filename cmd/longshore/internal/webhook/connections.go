@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // The limits of the HTTP/2 ping interval, which is also the ping timeout. A shorter

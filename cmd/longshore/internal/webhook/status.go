@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/term"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 const (

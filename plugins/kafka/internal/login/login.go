@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/plugins/internal/secret"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )

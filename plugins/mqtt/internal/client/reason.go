@@ -13,7 +13,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/client"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"

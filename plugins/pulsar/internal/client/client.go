@@ -16,7 +16,7 @@ import (
 	libbackoff "github.com/apache/pulsar-client-go/pulsar/backoff"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"

@@ -12,7 +12,7 @@ import (
 	"unicode"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/redact"
+	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )

@@ -8,7 +8,7 @@ import (
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 const (

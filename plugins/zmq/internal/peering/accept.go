@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 // Backoff after a failed accept. The usual cause is a lack of file descriptors, so an

@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // errSelfConnect reports a TCP self-connection. A dial to an unused local port can be

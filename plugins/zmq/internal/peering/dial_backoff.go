@@ -5,7 +5,7 @@ package peering
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/internal/backoff"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
 // The reconnect delay starts at 100 ms and doubles. Dialing an ipc socket is cheap, so

@@ -13,7 +13,7 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/deadpeer"
+	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
 // listener is a listening TCP or ipc socket.

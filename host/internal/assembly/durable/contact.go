@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+)
+
+const (
+	// rejoinAfter is how long a replica must hold a lease before it takes work back from the others. It
+	// exceeds one lease, so that a single lucky heartbeat causes no rebalance.
+	rejoinAfter = 10 * time.Second
+	// takenOverWithin is how long a working replica takes to notice a silent one, and take over.
+	takenOverWithin = 11500 * time.Millisecond
+	// recentlySeen is the longest time between the heartbeats of a working replica.
+	recentlySeen = 5 * time.Second
+	// aloneFor is how long a replica that is cut off trusts that no other has started. A shorter
+	// outage then costs a sole replica no rejoin.
+	aloneFor = 25 * time.Second
+)
+
+// contact decides from the heartbeats whether a replica is cut off from its shared journal.
+type contact struct {
+	lost        bool
+	lostAt      time.Time
+	leasedSince time.Time // without a gap
+}
+
+func (c *contact) update(previous, current *shared.View) {
+	if !previous.Lease.Valid() {
+		c.leasedSince = time.Now()
+	}
+	switch {
+	// One failure is not enough, because a heartbeat also times out if the process was frozen.
+	case !current.Lease.Valid() && current.Err != nil && previous.Err != nil:
+		if !c.lost {
+			c.lost, c.lostAt = true, time.Now()
+		}
+	case current.Err != nil, !c.lost:
+	case time.Since(c.leasedSince) >= rejoinAfter, previous.Err != nil && nobodyKeptWorking(previous, current):
+		c.lost = false
+	}
+}
+
+// nobodyKeptWorking reports whether the journal was away from all replicas. current is the first
+// heartbeat to succeed again, so previous still has the time of the last one before the outage.
+func nobodyKeptWorking(previous, current *shared.View) bool {
+	self := current.Lease.Owner
+	if self != previous.Lease.Owner || previous.At.IsZero() {
+		return false
+	}
+	isWorking := func(r shared.Replica) bool { return r.ID != self && time.Since(r.Seen) < recentlySeen }
+	return time.Since(previous.At) > takenOverWithin || !slices.ContainsFunc(current.Replicas, isWorking)
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// Builtin is what a host needs of the SQLite, the PostgreSQL and the in-memory journal. Each of them
+// is a [Single] or a [Replicated], and so is a user's type that embeds one.
+type Builtin interface {
+	journaltype.BatchJournal
+	dlq.Store
+	dlq.Counter
+	localretry.Store
+	Schedule() schedule.Store
+}
+
+// Single is a built-in journal that serves one host.
+type Single interface {
+	Builtin
+	// PostProblems shows the result of diagnosis.Encode to the CLI.
+	PostProblems(encoded []byte) error
+}
+
+// Replicated is a built-in journal that replicas share.
+type Replicated interface {
+	Builtin
+	Shared() shared.Store
+}
+
+// Parts are the abilities of any journal. Those that it lacks are nil.
+type Parts struct {
+	Plain   journaltype.Journal
+	Batches journaltype.BatchJournal
+	Letters dlq.Store
+	Counter dlq.Counter
+	Local   localretry.Store
+
+	// Only built-in journals have the remaining parts.
+	Named        schedule.Store
+	Shared       shared.Store
+	PostProblems func(encoded []byte) error
+}
+
+// PartsOf finds out what a built-in or a third party's journal can do.
+func PartsOf(j journaltype.Journal) Parts {
+	p := Parts{Plain: j}
+	p.Batches, _ = j.(journaltype.BatchJournal)
+	p.Letters, _ = j.(dlq.Store)
+	p.Counter, _ = j.(dlq.Counter)
+	p.Local, _ = j.(localretry.Store)
+	switch j := j.(type) {
+	case Replicated:
+		p.Named, p.Shared = j.Schedule(), j.Shared()
+	case Single:
+		p.Named, p.PostProblems = j.Schedule(), j.PostProblems
+	}
+	return p
+}
+
+// Tx is the host.Tx of a built-in journal. Each change of a named message locks its name until the
+// transaction ends.
+type Tx interface {
+	Outbox
+	shared.Clock
+	// Schedule stores a message under its name, in place of any other.
+	Schedule(ctx context.Context, m *stored.Outgoing) error
+	// CancelScheduled deletes a message, and reports whether there was one.
+	CancelScheduled(ctx context.Context, name string) (bool, error)
+}
+
+// Outbox is a host.Tx.
+type Outbox interface {
+	Enqueue(ctx context.Context, c journaltype.Copy, delay time.Duration) error
+}
+
+// TxOf adapts a built-in or a third party's transaction.
+func TxOf(tx Outbox) Tx {
+	if builtin, ok := tx.(Tx); ok {
+		return builtin
+	}
+	return namelessTx{tx}
+}
+
+var errNamelessTx = errors.New("the transaction cannot schedule or cancel by name; pass one from the journal's Tx or SQLTx")
+
+// namelessTx is a third party's transaction.
+type namelessTx struct{ Outbox }
+
+func (namelessTx) ClockLag() time.Duration { return 0 }
+
+func (namelessTx) Schedule(context.Context, *stored.Outgoing) error { return errNamelessTx }
+
+func (namelessTx) CancelScheduled(context.Context, string) (bool, error) { return false, errNamelessTx }

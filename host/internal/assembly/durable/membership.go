@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+)
+
+// membership registers a host as a replica, and acts on what its heartbeats find. A nil
+// membership does nothing.
+type membership struct {
+	store   shared.Membership
+	log     *slog.Logger
+	changed func()
+	guard   *crash.Guard
+
+	self          shared.Member
+	subscriptions []Subscription
+	joined        bool
+	previous      shared.View      // only onHeartbeat uses it
+	orphans       *lograte.Orphans // likewise
+	contact       contact          // likewise
+	shortageAt    time.Time        // likewise; when a shortage was last logged
+}
+
+func (m *membership) addEndpoint(name string) {
+	if m != nil {
+		m.self.Endpoints = append(m.self.Endpoints, name)
+	}
+}
+
+func (m *membership) addSubscription(s Subscription) {
+	if m == nil {
+		return
+	}
+	m.subscriptions = append(m.subscriptions, s)
+	if !s.Collects {
+		m.self.Subscriptions = append(m.self.Subscriptions, s.At)
+	}
+}
+
+func (m *membership) join(ctx context.Context) error {
+	if m == nil {
+		return nil
+	}
+	m.self.Changed = m.onHeartbeat
+	err := m.store.Join(ctx, m.self)
+	m.joined = err == nil
+	return err
+}
+
+func (m *membership) leave(ctx context.Context) {
+	if m != nil && m.joined {
+		m.store.Leave(ctx)
+	}
+}
+
+func (m *membership) onHeartbeat(current *shared.View) {
+	first := m.previous.Lease.Owner == 0
+	m.applyPauses(current, first)
+	m.applyContact(current)
+	if !first && current.Lease.Owner != m.previous.Lease.Owner {
+		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
+			"fix", "check for long pauses of the process or the network")
+	}
+	if current.Err == nil {
+		m.logDepartures(current)
+		m.logOrphanedOutbox(current)
+		m.logShortage(current)
+		m.logOverlooked(current)
+	}
+	m.previous = *current
+	m.guard.OnHeartbeat()
+	m.changed()
+}
+
+// applyPauses applies the PauseAll and ResumeAll requests since the previous heartbeat. On the
+// first heartbeat it ignores a stored resume request, which is old and must not undo a call of
+// Pause before Run.
+func (m *membership) applyPauses(current *shared.View, first bool) {
+	for _, s := range m.subscriptions {
+		if p := current.Pauses[s.At]; p.Version > m.previous.Pauses[s.At].Version && (p.Paused || !first) {
+			s.SetPaused(p.Paused)
+			s.Log.Info("subscription was paused or resumed for all replicas", "subscription", s.At.Name, "paused", p.Paused)
+		}
+	}
+}
+
+// applyContact tells the subscriptions whether this replica is cut off. One that no other replica
+// had at the last successful heartbeat learns of it later, when another may have started.
+func (m *membership) applyContact(current *shared.View) {
+	m.contact.update(&m.previous, current)
+	for _, s := range m.subscriptions {
+		switch {
+		case !m.contact.lost:
+			s.SetCutOff(false)
+		case !current.Lease.Valid() && (servedByOthers(current, s.At) || time.Since(m.contact.lostAt) >= aloneFor):
+			s.SetCutOff(true)
+		}
+	}
+}
+
+// logDepartures logs the other replicas that were live at the previous heartbeat and are not now.
+func (m *membership) logDepartures(current *shared.View) {
+	for _, replica := range m.previous.Replicas {
+		live := slices.ContainsFunc(current.Replicas, func(r shared.Replica) bool { return r.ID == replica.ID })
+		if !live && replica.ID != m.previous.Lease.Owner {
+			m.log.Info("replica has left or is silent", "replica", replica.Name)
+		}
+	}
+}
+
+func (m *membership) logOverlooked(current *shared.View) {
+	if current.Overlooked > 0 {
+		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "outbox messages were found behind the relay's position, and may arrive after newer ones",
+			"messages", current.Overlooked, "fix", "let PostgreSQL assign their IDs")
+	}
+}
+
+// logShortage logs once a minute that the inbox gets fewer connections than it needs.
+func (m *membership) logShortage(current *shared.View) {
+	if current.Shortage != nil && time.Since(m.shortageAt) >= time.Minute {
+		m.shortageAt = time.Now()
+		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "inbox handlers wait for database connections", "error", current.Shortage)
+	}
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"slices"
+
+	"github.com/longshore-go/longshore/host/internal/store/schedule"
+	"github.com/longshore-go/longshore/host/journaltype"
+)
+
+// withNamed shows a journal's due named messages among its copies, so that a copies.BatchStore
+// claims both kinds within the same limits, earliest first.
+type withNamed struct {
+	journaltype.BatchJournal
+	watch *schedule.Watch
+	// namedFirst has the endpoints whose earliest message is a named one, as of the latest Stats.
+	namedFirst map[string]bool
+}
+
+func (w *withNamed) Stats(ctx context.Context) ([]journaltype.JournalStats, error) {
+	all, err := w.BatchJournal.Stats(ctx)
+	if err != nil {
+		return nil, err
+	}
+	clear(w.namedFirst)
+	for endpoint, due := range w.watch.Due() {
+		switch i := slices.IndexFunc(all, func(s journaltype.JournalStats) bool { return s.Endpoint == endpoint }); {
+		case i < 0:
+			all = append(all, journaltype.JournalStats{Endpoint: endpoint, NextDue: due})
+		case all[i].NextDue.Before(due):
+			continue
+		default:
+			all[i].NextDue = due
+		}
+		w.namedFirst[endpoint] = true
+	}
+	return all, nil
+}
+
+func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
+	if !w.namedFirst[c.Endpoint] {
+		return w.BatchJournal.Claim(ctx, c)
+	}
+	claimed, err := w.watch.Claim(ctx, c)
+	if err != nil || len(claimed) == 0 { // the failure shows as a stall, and must not hold up the copies
+		return w.BatchJournal.Claim(ctx, c)
+	}
+	for i := range claimed {
+		claimed[i].Copy.Endpoint = c.Endpoint // for the log
+	}
+	return claimed, nil
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"bytes"
+	"sync/atomic"
+
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+)
+
+// sharedProblems is the latest result of diagnosis.Encode.
+type sharedProblems struct{ encoded atomic.Pointer[[]byte] }
+
+func (p *sharedProblems) load() []byte {
+	if encoded := p.encoded.Load(); encoded != nil {
+		return *encoded
+	}
+	return nil
+}
+
+// ShareProblems shows the result of diagnosis.Encode to the other replicas and the CLI. A shared
+// journal takes it with the next heartbeat.
+func (r *Runtime) ShareProblems(encoded []byte) {
+	if bytes.Equal(encoded, r.problems.load()) {
+		return
+	}
+	// The next sample tries again. Health has the problems in any case.
+	if post := r.o.Journal.parts.PostProblems; post == nil || isolate(func() error { return post(encoded) }) == nil {
+		r.problems.encoded.Store(&encoded)
+	}
+}
+
+// Reports returns this replica's name, and the causes that the other replicas have shared.
+func (s *Status) Reports() (self string, others []diagnosis.Report) {
+	for _, r := range s.Replicas {
+		switch {
+		case r.ID == s.Self:
+			self = r.Name
+		case len(r.Problems) > 0 && !s.viewFailed:
+			others = append(others, diagnosis.Decode(r.Name, r.Problems))
+		}
+	}
+	return self, others
+}

@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package durable owns everything in a host that uses the journal. It finds out once what the
+// journal can do, and runs the components that this allows.
+package durable
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/consume/replay"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/host/internal/store/relay"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+)
+
+// Options configure a Runtime.
+type Options struct {
+	Journal        Journal
+	Log            *slog.Logger
+	Clock          *clock.Clock
+	PublishTimeout time.Duration
+	// WaitingMessages and WaitingBytes bound the copies in memory; see copies.Options.
+	WaitingMessages int
+	WaitingBytes    int64
+	// Route and Reader look up a stored copy's destination and its reader; see copies.Options.
+	Route  func(*copies.Record) core.Route
+	Reader func(*copies.Record) copies.Reader
+	// Retention is how long dead letters are kept, or 0 for no limit.
+	Retention time.Duration
+	// OutboxByKey keeps the order of each key in the outbox, instead of each destination.
+	OutboxByKey bool
+	// Changed is called when Status may have changed because of a heartbeat. It must not block.
+	Changed func()
+}
+
+// Endpoint is a place where stored messages are published.
+type Endpoint struct {
+	relay.Endpoint
+	// Lost reports whether the endpoint will never publish again.
+	Lost func() bool
+}
+
+// Subscription is a consumer of stored retries and dead letters.
+type Subscription struct {
+	At                core.Destination
+	KeepOrder         bool
+	LetterReservesKey bool
+	// Collects is set if the subscription only moves messages into the dead-letter store. It
+	// then takes no replays, and is not announced to the other replicas.
+	Collects bool
+	Replays  replay.Target
+	// SetPaused applies a pause that was requested for all replicas.
+	SetPaused func(paused bool)
+	// SetCutOff reports whether this replica has lost the journal while others may have the subscription.
+	SetCutOff func(cutOff bool)
+	Log       *slog.Logger
+}
+
+// Runtime runs a host's journal components. Without a journal, it only keeps copies in memory.
+//
+//  1. AddEndpoint and AddSubscription describe the host.
+//  2. Load reads what earlier runs left, before any message is handled.
+//  3. Start begins to feed retries and replays, and to publish the outbox.
+//  4. Stop begins shutdown, before the subscriptions drain. Drain follows once they have.
+//  5. Release records the last results, before the subscriptions close.
+//  6. Close follows once the endpoints have closed, and Leave comes last.
+//
+// After a failed startup, only steps 5 and 6 are needed. Call these methods and Busy from one
+// goroutine. The other methods are safe for concurrent use after step 1.
+type Runtime struct {
+	o         Options
+	endpoints map[string]Endpoint
+	targets   map[core.Destination]replay.Target
+
+	copies *copies.Scheduler
+	// A component is nil if the journal cannot support it, and the replayer also before Start.
+	// The methods of a nil component do nothing.
+	feeder   *local.Feeder
+	guard    *crash.Guard
+	replayer *replay.Replayer
+	letters  *counter[[]dlq.Stats]
+	named    *named
+	relay    *relay.Relay
+	member   *membership
+
+	problems sharedProblems
+}
+
+// New returns a runtime that has not started.
+func New(o Options) *Runtime {
+	r := &Runtime{o: o, endpoints: make(map[string]Endpoint), targets: make(map[core.Destination]replay.Target)}
+	r.copies = copies.New(copies.Options{
+		Logger: o.Log, Clock: o.Clock, PublishWindows: r.Window, PublishTimeout: o.PublishTimeout,
+		Messages: o.WaitingMessages, Bytes: o.WaitingBytes, Store: r.newCopyStore(), Route: o.Route, Reader: o.Reader,
+	})
+	j := &o.Journal
+	if j.StoresLocalRetries() {
+		r.feeder = local.NewFeeder(j.parts.Local, j.parts.Shared, o.Log)
+		r.guard = crash.NewGuard(j.parts.Local, j.parts.Shared, o.Log)
+	}
+	if j.parts.Counter != nil {
+		r.letters = newCounter(j.parts.Counter.DeadLetterStats, countInterval, countInterval)
+	}
+	if j.IsShared() {
+		r.relay = relay.New(relay.Options{Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
+		self := shared.Member{Connected: r.relay.Claim, Problems: r.problems.load}
+		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard}
+	}
+	return r
+}
+
+// newCopyStore returns the scheduler's store, or nil without a journal.
+func (r *Runtime) newCopyStore() copies.Store {
+	j := &r.o.Journal
+	if !j.Exists() {
+		return nil
+	}
+	if !j.Offloads() {
+		return copies.NewWriteThrough(j.parts.Plain, r.o.Log)
+	}
+	o := copies.BatchOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
+	if j.IsShared() {
+		o.NewKey = shared.NewKeys()
+	}
+	var store *copies.BatchStore
+	if j.KeepsNames() {
+		r.named = newNamed(r, func() { store.Wake() })
+		o.Journal = &withNamed{BatchJournal: j.parts.Batches, watch: r.named.watch, namedFirst: make(map[string]bool)}
+	}
+	store = copies.NewBatchStore(o)
+	return store
+}
+
+// configured reports whether this host has an endpoint that may still publish.
+func (r *Runtime) configured(endpoint string) bool {
+	e, ok := r.endpoints[endpoint]
+	return ok && !e.Lost()
+}
+
+// AddEndpoint adds an endpoint.
+func (r *Runtime) AddEndpoint(e Endpoint) {
+	r.endpoints[e.Name] = e
+	r.relay.Add(e.Endpoint)
+	r.member.addEndpoint(e.Name)
+}
+
+// AddSubscription adds a subscription, and returns what its executor needs of the journal. Both
+// results are nil unless the journal stores local retries.
+func (r *Runtime) AddSubscription(s Subscription) (*local.Queue, *crash.Watch) {
+	if !s.Collects {
+		r.targets[s.At] = s.Replays
+	}
+	r.member.addSubscription(s)
+	return r.feeder.Queue(s.At, s.KeepOrder, s.LetterReservesKey), r.guard.Watch(s.At)
+}
+
+// Copies returns the scheduler of delayed copies.
+func (r *Runtime) Copies() *copies.Scheduler { return r.copies }
+
+// Window returns the publish window of an endpoint, or nil if there is no such endpoint.
+func (r *Runtime) Window(endpoint string) *publish.Window { return r.endpoints[endpoint].Window }
+
+// Delayer returns the store for an endpoint's delayed publishes, or nil without a journal.
+func (r *Runtime) Delayer(endpoint string) publish.Delayer {
+	if !r.o.Journal.Exists() {
+		return nil
+	}
+	return namedDelayer{&copies.Delayer{Scheduler: r.copies, Endpoint: endpoint}, r.named, endpoint}
+}
+
+// Load joins the other replicas, and reads the blocked keys, the crash marks and the first copies.
+func (r *Runtime) Load(ctx context.Context) error {
+	// The subscriptions are open, so a replica that waited on would keep partitions from the others.
+	if r.member != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, batch.Timeout)
+		defer cancel()
+	}
+	if err := r.member.join(ctx); err != nil {
+		return err
+	}
+	if err := r.feeder.Load(ctx); err != nil {
+		return err
+	}
+	if err := r.guard.Load(ctx); err != nil {
+		return err
+	}
+	if store := r.copies.Store(); store != nil {
+		if err := store.Load(ctx, r.copies); err != nil {
+			return err
+		}
+	}
+	r.letters.start(ctx)
+	r.named.start()
+	return nil
+}
+
+// Start begins to feed local retries and replays to the subscriptions, and to publish the outbox.
+func (r *Runtime) Start() {
+	r.feeder.Start()
+	r.relay.Start()
+	if j := &r.o.Journal; j.StoresDeadLetters() {
+		r.replayer = replay.Start(replay.Options{Store: j.parts.Letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention})
+	}
+}
+
+// Stop takes no more work from the journal. ctx ends at the drain limit.
+func (r *Runtime) Stop(ctx context.Context) {
+	r.replayer.Stop()
+	r.feeder.Stop()
+	r.copies.Stop(ctx)
+}
+
+// Drain waits until unstored copies and in-flight outbox messages are published, or until ctx
+// ends. It returns the copies that were lost.
+func (r *Runtime) Drain(ctx context.Context) []copies.Count {
+	lost := r.copies.Drain(ctx)
+	r.relay.Stop(ctx)
+	return lost
+}
+
+// Release writes the results of retries and replays, gives up the remaining claims, and deletes the
+// crash marks. It gives up when ctx ends.
+func (r *Runtime) Release(ctx context.Context) {
+	r.relay.Abandon()
+	r.replayer.Close(ctx)
+	r.feeder.Close(ctx)
+	r.guard.Close(ctx)
+}
+
+// Close abandons the remaining copies, and waits for their journal calls until ctx ends.
+func (r *Runtime) Close(ctx context.Context) {
+	r.relay.Close()
+	r.copies.Close(ctx)
+	r.named.close(ctx)
+}
+
+// Leave hands this host's claims to the other replicas. If that fails, they take over the claims
+// once its lease has expired. Leave then stops counting messages, so that a count that hangs
+// cannot delay the handover.
+func (r *Runtime) Leave(ctx context.Context) {
+	r.member.leave(ctx)
+	r.letters.close(ctx)
+	r.named.stopCounting(ctx)
+}

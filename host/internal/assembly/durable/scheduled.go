@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"context"
+	"slices"
+
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+)
+
+// ReadScheduled is a hostlink.ScheduleReader. The journal must keep named messages.
+func (j *Journal) ReadScheduled(ctx context.Context, endpoints []string) (s hostlink.Scheduled, err error) {
+	// Named messages become copies, so reading them first misses none.
+	named, err := j.parts.Named.NextDue(ctx, endpoints)
+	if err != nil {
+		return s, err
+	}
+	for _, due := range named {
+		s.NextNamed = clock.Earliest(s.NextNamed, due)
+	}
+	all, err := j.parts.Batches.Stats(ctx)
+	for _, stats := range all {
+		if slices.Contains(endpoints, stats.Endpoint) {
+			s.Unnamed += stats.Scheduled
+			s.NextCopy = clock.Earliest(s.NextCopy, stats.NextDue)
+		}
+	}
+	return s, err
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+)
+
+// maxSpareProbes bounds the messages that wait in the host, unhandled, through a long outage.
+const maxSpareProbes = 32
+
+// Circuit configures a circuit breaker. It opens when at least Share of the last Of
+// results were failures, and pauses for Pause. Then Probes deliveries run one by one.
+// If all succeed it closes; otherwise the pause doubles, up to Longest.
+type Circuit struct {
+	Share   float64
+	Of      int
+	Pause   time.Duration
+	Longest time.Duration
+	Probes  int
+}
+
+// CircuitState is the state of a circuit breaker.
+type CircuitState uint8
+
+// The states. A subscription without a breaker is always CircuitClosed.
+const (
+	CircuitClosed CircuitState = iota
+	CircuitOpen
+	CircuitHalfOpen
+)
+
+// String returns the state's name.
+func (s CircuitState) String() string { return [...]string{"closed", "open", "half-open"}[s] }
+
+type breaker struct {
+	*Circuit
+	state CircuitState
+	epoch uint64 // changes with state, so that late probes are ignored
+	trips int    // since it was last closed
+	alarm clock.Alarm
+
+	recent   fifo[bool] // whether each result was a failure
+	failures int
+	probing  int
+	passed   int
+	// probeReturns means that the broker may send the latest probe again before any other message,
+	// and that it lets other messages wait in the host.
+	probeReturns bool
+}
+
+func (b *breaker) startProbe(s *settlement.Settlement, item *stream.Item) {
+	if b.state == CircuitHalfOpen && s.Probe != b.epoch {
+		s.Probe = b.epoch
+		b.probing++
+		b.probeReturns = item.Origin == stream.FromPlugin && item.Caps.Requeue != core.RequeueNone && stream.AckTimeout(item.Caps) == 0
+	}
+}
+
+// spareProbes returns how many messages to prefetch beside the next probe. One is added for each
+// failed probe, or a few messages that always fail could be all the probes that there ever are.
+func (b *breaker) spareProbes() int {
+	if !b.probeReturns {
+		return 0
+	}
+	return min(b.trips-1, maxSpareProbes)
+}
+
+// record counts a result and returns the state that follows.
+func (b *breaker) record(probe uint64, r *settlement.HandlerResult) CircuitState {
+	isProbe := probe != 0 && probe == b.epoch
+	if isProbe {
+		b.probing--
+	}
+	switch failed, counts := isFailure(r); {
+	case !counts:
+	case b.state == CircuitClosed:
+		b.recent.push(failed)
+		if failed {
+			b.failures++
+		}
+		if b.recent.len() > b.Of && b.recent.pop() {
+			b.failures--
+		}
+		if b.recent.len() == b.Of && float64(b.failures) >= b.Share*float64(b.Of) {
+			return CircuitOpen
+		}
+	case isProbe && failed:
+		return CircuitOpen
+	case isProbe:
+		b.passed++
+		if b.passed >= b.Probes {
+			return CircuitClosed
+		}
+	}
+	return b.state
+}
+
+func (b *breaker) enter(state CircuitState) {
+	b.state = state
+	b.epoch++
+	b.recent, b.failures, b.probing, b.passed = fifo[bool]{}, 0, 0, 0
+}
+
+// isFailure reports whether a result points to a failing dependency, and whether it says
+// anything about one. An error that is never retried is the message's own fault.
+func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
+	if r == nil || r.Outcome.Cause == core.CauseUndecodable {
+		return false, false
+	}
+	switch r.Outcome.Kind {
+	case core.OutcomeRetry, core.OutcomeRetryAfter:
+		return !r.Spent, true
+	case core.OutcomeAck, core.OutcomeDrop, core.OutcomeDeadLetter:
+		return false, true
+	default:
+		return false, false
+	}
+}
+
+func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b, log := &d.breaker, d.executor.Sender.Log
+	next := b.record(probe, r)
+	switch next {
+	case b.state:
+		if probe != 0 {
+			d.Wake()
+		}
+		return
+	case CircuitOpen:
+		pause := backoff.Delay(b.Pause, b.Longest, b.trips)
+		b.trips++
+		d.executor.Clock.Set(&b.alarm, time.Now().Add(pause))
+		d.mu.After(func() { log.Warn("circuit breaker has opened; consumption is paused", "pause", pause) })
+	default:
+		b.trips = 0
+		d.mu.After(func() { log.Info("circuit breaker has closed; consumption resumes") })
+	}
+	b.enter(next)
+	d.UpdateCredit()
+}
+
+func (d *Dispatcher) halfOpen() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed() {
+		d.breaker.enter(CircuitHalfOpen)
+		d.UpdateCredit()
+	}
+}

@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dispatch decides which delivery runs next, and runs handlers on workers. It
+// implements ordering keys, batches, rate limits, pauses, snoozes and the circuit breaker.
+//
+// The subscription's lock guards everything here, and callers hold it. The queue is not
+// a channel because shutdown and redelivery must be able to remove any entry.
+package dispatch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
+
+// Handler decodes and handles one delivery. It recovers panics and applies the backoff. If it
+// fails after ctx has ended, its outcome is core.OutcomeLeave.
+type Handler func(ctx context.Context, d *settlement.Delivery) settlement.HandlerResult
+
+// Config describes how a subscription's handlers run.
+type Config struct {
+	Handle Handler
+	// Exited gives the result when Handle calls runtime.Goexit. The default is a retry.
+	Exited Handler
+	// GivingUp, if set, is called on the worker before a message is given up. If it fails, the
+	// message waits as in an outage instead.
+	GivingUp func(ctx context.Context, d *settlement.Delivery, o core.Outcome) error
+	// Batch, if set, replaces Handle.
+	Batch *Batch
+	// Workers is how many deliveries or batches run at a time. The default is 1.
+	Workers int
+	// Key, if set, returns a message's ordering key, or "" for none. Messages with the same
+	// key run one at a time, in order. It runs on the stream's reader.
+	Key func(m *core.Message) (string, error)
+	// KeyHeader, if set, takes the key from a header without allocating.
+	KeyHeader string
+	// KeepOrder makes a delivery own its key until it is settled, through snoozes and retries.
+	KeepOrder bool
+
+	// Pace, if set, is asked before each delivery, unlocked. It returns 0 to allow one, or
+	// how long to wait before asking again.
+	Pace    func(now time.Time) time.Duration
+	Rate    float64 // deliveries per second that Pace allows
+	Circuit *Circuit
+	Paused  bool
+}
+
+// Dispatcher holds the deliveries of one subscription that no handler has started.
+type Dispatcher struct {
+	c        Config
+	mu       *monitor.Monitor
+	executor *settlement.Executor
+	ctx      context.Context // of handlers
+	cancel   context.CancelFunc
+
+	queue     queue
+	snoozed   map[*snooze]struct{}
+	gathering *batch // only one batch gathers at a time, so that batches fill up
+	workers   pool
+	sweeping  bool // Sweep is removing jobs, so their counts are out of date
+
+	delayed        delayCounts
+	retriesInPlace bool // a local retry has waited in snoozed, so no journal takes them
+	fullLogged     time.Time
+
+	paused  bool
+	halted  bool
+	limiter limiter
+	breaker breaker
+	auto    AutoWindow // zero if the window is fixed
+	pace    pace
+}
+
+// pool counts the workers. They start on demand and run until Close.
+type pool struct {
+	goroutines    *sync.WaitGroup
+	started, idle int
+	all           []*worker
+	work          chan struct{} // wakes an idle worker
+	more          chan struct{} // wakes the worker that gathers a batch
+	closed        chan struct{}
+}
+
+// New returns a dispatcher that passes handler results to executor.
+func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *Dispatcher {
+	c.Workers = max(c.Workers, 1)
+	d := &Dispatcher{
+		c: c, mu: executor.Lock, executor: executor, snoozed: make(map[*snooze]struct{}),
+		workers: pool{goroutines: goroutines, work: make(chan struct{}, 1), more: make(chan struct{}, 1), closed: make(chan struct{})},
+		breaker: breaker{Circuit: c.Circuit},
+	}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.limiter.alarm.Fire, d.breaker.alarm.Fire = d.endThrottle, d.halfOpen
+	d.queue.newFirst = executor.DropsOverflow()
+	executor.Dispatcher = d
+	if c.Circuit != nil {
+		executor.OnResult = d.onResult
+	}
+	d.SetPaused(c.Paused)
+	return d
+}
+
+// SetPaused stops or resumes starting deliveries. Running handlers continue.
+func (d *Dispatcher) SetPaused(on bool) {
+	if d.paused != on {
+		d.paused = on
+		d.UpdateCredit()
+	}
+}
+
+// Paused reports whether the dispatcher is paused.
+func (d *Dispatcher) Paused() bool { return d.paused }
+
+// Circuit returns the state of the circuit breaker.
+func (d *Dispatcher) Circuit() CircuitState { return d.breaker.state }
+
+// Empty reports whether no delivery is queued or snoozed.
+func (d *Dispatcher) Empty() bool { return d.queue.len() == 0 && len(d.snoozed) == 0 }
+
+// Enter moves shutdown on to phase p, unless that has passed.
+func (d *Dispatcher) Enter(p settlement.Phase) {
+	if p <= d.executor.Phase() {
+		return
+	}
+	d.executor.Enter(p)
+	if p == settlement.Draining {
+		d.markRescues()
+	}
+	if p >= settlement.Cancelled {
+		d.cancel()
+		d.executor.Source.ExpireUnwatched()
+	}
+	if p == settlement.Closed {
+		close(d.workers.closed)
+	}
+	d.Sweep(nil)
+	d.Wake()
+}
+
+// Sweep implements stream.Sink.
+func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
+	discard := func(j job) bool {
+		if mark != nil {
+			mark(j.item)
+		}
+		return d.discard(j)
+	}
+	for z := range d.snoozed { // a handover does not wait for a delay
+		z.job.item.LeaveToNextOwner()
+	}
+	d.sweeping = true
+	d.sweepSnoozed(discard)
+	d.queue.removeFunc(discard)
+	if d.gathering != nil && d.gathering.removeFunc(discard) || d.c.KeepOrder {
+		d.Wake()
+	}
+	d.sweeping = false
+	d.narrow()
+	d.executor.StopReassigned()
+}
+
+// Wake implements stream.Sink. It wakes one worker, which wakes the next if needed.
+func (d *Dispatcher) Wake() {
+	switch p := &d.workers; {
+	case d.gathering != nil:
+		monitor.Signal(p.more)
+	case p.idle == 0 && p.started == d.c.Workers, !d.queue.ready() || d.blocked():
+	case p.idle > 0:
+		monitor.Signal(p.work)
+	default:
+		p.started++
+		p.goroutines.Go(newWorker(d).run)
+	}
+}
+
+// discard ends a job if it must not be started, and reports whether it did.
+func (d *Dispatcher) discard(j job) bool {
+	// A pause gives stored retries back to the journal, where an operator can change them.
+	unclaim := d.paused && j.item.Origin == stream.FromStoredRetry
+	// A handover does not wait for a pause to end.
+	if !unclaim && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
+		return false
+	}
+	var extra jobExtra
+	if j.extra != nil {
+		extra = *j.extra
+	}
+	d.executor.Discard(j.item, extra.snoozes, extra.seen)
+	return true
+}
+
+// UpdateCredit implements settlement.Dispatcher.
+func (d *Dispatcher) UpdateCredit() {
+	d.resize()
+	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen || d.executor.BacklogFull().Reason != "")
+	d.Sweep(nil)
+	d.Wake()
+}
+
+func (d *Dispatcher) closed() bool { return d.executor.Phase() == settlement.Closed }
+
+func (d *Dispatcher) running() bool { return d.executor.Phase() == settlement.Running }
+
+// suspended reports whether no handler may be called. Shutdown overrides a pause,
+// because the deliveries that are still queued then would be lost.
+func (d *Dispatcher) suspended() bool {
+	if phase := d.executor.Phase(); phase != settlement.Running {
+		return phase >= settlement.Cancelled
+	}
+	return d.stopped()
+}
+
+// stopped reports whether something other than shutdown keeps handlers from being called.
+func (d *Dispatcher) stopped() bool {
+	return d.paused || d.halted || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
+}
+
+// blocked reports whether no delivery may be taken from the queue.
+func (d *Dispatcher) blocked() bool {
+	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running() ||
+		d.executor.Source.Unconfirmed()
+}
+
+// take begins the next delivery on s, for the worker that owns keys. It may release
+// the lock to ask the rate limit.
+func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool) {
+	if d.blocked() || d.c.Pace != nil && !d.permit(keys) {
+		return job{}, false
+	}
+	j, ok := d.queue.pop(keys)
+	// An earlier message of its key may have failed in the journal, or gone back to the broker.
+	for ok && d.c.KeepOrder && (j.item.Origin != stream.FromPlugin || j.item.Rescued) && !j.ownsKey && d.discard(j) {
+		d.queue.release(keys)
+		j, ok = d.queue.pop(keys)
+	}
+	if !ok {
+		return j, false
+	}
+	s.Begin(j.item)
+	s.Key = ""
+	if j.key != nil {
+		s.Key, s.OwnsKey = j.key.name, d.c.KeepOrder
+	}
+	if s.OwnsKey && !j.diverted {
+		d.queue.pin(keys)
+		j.key.ownerIsStored = j.item.Origin == stream.FromStoredRetry
+		if !j.ownsKey {
+			j.key.ownerCanStay = !j.nearLimit
+		}
+		d.queue.offer(j.key)
+		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
+	}
+	j.diverted = j.diverted || j.item.Rescued
+	if !j.diverted && !j.item.Handled() {
+		d.limiter.permits = max(d.limiter.permits-1, 0)
+		d.breaker.startProbe(s, j.item)
+		j.probesUnacked = s.Probe != 0 && d.retriesInPlace
+	}
+	return j, true
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+)
+
+// limiter caches the answers of Config.Pace.
+type limiter struct {
+	permits   int  // granted and not yet used
+	throttled bool // until the alarm fires
+	alarm     clock.Alarm
+}
+
+// Throttled reports whether deliveries wait for the rate limit.
+func (d *Dispatcher) Throttled() bool { return d.limiter.throttled }
+
+// permit reports whether the rate limit allows a delivery to start now.
+func (d *Dispatcher) permit(keys *ownedKeys) bool {
+	l := &d.limiter
+	if l.permits == 0 && (d.queue.ready() || keys.hasBacklog()) {
+		d.mu.Unlock()
+		now := time.Now()
+		wait := d.c.Pace(now)
+		d.mu.Lock()
+		if wait <= 0 {
+			l.permits++
+		} else {
+			l.throttled = true
+			d.executor.Clock.Set(&l.alarm, now.Add(wait))
+		}
+	}
+	return l.permits > 0 && !d.blocked()
+}
+
+func (d *Dispatcher) endThrottle() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.limiter.throttled = false
+	d.Wake()
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
+
+// Under Config.KeepOrder, a stored retry can own its key for a whole outage. New messages of that
+// key cannot wait so long if their source drops its overflow or has a fixed ack timeout. They pass
+// the retry instead: one at a time, they share its key and are diverted to the journal. That keeps
+// their order, because the journal puts them behind the retry.
+//
+// Without a journal, the messages behind an owner use one delivery at each ack timeout. An owner
+// near the source's delivery limit goes back to its queue, and those behind it follow in turn. Any
+// other owner may stay for longer than they can. Those near the limit then pass it, and go back to
+// their queue.
+
+// passing is the part of a key's state that lets new messages pass its owner.
+type passing struct {
+	ownerIsStored bool
+	ownerCanStay  bool // the owner is not near the source's delivery limit
+	// offered means that the key is in queue.passable, or that a worker is diverting one of its
+	// jobs. That counts as a reference.
+	offered bool
+	sharers int // passing jobs that have not released the key
+}
+
+// nextToPass returns the index in k.backlog.items of the job that may pass the key's owner, or -1.
+func (q *queue) nextToPass(k *key) int {
+	switch {
+	case k.ownerIsStored:
+		i := k.firstInBacklog(func(j job) bool { return j.item.Origin == stream.FromPlugin })
+		if i >= 0 && (q.newFirst || stream.AckTimeout(k.backlog.items[i].item.Caps) > 0) {
+			return i
+		}
+	case k.ownerCanStay && q.sawNearLimit:
+		return k.firstInBacklog(func(j job) bool { return j.nearLimit })
+	}
+	return -1
+}
+
+// firstInBacklog returns the index in k.backlog.items of the first job that matches, or -1.
+func (k *key) firstInBacklog(match func(job) bool) int {
+	i := slices.IndexFunc(k.backlog.items[k.backlog.head:], match)
+	if i < 0 {
+		return -1
+	}
+	return k.backlog.head + i
+}
+
+// offer queues a key for popPassing, if one of its jobs may pass.
+func (q *queue) offer(k *key) {
+	if !k.offered && q.nextToPass(k) >= 0 {
+		k.offered = true
+		k.refs++
+		q.passable.push(k)
+	}
+}
+
+// popPassing returns a job to divert. The key's next job follows once the worker has called release.
+func (q *queue) popPassing(o *ownedKeys) (job, bool) {
+	for q.passable.len() > 0 {
+		k := q.passable.pop()
+		i := q.nextToPass(k)
+		if i < 0 {
+			q.endOffer(k)
+			continue
+		}
+		j := k.backlog.items[i]
+		j.diverted = true
+		k.backlog.items = slices.Delete(k.backlog.items, i, i+1)
+		q.backlog--
+		k.refs--
+		k.sharers++
+		o.passed = k
+		return j, true
+	}
+	return job{}, false
+}
+
+func (q *queue) endOffer(k *key) {
+	k.offered = false
+	q.offer(k)
+	q.unref(k)
+}

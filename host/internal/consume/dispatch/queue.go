@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+)
+
+// Idle keys are kept, within these bounds, so that a recurring key allocates nothing.
+const (
+	maxIdleKeys    = 256
+	maxIdleKeySize = 128
+)
+
+// newPerStored is how many new messages may go before one from the journal, under queue.newFirst.
+// The journal's backlog then shrinks even in an overload, at about 3% of the handlers' time.
+const newPerStored = 32
+
+// job is a delivery that is waiting for a handler.
+type job struct {
+	item  *stream.Item
+	key   *key      // nil if it has none
+	extra *jobExtra // nil for most jobs
+	// lookup, if set, asks a shared journal whether the key is blocked. The job waits for the answer.
+	lookup *local.Lookup
+	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
+	ownsKey bool
+	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key,
+	// or because it is rescued.
+	diverted bool
+	// nearLimit means that a few more ack timeouts would make the source discard the message.
+	nearLimit bool
+	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
+	probesUnacked bool
+}
+
+type jobExtra struct {
+	keyErr     error
+	snoozes    int
+	snoozedFor time.Duration
+	seen       bool // a handler has snoozed it, or was cancelled
+}
+
+// key is an ordering key. The credit window bounds the number in use.
+type key struct {
+	name    string
+	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
+	owner   *ownedKeys // nil if no worker has it
+	backlog fifo[job]  // jobs that came up while it had an owner
+	passing
+}
+
+// ownedKeys are the keys of the delivery or batch that a worker is running.
+type ownedKeys struct {
+	keys   []*key
+	passed *key // of a job from popPassing
+	hung   bool // the handler has been logged as slow
+}
+
+// hasBacklog reports whether the newest key has jobs, which a batch must take first.
+func (o *ownedKeys) hasBacklog() bool {
+	return len(o.keys) > 0 && o.keys[len(o.keys)-1].backlog.len() > 0
+}
+
+// queue hands out jobs in arrival order, skipping those whose key has another owner. Due
+// retries take turns with new arrivals.
+type queue struct {
+	// newFirst means that the source drops its overflow. New arrivals then get most turns, because
+	// stored retries and replays are safe in the journal. Replays wait in due too.
+	newFirst bool
+	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
+	sawNearLimit bool
+
+	arrived  fifo[job]
+	due      fifo[job]
+	newTurns int        // jobs taken from arrived since the last from due
+	stored   int        // jobs in due that are stored retries
+	replayed int        // jobs in due that are replayed dead letters
+	pinned   ownedKeys  // stands in as the owner of keys that outlast their worker
+	freed    fifo[*key] // released keys with a backlog
+	passable fifo[*key] // keys with a job that may pass their owner
+	keys     map[string]*key
+	idleKeys int
+	backlog  int // jobs in the keys' backlogs
+}
+
+func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.backlog }
+
+// ready reports whether pop may find a job.
+func (q *queue) ready() bool {
+	return q.hasArrival() || q.due.len() > 0 || q.freed.len() > 0 || q.passable.len() > 0
+}
+
+// hasArrival reports whether the oldest new job may start.
+func (q *queue) hasArrival() bool { return q.arrived.len() > 0 && q.arrived.first().lookup.Done() }
+
+// pushDue queues a retry.
+func (q *queue) pushDue(j job) {
+	q.due.push(j)
+	q.countDue(j, 1)
+}
+
+func (q *queue) countDue(j job, change int) {
+	switch j.item.Origin {
+	case stream.FromPlugin:
+	case stream.FromStoredRetry:
+		q.stored += change
+	default:
+		q.replayed += change
+	}
+}
+
+// storedInBacklogs counts the stored retries that wait for their key. It leaves out those behind a
+// hung handler, which would keep the retries of all other keys in the journal.
+func (q *queue) storedInBacklogs() (n int) {
+	if q.backlog == 0 {
+		return 0
+	}
+	for _, k := range q.keys {
+		if k.owner != nil && k.owner.hung {
+			continue
+		}
+		for _, j := range k.backlog.items[k.backlog.head:] {
+			if j.item.Origin == stream.FromStoredRetry {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// seenArrivals counts the jobs in arrived that have run before.
+func (q *queue) seenArrivals() (n int) {
+	for _, j := range q.arrived.items[q.arrived.head:] {
+		if j.extra != nil && j.extra.seen {
+			n++
+		}
+	}
+	return n
+}
+
+// dueIsNext reports whether the first job in due has waited for its turn. A retry in memory never
+// yields more than one, because it uses credit that a new message could use.
+func (q *queue) dueIsNext() bool {
+	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
+		return q.newTurns >= newPerStored
+	}
+	return q.newTurns > 0
+}
+
+// next takes a job from arrived or due, which must not both be empty.
+func (q *queue) next() job {
+	if q.due.len() == 0 || !q.dueIsNext() && q.hasArrival() {
+		q.newTurns = min(q.newTurns+1, newPerStored)
+		return q.arrived.pop()
+	}
+	j := q.due.pop()
+	q.newTurns = 0
+	q.countDue(j, -1)
+	return j
+}
+
+// pop returns the next job for a worker and adds its key to the worker's.
+func (q *queue) pop(o *ownedKeys) (job, bool) {
+	if q.passable.len() > 0 {
+		if j, ok := q.popPassing(o); ok {
+			return j, true
+		}
+	}
+	for !o.hasBacklog() && q.freed.len() > 0 {
+		if k := q.freed.pop(); k.backlog.len() > 0 {
+			k.owner, o.keys = o, append(o.keys, k)
+		} else {
+			q.unref(k) // its jobs were removed
+		}
+	}
+	if o.hasBacklog() {
+		k := o.keys[len(o.keys)-1]
+		q.backlog--
+		k.refs--
+		return k.backlog.pop(), true
+	}
+	for q.hasArrival() || q.due.len() > 0 {
+		j := q.next()
+		switch k := j.key; {
+		case k == nil, j.ownsKey:
+		case k.owner == nil:
+			k.owner, o.keys = o, append(o.keys, k) // takes over the job's reference
+		case k.owner == o:
+			k.refs--
+		default:
+			k.backlog.push(j)
+			q.backlog++
+			q.offer(k)
+			continue
+		}
+		return j, true
+	}
+	return q.popPassing(o)
+}
+
+// release frees a worker's keys.
+func (q *queue) release(o *ownedKeys) {
+	if o.passed != nil {
+		q.endOffer(o.passed)
+		o.passed = nil
+	}
+	for i, k := range o.keys {
+		q.free(k)
+		o.keys[i] = nil
+	}
+	o.keys, o.hung = o.keys[:0], false
+}
+
+// pin takes a worker's keys from it. They stay owned until free is called.
+func (q *queue) pin(o *ownedKeys) {
+	for i, k := range o.keys {
+		k.owner, o.keys[i] = &q.pinned, nil
+	}
+	o.keys = o.keys[:0]
+}
+
+func (q *queue) free(k *key) {
+	if k.sharers > 0 { // whichever of them and the owner comes last frees the key
+		k.sharers--
+		return
+	}
+	k.owner, k.ownerIsStored, k.ownerCanStay = nil, false, false
+	if k.backlog.len() > 0 {
+		q.freed.push(k)
+	} else {
+		q.unref(k)
+	}
+}
+
+// drop gives up the key of a job that will not run.
+func (q *queue) drop(j job) {
+	if j.ownsKey {
+		q.free(j.key)
+	} else {
+		q.unref(j.key)
+	}
+}
+
+// each calls visit for every job, in no fixed order.
+func (q *queue) each(visit func(job)) {
+	q.removeFunc(func(j job) bool {
+		visit(j)
+		return false
+	})
+}
+
+func (q *queue) removeFunc(match func(job) bool) {
+	remove := func(j job) bool {
+		if !match(j) {
+			return false
+		}
+		q.drop(j)
+		return true
+	}
+	q.arrived.removeFunc(remove)
+	q.due.removeFunc(func(j job) bool {
+		q.countDue(j, -1) // first, because a removed job's item is recycled
+		removed := remove(j)
+		if !removed {
+			q.countDue(j, 1)
+		}
+		return removed
+	})
+	if q.backlog == 0 {
+		return
+	}
+	q.backlog = 0
+	for _, k := range q.keys {
+		k.backlog.removeFunc(remove)
+		q.backlog += k.backlog.len()
+	}
+}
+
+// keyFor returns a new reference to a key, or nil for an empty name. The name may point
+// into a frame.
+func keyFor[S string | []byte](q *queue, name S) *key {
+	if len(name) == 0 {
+		return nil
+	}
+	k := q.keys[string(name)]
+	if k == nil {
+		if q.keys == nil {
+			q.keys = make(map[string]*key)
+		}
+		k = &key{name: strings.Clone(string(name))}
+		q.keys[k.name] = k
+	} else if k.refs == 0 {
+		q.idleKeys--
+	}
+	k.refs++
+	return k
+}
+
+func (q *queue) unref(k *key) {
+	if k == nil {
+		return
+	}
+	k.refs--
+	switch {
+	case k.refs > 0:
+	case q.idleKeys < maxIdleKeys && len(k.name) <= maxIdleKeySize:
+		q.idleKeys++
+	default:
+		delete(q.keys, k.name)
+	}
+}

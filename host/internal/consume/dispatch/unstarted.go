@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import "github.com/longshore-go/longshore/host/internal/pluginio/stream"
+
+// This file finds a better place for deliveries that this replica will not start soon.
+
+// ReturnUnstarted implements stream.Sink, so that a paused or slow replica does not keep messages
+// from idle ones. The jobs of a key return together, and only while none of them runs.
+func (d *Dispatcher) ReturnUnstarted() {
+	if !d.running() || d.auto.Max == 0 && !d.stopped() { // a fixed window would fetch them again at once
+		return
+	}
+	mayReturn := func(j job) bool {
+		return j.item.Refundable() && (j.extra == nil || !j.extra.seen) && (j.key == nil || j.key.owner == nil)
+	}
+	overstaying := make(map[*key]bool)
+	d.queue.each(func(j job) {
+		if j.key != nil && mayReturn(j) && j.item.Overstays() {
+			overstaying[j.key] = true
+		}
+	})
+	returned := 0
+	d.sweeping = true
+	d.queue.removeFunc(func(j job) bool {
+		if !mayReturn(j) || !j.item.Overstays() && !overstaying[j.key] {
+			return false
+		}
+		j.item.Refund()
+		d.executor.Discard(j.item, 0, false)
+		returned++
+		return true
+	})
+	d.sweeping = false
+	if returned == 0 {
+		return
+	}
+	d.pace.ahead, d.pace.handled, d.pace.busy = 0, 0, 0
+	d.resize()
+	d.mu.After(func() {
+		d.executor.Sender.Log.Info("unstarted messages went back to the broker, at no cost in attempts", "count", returned)
+	})
+}
+
+// markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
+// limit, and the earlier ones of their keys.
+func (d *Dispatcher) markRescues() {
+	each := func(visit func(job)) {
+		d.queue.each(visit)
+		for z := range d.snoozed {
+			visit(z.job)
+		}
+	}
+	newest := make(map[*key]uint64)
+	each(func(j job) {
+		j.item.Rescued = d.executor.NeedsRescue(j.item)
+		if j.item.Rescued && j.key != nil {
+			newest[j.key] = max(newest[j.key], j.item.ID)
+		}
+	})
+	each(func(j job) {
+		if j.item.Origin == stream.FromPlugin && j.item.ID < newest[j.key] {
+			j.item.Rescued = true
+		}
+	})
+	for z := range d.snoozed {
+		if z.job.item.Rescued {
+			d.forget(z)
+			d.executor.Clock.Unset(&z.alarm)
+			d.requeue(z)
+		}
+	}
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"context"
+	"errors"
+	"runtime/debug"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/fate"
+)
+
+// ErrExited is the error of a handler that did not return.
+var ErrExited = errors.New("handler ended its goroutine with runtime.Goexit; " +
+	"t.FailNow and t.Fatal do so: call them in the test's own goroutine")
+
+// worker runs one delivery or batch at a time.
+type worker struct {
+	d     *Dispatcher
+	s     *settlement.Settlement // the current one, or unused
+	job   job
+	keys  ownedKeys
+	batch batch
+	call  userCall
+	watch stopwatch
+	leave func() // ends the isolation of a message that may crash the host
+
+	running runningCall // guarded by the lock
+
+	// ctx is the context of its handlers. It is replaced after a message's reassignment has
+	// cancelled it.
+	ctx    context.Context //nolint:containedctx // outlives a handler, which saves an allocation for each
+	cancel context.CancelCauseFunc
+}
+
+// userCall says which user code a worker is in, in case that calls runtime.Goexit.
+type userCall uint8
+
+const (
+	callNone userCall = iota
+	callSingle
+	callBatch
+)
+
+func newWorker(d *Dispatcher) *worker {
+	w := &worker{d: d, s: d.executor.Get()}
+	w.ctx, w.cancel = context.WithCancelCause(d.ctx)
+	d.workers.all = append(d.workers.all, w)
+	return w
+}
+
+// reassigned reports whether the worker's handler was cancelled with settlement.ErrReassigned.
+func (w *worker) reassigned() bool {
+	return w.ctx.Err() != nil && errors.Is(context.Cause(w.ctx), settlement.ErrReassigned)
+}
+
+// interrupted reports whether a handler's result is only an effect of that cancellation.
+func (w *worker) interrupted(r *settlement.HandlerResult) bool {
+	return r.Outcome.Kind == core.OutcomeLeave && w.reassigned()
+}
+
+// renewContext prepares w.ctx for the next handler.
+func (w *worker) renewContext() {
+	if w.reassigned() {
+		w.ctx, w.cancel = context.WithCancelCause(w.d.ctx)
+	}
+}
+
+func (w *worker) run() {
+	defer func() {
+		if w.call != callNone {
+			stack := string(debug.Stack())
+			w.d.workers.goroutines.Go(func() { w.recoverExit(stack) })
+		}
+	}()
+	if w.d.c.Batch != nil {
+		for w.gather() {
+			w.handleBatch()
+		}
+		return
+	}
+	for w.next() {
+		if w.job.diverted {
+			w.divert()
+			continue
+		}
+		var result settlement.HandlerResult
+		if !w.open() {
+			w.settle(&result)
+			continue
+		}
+		if !w.reassigned() {
+			w.call = callSingle
+			result = w.d.c.Handle(w.ctx, &w.s.Delivery)
+			w.call = callNone
+		}
+		w.finishCall(&result)
+	}
+}
+
+// divert must be called without the lock.
+func (w *worker) divert() {
+	if !w.s.Divert() {
+		w.s = w.d.executor.Get()
+	}
+}
+
+// next waits for a delivery. It returns false when the dispatcher is closed.
+func (w *worker) next() (ok bool) {
+	d := w.d
+	d.mu.Lock()
+	d.queue.release(&w.keys)
+	w.endCall()
+	w.running = runningCall{}
+	for !d.closed() {
+		if w.job, ok = d.take(w.s, &w.keys); ok {
+			w.renewContext()
+			if !w.job.diverted {
+				w.s.Run(w.cancel)
+				w.running.first = w.s
+			}
+			w.startCall(1)
+			d.Wake()
+			break
+		}
+		w.sleep()
+	}
+	d.mu.Unlock()
+	return ok
+}
+
+// sleep releases the lock until there may be work.
+func (w *worker) sleep() {
+	w.reportPace()
+	p := &w.d.workers
+	p.idle++
+	w.d.mu.Unlock()
+	select {
+	case <-p.work:
+	case <-p.closed:
+	}
+	w.d.mu.Lock()
+	p.idle--
+}
+
+// open prepares the current delivery and reports whether its handler may run.
+func (w *worker) open() (run bool) {
+	if x := w.job.extra; x != nil {
+		w.s.Delivery.KeyErr, w.s.Delivery.Snoozes, w.s.SnoozeTime = x.keyErr, x.snoozes, x.snoozedFor
+	}
+	if w.s.Open() {
+		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
+	}
+	if w.leave != nil && w.d.c.KeepOrder { // the process may have frozen while it waited
+		w.s.CancelIfReassigned()
+	}
+	return run
+}
+
+// endIsolation must be called without the lock.
+func (w *worker) endIsolation() {
+	if w.leave != nil {
+		w.leave()
+		w.leave = nil
+	}
+}
+
+// finishCall settles a handler's result. If a reassignment interrupted the handler, it puts the
+// delivery back instead.
+func (w *worker) finishCall(r *settlement.HandlerResult) {
+	if w.interrupted(r) {
+		w.endIsolation()
+		w.d.putBack(w.job, w.s, 0)
+		return
+	}
+	w.settle(r)
+}
+
+func (w *worker) settle(r *settlement.HandlerResult) {
+	w.endIsolation()
+	if !w.settleJob(w.job, w.s, r) {
+		w.s = w.d.executor.Get()
+	}
+}
+
+// settleJob follows a delivery's fate, and reports whether s is unused again. The caller does not
+// hold the lock.
+func (w *worker) settleJob(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
+	f := s.Decide(r, j.probesUnacked)
+	if givingUp := w.d.c.GivingUp; f.Action == fate.GiveUp && givingUp != nil {
+		if err := givingUp(w.ctx, &s.Delivery, r.Outcome); err != nil {
+			f = s.Postpone(r, err)
+		}
+	}
+	if f.Action == fate.Snooze || f.Action == fate.WaitUnacked {
+		w.d.snooze(j, s, *r, f)
+		return true
+	}
+	return s.Settle(r)
+}
+
+// recoverExit continues, on a new goroutine, after user code ended the worker's.
+func (w *worker) recoverExit(stack string) {
+	c, call := &w.d.c, w.call
+	w.call = callNone
+	result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Err: ErrExited}
+	b := &w.batch
+	if call == callBatch {
+		for i := range b.results {
+			b.results[i] = result
+		}
+		if c.Batch.Exited != nil {
+			c.Batch.Exited(w.ctx, b.deliveries, b.results)
+		}
+		for i := range b.results {
+			b.results[i].Stack = stack
+		}
+		w.settleBatch()
+	} else {
+		if c.Exited != nil {
+			result = c.Exited(w.ctx, &w.s.Delivery)
+		}
+		result.Stack = stack
+		w.finishCall(&result)
+	}
+	w.run()
+}

@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package engine assembles a subscription from its stream, dispatcher and executor, and
+// orders their startup and shutdown. See docs/internals/architecture.md.
+package engine
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Limits of the automatic window.
+const (
+	creditMessages = 1024
+	creditBytes    = 8 << 20
+	// Fast handlers need more to cover the round trip to a distant broker.
+	creditMessagesDistant = 4096
+	// A crash loses the window of a source without acks, so only fast handlers take it further.
+	creditMessagesNoAcks = 64
+)
+
+// Options describe one subscription.
+type Options struct {
+	settlement.Options
+	dispatch.Config
+
+	Endpoint     string
+	Subscription string
+	Clock        *clock.Clock
+	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
+	FixedWindow  bool          // an automatic window stays at the size that waiting deliveries can fill
+	DrainLimit   time.Duration // bounds a handover; 0 for none
+	// Broken is stream.Options.Broken.
+	Broken func(generation uint64, cause error)
+	// Changed is called when State may have changed. It must not block.
+	Changed func()
+}
+
+// Consumer runs one subscription across plugin restarts. It is safe for concurrent use.
+//
+//  1. Attach and Detach follow the plugin. Grant starts the flow of messages.
+//  2. StopIntake and Drain shut down gracefully.
+//  3. Close must be called in any case.
+type Consumer struct {
+	o          Options
+	goroutines sync.WaitGroup
+
+	mu         monitor.Monitor // the subscription's lock, shared by the three parts
+	source     *stream.Source
+	executor   *settlement.Executor
+	dispatcher *dispatch.Dispatcher
+	progress   progress
+	left       bool // see SetCutOff
+}
+
+// State is a snapshot of a Consumer.
+type State struct {
+	Since      time.Time // of the last change, other than to InWork and Position
+	Attached   bool
+	Generation uint64
+	Ended      bool
+	Fault      *core.Fault // why it ended, or nil
+	Left       bool        // the host itself ended it; see SetCutOff
+	StaysAway  bool        // it has left, and must not be reopened yet
+	CaughtUp   bool
+	Paused     bool
+	Seeking    bool
+	Throttled  bool
+	Circuit    dispatch.CircuitState
+	Backlogged bool      // see settlement.Executor.BacklogFull
+	Regained   time.Time // when withheld credit was last restored
+	InWork     uint64
+	Reporting  bool   // see settlement.Executor.Reporting
+	Unacked    uint64 // see stream.Status
+	Position   string // of the newest delivery
+}
+
+// Delays describes work that takes long without being stalled.
+type Delays struct {
+	OldestHandler time.Time      // see dispatch.Dispatcher.OldestHandler
+	RetriesDue    time.Time      // of the earliest stored retry that has not started, or zero
+	Blocked       stall.Blockage // see settlement.Executor.BacklogFull and stall.Intake.Blocked
+}
+
+// Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
+func (s *State) Withheld() bool {
+	return s.Paused || s.Seeking || s.Circuit == dispatch.CircuitOpen || s.Backlogged
+}
+
+// NewConsumer returns a consumer with no stream attached. It starts no goroutine.
+func NewConsumer(o Options) *Consumer {
+	c := &Consumer{o: o}
+	c.mu.OnChange = o.Changed
+	sender := o.Copies.Sender(o.Endpoint, o.Subscription)
+	source := stream.Options{
+		Subscription: o.Subscription, Log: sender.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
+		DrainLimit: o.DrainLimit,
+	}
+	if o.KeepOrder {
+		source.Owned, source.Lease = o.Local.SetOwnedUntil, o.Local.LeaseEnd()
+	}
+	c.source = stream.NewSource(source)
+	c.executor = settlement.NewExecutor(settlement.Env{Lock: &c.mu, Clock: o.Clock, Source: c.source, Sender: sender}, o.Options)
+	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
+	if o.Local != nil {
+		injector := c.source.NewInjector(stream.FromStoredRetry, c.dispatcher.NewSink())
+		o.Local.Target = local.Target{Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.lookupAnswered}
+	}
+	return c
+}
+
+// MaxWindow returns the largest credit that a subscription grants to a source with the given profiles.
+// Only single acks allow more than UsualWindow. Otherwise a crash would lose or repeat more messages.
+func MaxWindow(window frame.Credit, c *dispatch.Config, profiles []core.Capabilities) frame.Credit {
+	limit := UsualWindow(window, c)
+	acksSingly := len(profiles) > 0 && !slices.ContainsFunc(profiles, func(c core.Capabilities) bool { return c.Ack != core.AckSingle })
+	if window.Messages == 0 && acksSingly {
+		limit.Messages = max(limit.Messages, creditMessagesDistant)
+	}
+	return limit
+}
+
+// UsualWindow returns the largest credit that a subscription grants unless its broker is distant.
+func UsualWindow(window frame.Credit, c *dispatch.Config) frame.Credit {
+	// Twice what the workers hold, so that they refill while earlier work is settled.
+	messages := max(creditMessages, 2*uint64(c.Concurrency()))
+	return frame.Credit{Messages: cmp.Or(window.Messages, messages), Bytes: cmp.Or(window.Bytes, creditBytes)}
+}
+
+// Attach starts reading the stream of a new plugin generation.
+func (c *Consumer) Attach(a stream.Attachment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.executor.Phase() == settlement.Closed {
+		c.mu.After(a.Cancel)
+		return
+	}
+	limit := MaxWindow(c.o.Window, &c.o.Config, a.Profiles)
+	c.source.Attach(a, limit, c.dispatcher.NewSink())
+	if c.o.Window.Messages == 0 {
+		usual := int(UsualWindow(c.o.Window, &c.o.Config).Messages)
+		auto := dispatch.AutoWindow{Max: usual, MaxDistant: int(limit.Messages), MaxWaiting: usual}
+		if !slices.ContainsFunc(a.Profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone }) {
+			auto.MaxWaiting = max(creditMessagesNoAcks-c.o.Concurrency(), c.o.Concurrency())
+		}
+		if c.o.FixedWindow {
+			c.source.Resize(0, min(c.o.Concurrency()+auto.MaxWaiting, usual))
+		} else {
+			c.dispatcher.SizeWindow(auto)
+		}
+	}
+}
+
+// Detach drops the current stream, if any, and voids its unsettled deliveries.
+func (c *Consumer) Detach(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.source.Detach(cause)
+	// Loopback copies that are queued here survive the plugin and need not be sent again.
+	c.redeemQueued()
+}
+
+// RedeemQueued tells the scheduler which of its copies wait for a handler.
+func (c *Consumer) RedeemQueued() { c.locked(c.redeemQueued) }
+
+func (c *Consumer) redeemQueued() {
+	c.dispatcher.Sweep(func(item *stream.Item) { c.executor.Redeem(item) })
+}
+
+// Grant gives credit to the current stream and all later ones.
+func (c *Consumer) Grant() { c.locked(c.source.Grant) }
+
+// Pause withdraws the credit and starts no more handlers. Queued deliveries stay.
+func (c *Consumer) Pause() { c.locked(func() { c.dispatcher.SetPaused(true) }) }
+
+// Resume ends a pause.
+func (c *Consumer) Resume() { c.locked(func() { c.dispatcher.SetPaused(false) }) }
+
+// Seek moves the read position; see stream.Source.Seek.
+func (c *Consumer) Seek(ctx context.Context, to *transportpb.Seek) (maybeMoved bool, err error) {
+	return c.source.Seek(ctx, to, c.executor.Rewound)
+}
+
+// Barrier waits until everything the plugin sent before the call has been read.
+func (c *Consumer) Barrier(ctx context.Context) error { return c.source.Barrier(ctx) }
+
+// Counters returns the delivery counters.
+func (c *Consumer) Counters() settlement.Counters {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counters := c.executor.Counters()
+	counters.Waiting += uint64(c.dispatcher.Retrying())
+	return counters
+}
+
+// State returns a snapshot.
+func (c *Consumer) State() State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	source := c.source.Status()
+	generation, attached := c.source.Generation()
+	return State{
+		Since: source.Since, Attached: attached, Generation: generation,
+		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
+		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
+		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+		Throttled:  c.dispatcher.Throttled(),
+		Backlogged: c.executor.BacklogFull().Reason != "",
+		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
+		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left,
+	}
+}
+
+// Delays returns a snapshot.
+func (c *Consumer) Delays() Delays {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Delays{
+		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: c.o.Local.Stats().NextDue,
+		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()),
+	}
+}
+
+func (c *Consumer) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"log/slog"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+)
+
+// SetCutOff tells the consumer whether this replica has lost a journal that other replicas may still
+// reach. If each of its messages needs the journal, it then leaves them to those replicas, once.
+func (c *Consumer) SetCutOff(cutOff bool) {
+	if !c.o.KeepOrder && !c.o.Inbox || c.o.DropsOverflow {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	log := c.executor.Sender.Log
+	switch {
+	case cutOff && !c.left:
+		fault := c.source.Leave()
+		if fault == nil {
+			return
+		}
+		c.left = true
+		c.mu.After(func() {
+			lograte.Log(log, slog.LevelWarn, core.LogJournal, "subscription gives way to other replicas",
+				"reason", fault.Message, "fix", "check the database, and this replica's connection to it")
+		})
+	case !cutOff && c.left:
+		c.left = false
+		c.mu.Notify()
+		c.mu.After(func() {
+			lograte.Log(log, slog.LevelInfo, core.LogJournal, "journal is stable; the subscription resumes")
+		})
+	}
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
+
+// NewReplayInjector returns a way to hand stored dead letters to this consumer's workers.
+func (c *Consumer) NewReplayInjector() *stream.Injector {
+	return c.source.NewInjector(stream.FromDeadLetter, c.dispatcher.NewSink())
+}
+
+// Waiting counts the local retries and the messages that they block, in the journal and in memory.
+func (c *Consumer) Waiting() dispatch.Waiting {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	w, stored := c.dispatcher.Waiting(), c.o.Local.Stats()
+	w.Retries += stored.Waiting - stored.Held
+	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed entry is in both
+	w.Blocked += stored.Held
+	return w
+}
+
+// Retrying returns how many local retries wait in memory.
+func (c *Consumer) Retrying() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dispatcher.Retrying()
+}
+
+func (c *Consumer) queuedRetries() (n int, running bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.dispatcher.Stored()
+}
+
+func (c *Consumer) lookupAnswered(waited time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dispatcher.LookupAnswered(waited)
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
+
+const (
+	// endTimeout bounds the waits for a plugin's answer to Stop and to the half-close.
+	endTimeout = 5 * time.Second
+	// lateEndTimeout lets the last verdicts leave after the shutdown timeout.
+	lateEndTimeout = 200 * time.Millisecond
+)
+
+// StopIntake asks the plugin for no more deliveries. Unstarted and waiting deliveries are
+// left to the broker, unless that would lose them or a handover needs them.
+func (c *Consumer) StopIntake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.executor.Phase() == settlement.Running {
+		c.source.Stop()
+		c.source.HandOverAll()
+		c.dispatcher.Enter(settlement.Draining)
+	}
+}
+
+// Drain stops intake and waits for handlers, their settlements and the end of the
+// stream. It returns what was cut off if ctx ended first. Waiting retries belong to the
+// scheduler, which drains separately.
+func (c *Consumer) Drain(ctx context.Context) (a settlement.Abandoned) {
+	c.StopIntake()
+	if deadline, ok := ctx.Deadline(); ok {
+		left := time.Until(deadline)
+		defer time.AfterFunc(left-stream.CancelLead(left), c.cancelHandlers).Stop()
+	}
+	stopping, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
+	_ = c.mu.Wait(stopping, func() bool { return !c.source.Delivering() }) // a silent plugin must not block shutdown
+	if c.mu.Wait(ctx, func() bool { return c.executor.Idle() && c.dispatcher.Empty() }) != nil {
+		c.cancelHandlers()
+	}
+	c.locked(func() { a = c.executor.Abandon() })
+	c.closeStream(ctx)
+	c.flushLogs()
+	c.locked(func() { a.Lost = c.executor.TakeLost() })
+	if a.Lost > 0 {
+		c.executor.Sender.LogAbandoned(a.Lost)
+	}
+	return a
+}
+
+// Close abandons all work without sending a verdict, and waits for the consumer's
+// goroutines until ctx ends. Close the publish windows, scheduler and clock after it.
+func (c *Consumer) Close(ctx context.Context) error {
+	c.locked(func() {
+		c.source.Stop()
+		c.dispatcher.Enter(settlement.Closed)
+		c.source.Detach(nil)
+	})
+	c.flushLogs()
+	if err := monitor.Join(ctx, &c.goroutines); err != nil {
+		return fmt.Errorf("close subscription %q: a handler does not return: %w", c.o.Subscription, err)
+	}
+	return nil
+}
+
+func (c *Consumer) cancelHandlers() { c.locked(func() { c.dispatcher.Enter(settlement.Cancelled) }) }
+
+func (c *Consumer) closeStream(ctx context.Context) {
+	timeout := endTimeout
+	if ctx.Err() != nil {
+		timeout = lateEndTimeout
+	} else if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)+lateEndTimeout)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
+	defer cancel()
+	c.source.CloseSend(ctx)
+}
+
+func (c *Consumer) flushLogs() {
+	c.source.FlushLogs()
+	c.executor.FlushLogs()
+}

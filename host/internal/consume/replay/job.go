@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+const (
+	// minWindow is the least number of messages that a replay may queue for the workers. A
+	// longer queue would delay live messages.
+	minWindow = 8
+	// A replay reads no more letters while this many wait for a retry, or at this total size.
+	maxWaiting = 256
+	maxBytes   = 16 << 20
+	// Results are recorded together. A crash replays the unrecorded messages again.
+	recordInterval = 100 * time.Millisecond
+	recordCount    = 256
+	// maxCrashes keeps a message that kills the process from doing so at every start.
+	maxCrashes = 3
+)
+
+// message is a letter from the time it is read until its last attempt.
+type message struct {
+	dlq.Letter
+	attempt uint32
+	due     time.Time
+	local   *stream.Local
+}
+
+func (m *message) size() int64 {
+	return int64(m.Message.Size() + cmp.Or(m.Original, &core.Message{}).Size())
+}
+
+// job runs one replay. Other goroutines use only its names, cancel, results and the atomics.
+type job struct {
+	dlq.Replay
+	r        *Replayer
+	injector *stream.Injector // nil if the service lacks the subscription
+	log      *slog.Logger
+	limiter  *rate.Limiter
+	ctx      context.Context // ends when no more messages may start
+	cancel   context.CancelFunc
+	results  chan *message // its capacity is the window
+	finished atomic.Bool
+	turn     atomic.Bool  // it may read letters
+	stalled  atomic.Bool  // it can do nothing until a retry is due
+	bytes    atomic.Int64 // in flight or waiting
+
+	after     string // the last letter read
+	exhausted bool
+	inFlight  int
+	waiting   []*message
+	idle      bool // no letter runs or is about to, so a crash is not this replay's fault
+
+	succeeded, failed int // in this run
+	saved             status
+	unrecorded        dlq.Progress
+	recorded          time.Time
+}
+
+// status is the part of a [dlq.Progress] that replaces stored values.
+type status struct {
+	dlq.Checkpoint
+	waiting int
+	due     time.Time
+	err     string
+}
+
+func newJob(r *Replayer, p dlq.Replay) *job {
+	at := targetOf(&p)
+	t, known := r.Targets[at]
+	j := &job{
+		Replay: p, saved: status{p.Checkpoint, p.Waiting, p.Due, p.Error}, r: r, results: make(chan *message, max(minWindow, 2*t.Capacity)),
+		log: r.Log.With("endpoint", at.Endpoint, "subscription", at.Name, "replay", p.ID),
+	}
+	if known {
+		j.injector = t.NewInjector()
+	}
+	j.turn.Store(true)
+	j.Trial = cmp.Or(p.Trial, dlq.DefaultTrial)
+	if p.Rate > 0 { // a burst of 10 ms makes up for late timers
+		j.limiter = rate.NewLimiter(rate.Limit(p.Rate), 1+int(min(p.Rate/100, math.MaxInt16)))
+	}
+	j.ctx, j.cancel = context.WithCancel(r.running)
+	return j
+}
+
+func (j *job) run() {
+	defer monitor.Signal(j.r.wake)
+	defer j.finished.Store(true)
+	defer j.cancel()
+	switch {
+	case j.injector == nil:
+		j.stop(j.r.unknownTarget(targetOf(&j.Replay)))
+	case j.Starts >= maxCrashes:
+		j.stop(fmt.Sprintf("the service crashed %d times without finishing a message: inspect the oldest pending dead letters", j.Starts))
+	default:
+		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
+		j.Starts++ // deliver records this before it starts a message
+		j.deliver()
+		j.Starts, j.waiting = 0, nil // waiting letters stay pending
+		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
+	}
+	for !j.record() {
+		if !j.sleep(pollInterval) {
+			return
+		}
+	}
+}
+
+// deliver runs until every letter was tried, or the job is cancelled and its handlers have returned.
+func (j *job) deliver() {
+	for {
+		wait := recordInterval
+		j.checkIdle()
+		due := j.checkpoint().Starts > j.saved.Starts || time.Since(j.recorded) >= recordInterval || len(j.unrecorded.Succeeded)+len(j.unrecorded.Failed) >= recordCount
+		if due && !j.record() {
+			wait = pollInterval
+		} else if j.ctx.Err() == nil && !j.idle {
+			wait = min(j.startRetries(), j.startNew())
+		}
+		ended := j.ctx.Err() != nil
+		if ended {
+			j.injector.Withdraw()
+		}
+		if j.inFlight == 0 && (ended || j.exhausted && len(j.waiting) == 0) || !j.sleep(wait) {
+			return
+		}
+	}
+}
+
+// checkIdle updates idle and stalled.
+func (j *job) checkIdle() {
+	waits := j.inFlight == 0 && len(j.waiting) > 0 && time.Until(j.nextRetry().due) > recordInterval
+	stalled := waits && j.room() <= 0
+	j.idle = stalled || waits && !j.turn.Load()
+	if was := j.stalled.Swap(stalled); stalled && !was {
+		monitor.Signal(j.r.wake)
+	}
+}
+
+// nextRetry returns the waiting message that is due first. There must be one.
+func (j *job) nextRetry() *message {
+	return slices.MinFunc(j.waiting, func(a, b *message) int { return a.due.Compare(b.due) })
+}
+
+// sleep waits up to d for results and applies them. It returns false once the host is closing.
+func (j *job) sleep(d time.Duration) bool {
+	timer, open := time.NewTimer(d), true
+	defer timer.Stop()
+	select {
+	case m := <-j.results:
+		j.apply(m)
+	case <-timer.C:
+	case <-j.r.closing:
+		open = false
+	}
+	for len(j.results) > 0 {
+		j.apply(<-j.results)
+	}
+	return open
+}
+
+// startRetries starts the retries that are due, and returns when to look again.
+func (j *job) startRetries() time.Duration {
+	wait := pollInterval
+	j.waiting = slices.DeleteFunc(j.waiting, func(m *message) bool {
+		if until := time.Until(m.due); until > 0 {
+			wait = min(wait, until)
+		} else if j.inFlight < cap(j.results) {
+			j.start(m)
+			return true
+		}
+		return false
+	})
+	return wait
+}
+
+// room returns how many more letters may start, apart from the rate limit.
+func (j *job) room() int {
+	n := cap(j.results) - j.inFlight
+	if tried := j.Succeeded + j.Failed + j.succeeded + j.failed; !j.KeepGoing && tried < j.Trial {
+		n = min(n, j.Trial-tried-j.inFlight-len(j.waiting))
+	}
+	if j.exhausted || len(j.waiting) >= maxWaiting || j.bytes.Load() >= maxBytes {
+		return 0
+	}
+	return n
+}
+
+// startNew reads as many letters as may start now, and returns when to look again. It does
+// not read ahead, so that a deleted letter is not replayed much later.
+func (j *job) startNew() time.Duration {
+	n, wait := j.room(), recordInterval
+	if n <= 0 || !j.turn.Load() {
+		return wait
+	}
+	if j.limiter != nil {
+		tokens := j.limiter.Tokens()
+		n = min(n, int(tokens))
+		if n == 0 {
+			return time.Duration(math.Ceil(min((1-tokens)/j.Rate*float64(time.Second), float64(wait))))
+		}
+		j.limiter.AllowN(time.Now(), n)
+	}
+	letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, n, int(maxBytes-j.bytes.Load()))
+	if !j.r.succeeded(err) {
+		return pollInterval
+	}
+	j.exhausted = len(letters) == 0
+	for _, l := range letters[:min(len(letters), n)] {
+		j.after = l.ID
+		m := &message{Letter: l}
+		j.bytes.Add(m.size())
+		j.start(m)
+	}
+	return 0
+}
+
+func (j *job) start(m *message) {
+	m.attempt++
+	m.local = &stream.Local{Identity: m.Identity, MessageID: m.MessageID, Done: func() { j.results <- m }, Delivery: frame.Delivery{
+		Message: m.Message, Attempt: m.attempt, Carry: m.Carry,
+		Identity: fmt.Appendf(nil, "replay-%s-%x-%s", j.ID, j.Requested.UnixNano(), m.ID), // new in each replay, which restarts MaxElapsed
+	}}
+	at := targetOf(&j.Replay)
+	if at.Endpoint != j.Endpoint {
+		m.local.Delivery.Carry = nil // it belongs to another transport
+	}
+	if at.Endpoint != j.Endpoint || at.Name != j.Subscription {
+		m.local.Identity = nil // the target's inbox could take it for one of its own messages, and skip the handler
+	}
+	if m.Unreadable {
+		m.local.Delivery.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: "the transport could not read this message"}
+	}
+	j.inFlight++
+	j.injector.Inject(m.local)
+}
+
+// apply takes the result of one attempt. A message without one stays pending.
+func (j *job) apply(m *message) {
+	j.inFlight--
+	verdict, failure := m.local.Verdict, m.local.Letter
+	if failure != nil {
+		m.Error, m.ErrorType, m.Stack = failure.Error, failure.ErrorType, failure.Stack
+		m.Type = cmp.Or(failure.Type, m.Type) // the replay's subscription may read no types
+		m.History = settlement.AppendAttempt(m.History, dlq.Attempt{Number: uint64(m.attempt), Time: failure.Time, Error: m.Error, Replay: j.ID})
+	}
+	if verdict.Kind == core.VerdictRequeue {
+		m.due = time.Now().Add(verdict.Delay)
+		j.waiting = append(j.waiting, m)
+		return
+	}
+	j.bytes.Add(-m.size())
+	switch {
+	case failure != nil:
+		m.Replays++
+		m.Message = core.Message{}
+		j.failed, j.Starts = j.failed+1, 0
+		j.unrecorded.Failed = append(j.unrecorded.Failed, m.Letter)
+		j.FailedInARow++
+		if j.FailedInARow >= j.Trial && !j.KeepGoing && j.State == dlq.ReplayRunning {
+			j.stop(fmt.Sprintf("%d in a row failed again; the last error was: %s", j.Trial, m.Error))
+		}
+	case verdict.Kind == core.VerdictAck:
+		j.succeeded, j.Checkpoint = j.succeeded+1, dlq.Checkpoint{}
+		j.unrecorded.Succeeded = append(j.unrecorded.Succeeded, m.ID)
+	}
+}
+
+func (j *job) stop(reason string) {
+	lograte.Log(j.log, slog.LevelWarn, core.LogReplay, "replay stopped", "reason", reason)
+	j.State, j.unrecorded.Stop = dlq.ReplayStopped, reason
+	j.cancel()
+}
+
+// checkpoint returns the one to store. It takes back this start while the job is idle.
+func (j *job) checkpoint() dlq.Checkpoint {
+	c := j.Checkpoint
+	if j.idle {
+		c.Starts = max(c.Starts-1, 0)
+	}
+	return c
+}
+
+// record writes the unrecorded results and reports whether that worked.
+func (j *job) record() bool {
+	p, now := j.unrecorded, status{Checkpoint: j.checkpoint(), waiting: len(j.waiting)}
+	if now.waiting > 0 {
+		m := j.nextRetry()
+		now.due, now.err = m.due, m.Error
+	}
+	p.Checkpoint, p.Waiting, p.Due, p.Error = &now.Checkpoint, now.waiting, now.due, now.err
+	if (len(p.Succeeded)+len(p.Failed) > 0 || p.Stop != "" || now != j.saved) && !j.r.succeeded(j.r.Store.RecordReplay(j.r.open, j.ID, p)) {
+		return false
+	}
+	j.unrecorded, j.saved, j.recorded = dlq.Progress{}, now, time.Now()
+	return true
+}

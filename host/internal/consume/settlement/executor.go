@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package settlement carries out what happens to a message after its handler. It asks fate.Decide
+// whether a failed message is retried, waits or is given up, has core.Decide make a plan, and runs
+// the steps: verdicts, copies, journal writes and log lines.
+//
+// A Settlement starts on a worker. At the first step that has to wait it detaches from
+// the worker, and whichever goroutine ends the wait runs the next steps. No goroutine
+// waits for a message, so no step may block.
+//
+// The work is divided among these types:
+//
+//   - attempt knows the delivery, and gathers the facts for its fate.
+//   - planner makes the plan, and run records its progress.
+//   - waiter has the current wait. Each kind of wait is a type in a file wait_*.go.
+//   - mover takes a message to where it waits out an outage.
+//   - ending counts the delivery and releases it.
+package settlement
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/host/internal/store/crash"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/internal/fate"
+)
+
+// Options describe how one subscription settles its deliveries.
+type Options struct {
+	Policy core.Policy
+	// RetryTo is where copies go. RetryFunc, if set, computes that per delivery.
+	RetryTo   core.Route
+	RetryFunc func(d *Delivery) (core.Route, error)
+	Dead      core.Route
+	// Causes adds the failure headers to dead letters even if that needs an envelope.
+	Causes bool
+	// Collect, if set, means that the deliveries are the dead letters of that subscription,
+	// or of the one in their headers if it is zero.
+	Collect *core.Destination
+	// OriginFormat is the transport's format for the origin of a stored dead letter.
+	OriginFormat string
+
+	// MaxElapsed, if set, ends the retries this long after a message's first failure.
+	// MaxElapsedAt is where the user declared it.
+	MaxElapsed   time.Duration
+	MaxElapsedAt string
+	// SnoozeLimit and SnoozeTotal bound how often and how long one delivery is snoozed.
+	SnoozeLimit int
+	SnoozeTotal time.Duration
+	// Floor caps the growing minimum delay of unlimited requeues; the default is 1 s.
+	// NoFloor turns that delay off.
+	Floor   time.Duration
+	NoFloor bool
+
+	// DropsOverflow means that the source discards new messages if the host is slow to take them.
+	DropsOverflow bool
+
+	// Local and Crashes are nil unless the journal keeps local retries.
+	Local   *local.Queue
+	Crashes *crash.Watch
+	// LetterReservesKey makes a stored dead letter reserve its ordering key, which then stays
+	// blocked until the letter is replayed or deleted.
+	LetterReservesKey bool
+	// Inbox keeps the transport's identity of a message through dead letters and replays.
+	Inbox bool
+
+	PublishWindows func(endpoint string) *publish.Window // nil for an unknown endpoint
+	Copies         *copies.Scheduler
+	// PublishTimeout bounds each publish. The default is publish.DefaultTimeout.
+	PublishTimeout time.Duration
+
+	// These optional callbacks run on any goroutine, unlocked, and must not block.
+
+	// Finished is called once for each started delivery. For a retry that waits in memory,
+	// that is when its copy is published, parked or lost.
+	Finished func(f *Finished)
+	// Keep reports whether Finished needs a copy of the message.
+	Keep func(r *HandlerResult, p *core.Plan) bool
+	// Failed is called for the first plan that stops the host.
+	Failed func(err error)
+	// Observe shows tests each plan and the steps that ran.
+	Observe func(c *core.Case, p *core.Plan, trace []core.Done)
+}
+
+// Env is the subscription that an Executor works for.
+type Env struct {
+	Lock   *monitor.Monitor
+	Clock  *clock.Clock
+	Source *stream.Source
+	Sender *copies.Sender
+}
+
+// Dispatcher takes deliveries and ordering keys back from their settlements, with the lock held.
+type Dispatcher interface {
+	// Redeliver runs the item of s again after a delay, and takes over its key if s owns it.
+	Redeliver(s *Settlement, item *stream.Item, delay time.Duration, keyErr error)
+	// ReleaseKey lets the next delivery of a key start. wake is false if the caller is a worker.
+	ReleaseKey(key string, wake bool)
+	// Halt starts no more deliveries before the shutdown that is about to begin.
+	Halt()
+	// Sweep drops the queued deliveries that are Unwanted.
+	Sweep(mark func(*stream.Item))
+	// Wake reports that Executor.Congested has ended.
+	Wake()
+	// UpdateCredit reports that Executor.BacklogFull has changed.
+	UpdateCredit()
+}
+
+// Executor runs the settlements of one subscription.
+type Executor struct {
+	Env
+	// OnResult, if set before the first delivery, sees each final handler result with its
+	// Settlement.Probe, unlocked. r is nil if a probe ended without a result.
+	OnResult func(probe uint64, r *HandlerResult)
+	// Dispatcher must be set before the first delivery.
+	Dispatcher Dispatcher
+
+	o        Options
+	rules    fate.Rules
+	log      logger
+	history  history
+	calls    callLog
+	attempts recent[[]dlq.Attempt] // by message ID, for the dead-letter store
+	ids      dedupIDs
+	pool     sync.Pool
+	failed   sync.Once
+	phase    atomic.Uint32   // a Phase; written with the lock held
+	running  context.Context // ends when shutdown begins
+	stop     context.CancelFunc
+
+	// Guarded by the lock.
+	active    []*Settlement // begun and not finished
+	storing   int           // of those, the ones that wait for the write of a local retry
+	tally     tally
+	abandoned Abandoned
+	handBacks handBacks
+	ownership ownershipWatch
+	outages   outageWatch
+	backlogs  backlogs
+}
+
+// NewExecutor returns an executor. It starts no goroutine.
+func NewExecutor(env Env, o Options) *Executor {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
+	e := &Executor{Env: env, o: o, rules: o.rules(), log: newLogger(env.Sender, env.Clock), ids: dedupIDs{prefix: rand.Text()}}
+	e.running, e.stop = context.WithCancel(context.Background())
+	e.history.o, e.history.log = &e.o, env.Sender.Log
+	e.attempts.limit = maxHistories
+	e.ownership.alarm.Fire = e.onOwnershipAlarm
+	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
+	e.backlogs = backlogs{e: e, all: make(map[core.Destination]*backlog)}
+	return e
+}
+
+// Get returns an unused settlement.
+func (e *Executor) Get() *Settlement {
+	s, ok := e.pool.Get().(*Settlement)
+	if !ok {
+		s = &Settlement{attempt: attempt{e: e}}
+		s.waiter.s, s.waiter.alarm.Fire = s, s.waiter.onAlarm
+	}
+	return s
+}
+
+// Put takes back an unused settlement.
+func (e *Executor) Put(s *Settlement) { e.pool.Put(s) }
+
+// Idle reports whether no settlement is active. The caller holds the lock.
+func (e *Executor) Idle() bool { return len(e.active) == 0 }
+
+// Rewound forgets what is known of earlier deliveries, after a seek.
+func (e *Executor) Rewound() {
+	e.history.firstFailures.clear()
+	e.history.lastAttempts.clear()
+	if store := e.o.Copies.Store(); store != nil {
+		store.Rewound()
+	}
+}
+
+// Redeem tells the scheduler that a loopback copy has arrived and returns its ticket. It
+// returns nil for any other item.
+func (e *Executor) Redeem(item *stream.Item) *copies.Ticket {
+	m := &item.Delivery().Message
+	token, _ := m.Headers.Get(core.JournalHeader)
+	return e.o.Copies.Redeem(token, core.Destination{Endpoint: e.Sender.Endpoint, Name: m.Name}, e.Sender.Subscription)
+}
+
+// FlushLogs logs suppressed lines.
+func (e *Executor) FlushLogs() { e.log.flush() }
+
+// DropsOverflow returns Options.DropsOverflow.
+func (e *Executor) DropsOverflow() bool { return e.o.DropsOverflow }
+
+// halt calls Dispatcher.Halt. The caller does not hold the lock.
+func (e *Executor) halt() {
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.Dispatcher.Halt()
+}
+
+// fail reports that a plan stops the host.
+func (e *Executor) fail(err error) {
+	if err == nil {
+		err = errors.New("the handler asked for it")
+	}
+	if e.o.Failed != nil {
+		e.failed.Do(func() { e.o.Failed(err) })
+	}
+}
+
+// deactivate removes s from the active settlements. The lock is held.
+func (e *Executor) deactivate(s *Settlement) {
+	n := len(e.active) - 1
+	if s.index != n {
+		last := e.active[n]
+		e.active[s.index], last.index = last, s.index
+	}
+	e.active[n] = nil
+	e.active = e.active[:n]
+	if s.OwnsKey {
+		s.OwnsKey = false
+		e.Dispatcher.ReleaseKey(s.Key, s.waiter.detached)
+	}
+	e.endProbe(s)
+	e.notifyIfIdle()
+}
+
+// endProbe lets another message probe the circuit breaker, if s has done so without a result. The
+// lock is held.
+func (e *Executor) endProbe(s *Settlement) {
+	if probe := s.Probe; probe != 0 {
+		s.Probe = 0
+		e.Lock.After(func() { e.OnResult(probe, nil) })
+	}
+}
+
+// notifyIfIdle wakes a shutdown, or a host that exits once its sources are done. It
+// skips the common case to keep acks cheap. The lock is held.
+func (e *Executor) notifyIfIdle() {
+	if source := e.Source.Status(); e.Lock.Watched() || source.Progress != stream.Reading && source.Received == e.tally.ended {
+		e.Lock.Notify()
+	}
+}

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/fate"
+)
+
+// This file gathers the facts for fate.Decide. A result that is no failure has no fate.
+
+func (o *Options) rules() fate.Rules {
+	return fate.Rules{
+		MaxAttempts: o.Policy.MaxAttempts, MaxElapsed: o.MaxElapsed, DeadLetter: o.Policy.DeadLetter,
+		MaxSnoozes: o.SnoozeLimit, MaxSnoozeTime: o.SnoozeTotal, PublishTimeout: o.PublishTimeout, Journal: o.Local != nil,
+		LocalRetries: o.Policy.Local, RetriesInPlace: o.Policy.Local && o.RetryTo.Local && !o.RetryTo.Store,
+	}
+}
+
+// fateOf adds what the attempt knows to c, and returns the message's fate.
+func (a *attempt) fateOf(c fate.Case) fate.Fate {
+	d := &a.Delivery
+	c.Attempt, c.Deliveries, c.Age = d.Number, a.deliveries, time.Since(d.Received)
+	c.Snoozes, c.SnoozeTime = d.Snoozes, a.SnoozeTime
+	source := fate.Source{
+		Redelivers: a.item.Returns(), DropsOverflow: a.e.o.DropsOverflow, AckTimeout: stream.AckTimeout(a.caps),
+		MaxDeliveries: a.caps.MaxDeliveries, OwnAddress: a.caps.Address != "" && !a.caps.FansOut, CountsReturn: countsReturn(a.item),
+	}
+	switch {
+	case a.stored():
+		source.Origin = fate.FromJournal
+	case a.replayed():
+		source.Origin = fate.FromReplay
+	}
+	return fate.Decide(&a.e.rules, &source, &c)
+}
+
+// fateOfResult returns the fate of a message whose handler has returned r, and the outage of a
+// publish if that is the cause. probe is fate.Case.Probe.
+func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage) {
+	c := fate.Case{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
+	cause := noPublishOutage
+	switch kind := r.Outcome.Kind; {
+	case r.Outage:
+		if r.Awaits != nil {
+			cause = a.e.outageOf(*r.Awaits)
+		}
+		c = cause.describe(c)
+	case r.Snooze:
+		c.Blame = fate.BlameNobody
+	case a.item.Void() == core.VoidReturns: // the result comes too late
+		return fate.Fate{}, cause
+	case a.admission == overLimit:
+		c.Probe = false
+	case kind == core.OutcomeLeave, kind == core.OutcomeFailFast, r.succeeded():
+		return fate.Fate{}, cause
+	case r.Spent, !r.asksForRetry():
+		c.Blame = fate.BlamePermanent
+	}
+	if r.asksForRetry() {
+		c.Elapsed = a.e.history.elapsed(&a.Delivery, a.item.Past)
+	}
+	return a.fateOf(c), cause
+}
+
+// outage is a failure that is no fault of the message. Its times are zero if they are unknown.
+type outage struct {
+	blame    fate.Blame
+	to       core.Destination // of the publish that waits, if one does
+	since    time.Time        // when publishes began to wait
+	refusing time.Time        // since when the destination has accepted none
+}
+
+// noPublishOutage is an outage of anything but a destination or its broker.
+var noPublishOutage = outage{blame: fate.BlameDependency}
+
+// outageOf returns why publishes to a destination wait. If they do not, the blame is
+// fate.BlameDependency and since is zero.
+func (e *Executor) outageOf(to core.Destination) outage {
+	window := e.o.PublishWindows(to.Endpoint)
+	if window == nil {
+		return noPublishOutage
+	}
+	o := outage{blame: fate.BlameDependency, to: to, since: window.FailingSince(to.Name)}
+	if down, _ := window.Outage(); down {
+		o.blame = fate.BlameConnection
+	} else if since := window.RefusingSince(to.Name); !since.IsZero() {
+		o.blame, o.refusing = fate.BlameDestination, since
+	}
+	return o
+}
+
+// describe adds the outage to c.
+func (o *outage) describe(c fate.Case) fate.Case {
+	c.Blame, c.Outage, c.Refused = o.blame, age(o.since), age(o.refusing)
+	return c
+}
+
+// age returns the time since t, or 0 if t is zero.
+func age(t time.Time) time.Duration {
+	if t.IsZero() {
+		return 0
+	}
+	return time.Since(t)
+}

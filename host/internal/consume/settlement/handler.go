@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// Delivery is a message as a handler sees it. It and everything it points to are valid
+// until the handler returns.
+type Delivery struct {
+	Message     core.Message // without core.JournalHeader
+	Attempt     core.Attempt
+	Number      uint64 // of the attempt, from 1; 0 if unknown
+	Last        bool   // this attempt reaches the attempt limit
+	Scope       string
+	Identity    []byte
+	Position    []byte
+	Published   time.Time // zero if unknown
+	Received    time.Time
+	Undecodable *core.Fault // the transport could not read the message
+	KeyErr      error       // the ordering key function failed
+	Snoozes     int
+	Returned    uint32 // uncounted redeliveries under a backoff, as far as remembered
+	Value       any    // the decoded message, in a batch
+	Trace       *Trace // nil unless a tracer links attempts
+	MessageID   string // empty until ID is called
+	// Type is the type of the message, if the subscription routes by type or reads CloudEvents. It
+	// may be any text from the message, and shares no memory with the frame.
+	Type string
+	// These are set only under Options.Inbox, and only until the handler has returned.
+	FirstIdentity []byte // like Identity, but the same in a replay
+	Carry         []byte
+	Replayed      bool // it is a stored dead letter
+}
+
+// ID returns the ID of the message, which it computes once.
+func (d *Delivery) ID() string {
+	if d.MessageID == "" {
+		d.MessageID = d.Message.ID()
+	}
+	return d.MessageID
+}
+
+// shortType returns Type as it is logged and stored. It is a copy, so that a huge type is not retained.
+func (d *Delivery) shortType() string {
+	return strings.Clone(errtext.OneLine(d.Type, core.MaxNameBytes))
+}
+
+// dropData clears the fields that point into the frame.
+func (d *Delivery) dropData() {
+	d.FirstIdentity, d.Carry = nil, nil
+	d.Message, d.Scope, d.Identity, d.Position, d.Undecodable, d.Value = core.Message{}, "", nil, nil, nil, nil
+}
+
+// cloneData replaces the fields that point into the frame with copies.
+func (d *Delivery) cloneData() {
+	d.Message, d.Scope = d.Message.Clone(), strings.Clone(d.Scope)
+	d.Identity, d.Position = bytes.Clone(d.Identity), bytes.Clone(d.Position)
+	d.Undecodable, d.Value, d.FirstIdentity, d.Carry = nil, nil, nil, nil
+}
+
+// HandlerResult is what a handler returned.
+type HandlerResult struct {
+	Outcome core.Outcome
+	Err     error  // for the log and the dead letter
+	Stack   string // of a panic
+	Thrown  string // the panic value, if Err does not describe it
+	// Publishes must be confirmed before Outcome applies. If one cannot be sent at all,
+	// none is. They are queued in order before the worker's next delivery. They wait
+	// for a plugin that is down or disconnected, and for a fixed destination that is failing.
+	Publishes []Publish
+	// Failed returns the result that applies when a publish is not confirmed. err is a
+	// *PublishError. If Failed is nil the delivery is retried. Its result must not be a snooze.
+	Failed func(d *Delivery, err error) HandlerResult
+	// Spent treats a retry as if the attempt limit were reached.
+	Spent bool
+	// Snooze runs the handler again after Outcome.After without counting an attempt.
+	// Outcome applies if the snooze limits or the lease do not allow that.
+	Snooze bool
+	// Outage, with Snooze, means that a destination, a connection or the database made the
+	// handler fail. The snooze then has a backoff of its own and no limit, but shutdown ends it.
+	Outage bool
+	// Awaits is the destination of the publish that has failed in such an outage, if one has.
+	Awaits *core.Destination
+	// PanicLogged means that another delivery of the same batch logs the panic.
+	PanicLogged bool
+}
+
+func (r *HandlerResult) succeeded() bool { return r.Outcome.Kind == core.OutcomeAck && r.Err == nil }
+
+func (r *HandlerResult) asksForRetry() bool {
+	return r.Outcome.Kind == core.OutcomeRetry || r.Outcome.Kind == core.OutcomeRetryAfter
+}
+
+// Publish is a message that a HandlerResult depends on. It may point into the delivery.
+type Publish struct {
+	To           core.Destination
+	Caps         *core.Publishing // see publish.Item
+	Message      core.Message
+	Purpose      uint8  // a transportpb.Purpose
+	Type         string // of the value, for the log
+	WithCarry    bool   // send the delivery's carry along
+	Fixed        bool   // see publish.Item
+	LacksSchema  bool   // the delivery's core.SchemaHeader did not fit
+	Options      []byte
+	DedupID      string
+	DeliverAfter time.Duration
+	Schedule     *frame.Schedule // package host takes out the messages with a name, and stores them itself
+}
+
+// Frame returns the message to send. carry is that of the delivery.
+func (p *Publish) Frame(carry []byte) frame.Outgoing {
+	out := frame.Outgoing{Message: p.Message, Purpose: p.Purpose, Options: p.Options, DedupID: p.DedupID, DeliverAfter: p.DeliverAfter, Schedule: p.Schedule}
+	out.Message.Name = p.To.Name
+	if p.WithCarry {
+		out.Carry = carry
+	}
+	return out
+}
+
+// Finished describes a delivery whose settlement is over.
+type Finished struct {
+	// Delivery has a Message, Scope, Identity and Position only if Options.Keep asked for
+	// them. They may be kept but not changed.
+	Delivery Delivery
+	Handler  HandlerResult // without Publishes and Failed
+	Over     bool          // the broker's count was over the limit, so no handler ran
+	Result   Result
+	Lost     bool
+	Took     time.Duration // since the delivery arrived
+}

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+var errRenewed = errors.New("an outage has outlasted the broker's delivery limit, so the message goes back to its queue")
+
+// mover takes a delivery to where it waits, at no cost in attempts. Its methods return what Settle
+// does.
+type mover struct{ s *Settlement }
+
+// move follows the settlement's fate. unsent are the publishes that are left if the handler has
+// succeeded.
+func (m mover) move(unsent []Publish) (reusable bool) {
+	s := m.s
+	switch s.decision.fate.Action {
+	case fate.WaitInJournal:
+		return m.store(m.pastInOutage(unsent))
+	case fate.WaitInQueue:
+		m.renew()
+		return false
+	default:
+		return ending{s}.yield()
+	}
+}
+
+// store puts the delivery in the journal as a local retry, or returns it there.
+func (m mover) store(past *stream.Past) (reusable bool) {
+	s := m.s
+	s.run.purpose, s.item.Past = diverting, past
+	planner{&s.attempt, &s.decision, &s.run}.planStorage()
+	return s.advance(core.ResultDone)
+}
+
+// pastInOutage returns what the journal must keep with a message that waits out an outage.
+//
+// Storing the publishes with a local retry keeps key order and crash safety without a second store.
+// A replica of an older release that claims the entry just runs the handler again.
+func (m mover) pastInOutage(unsent []Publish) *stream.Past {
+	s, past := m.s, m.s.item.Past // that of a stored retry is shared with its queue
+	if !s.stored() {
+		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
+	}
+	outgoing := make([]stored.Outgoing, len(unsent))
+	for i := range unsent {
+		outgoing[i] = stored.NewOutgoing(unsent[i].To.Endpoint, new(unsent[i].Frame(s.item.Delivery().Carry)))
+	}
+	past.Publishes = stored.EncodePublishes(outgoing)
+	cause := s.decision.outage
+	if cause.blame == fate.BlameDependency {
+		return past
+	}
+	past.Due = s.e.backlogs.add(cause, s.decision.fate.Delay, s.stored())
+	// The latest error is what an operator sees in a list of retries.
+	if n := len(past.History); n == 0 || past.History[n-1].Number <= past.Attempts {
+		note := dlq.Attempt{Number: past.Attempts + 1, Time: time.Now().UTC(), Error: "waits for " + cause.to.String() + " to accept a publish"}
+		past.History = AppendAttempt(past.History, note)
+	}
+	return past
+}
+
+// storedResult returns what is left to do for a delivery that comes from the journal after its
+// handler has succeeded. If that fails, the next attempt runs the handler.
+func storedResult(item *stream.Item) HandlerResult {
+	outgoing, err := item.Past.Publishes.Decode(item.Delivery().Carry)
+	if err != nil {
+		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
+	}
+	// The destination's delay limit is not stored. With a limit of zero, the journal provides any delay.
+	noDelays := new(core.Publishing)
+	publishes := make([]Publish, len(outgoing))
+	for i := range outgoing {
+		c, due := &outgoing[i].Copy, outgoing[i].Due
+		publishes[i] = Publish{
+			To: c.To, Caps: noDelays, Message: c.Message, Purpose: uint8(c.Purpose), WithCarry: len(c.Carry) > 0, Fixed: true,
+			Options: c.Options, DedupID: c.DedupID, DeliverAfter: max(time.Until(due), 0),
+		}
+		if !due.IsZero() {
+			publishes[i].Schedule = &frame.Schedule{At: due}
+		}
+	}
+	return HandlerResult{Outcome: plainAck, Publishes: publishes}
+}
+
+// NearDeliveryLimit reports whether a delivery that has to wait must go back to its queue, before
+// ack timeouts make the source discard it.
+func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
+	if item.Caps.MaxDeliveries == 0 {
+		return false
+	}
+	a := attempt{e: e, item: item, caps: item.Caps, deliveries: item.Delivery().Attempt}
+	return a.fateOf(fate.Case{Blame: fate.BlameDependency}).Refuge == fate.WaitInQueue
+}
+
+// renew publishes the message to the subscription's own address and then acks it, which starts
+// the broker's count of deliveries again.
+func (m mover) renew() {
+	s, r := m.s, &m.s.run
+	if r.result.Failed != nil { // the handler runs again, so it must learn that this run is void
+		r.result.Failed(&s.Delivery, errRenewed)
+	}
+	r.purpose = renewing
+	r.result = HandlerResult{Outcome: plainAck, Publishes: []Publish{{
+		To:      core.Destination{Endpoint: s.e.Sender.Endpoint, Name: s.caps.Address},
+		Message: s.Delivery.Message, Purpose: uint8(transportpb.Purpose_PURPOSE_RETRY), WithCarry: true, Fixed: true,
+	}}}
+	sendAll(s)
+}

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// The methods in this file need the lock, except Phase and noteCancelled.
+
+// MaxNamed is how many deliveries Abandoned names.
+const MaxNamed = 16
+
+// Phase is how far a subscription's shutdown has come.
+type Phase uint32
+
+// The phases, in order.
+const (
+	Running   Phase = iota
+	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started or stored
+	Cancelled       // handlers' contexts have ended; only a success still counts
+	Closed          // nothing waits any more
+)
+
+// Abandoned is the work that a shutdown timeout cut off.
+type Abandoned struct {
+	Endpoint     string
+	Subscription string
+	Running      []string // name and position of deliveries cut off at their handlers
+	Handlers     int      // handlers that did not return
+	Cancelled    int      // cancelled handlers that returned without success
+	Unhandled    int      // deliveries that were never started and are not redelivered
+	Settlements  int      // unfinished plans
+	Lost         int      // messages lost with those plans
+}
+
+// Empty reports whether nothing was cut off.
+func (a Abandoned) Empty() bool {
+	return a.Handlers == 0 && a.Cancelled == 0 && a.Unhandled == 0 && a.Settlements == 0
+}
+
+func (a *Abandoned) name(item *stream.Item) {
+	if len(a.Running) < MaxNamed {
+		a.Running = append(a.Running, item.String())
+	}
+}
+
+// Phase returns the current phase.
+func (e *Executor) Phase() Phase { return Phase(e.phase.Load()) }
+
+// Enter moves on to phase p, unless that has passed.
+func (e *Executor) Enter(p Phase) {
+	if p <= e.Phase() {
+		return
+	}
+	e.stop()
+	e.phase.Store(uint32(p))
+	for _, s := range e.active {
+		s.waiter.notifyOf(p)
+	}
+	e.Lock.Notify()
+}
+
+// noteCancelled counts a handler that shutdown has cancelled, and that has not succeeded.
+func (e *Executor) noteCancelled(item *stream.Item) {
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.abandoned.Cancelled++
+	e.abandoned.name(item)
+}
+
+// Abandon gives up on all active settlements and returns what shutdown has cut off.
+// Lost is complete only once the lock has been released; see TakeLost.
+func (e *Executor) Abandon() Abandoned {
+	e.warnOfHandBacks()
+	a := e.abandoned
+	e.abandoned = Abandoned{Lost: a.Lost}
+	a.Endpoint, a.Subscription = e.Sender.Endpoint, e.Sender.Subscription
+	for _, s := range e.active {
+		if s.waiter.detached {
+			a.Settlements++
+			s.waiter.notify(abandoned)
+		} else if s.item != nil {
+			a.Handlers++
+			a.name(s.item)
+			s.item.GiveBack()
+		}
+	}
+	return a
+}
+
+// TakeLost returns how many messages shutdown has lost since the last call.
+func (e *Executor) TakeLost() int {
+	n := e.abandoned.Lost
+	e.abandoned.Lost = 0
+	return n
+}
+
+// Unwanted reports whether a queued item must not be started.
+func (e *Executor) Unwanted(item *stream.Item) bool {
+	if line := item.Line(); line != nil && line.Stopped {
+		return true
+	}
+	phase := e.Phase()
+	switch {
+	case item.Void() == core.VoidReturns, phase >= Cancelled:
+		return true
+	case item.Leaving():
+		return item.LeftToNextOwner()
+	}
+	return phase == Draining && item.Returns() && !e.canRescue(item)
+}
+
+// Discard ends an unwanted item. One that the broker redelivers gets no verdict, which
+// lets a counting broker tell it from one that a handler has seen. seen means that a
+// handler has snoozed the item, or was cancelled.
+func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
+	result, why := ResultReleased, yielded
+	if item.Void() == core.VoidReturns {
+		result, why = ResultStale, stale
+	} else if !item.Returns() && e.Phase() != Closed {
+		e.abandoned.Unhandled++
+		e.abandoned.name(item)
+		item.Settle(frame.VerdictRun{Kind: core.VerdictRelease})
+	}
+	if !seen {
+		e.noteHandBack(item, item.Delivery().Attempt)
+		if item.Counted() {
+			e.tally.add(result, false)
+		}
+		item.Recycle()
+		e.Lock.Notify()
+		return
+	}
+	e.noteHandBack(item, 0) // at once, because its key is about to be free
+	s := e.Get()            // a handler has seen it, so Options.Finished must too
+	s.Begin(item)
+	e.Lock.After(func() {
+		s.Open()
+		s.Delivery.Snoozes, s.run.interruption = snoozes, why
+		ending{s}.finish()
+	})
+}

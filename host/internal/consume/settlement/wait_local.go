@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+)
+
+// maxStoring bounds a subscription's queued writes. The window does not, because a delivery that
+// the broker takes back returns its credit while a failing journal keeps its write.
+const maxStoring = 4096
+
+// localWait waits for the journal to store a local retry, or a dead letter that reserves its key.
+// Such writes keep their order, so only a failed ownership check can withdraw one.
+type localWait struct {
+	s     *Settlement
+	check *local.OwnerCheck // nil unless the write depends on owning the key
+	token uint64
+}
+
+// KeyBlocked reports whether a new message with the ordering key must wait in the journal, behind an
+// earlier one. The caller holds the lock.
+func (e *Executor) KeyBlocked(key string, l *local.Lookup) bool {
+	return e.o.Local != nil && e.o.Local.Blocked(key, l)
+}
+
+// Ask starts the lookup that KeyBlocked needs with a shared journal, and otherwise returns nil. The
+// caller holds the lock.
+func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
+
+// Congested reports whether no delivery may start until the journal has caught up. The caller
+// holds the lock.
+func (e *Executor) Congested() bool { return e.storing >= maxStoring }
+
+// storeLocally runs core.ActStore if that concerns local retries, and reports whether it does.
+func storeLocally(s *Settlement) (done, waits bool) {
+	e, r := s.e, &s.run
+	var key string
+	if s.OwnsKey {
+		key = s.Key
+	}
+	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
+	case dead && s.stored():
+		s.item.Local.Letter = letterOf(r.copy) // it replaces the entry when that is acked
+		return true, false
+	case dead && e.o.LetterReservesKey && key != "" && r.copy != nil:
+		letter := letterOf(r.copy)
+		w, _ := startLocalWait(s)
+		e.o.Local.AddDeadLetter(*letter, key, w.check, w.onWritten)
+	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
+		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key, r.step.Delay)
+		// A redelivered run of diverted messages repeats in full. Skipping those that are still stored
+		// could make an older one the key's last.
+		if r.purpose != diverting {
+			entry.Key = s.journalKey(s.decision.Retry.To, entry.Message.Payload)
+		}
+		w, canWait := startLocalWait(s)
+		e.o.Local.Add(entry, canWait, w.check, w.onWritten)
+	default:
+		return false, false
+	}
+	e.Lock.Lock()
+	defer e.Lock.Unlock()
+	e.storing++
+	if key != "" {
+		// Once the write is queued, the journal blocks the key. The next message can follow it there
+		// without waiting for the commit.
+		e.Dispatcher.ReleaseKey(key, true)
+	}
+	return true, true
+}
+
+// startLocalWait takes the ordering key from s and starts the wait. canWait means that the write
+// can wait for others to share its commit.
+func startLocalWait(s *Settlement) (w *localWait, canWait bool) {
+	w, s.OwnsKey = &localWait{s: s}, false
+	s.e.Lock.Lock()
+	if _, limited := s.item.OwnedUntil(); limited {
+		w.check = s.e.o.Local.NewOwnerCheck()
+	}
+	canWait = s.item.Backlogged()
+	s.e.Lock.Unlock()
+	w.token = s.waiter.await(w, time.Time{})
+	return w, canWait
+}
+
+func (w *localWait) onWritten(err error) {
+	s, e := w.s, w.s.e
+	e.Lock.Lock()
+	e.storing--
+	if e.storing == maxStoring-1 {
+		e.Dispatcher.Wake()
+	}
+	e.backlogs.checkLimit()
+	e.Lock.Unlock()
+	if s.waiter.claim(w.token) {
+		s.resume(writeResult(s, err))
+	}
+}
+
+func (w *localWait) on(e event) {
+	switch item := w.s.item; {
+	case e == abandoned:
+		w.s.waiter.endWith(core.ResultCut)
+	case e != reassigning, w.check == nil:
+	case item.Overdue(), item.Void() == core.VoidReturns:
+		w.check.Withdraw()
+	case item.Void() == core.VoidGone:
+		w.check.Lift()
+	}
+}
+
+func (w *localWait) listPending(p Pending, add func(Pending)) {
+	p.For = AwaitsJournal
+	add(p)
+}

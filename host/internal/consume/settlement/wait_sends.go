@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// sends waits for the publishes that a handler's result depends on. It is not pooled,
+// because a receipt can arrive after the settlement has moved on.
+//
+// The publishes wait out an outage of their endpoint or destination, which is no fault of the message.
+type sends struct {
+	s     *Settlement
+	token uint64 // of the settlement's wait
+	// inOutage is what a failing destination would mean for the delivery.
+	inOutage fate.Fate
+	queued   atomic.Bool // sendAll no longer uses the publishes
+
+	// Guarded by the subscription's lock.
+	deadline time.Time // of the publish timeout
+	state    sendsState
+
+	mu      sync.Mutex
+	missing int
+	stopped bool // the host has ended the wait, and not a receipt
+	all     []send
+	one     [1]send // backs all in the usual case
+}
+
+// sendsState says why the host has ended the wait for an outage, if it has.
+type sendsState uint8
+
+const (
+	sendsWaiting    sendsState = iota
+	sendsMoving                // the delivery must wait elsewhere; its decision says where
+	sendsReassigned            // the message is moving to another replica
+)
+
+type send struct {
+	publish.Item
+	to       core.Destination
+	window   *publish.Window
+	answered bool
+	receipt  frame.Receipt
+}
+
+func (one *send) confirmed() bool {
+	return one.answered && one.receipt.Status == frame.ReceiptConfirmed
+}
+
+// sendAll queues all of the handler's publishes, or none if one cannot be sent. The plan
+// is made when the receipts are in.
+func sendAll(s *Settlement) {
+	e, publishes := s.e, s.run.result.Publishes
+	d := &sends{s: s, deadline: time.Now().Add(e.o.PublishTimeout), missing: len(publishes)}
+	d.inOutage = d.fateOf(fate.Case{Blame: fate.BlameDestination})
+	d.all = d.one[:]
+	if len(publishes) > 1 {
+		d.all = make([]send, len(publishes))
+	}
+	ok := true
+	for i := range publishes {
+		ok = d.prepare(i, &publishes[i]) && ok
+	}
+	if ok && d.inOutage.Urgent && d.mustMove(d.outage()) {
+		e.outages.check() // earlier deliveries go first
+		mover{s}.move(publishes)
+		return
+	}
+	e.Lock.Lock()
+	more := s.item.Backlogged()
+	d.token = s.waiter.start(d)
+	s.waiter.setAlarm(d.deadline)
+	if !ok {
+		s.waiter.end()
+	} else if d.inOutage.Refuge != fate.None || s.Probe != 0 {
+		e.outages.start()
+	}
+	returns := s.item.Returns()
+	if s.item.Leaving() || s.reassigned() != nil {
+		d.state = sendsReassigned
+	}
+	release := d.state == sendsReassigned || s.leaving() && (returns || s.decision.Journal)
+	e.Lock.Unlock()
+	if !ok {
+		d.complete()
+		return
+	}
+	for i := range d.all {
+		d.all[i].More = more
+		d.all[i].window.Send(&d.all[i].Item)
+	}
+	d.queued.Store(true)
+	if release {
+		d.stopWaiting(returns)
+	}
+}
+
+// prepare fills in publish i and reports whether it can be sent.
+func (d *sends) prepare(i int, p *Publish) bool {
+	one := &d.all[i]
+	one.Kind, one.Receiver, one.Token, one.to = publish.KindHandler, d, uint64(i), p.To
+	one.Waits, one.ResendUnknown = true, !d.assumesSent()
+	one.Fixed = p.Fixed && d.inOutage.Action.Waits()
+	one.Out, one.Caps = p.Frame(d.s.item.Delivery().Carry), p.Caps
+	if p.LacksSchema {
+		d.s.e.log.droppedSchema(&d.s.Delivery, p.To)
+	}
+	var fault *core.Fault
+	one.window = d.s.e.o.PublishWindows(p.To.Endpoint)
+	if one.window == nil {
+		fault = publish.NotConfigured(p.To.Endpoint)
+	} else {
+		fault = one.Check()
+	}
+	if fault == nil {
+		fault = one.window.Unavailable()
+	}
+	if fault != nil {
+		one.answered, one.receipt = true, frame.Receipt{Status: frame.ReceiptRefused, Fault: fault}
+	}
+	return fault == nil
+}
+
+// assumesSent reports whether an inconclusive receipt counts as sent. It does on a source
+// without acks, unless a journal makes the retry dependable.
+func (d *sends) assumesSent() bool {
+	return d.s.caps.Ack == core.AckNone && !d.s.e.o.Copies.Offloads()
+}
+
+// Receive implements publish.Receiver.
+func (d *sends) Receive(i uint64, r frame.Receipt) {
+	d.mu.Lock()
+	last := false
+	if one := &d.all[i]; !one.answered {
+		one.answered, one.receipt = true, r
+		d.missing--
+		last = d.missing == 0
+	}
+	d.mu.Unlock()
+	if last && d.s.waiter.claim(d.token) {
+		d.complete()
+	}
+}
+
+func (d *sends) on(e event) {
+	s := d.s
+	switch e {
+	case alarmRang:
+		d.onDeadline()
+	case takenBack, draining:
+		d.release()
+	case reassigning: // a publish that waited on could follow newer ones of its key
+		if d.state != sendsReassigned && (s.item.Leaving() || s.reassigned() != nil) {
+			d.state = sendsReassigned
+			d.release()
+		}
+	case abandoned:
+		s.waiter.end()
+		s.e.Lock.After(d.abandon)
+	}
+}
+
+func (d *sends) listPending(p Pending, add func(Pending)) {
+	for i := range d.all {
+		one, p := &d.all[i], p
+		p.For, p.To = AwaitsPublish, core.Destination{Endpoint: one.to.Endpoint, Name: strings.Clone(one.to.Name)} // it may point into the frame
+		d.s.e.Lock.After(func() {
+			d.mu.Lock()
+			answered := one.answered
+			d.mu.Unlock()
+			if !answered {
+				add(p)
+			}
+		})
+	}
+}
+
+// release stops the wait for an endpoint when the delivery is leaving. A message that neither
+// the broker nor a journal would keep waits on until the publish timeout. The lock is held.
+func (d *sends) release() {
+	if returns := d.s.item.Returns(); returns || d.s.decision.Journal {
+		d.s.e.Lock.After(func() { d.stopWaiting(returns) })
+	}
+}
+
+// stopWaiting fails the publishes that wait for their endpoint or destination. Those in flight get
+// their receipts first. If stuckToo is set, it does not wait for a disconnected plugin or a silent
+// destination.
+func (d *sends) stopWaiting(stuckToo bool) {
+	d.mu.Lock()
+	d.stopped = true
+	d.mu.Unlock()
+	stuck := false
+	for i := range d.all {
+		stuck = d.all[i].window.StopWaiting(&d.all[i].Item) || stuck
+	}
+	if stuck && stuckToo && d.s.waiter.claim(d.token) {
+		d.s.item.PinFrame() // sendAll may still be queueing
+		d.timeOut()
+	}
+}
+
+// endNow ends the wait without the missing receipts. The lock is held.
+func (d *sends) endNow() {
+	d.s.waiter.end()
+	d.s.e.Lock.After(d.timeOut)
+}
+
+func (d *sends) timeOut() {
+	d.cancel()
+	d.complete()
+}
+
+func (d *sends) abandon() {
+	d.cancel()
+	d.s.item.PinFrame()
+	d.s.run.interrupt(cutOff)
+	ending{d.s}.finish()
+}
+
+// cancel withdraws unsent publishes and stops waiting for the others.
+func (d *sends) cancel() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.stopped = true
+	for i := range d.all {
+		if one := &d.all[i]; !one.answered {
+			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))
+		}
+	}
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// complete executes the handler's result if all publishes are confirmed, and otherwise the fate
+// that follows from their failure.
+func (d *sends) complete() {
+	s, r := d.s, &d.s.run
+	unsent, outage := d.unsent()
+	switch {
+	case len(unsent) > 0 && s.admission == passing: // a retry would run beside its key's owner
+		ending{s}.yield()
+	case len(unsent) > 0:
+		d.fail(unsent, outage)
+	case s.needsNoPlan(&r.result) && r.purpose != renewing:
+		s.ack()
+		s.reset()
+	default:
+		s.execute()
+	}
+}
+
+// fail handles the publishes that were not confirmed. outage means that all of them were still
+// waiting for an outage to end.
+func (d *sends) fail(unsent []int, outage bool) {
+	s, r := d.s, &d.s.run
+	first := &d.all[unsent[0]]
+	// Even a publish that may not wait is no failure once the broker has taken its message back.
+	takenBack := s.item.Void() == core.VoidReturns && first.window != nil && first.window.Blame(first.receipt) != publish.BlameMessage
+	if !outage && !takenBack {
+		s.noteLastAttempt(true)
+	}
+	s.e.Lock.Lock()
+	state, handover := d.state, s.item.Leaving()
+	s.e.Lock.Unlock()
+	cutShort := s.item.Void() == core.VoidLive && s.item.Returns() && first.cutShort(s.e.Phase())
+	switch {
+	case cutShort, takenBack, outage && (s.leaving() || state == sendsReassigned):
+		s.decision.outage = noPublishOutage
+		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
+	case !outage || state != sendsMoving:
+		s.decision.fate = fate.Fate{}
+	}
+	switch s.decision.fate.Action {
+	case fate.WaitInJournal, fate.WaitInQueue:
+		publishes := make([]Publish, len(unsent))
+		for n, i := range unsent {
+			publishes[n] = r.result.Publishes[i]
+		}
+		mover{s}.move(publishes)
+	case fate.WaitAtSource:
+		r.result = d.failedResult(unsent[0])
+		d.leaveToSource(cutShort || s.e.Phase() >= Draining, handover)
+	default:
+		r.result = d.failedResult(unsent[0])
+		s.decision.fate, _ = s.fateOfResult(&r.result, false)
+		s.execute()
+	}
+}
+
+// leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or a doubt
+// about who owns its key.
+func (d *sends) leaveToSource(shutdown, handover bool) {
+	switch s := d.s; {
+	case s.item.Void() == core.VoidReturns:
+	case shutdown:
+		s.e.halt() // or the next message of its key could overtake it
+	case !handover && s.fromPlugin(): // the source may yet confirm that this replica owns the message
+		ending{s}.requeue(0)
+		return
+	}
+	ending{d.s}.yield()
+}
+
+// unsent returns the indexes of the publishes that failed. outage means that all of them were
+// still waiting for an outage to end.
+func (d *sends) unsent() (failed []int, outage bool) {
+	s := d.s
+	d.mu.Lock()
+	outage = d.stopped
+	d.mu.Unlock()
+	for i := range d.all {
+		one := &d.all[i]
+		if one.Resent() { // a lost in-process transport may still be reading
+			s.item.PinFrame()
+		}
+		if !one.answered || one.confirmed() {
+			continue
+		}
+		maybeSent := one.receipt.Status != frame.ReceiptRefused
+		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
+			s.item.PinFrame()
+		}
+		if maybeSent && d.assumesSent() {
+			s.e.log.unconfirmed.Warn("publish was neither confirmed nor refused; counted as sent",
+				"generation", s.run.generation, "delivery", s.run.id, "attempt", s.Delivery.Number,
+				"destination", one.to.String(), "error", errtext.Fault(one.receipt.Fault))
+			continue
+		}
+		failed = append(failed, i)
+		outage = outage && one.Fixed && one.window.Blame(one.receipt) != publish.BlameMessage
+	}
+	return failed, outage
+}
+
+// failedResult returns the result that replaces the handler's because publish i has failed.
+func (d *sends) failedResult(i int) HandlerResult {
+	s, one := d.s, &d.all[i]
+	p := &s.run.result.Publishes[i]
+	failure := &PublishError{
+		To: p.To, Purpose: p.Purpose, Type: p.Type, MaybeSent: one.receipt.Status != frame.ReceiptRefused || one.Resent(),
+		Fault: one.receipt.Fault, Down: one.window != nil && one.window.Down(one.receipt),
+	}
+	s.run.purpose = settling
+	switch {
+	case s.run.result.Failed != nil:
+		return s.run.result.Failed(&s.Delivery, failure)
+	case p.Purpose == uint8(transportpb.Purpose_PURPOSE_REPLY):
+		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseReplyFailed}, Err: failure}
+	}
+	return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
+}
+
+// cutShort reports whether the publish failed because shutdown left no time to wait for its
+// endpoint.
+func (one *send) cutShort(phase Phase) bool {
+	if one.window == nil {
+		return false
+	}
+	outage, _ := one.window.Outage()
+	return one.window.Closed(one.receipt) || phase >= Draining && (outage || one.window.Down(one.receipt))
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/health/stall"
+)
+
+const (
+	// minFailures and minPercent keep the occasional failures of a healthy service off the list.
+	minFailures = 5
+	minPercent  = 10
+	// criticalFailures is more than a few bad messages cause, so with half of all calls it means an outage.
+	criticalFailures = 20
+	// maxBackoff bounds how long failures stay listed while their retries wait. Another replica or an
+	// operator may have finished those.
+	maxBackoff = time.Hour
+)
+
+// Calls are the totals of a subscription's handler calls since startup.
+type Calls struct {
+	Failed, Passed uint64
+	Error          string    // of the latest failure
+	MessageID      string    // likewise
+	Changes        uint64    // counts the failures whose message is not that of the previous one
+	RetriesWait    string    // where the latest retry waits, such as AtBroker; empty if there was none
+	RetriesDue     time.Time // when the last of the retries is due
+}
+
+// Failures follows the share of a subscription's handler calls that fail, over about a minute. That
+// minute does not advance while nothing runs because the retries wait. The zero value is ready to use.
+type Failures struct {
+	latest   Calls
+	window   [stall.Samples]interval // a ring
+	next     int
+	since    time.Time // the first failure after a whole window without one
+	failedAt time.Time
+}
+
+type interval struct{ failed, passed, changes int }
+
+// Sample takes the totals. Call it every stall.Interval.
+func (w *Failures) Sample(c Calls) {
+	now := time.Now()
+	added := interval{failed: int(c.Failed - w.latest.Failed), passed: int(c.Passed - w.latest.Passed)} //nolint:gosec // the calls of one interval
+	changes := c.Changes - w.latest.Changes
+	w.latest = c
+	previous := w.window[(w.next+len(w.window)-1)%len(w.window)]
+	if added == (interval{}) && previous.failed > 0 && now.Before(c.RetriesDue) && now.Sub(w.failedAt) < maxBackoff {
+		return
+	}
+	if added.failed > 0 {
+		if w.sum().failed == 0 {
+			w.since = now
+			changes = max(changes, 1) - 1 // the first failure has no other beside it
+		}
+		added.changes = int(changes) //nolint:gosec // as above
+		w.failedAt = now
+	}
+	w.window[w.next] = added
+	w.next = (w.next + 1) % len(w.window)
+}
+
+func (w *Failures) sum() (total interval) {
+	for _, i := range w.window {
+		total.failed += i.failed
+		total.passed += i.passed
+		total.changes += i.changes
+	}
+	return total
+}
+
+// Finding describes the failures, without their place. ok is false if they are few.
+func (w *Failures) Finding() (f Finding, ok bool) {
+	n := w.sum()
+	calls := n.failed + n.passed
+	f = Finding{
+		Kind: HandlersFailing, Since: w.since, Error: w.latest.Error, Count: n.failed, Total: calls,
+		Critical: n.failed >= criticalFailures && n.failed >= n.passed,
+	}
+	if n.changes == 0 {
+		f.Cause, f.Critical = w.latest.MessageID, false
+	}
+	if w.latest.RetriesDue.Add(stall.After + stall.Interval).After(w.failedAt) {
+		f.Detail = w.latest.RetriesWait
+	}
+	if f.Detail == InJournal {
+		f.Messages = InRetries
+	}
+	return f, n.failed >= minFailures && 100*n.failed >= minPercent*calls
+}

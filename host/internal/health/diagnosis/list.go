@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+)
+
+// maxProblems is more than anyone reads, and bounds the list of a service with many subscriptions.
+const maxProblems = 20
+
+// Problem converts to host.Problem, which documents it.
+type Problem struct {
+	Kind         string
+	Critical     bool
+	Headline     string
+	Since        time.Time
+	Impact       string
+	Advice       string
+	Error        string
+	Endpoint     string
+	Subscription string
+	Destination  string
+	Messages     string
+	MessageID    string
+	Replicas     []string
+}
+
+// Report is the findings of one replica.
+type Report struct {
+	Replica  string // empty unless the journal is shared
+	Findings []Finding
+	Omitted  int // the findings that Encode had no room for
+}
+
+// merged is a problem that one or more replicas have.
+type merged struct {
+	Finding
+	replicas []string
+}
+
+// List returns the problems of the replicas, worst first. Where several have one problem, it takes
+// the error from the first.
+func List(reports []Report) (problems []Problem) {
+	all := merge(reports)
+	slices.SortStableFunc(all, func(a, b *merged) int { return worstFirst(&a.Finding, &b.Finding) })
+	if len(all) > maxProblems {
+		rest := all[maxProblems-1:]
+		all = append(all[:maxProblems-1:maxProblems-1], &merged{Finding: Finding{Kind: unlisted, Count: len(rest), Since: rest[0].Since}})
+	}
+	for _, m := range all {
+		problems = append(problems, m.describe())
+	}
+	return problems
+}
+
+func merge(reports []Report) (all []*merged) {
+	byIdentity := make(map[identity]*merged)
+	for _, r := range reports {
+		for _, f := range r.withOmitted() {
+			kind := kindOf(f.Kind)
+			if kind.serviceWide && slices.ContainsFunc(reports, func(other Report) bool { return f.explainedBy(other.Findings) }) {
+				continue
+			}
+			m := byIdentity[f.identity()]
+			if m == nil {
+				m = &merged{Finding: f}
+				byIdentity[f.identity()], all = m, append(all, m)
+			} else {
+				m.add(&f)
+			}
+			if r.Replica != "" && !kind.serviceWide {
+				m.replicas = append(m.replicas, errtext.OneLine(r.Replica, errtext.Short))
+			}
+		}
+	}
+	return all
+}
+
+func (r *Report) withOmitted() []Finding {
+	if r.Omitted == 0 || len(r.Findings) == 0 {
+		return r.Findings
+	}
+	return append(slices.Clip(r.Findings), Finding{Kind: unlisted, Cause: r.Replica, Count: r.Omitted, Since: r.Findings[0].Since})
+}
+
+// add includes another replica's finding of the same problem.
+func (m *merged) add(f *Finding) {
+	m.Since, m.Critical = clock.Earliest(m.Since, f.Since), m.Critical || f.Critical
+	m.Messages = cmp.Or(m.Messages, f.Messages)
+	if kindOf(m.Kind).sums {
+		m.Count, m.Total = m.Count+f.Count, m.Total+f.Total
+	}
+}
+
+func (m *merged) describe() Problem {
+	kind := kindOf(m.Kind)
+	t := kind.describe(&m.Finding)
+	p := Problem{
+		Kind: string(m.Kind), Critical: m.critical(), Headline: t.headline, Since: m.Since, Impact: t.impact, Advice: t.advice,
+		Error: errtext.Screenful(m.Error), Endpoint: m.Endpoint, Subscription: m.Subscription, Destination: m.Destination,
+		Messages: m.Messages, Replicas: m.replicas,
+	}
+	if m.Kind == HandlersFailing {
+		p.MessageID = m.Cause
+	}
+	return p
+}
+
+func (f *Finding) critical() bool { return f.Critical || kindOf(f.Kind).critical }
+
+func worstFirst(a, b *Finding) int {
+	if a.critical() != b.critical() {
+		if a.critical() {
+			return -1
+		}
+		return 1
+	}
+	return cmp.Or(cmp.Compare(rank(a.Kind), rank(b.Kind)), a.Since.Compare(b.Since))
+}
+
+func describeUnlisted(f *Finding) text {
+	t := text{
+		headline: fmt.Sprintf("%s not listed", count(f.Count, "more problem is", "more problems are")),
+		impact:   "They are less severe than the listed ones.",
+		advice:   "Fix the problems above first.",
+	}
+	if f.Cause != "" {
+		t.advice = "Open the console of that replica to see them."
+	}
+	return t
+}

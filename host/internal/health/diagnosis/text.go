@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+)
+
+const (
+	maxNameBytes = 80 // of a name within a sentence
+	maxNames     = 3  // in one phrase
+)
+
+// text is the wording of a problem. The headline has no final period.
+type text struct{ headline, impact, advice string }
+
+// name quotes a name, which could otherwise pass for a word of its sentence.
+func name(s string) string { return `"` + shortName(s) + `"` }
+
+func shortName(s string) string {
+	short := errtext.OneLine(s, maxNameBytes)
+	if len(s) > maxNameBytes {
+		short += "..."
+	}
+	return short
+}
+
+// count returns n followed by the singular or the plural.
+func count(n int, singular, plural string) string {
+	if n == 1 {
+		return "1 " + singular
+	}
+	return fmt.Sprintf("%d %s", n, plural)
+}
+
+// sentence capitalises a phrase and ends it.
+func sentence(phrase string) string {
+	if phrase == "" {
+		return ""
+	}
+	first, size := utf8.DecodeRuneInString(phrase)
+	return string(unicode.ToUpper(first)) + phrase[size:] + "."
+}
+
+// sentences joins those that are not empty.
+func sentences(all ...string) string {
+	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
+}
+
+// subscriptionNames returns a phrase such as "subscriptions a, b, c and 2 more", or "".
+func subscriptionNames(all []core.Destination) string {
+	if len(all) == 0 {
+		return ""
+	}
+	var names []string
+	for _, at := range all[:min(len(all), maxNames)] {
+		names = append(names, name(at.Name))
+	}
+	if len(all) > maxNames {
+		names = append(names, fmt.Sprintf("%d more", len(all)-maxNames))
+	}
+	if last := len(names) - 1; last > 0 {
+		return "subscriptions " + strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return "subscription " + names[0]
+}
+
+// waitingText says which subscriptions a finding holds up, if any.
+func (f *Finding) waitingText() string {
+	if f.Waiting == "" {
+		return ""
+	}
+	return "It holds up " + f.Waiting + "."
+}

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+)
+
+const (
+	// maxListed bounds the destinations that Failing returns although no publish in memory waits
+	// for them, because their names can come from messages.
+	maxListed = 64
+	// logInterval is the least time between two warnings about one destination.
+	logInterval = time.Minute
+	// maxWarnings bounds an endpoint's warnings about destinations in one logInterval.
+	maxWarnings = 20
+)
+
+var errSilent = errors.New("publishes get no answer")
+
+// Failure describes a destination that refuses messages or does not answer.
+type Failure struct {
+	Name     string
+	Err      error
+	Since    time.Time
+	Latest   time.Time // when it last refused a message or was silent
+	Waiting  int       // publishes in memory that wait for it
+	Awaited  bool      // it has a Waiter
+	Copy     bool      // the latest failure was of a retry copy or dead letter
+	OutboxID string    // of the message that its outbox waits behind, if there is one
+	Unlisted int       // how many of the endpoint's failing destinations Failing has left out
+}
+
+// FailingSince returns since when an outage of the connection or of the named destination has
+// made publishes wait. It returns zero if there is none.
+func (w *Window) FailingSince(name string) (since time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if d := w.destinations[name]; d != nil {
+		since = d.failingSince()
+		if d.deferring() {
+			since = d.refusingSince
+		}
+	}
+	if w.interrupted() {
+		since = clock.Earliest(since, w.outage.began)
+	}
+	return since
+}
+
+// RefusingSince returns since when the named destination has accepted nothing, or zero. Unlike
+// FailingSince it ignores the connection, and starts again with each accepted publish.
+func (w *Window) RefusingSince(name string) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch d := w.destinations[name]; {
+	case d == nil:
+		return time.Time{}
+	case d.fault != nil:
+		return d.firstRefused
+	default:
+		return d.failingSince()
+	}
+}
+
+// Cause returns why the named destination is failing, or nil.
+func (w *Window) Cause(name string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if d := w.destinations[name]; d != nil {
+		return d.describe().Err
+	}
+	return nil
+}
+
+// Failing returns the failing destinations, sorted by name. If there are many, it returns those
+// that publishes in memory wait for, and the ones of each family that have failed longest.
+func (w *Window) Failing() []Failure {
+	all := w.candidates()
+	listed := choose(all)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var failures []Failure
+	for _, d := range listed {
+		if f := d.describe(); f.Err != nil {
+			f.Unlisted = len(all) - len(listed)
+			failures = append(failures, f)
+		}
+	}
+	slices.SortFunc(failures, func(a, b Failure) int { return cmp.Compare(a.Name, b.Name) })
+	return failures
+}
+
+// candidate is a failing destination. It has what choose needs, so that sorting takes no lock.
+type candidate struct {
+	d        *destination
+	since    time.Time
+	inMemory bool // publishes in memory wait for it
+	rank     int  // in its family
+}
+
+func (w *Window) candidates() (all []candidate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, d := range w.destinations {
+		if since := d.reportedSince(); !since.IsZero() {
+			all = append(all, candidate{d: d, since: since, inMemory: d.queueing()})
+		}
+	}
+	return all
+}
+
+// choose returns the destinations to list. It makes the same choice each time, because a
+// destination must stay listed for a minute to become a stall.
+func choose(all []candidate) (listed []*destination) {
+	slices.SortFunc(all, func(a, b candidate) int {
+		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.d.name, b.d.name))
+	})
+	sizes := make(map[string]int)
+	for i := range all {
+		all[i].rank = sizes[all[i].d.family]
+		sizes[all[i].d.family]++
+	}
+	slices.SortStableFunc(all, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	for i, c := range all {
+		if i < maxListed || c.inMemory {
+			listed = append(listed, c.d)
+		}
+	}
+	return listed
+}
+
+// The remaining methods need the lock.
+
+// failingSince returns since when the destination refuses messages or is silent, or zero.
+func (d *destination) failingSince() time.Time {
+	switch {
+	case d.fault != nil:
+		return d.refusingSince
+	case d.silent():
+		return d.answeredAt
+	}
+	return time.Time{}
+}
+
+// reportedSince is like failingSince, but includes a destination that stops only its outbox.
+func (d *destination) reportedSince() time.Time {
+	if d.outbox != nil {
+		return clock.Earliest(d.failingSince(), d.outbox.since)
+	}
+	return d.failingSince()
+}
+
+// describe returns the destination's failure. Its Err is nil if there is none.
+func (d *destination) describe() Failure {
+	f := Failure{
+		Name: d.name, Since: d.reportedSince(), Latest: d.updated, Awaited: d.waiters > 0, Copy: d.ofCopy,
+		Waiting: d.deferred.len() + d.queued.len() + d.used.messages,
+	}
+	switch {
+	case d.outbox != nil:
+		f.OutboxID = d.outbox.OutboxID
+		f.Err = fmt.Errorf("%w (message %s, stored as %s)", d.outbox.Fault, d.outbox.MessageID, f.OutboxID)
+	case d.fault != nil && d.refusedID != "":
+		f.Err = fmt.Errorf("%w (message %s)", d.fault, d.refusedID)
+	case d.fault != nil:
+		f.Err = d.fault
+	case d.silent():
+		f.Err = errSilent
+	}
+	return f
+}
+
+// warnings counts an endpoint's warnings about destinations.
+type warnings struct {
+	since time.Time // the start of the current logInterval
+	count int       // includes those that were not logged
+}
+
+// logFailure warns once of each failure. One that exceeds the endpoint's limit can be logged when
+// the destination fails again.
+func (w *Window) logFailure(d *destination) {
+	if d.unrecovered || time.Since(d.warned) < logInterval {
+		return
+	}
+	if time.Since(w.warnings.since) >= logInterval {
+		w.warnings = warnings{since: time.Now()}
+	}
+	w.warnings.count++
+	switch {
+	case w.warnings.count <= maxWarnings:
+		f := d.describe()
+		attrs := []any{"error", errtext.Screenful(f.Err.Error())}
+		if f.OutboxID != "" {
+			attrs = append(attrs, "outbox_id", f.OutboxID)
+		}
+		d.warned, d.unrecovered = time.Now(), true
+		w.log(slog.LevelWarn, d, "destination is failing; messages wait for it", attrs...)
+	case w.warnings.count == maxWarnings+1:
+		w.log(slog.LevelWarn, d, "many destinations are failing; no more are logged this minute")
+	}
+}
+
+func (w *Window) logRecovery(d *destination) {
+	if d.unrecovered && d.fault == nil && d.outbox == nil {
+		d.unrecovered = false
+		w.log(slog.LevelInfo, d, "destination works again")
+	}
+}
+
+func (w *Window) log(level slog.Level, d *destination, text string, attrs ...any) {
+	attrs = append([]any{"destination", errtext.Truncate(d.name, errtext.Short)}, attrs...)
+	w.mu.After(func() { lograte.Log(w.o.Log, level, core.LogDestination, text, attrs...) })
+}

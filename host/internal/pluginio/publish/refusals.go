@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// refusals has the publishes that wait for a destination that has refused messages.
+//
+// They are sent one at a time, because a nearly full queue could refuse one and accept the next.
+// That lasts until all that were waiting at the last refusal are confirmed.
+type refusals struct {
+	fault         *core.Fault // of the last refusal; nil once a message is accepted
+	firstRefused  time.Time   // since the last accepted message; only valid with fault
+	refusingSince time.Time   // like firstRefused, but it stays while deferred publishes drain
+	refusedID     string      // of the message that the others wait behind, in case it is the cause
+	deferred      queue       // in the order of Send
+	probe         *Item       // the deferred publish that is in flight
+	lastDeferred  uint64      // the seq of the last publish that is sent alone
+
+	delays  backoff.Sequence
+	retryAt time.Time
+	turn    *turn // requested for the next probe; nil once it has come
+	mayTry  bool  // that turn has come
+}
+
+func newRefusals() refusals {
+	return refusals{delays: backoff.Sequence{First: firstDelay, Limit: maxDelay, Jitter: jitter}}
+}
+
+// deferring reports whether any publish waits for the destination.
+func (r *refusals) deferring() bool { return r.deferred.first != nil || r.probe != nil }
+
+// defers reports whether p must wait.
+func (r *refusals) defers(p *Item) bool {
+	return p.Waits && p.Fixed && (r.fault != nil || r.deferring())
+}
+
+// refuse notes that the destination has refused p. lastSeq is that of the window's newest publish.
+func (r *refusals) refuse(p *Item, f *core.Fault, lastSeq uint64) {
+	first := r.fault == nil
+	if first {
+		r.firstRefused = time.Now()
+	}
+	if first && !r.deferring() {
+		r.refusingSince = time.Now()
+	}
+	r.fault, r.lastDeferred = f, lastSeq
+	if first || p == r.probe {
+		r.retryAt = time.Now().Add(max(f.RetryAfter, r.delays.Next()))
+		if p.Fixed {
+			r.refusedID = p.Out.Message.ID()
+		}
+	}
+}
+
+// The remaining methods need the lock.
+
+// accept notes that the destination has confirmed p.
+func (w *Window) accept(d *destination, p *Item) {
+	if d.fault != nil && p == d.probe {
+		w.turns.succeeded(d.family)
+	}
+	w.turns.cancel(d.turn)
+	d.fault, d.refusedID, d.turn, d.mayTry = nil, "", nil, false
+	d.delays.Reset()
+}
+
+// deferredQueue returns d.deferred, to add a publish to it.
+func (w *Window) deferredQueue(d *destination) *queue {
+	w.queueing[d] = struct{}{}
+	return &d.deferred
+}
+
+// deferRefused keeps a sent publish for another try if its destination is to blame for its receipt.
+func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
+	d := w.destinationOf(p)
+	if r.Status == frame.ReceiptConfirmed || d == nil || !d.defers(p) || w.blame(r) != BlameDestination || w.ended() != nil {
+		return false
+	}
+	if r.Status != frame.ReceiptRefused {
+		if !p.ResendUnknown {
+			return false
+		}
+		p.resent = true
+	}
+	w.unlink(p)
+	p.stage = stageQueued
+	w.deferredQueue(d).insert(p)
+	return true
+}
+
+// admitDeferred sends the first deferred publish when it is due, or ends the wait of all of them.
+func (w *Window) admitDeferred(d *destination) {
+	p := d.deferred.first
+	if p == nil || d.probe != nil || w.interrupted() {
+		return
+	}
+	switch {
+	case d.fault == nil && p.seq > d.lastDeferred:
+		w.others.merge(&d.deferred)
+	case d.fault == nil || d.mayTry:
+		d.deferred.remove(p)
+		d.probe, d.mayTry = p, false
+		w.write(p, &d.used)
+	case d.turn == nil:
+		w.requestTurn(d)
+	}
+}
+
+func (w *Window) requestTurn(d *destination) {
+	var t *turn
+	t = w.turns.request(d.family, time.Until(d.retryAt), func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if d.turn == t {
+			d.turn, d.mayTry = nil, true
+			w.admit()
+		}
+	})
+	d.turn = t
+}

@@ -1,0 +1,404 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package publish is the publish side of an endpoint. A Window queues messages, limits
+// how many are in flight to the plugin, and returns one receipt for each.
+//
+// A message whose receipt is merely late is never resent, because a blocked broker confirms it
+// later. A slow destination gets a window of its own, so that it cannot fill the shared one.
+package publish
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
+)
+
+// ErrDown reports that an endpoint has no running plugin. Nothing was sent.
+var ErrDown = errors.New("endpoint is down")
+
+const (
+	defaultMessages = 1024
+	defaultBytes    = 8 << 20
+	// closeTimeout bounds the wait for the plugin to end a half-closed stream.
+	closeTimeout = 5 * time.Second
+)
+
+// Options configure a Window.
+type Options struct {
+	Endpoint string
+	Log      *slog.Logger // has the endpoint's name
+	// Messages and Bytes bound the publishes that await a receipt; the defaults are
+	// 1,024 and 8 MiB. A quarter is reserved for copies and dead letters.
+	Messages int
+	Bytes    int64
+	// Broken is called after a stream that failed or broke the protocol was detached.
+	Broken func(generation uint64, cause error)
+	// Answered, if set, sees each receipt and its latency. It must not block.
+	Answered func(out *frame.Outgoing, r frame.Receipt, took time.Duration)
+	// Delayer is nil without a journal.
+	Delayer Delayer
+}
+
+// Window publishes to one endpoint across plugin restarts. It is safe for concurrent
+// use.
+//
+// Its queues are bounded by their producers: every publish belongs to a waiting
+// caller, to a delivery that uses credit, or to the copy scheduler's quota.
+type Window struct {
+	o           Options
+	created     time.Time
+	goroutines  sync.WaitGroup
+	downFault   *core.Fault
+	closedFault *core.Fault
+	retries     Expected
+	turns       turns
+
+	mu           monitor.Monitor
+	conn         *conn // nil while the endpoint is down
+	closed       bool
+	copies       queue
+	others       queue
+	delayed      delayed
+	outage       outage
+	lastSeq      uint64
+	used         usage
+	destinations map[string]*destination
+	// queueing includes each destination that has publishes in its own queues. Only those are
+	// visited for each publish, because thousands of others may be failing.
+	queueing map[*destination]struct{}
+	warnings warnings
+	sweeper  *time.Timer // nil unless it is running
+	counts   Counts
+}
+
+// answer is a receipt to deliver once the lock is released.
+type answer struct {
+	p *Item
+	r frame.Receipt
+}
+
+// New returns a window with no stream attached.
+func New(o Options) *Window {
+	o.Messages, o.Bytes = cmp.Or(o.Messages, defaultMessages), cmp.Or(o.Bytes, defaultBytes)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	return &Window{
+		o: o, created: time.Now(), outage: outage{began: time.Now()}, turns: turns{lines: make(map[string]*line)},
+		destinations: make(map[string]*destination), queueing: make(map[*destination]struct{}),
+		downFault:   &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf("endpoint %q is down", o.Endpoint)},
+		closedFault: &core.Fault{Code: core.FaultClosed, Message: fmt.Sprintf("endpoint %q has ended", o.Endpoint)},
+	}
+}
+
+// Send queues p without blocking. p must not change before its receipt. Send returns
+// false if it refused p and has already delivered that receipt.
+func (w *Window) Send(p *Item) bool {
+	p.size = int64(frame.Weight(&p.Out.Message))
+	if w.o.Answered != nil {
+		p.queuedAt = time.Since(w.created)
+	}
+	fault := p.Check()
+	diverted := fault == nil && w.diverts(p)
+	w.mu.Lock()
+	if p.stage == stageDone { // cancelled before it was queued
+		w.mu.Unlock()
+		return true
+	}
+	switch {
+	case fault != nil:
+	case p.Waits, p.Out.ScheduleName() != "":
+		fault = w.ended()
+	case w.closed || p.Kind != KindCopy:
+		fault = w.unavailable()
+	}
+	if fault != nil {
+		p.stage = stageDone
+		w.counts.Refused++
+		w.mu.Unlock()
+		w.deliver(answer{p, refusal(fault)})
+		return false
+	}
+	w.counts.Missing++
+	w.lastSeq++
+	p.stage, p.seq = stageQueued, w.lastSeq
+	switch {
+	case diverted:
+		w.delayed.queued.push(p)
+		w.admitDelayed()
+	case p.Kind == KindCopy:
+		w.copies.push(p)
+	case p.Waits && w.interrupted():
+		w.waitingQueue(p).push(p)
+	default:
+		w.others.push(p)
+	}
+	w.admit()
+	w.mu.Unlock()
+	return true
+}
+
+// Cancel withdraws p and reports whether it was still unsent. If so, p gets no receipt.
+func (w *Window) Cancel(p *Item) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch p.stage {
+	case stageNew:
+		p.stage = stageDone
+	case stageQueued, stageReady:
+		w.remove(p)
+		w.admit()
+	default:
+		p.abandoned, p.Waits = true, false
+		return false
+	}
+	return true
+}
+
+// AwaitWritten waits until the stream no longer reads p's memory. An in-process
+// transport may still read it until the receipt.
+func (w *Window) AwaitWritten(p *Item) {
+	w.mu.Lock()
+	if p.stage != stageSending && p.stage != stageEarly {
+		w.mu.Unlock()
+		return
+	}
+	written := make(chan struct{})
+	p.written = written
+	w.mu.Unlock()
+	<-written
+}
+
+// Unavailable returns why Send would refuse even a publish that waits, or nil.
+func (w *Window) Unavailable() *core.Fault {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.ended()
+}
+
+// Down reports whether r is a refusal because the endpoint was down or closed.
+func (w *Window) Down(r frame.Receipt) bool {
+	return r.Fault == w.downFault || r.Fault == w.closedFault
+}
+
+// Closed reports whether r is a refusal because the host is shutting down.
+func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault }
+
+// Reserved returns how many publishes of KindCopy can be in flight beside a full window of others.
+func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication).messages }
+
+// Retries returns the retry copies that were published, for subscriptions to check off.
+func (w *Window) Retries() *Expected { return &w.retries }
+
+// Counts returns the publish counters.
+func (w *Window) Counts() Counts {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.counts
+}
+
+// Missing returns the number of publishes without a receipt, queued ones included.
+func (w *Window) Missing() int { return int(w.Counts().Missing) }
+
+// Awaited returns how many application publishes still have a caller waiting for
+// their receipt.
+func (w *Window) Awaited() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := 0
+	count := func(p *Item) {
+		if p.Kind == KindApplication && !p.abandoned {
+			n++
+		}
+	}
+	queues := []*queue{&w.others, &w.delayed.queued, &w.delayed.storing}
+	for d := range w.queueing {
+		queues = append(queues, &d.queued)
+	}
+	for _, q := range queues {
+		for p := q.first; p != nil; p = p.next {
+			count(p)
+		}
+	}
+	if w.conn != nil {
+		for p := w.conn.ready.first; p != nil; p = p.next {
+			count(p)
+		}
+		for _, p := range w.conn.sent {
+			count(p)
+		}
+	}
+	return n
+}
+
+// Attach takes over the publish stream of a plugin generation. cancel ends the stream.
+func (w *Window) Attach(s link.PublishStream, generation uint64, cancel context.CancelFunc) {
+	w.Detach(ErrDown)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		cancel()
+		return
+	}
+	w.conn = &conn{
+		w: w, stream: s, generation: generation, cancel: cancel,
+		wake: make(chan struct{}, 1), ended: make(chan struct{}), sent: make(map[uint64]*Item),
+	}
+	w.endOutage()
+	w.goroutines.Go(w.conn.write)
+	w.goroutines.Go(w.conn.read)
+	w.admit()
+}
+
+// Detach drops the stream. Unsent copies and publishes with Waits set wait for the next one.
+// Of the others, sent ones get an unknown receipt and unsent ones are refused.
+func (w *Window) Detach(cause error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.conn != nil {
+		w.conn.detach(errtext.Sanitize(cause))
+	}
+}
+
+// Drain waits for all receipts, half-closes the stream and waits for its end. It
+// returns the number of receipts still missing when ctx ended.
+func (w *Window) Drain(ctx context.Context) int {
+	var c *conn
+	err := w.mu.Wait(ctx, func() bool {
+		c = w.conn
+		if c != nil && w.counts.Missing == 0 {
+			c.state = connClosing
+			monitor.Signal(c.wake)
+		}
+		return w.counts.Missing == 0
+	})
+	if err == nil && c != nil {
+		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+		}
+	}
+	return w.Missing()
+}
+
+// Close detaches, permanently refuses unsent copies and waits for the goroutines.
+func (w *Window) Close() {
+	w.mu.Lock()
+	w.closed = true
+	if w.conn != nil {
+		w.conn.detach(ErrDown)
+	}
+	w.refuseAll(&w.copies)
+	w.refuseWaiting()
+	stop(w.outage.lag)
+	stop(w.sweeper)
+	for _, d := range w.destinations {
+		w.turns.cancel(d.turn)
+	}
+	w.turns.close()
+	w.closeDelayed()
+	w.mu.Unlock()
+	w.goroutines.Wait()
+}
+
+// deliver passes receipts to their receivers. The lock must not be held.
+func (w *Window) deliver(answers ...answer) {
+	for i, a := range answers {
+		if w.o.Answered != nil {
+			w.o.Answered(&a.p.Out, a.r, time.Since(w.created)-a.p.queuedAt)
+		}
+		a.p.Receiver.Receive(a.p.Token, a.r)
+		answers[i] = answer{}
+	}
+}
+
+// The remaining methods need the lock.
+
+// ended returns why the endpoint will never publish again, or nil.
+func (w *Window) ended() *core.Fault {
+	if w.closed || w.conn != nil && w.conn.state == connClosing {
+		return w.closedFault
+	}
+	return w.outage.lost
+}
+
+func (w *Window) unavailable() *core.Fault {
+	if f := w.ended(); f != nil || w.conn != nil {
+		return f
+	}
+	return w.downFault
+}
+
+// unlink takes p out of its queue and out of the window.
+func (w *Window) unlink(p *Item) {
+	if p.list != nil {
+		p.list.remove(p)
+	}
+	switch p.stage {
+	case stageQueued:
+	case stageStoring:
+		w.delayed.messages--
+		w.delayed.bytes -= p.size
+	default:
+		if d := w.destinationOf(p); d != nil && d.probe == p {
+			d.probe = nil
+		}
+		p.window.remove(p)
+	}
+}
+
+func (w *Window) remove(p *Item) {
+	w.unlink(p)
+	p.stage = stageDone
+	w.counts.Missing--
+	if w.counts.Missing == 0 {
+		w.mu.Notify()
+	}
+}
+
+// complete removes p and counts its receipt, which the caller must deliver.
+func (w *Window) complete(p *Item, r frame.Receipt) answer {
+	w.remove(p)
+	w.counts.add(r.Status)
+	return answer{p, r}
+}
+
+// answer appends the receipt of a sent publish, unless that waits to be sent again.
+func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
+	w.noteReceipt(p, r)
+	if w.suspend(p, r) || w.deferRefused(p, r) {
+		return answers
+	}
+	return append(answers, w.complete(p, r))
+}
+
+func (w *Window) fail(p *Item, r frame.Receipt) {
+	a := w.complete(p, r)
+	w.mu.After(func() { w.deliver(a) })
+}
+
+func (w *Window) refuseAll(q *queue) {
+	for q.first != nil {
+		w.fail(q.first, refusal(w.unavailable()))
+	}
+}
+
+func refusal(f *core.Fault) frame.Receipt {
+	return frame.Receipt{Status: frame.ReceiptRefused, Fault: f}
+}
+
+func stop(t *time.Timer) {
+	if t != nil {
+		t.Stop()
+	}
+}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// maxShutdownCatchUp is how long a shutdown starts messages for a handover, unless half of the
+// drain limit is less.
+const maxShutdownCatchUp = 10 * time.Second
+
+// CancelLead returns how long before the end of a timeout handlers are cancelled, so that they
+// can return in time.
+func CancelLead(timeout time.Duration) time.Duration { return min(timeout/10, time.Second) }
+
+// handover is a scope that the source is about to give to another consumer. The plugin lets it
+// go once each of its items has a verdict.
+type handover struct {
+	conn *conn
+	// last is the ID of the last item that may still start.
+	last uint64
+	// overdue means that the time is almost up, so handlers are cancelled and nothing is stored.
+	overdue  bool
+	deadline time.Time // zero if only shutdown has begun it
+	items    int       // that are not recycled
+	alarm    clock.Alarm
+}
+
+// Leaving reports whether the item's scope is being handed over.
+func (i *Item) Leaving() bool { return i.handover != nil }
+
+// Overdue reports whether a handover can wait no longer for the item.
+func (i *Item) Overdue() bool { return i.handover != nil && i.handover.overdue }
+
+// LeftToNextOwner reports whether a handover forbids starting the item.
+func (i *Item) LeftToNextOwner() bool { return i.handover != nil && i.ID > i.handover.last }
+
+// LeaveToNextOwner makes LeftToNextOwner true for a leaving item, and for the later ones of its
+// scope, which must not overtake it. It does nothing to other items.
+func (i *Item) LeaveToNextOwner() {
+	if h := i.handover; h != nil {
+		h.last = min(h.last, i.ID-1)
+	}
+}
+
+func (c *conn) onHandover(m *transportpb.Handover) {
+	timeout := time.Duration(m.GetTimeout())
+	// A plugin that hands over because of a pause keeps nobody waiting, so running handlers continue.
+	forPause := c.source.withheld && !slices.ContainsFunc(c.Profiles, func(c core.Capabilities) bool {
+		return c.Unsettled != core.UnsettledOnDisconnect
+	})
+	if limit := c.source.o.DrainLimit; limit > 0 && !forPause {
+		timeout = min(timeout, limit)
+	}
+	deadline := time.Now().Add(timeout)
+	for _, h := range c.beginHandovers(func(i *Item) bool { return slices.Contains(m.GetScopes(), i.scope) }) {
+		if h.deadline.IsZero() {
+			h.deadline = deadline
+			c.source.o.Clock.Set(&h.alarm, deadline.Add(-CancelLead(timeout)))
+		}
+	}
+	c.sink.Sweep(nil)
+	c.sink.Wake()
+}
+
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. The next
+// owner then need not repeat messages that finished behind an unstarted one.
+func (s *Source) HandOverAll() {
+	c := s.conn
+	if c == nil {
+		return
+	}
+	wait := maxShutdownCatchUp
+	if s.o.DrainLimit > 0 {
+		wait = min(wait, s.o.DrainLimit/2)
+	}
+	handovers := c.beginHandovers(func(i *Item) bool {
+		return i.Caps.Unsettled == core.UnsettledOnRebalance && i.Caps.Ack == core.AckCumulative
+	})
+	for _, h := range handovers {
+		if h.deadline.IsZero() {
+			s.o.Clock.Set(&h.alarm, time.Now().Add(wait))
+		}
+	}
+}
+
+// beginHandovers marks the matching items as leaving, and returns their handovers by scope.
+func (c *conn) beginHandovers(match func(*Item) bool) map[string]*handover {
+	handovers := make(map[string]*handover)
+	for i := c.window.first; i != nil; i = i.next {
+		if i.Void() != core.VoidLive || !i.Returns() || !match(i) {
+			continue
+		}
+		if i.Leaving() {
+			handovers[i.scope] = i.handover
+			continue
+		}
+		h := handovers[i.scope]
+		if h == nil {
+			h = &handover{conn: c, last: c.started.highest(i.scope)}
+			h.alarm.Fire = h.onAlarm
+			handovers[i.scope] = h
+		}
+		i.handover = h
+		h.items++
+	}
+	return handovers
+}
+
+// onAlarm first cancels the work that is left, and at the deadline gives it back.
+func (h *handover) onAlarm() {
+	c := h.conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case h.items == 0:
+		return
+	case h.deadline.IsZero(): // shutdown cancels the handlers by itself
+		h.last = 0
+	case !h.overdue:
+		h.overdue, h.last = true, 0
+		c.source.o.Clock.Set(&h.alarm, h.deadline)
+	default:
+		for i := c.window.first; i != nil; i = i.next {
+			if i.handover == h {
+				i.GiveBack()
+			}
+		}
+	}
+	c.sink.Sweep(nil)
+}
+
+// endHandover releases a leaving item that got no verdict, because the plugin waits for one.
+func (i *Item) endHandover() {
+	h := i.handover
+	if !i.settled {
+		i.GiveBack()
+	}
+	i.handover = nil
+	h.items--
+	if h.items == 0 {
+		i.conn.source.o.Clock.Unset(&h.alarm)
+	}
+}
+
+// startedIDs has the ID of the newest started item of each scope with cumulative acks. A
+// handover finishes the items before it, or the next owner would repeat finished work.
+type startedIDs struct {
+	scope  string // of the item that was started last; its entry in others may be out of date
+	id     uint64
+	others map[string]uint64
+}
+
+func (s *startedIDs) highest(scope string) uint64 {
+	if scope == s.scope {
+		return s.id
+	}
+	return s.others[scope]
+}
+
+func (s *startedIDs) add(i *Item) {
+	if i.scope != s.scope {
+		if s.others == nil {
+			s.others = make(map[string]uint64)
+		}
+		s.others[s.scope] = s.id
+		s.scope, s.id = i.scope, s.others[i.scope]
+		if w := &i.conn.window; uint64(len(s.others)) > 2*w.limit.Messages {
+			s.keepScopesOf(w)
+		}
+	}
+	s.id = max(s.id, i.ID)
+}
+
+// keepScopesOf forgets the scopes that have no item.
+func (s *startedIDs) keepScopesOf(w *window) {
+	inUse := make(map[string]bool)
+	for i := w.first; i != nil; i = i.next {
+		inUse[i.scope] = true
+	}
+	maps.DeleteFunc(s.others, func(scope string, _ uint64) bool { return !inUse[scope] })
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+const (
+	// minLease is the shortest MaxHold that is worth extending.
+	minLease = 10 * time.Millisecond
+	// maxExtensions bounds the unanswered extensions of one delivery.
+	maxExtensions = 3
+	// earlyShare lets leases that are due within a sixteenth of their length join a batch.
+	earlyShare = 16
+	// retryShare repeats a failed extension after an eighth of the time that is then left.
+	retryShare = 16
+)
+
+// leases is the one timer that extends the leases of all of a source's items, each
+// when half of it has passed.
+type leases struct {
+	alarm       clock.Alarm
+	next        time.Time // zero if the alarm is not set
+	watchedOnly bool
+}
+
+// extends reports whether the host keeps extending the leases of such deliveries.
+func extends(c *core.Capabilities) bool { return c.Extend && c.MaxHold >= minLease }
+
+// AckTimeout returns how long such a delivery can stay unacked, or 0 if there is no limit that the
+// host does not extend.
+func AckTimeout(c *core.Capabilities) time.Duration {
+	if extends(c) {
+		return 0
+	}
+	return c.MaxHold
+}
+
+// extension stays below MaxHold, which is an exclusive limit.
+func extension(c *core.Capabilities) time.Duration { return c.MaxHold - c.MaxHold/10 }
+
+// ExpireUnwatched stops extending the leases of items without a Watcher, so that a
+// cancelled handler cannot keep its message.
+func (s *Source) ExpireUnwatched() { s.leases.watchedOnly = true }
+
+// extendBy makes extendLeases run no later than at.
+func (s *Source) extendBy(at time.Time) {
+	if s.leases.next.IsZero() || at.Before(s.leases.next) {
+		s.leases.next = at
+		s.o.Clock.Set(&s.leases.alarm, at)
+	}
+}
+
+func (s *Source) extendLeases() {
+	s.o.Lock.Lock()
+	defer s.o.Lock.Unlock()
+	s.leases.next = time.Time{}
+	c, now := s.conn, time.Now()
+	if c == nil || c.state != connOpen {
+		return
+	}
+	if first := c.window.first; first != nil && first.Overstays() {
+		c.sink.ReturnUnstarted()
+	}
+	for i := c.window.first; i != nil; i = i.next {
+		if i.extendAt == 0 || !i.credited || s.leases.watchedOnly && i.Watcher == nil {
+			continue
+		}
+		if by, age := extension(i.Caps), now.Sub(i.Received); i.extendAt-age <= by/earlyShare {
+			i.extendAt = age + by/2
+			if i.extensions < maxExtensions && i.Void() == core.VoidLive {
+				i.extensions++
+				c.answers.awaited[i.ID] = i
+				i.Settle(frame.VerdictRun{Kind: core.VerdictExtend, Hold: by, WantResult: true})
+			}
+		}
+		s.extendBy(i.Received.Add(i.extendAt))
+	}
+}
+
+// extendAgain repeats a failed extension soon. The next regular one would come as the lease ends.
+func (i *Item) extendAgain() {
+	i.extendAt = min(i.extendAt, time.Since(i.Received)+extension(i.Caps)/retryShare)
+	i.conn.source.extendBy(i.Received.Add(i.extendAt))
+}
+
+// Overstays reports whether the item has been here for about one lease, and its source refunds
+// deliveries. That is true from its second extension on.
+func (i *Item) Overstays() bool {
+	return i.Caps.Refunds && time.Since(i.Received) > extension(i.Caps)*3/4
+}
+
+// Refundable reports whether Refund may be called, provided that no handler has started the item.
+func (i *Item) Refundable() bool {
+	return i.Caps.Refunds && i.Origin == FromPlugin && i.Past == nil && i.Void() == core.VoidLive
+}
+
+// Refund returns the message to the source, which does not count this delivery.
+func (i *Item) Refund() { i.Settle(frame.VerdictRun{Kind: core.VerdictRequeue, Refund: true}) }

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// maxRuns is how many runs of verdicts go in one request.
+const maxRuns = 1024
+
+// requests is what the writer has yet to send.
+type requests struct {
+	credit   bool
+	runs     []frame.VerdictRun
+	verdicts uint64 // in runs, without lease extensions
+	seek     *transportpb.Seek
+	stop     bool
+	confirm  bool
+}
+
+func (q *requests) empty() bool {
+	return !q.credit && len(q.runs) == 0 && q.seek == nil && !q.stop && !q.confirm
+}
+
+// add queues a verdict. Equal verdicts for consecutive deliveries form one run.
+func (q *requests) add(r frame.VerdictRun) {
+	if r.Kind != core.VerdictExtend {
+		q.verdicts += r.Count
+	}
+	if n := len(q.runs); n > 0 {
+		last := &q.runs[n-1]
+		if last.First+last.Count == r.First && last.First != 0 && last.Kind == r.Kind && last.Delay == r.Delay &&
+			last.Hold == r.Hold && last.WantResult == r.WantResult && last.Reason == r.Reason && last.Refund == r.Refund {
+			last.Count += r.Count
+			return
+		}
+	}
+	q.runs = append(q.runs, r)
+}
+
+func (q *requests) hasAck() bool {
+	return slices.ContainsFunc(q.runs, func(r frame.VerdictRun) bool { return r.Kind == core.VerdictAck })
+}
+
+func (q *requests) hasVerdict(id uint64) bool {
+	return slices.ContainsFunc(q.runs, func(r frame.VerdictRun) bool {
+		return r.Kind != core.VerdictExtend && id-r.First < r.Count
+	})
+}
+
+func (q *requests) send(to link.SubscribeStream, credit frame.Credit) error {
+	if q.confirm {
+		if err := to.Send(&frame.SubscribeRequest{ConfirmOwnership: true}); err != nil {
+			return err
+		}
+	}
+	if q.credit {
+		if err := to.Send(&frame.SubscribeRequest{Credit: new(credit)}); err != nil {
+			return err
+		}
+	}
+	for runs := range slices.Chunk(q.runs, maxRuns) {
+		if err := to.Send(&frame.SubscribeRequest{Settle: runs}); err != nil {
+			return err
+		}
+	}
+	if q.seek != nil {
+		if err := to.Send(&frame.SubscribeRequest{Seek: q.seek}); err != nil {
+			return err
+		}
+	}
+	if q.stop {
+		return to.Send(&frame.SubscribeRequest{Stop: true})
+	}
+	return nil
+}
+
+func (c *conn) queueVerdict(r frame.VerdictRun) {
+	routine := !r.WantResult && (r.Kind == core.VerdictAck || r.Kind == core.VerdictRelease)
+	if routine && c.out.verdicts < frame.MaxItems && c.backlogged(r.First) {
+		c.linger.Signal(c.wake)
+	} else {
+		monitor.Signal(c.wake)
+	}
+	c.out.add(r)
+}
+
+// barrier calls passed, with the lock held, once everything that the plugin has sent so far was
+// read. The plugin answers a verdict for delivery 0 behind all of that.
+func (c *conn) barrier(passed func()) {
+	c.answers.barriers = append(c.answers.barriers, passed)
+	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
+}
+
+// write sends requests when woken. Batches form while it lingers or a send blocks.
+func (c *conn) write() {
+	var q requests
+	for {
+		c.mu.Lock()
+		c.sendRequeueBarrier()
+		c.probe()
+		q, c.out = c.out, requests{runs: q.runs[:0]}
+		q.stop = q.stop && !c.ended()
+		state, credit := c.state, c.window.credit()
+		if c.source.withheld {
+			credit = frame.Credit{}
+		}
+		c.mu.Unlock()
+		switch {
+		case state == connDetached:
+			return
+		case !q.empty():
+			if q.send(c.Stream, credit) != nil {
+				c.Cancel() // the reader reports the cause
+				return
+			}
+		case state == connClosing:
+			if c.Stream.CloseSend() != nil {
+				c.Cancel()
+			}
+			return
+		default:
+			<-c.wake
+		}
+	}
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package copies
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+)
+
+const (
+	// leaseMargin is how much longer than the publish timeout a claim lasts.
+	leaseMargin = time.Minute
+
+	// The delays before a parked record is tried again.
+	firstParkDelay = 5 * time.Second
+	maxParkDelay   = 5 * time.Minute
+	parkJitter     = 0.25
+)
+
+// BatchOptions configure a BatchStore.
+type BatchOptions struct {
+	Journal        journaltype.BatchJournal
+	Logger         *slog.Logger
+	PublishTimeout time.Duration
+	// Configured reports whether an endpoint exists. Records for others are left alone.
+	Configured func(endpoint string) bool
+	// NewKey, if set, supplies the key of each new record that has none.
+	NewKey func() string
+}
+
+// BatchStore is a Store whose records wait on disk. One goroutine commits the writes that
+// queued up during its previous commit, and claims due records for the scheduler.
+//
+// Failed writes are tried again until shutdown, while their deliveries stay unsettled.
+// The credit windows therefore bound the queue.
+type BatchStore struct {
+	o       BatchOptions
+	health  *batch.Health
+	orphans *lograte.Orphans
+
+	mu     monitor.Monitor
+	writer *batch.Writer[write]
+	claims claims
+	status Status
+}
+
+// NewBatchStore returns a store. Load starts its goroutine.
+func NewBatchStore(o BatchOptions) *BatchStore {
+	o.PublishTimeout = cmp.Or(o.PublishTimeout, publish.DefaultTimeout)
+	b := &BatchStore{o: o, health: newHealth(o.Logger), claims: newClaims()}
+	b.orphans = lograte.NewOrphans(o.Logger, "journal holds retries or scheduled messages for an endpoint that is not configured; they are kept",
+		"if it was renamed, run longshore retries move; otherwise add it again, or run longshore retries cancel and longshore scheduled cancel")
+	b.writer = batch.NewWriter(batch.Options[write]{
+		Lock: &b.mu, Health: b.health,
+		Apply: b.apply, Refuse: write.refuse, IsRemoval: write.isRemoval, Skip: b.skip,
+	})
+	return b
+}
+
+// Offloads implements Store.
+func (*BatchStore) Offloads() bool { return true }
+
+// Load implements Store.
+func (b *BatchStore) Load(ctx context.Context, to Loader) error {
+	if _, err := b.o.Journal.Stats(ctx); err != nil {
+		return fmt.Errorf("read stored retries: %w", err)
+	}
+	_, err := b.claimDue(ctx, to)
+	b.health.Set(err)
+	b.writer.Start(func(ctx context.Context) (time.Duration, error) {
+		writeErr := b.writer.Commit(ctx)
+		wait, claimErr := b.claimDue(ctx, to)
+		return wait, cmp.Or(writeErr, claimErr)
+	})
+	return nil
+}
+
+// Wake makes the store look for due records now.
+func (b *BatchStore) Wake() { b.writer.Wake() }
+
+// Save implements Store.
+func (b *BatchStore) Save(r *Record, done func(string, error)) {
+	w := write{op: opAdd, record: r, due: r.Due, done: done}
+	if r.Letter != nil {
+		w.op = opAddLetter
+	}
+	b.enqueue(w)
+}
+
+// Park implements Store. The record is tried again after a growing delay.
+func (b *BatchStore) Park(r *Record, reason string, done func(error)) {
+	due := time.Now().Add(backoff.Jitter(backoff.Delay(firstParkDelay, maxParkDelay, r.Failures), parkJitter))
+	w := write{opReschedule, r, due, r.Failures + 1, reason, func(_ string, err error) { done(err) }}
+	if r.ID == "" {
+		w.op = opAdd
+	}
+	b.enqueue(w)
+}
+
+// Remove implements Store.
+func (b *BatchStore) Remove(r *Record, done func(error)) {
+	b.enqueue(write{op: opRemove, record: r, done: func(_ string, err error) { done(err) }})
+}
+
+// Release implements Store.
+func (b *BatchStore) Release(r *Record) {
+	b.enqueue(write{opReschedule, r, r.Due, r.Failures, r.Reason, func(string, error) {}})
+}
+
+// Rewound implements Store.
+func (b *BatchStore) Rewound() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.claims.forgetKeys()
+}
+
+// Status implements Store.
+func (b *BatchStore) Status() Status {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s := b.status
+	s.Err, s.Writes = b.health.Err(), b.writer.Pending()
+	return s
+}
+
+// Stop implements Store.
+func (b *BatchStore) Stop() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.writer.Stop()
+}
+
+// Drain implements Store. It also ends the leases of unpublished records.
+func (b *BatchStore) Drain(ctx context.Context) {
+	var claimed []*Record
+	idle := func() bool {
+		claimed = slices.Collect(maps.Values(b.claims.records))
+		return b.writer.Pending() == 0
+	}
+	if b.mu.Wait(ctx, idle) != nil {
+		return
+	}
+	for _, r := range claimed {
+		b.Release(r)
+	}
+	_ = b.mu.Wait(ctx, idle) // otherwise the leases expire
+}
+
+// Close implements Store.
+func (b *BatchStore) Close(ctx context.Context) { b.writer.Close(ctx) }
+
+// claimDue passes due records to the scheduler and returns when to look again. Each
+// endpoint has its own window, so one that is down does not hold up the others.
+func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duration, err error) {
+	stats, err := b.o.Journal.Stats(ctx)
+	if err != nil {
+		return 0, err
+	}
+	var status Status
+	orphans := make(lograte.OrphanCounts)
+	defer b.orphans.Update(orphans)
+	wait = batch.PollInterval
+	for _, s := range stats {
+		if !b.o.Configured(s.Endpoint) {
+			total := s.Waiting + s.Scheduled + s.Parked
+			status.Orphaned += total
+			orphans[core.Destination{Endpoint: s.Endpoint}] = total
+			continue
+		}
+		status.Endpoints = append(status.Endpoints, s)
+		status.Waiting += s.Waiting
+		status.Scheduled += s.Scheduled
+		status.Parked += s.Parked
+		status.NextDue = clock.Earliest(status.NextDue, s.NextDue)
+		if until := time.Until(s.NextDue); until > 0 {
+			wait = min(wait, until)
+		} else if n, claimErr := b.claim(ctx, s.Endpoint, to); claimErr != nil {
+			err = claimErr
+		} else if n > 0 {
+			wait = 0
+		}
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.status = status
+	return wait, err
+}
+
+func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
+	b.mu.Lock()
+	room, running := b.claims.room(endpoint), !b.writer.Stopped()
+	b.mu.Unlock()
+	if !running {
+		return 0, nil
+	}
+	if room.messages <= 0 || room.bytes <= 0 {
+		to.Crowded(endpoint)
+		return 0, nil
+	}
+	entries, err := b.o.Journal.Claim(ctx, journaltype.JournalClaim{
+		Endpoint: endpoint, Now: time.Now(), Lease: b.o.PublishTimeout + leaseMargin, Messages: room.messages, Bytes: room.bytes,
+	})
+	if err != nil {
+		return 0, err
+	}
+	records := make([]*Record, len(entries))
+	for i := range entries {
+		records[i] = recordOf(&entries[i])
+	}
+	b.mu.Lock()
+	// A record that outlived its lease here has just had it renewed.
+	records = slices.DeleteFunc(records, func(r *Record) bool { return !b.claims.add(r) })
+	b.mu.Unlock()
+	for _, r := range records {
+		to.Restore(r)
+	}
+	return len(entries), nil
+}

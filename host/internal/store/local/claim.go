@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+const (
+	// readAhead is how much work, in handler time, is claimed before the workers need it. It
+	// keeps them busy during a commit.
+	readAhead = 100 * time.Millisecond
+	// maxClaimed and maxBytes limit the claimed entries of one subscription. After a crash, that
+	// many messages may run again.
+	maxClaimed = 2048
+	maxBytes   = 16 << 20
+	// busyPace is the number of entries per readAhead from which a subscription counts as busy.
+	// Its claims then wait for batch.Linger, so that each one returns more entries.
+	busyPace = 16
+	// leftDelay is the delay before an entry runs again after its handler has left it unsettled.
+	leftDelay = 5 * time.Second
+)
+
+// Target is the subscription that a queue feeds.
+type Target struct {
+	*stream.Injector
+	// Capacity is how many messages the workers handle at a time.
+	Capacity int
+	// Queued returns how many injected entries wait for a worker, and whether the workers may
+	// start any. They may not during a pause, for example.
+	Queued func() (n int, running bool)
+	// Answered is called when a Lookup is done, with the time that its first key has waited.
+	Answered func(waited time.Duration)
+}
+
+// pace estimates how many entries the handlers finish in readAhead.
+type pace struct {
+	since             time.Time
+	current, previous int
+}
+
+func (p *pace) get(now time.Time) int {
+	if elapsed := now.Sub(p.since); elapsed >= readAhead {
+		*p = pace{since: now, previous: int(float64(p.current) * float64(readAhead) / float64(elapsed))}
+	}
+	return min(max(p.current, p.previous), maxClaimed/2)
+}
+
+// feed claims and injects as many due entries as the subscription has room for. It returns how
+// long to wait before the next call.
+func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
+	q.busy = false
+	now := time.Now()
+	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 && !q.claimFailed {
+		return wait, nil
+	}
+	queued, running := q.Target.Queued()
+	c := localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
+	q.f.mu.Lock()
+	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
+	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
+	c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
+	q.starved = true // assume so during the claim, so that an entry that finishes meanwhile wakes the feeder
+	q.f.mu.Unlock()
+	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
+		return readAhead, nil
+	}
+	lease := q.f.lease()
+	entries, err := q.f.store.ClaimLocal(ctx, c)
+	q.claimFailed = err != nil
+	if err != nil {
+		return 0, err
+	}
+	q.busy = len(entries) >= busyPace
+	full := len(entries) >= c.Messages
+	q.inject(entries, lease, full)
+	switch {
+	case len(entries) == 0:
+		return batch.Linger, nil // the journal's clock may be behind ours
+	case !full && ahead >= busyPace:
+		q.nextClaim = now.Add(batch.Linger)
+		return batch.Linger, nil
+	default:
+		return 0, nil
+	}
+}
+
+func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) {
+	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
+	lines := make(map[string]*stream.Line)
+	var leasedUntil func() time.Time
+	if q.f.shared != nil {
+		leasedUntil = func() time.Time { return q.f.leasedUntil(lease) }
+	}
+	q.f.mu.Lock()
+	q.starved = starved
+	for i := range entries {
+		e, l := &entries[i], &locals[i]
+		q.claimed[e.ID] = struct{}{}
+		q.bytes += int64(e.Message.Size())
+		l.LeasedUntil, l.Recovered = leasedUntil, e.Recovered
+		l.Delivery, l.Past = restore(e)
+		l.Done = func() { q.settle(e, l) }
+		if e.OrderKey != "" && q.keepOrder {
+			l.Follower = lines[e.OrderKey] != nil
+			if !l.Follower {
+				lines[e.OrderKey] = &stream.Line{Key: e.OrderKey}
+			}
+			l.Line = lines[e.OrderKey]
+		}
+		injected[i] = l
+	}
+	q.f.mu.Unlock()
+	q.Target.Inject(injected...)
+}
+
+// settle queues the write that records the result of an attempt. The caller holds the
+// subscription's lock.
+func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	if _, ok := q.claimed[e.ID]; !ok { // Close has released it
+		return
+	}
+	delete(q.claimed, e.ID)
+	q.bytes -= int64(e.Message.Size())
+	w, now := q.result(e, l), time.Now()
+	switch {
+	case l.Line == nil:
+	// After any other result, the rest of the line waits for its commit. A crash would otherwise
+	// run this entry again, after later ones that do not run again.
+	case w.op == opRemove && l.Verdict.Kind == core.VerdictAck:
+		q.followers = min(q.followers+1, maxClaimed)
+	default:
+		l.Line.Stopped, q.followers = true, max(q.followers-1, 0)
+	}
+	if w.op != opRelease {
+		q.pace.get(now)
+		q.pace.current++
+	}
+	q.f.enqueue(w)
+	hungry := q.starved && len(q.claimed) <= q.Target.Capacity+q.pace.get(now)/2
+	unblocks := w.frees != "" && q.stats.Held > 0 && len(q.claimed) == 0
+	if hungry || unblocks || w.op == opReschedule && w.entry.Due.Sub(now) < batch.Linger {
+		q.f.writer.Wake()
+	}
+}
+
+// result returns the write that applies a verdict to its entry.
+func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
+	w := write{queue: q, entry: localretry.Entry{ID: e.ID}}
+	switch kind := l.Verdict.Kind; {
+	case kind == core.VerdictRequeue:
+		w.op, w.entry = opReschedule, *e
+		w.entry.Due = time.Now().Add(l.Verdict.Delay)
+		setPast(&w.entry, &l.Delivery, l.Past)
+	case kind == core.VerdictRelease && !q.f.writer.Stopped():
+		w.op, w.entry = opReschedule, *e
+		w.entry.Due = time.Now().Add(leftDelay)
+	case kind != core.VerdictAck && kind != core.VerdictReject:
+		w.op = opRelease
+	case l.Letter == nil:
+		w.op, w.entry.Key, w.frees = opRemove, e.Key, e.OrderKey
+	default:
+		w.op, w.letter = opDeadLetter, &localretry.DeadLetter{Letter: *l.Letter, Replaces: e.ID}
+		if e.Key == "" || strings.HasPrefix(e.Key, shared.GeneratedKey) { // the transport does not identify redeliveries
+			w.letter.Key = ""
+		}
+		if q.letterReservesKey {
+			w.letter.HoldKey = e.OrderKey
+		} else {
+			w.frees = e.OrderKey
+		}
+	}
+	return w
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"log/slog"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// The removal of a later entry could be committed ahead of a failed dead letter. After a crash,
+// the entry that the letter should have replaced would then be its key's last.
+func TestLineContinuesOnlyAfterASuccess(t *testing.T) {
+	for name, tt := range map[string]struct {
+		verdict core.VerdictKind
+		letter  *dlq.Letter
+		stops   bool
+	}{
+		"success":     {core.VerdictAck, nil, false},
+		"dead letter": {core.VerdictAck, new(dlq.Letter), true},
+		"drop":        {core.VerdictReject, nil, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := NewFeeder(nil, nil, slog.New(slog.DiscardHandler)).Queue(core.Destination{Endpoint: "bus", Name: "orders"}, true, false)
+			l := &stream.Local{Line: &stream.Line{Key: "a"}, Letter: tt.letter}
+			l.Verdict.Kind = tt.verdict
+			q.claimed["1"] = struct{}{}
+			q.settle(&localretry.Entry{ID: "1", OrderKey: "a"}, l)
+			if l.Line.Stopped != tt.stops {
+				t.Errorf("got Stopped %t, want %t", l.Line.Stopped, tt.stops)
+			}
+		})
+	}
+}

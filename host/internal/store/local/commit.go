@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"context"
+	"errors"
+
+	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// write is a queued change to the journal. The number of writes is bounded: maxClaimed limits the
+// results of claimed entries, and each subscription limits its new entries.
+type write struct {
+	op     op
+	queue  *Queue
+	entry  localretry.Entry
+	letter *localretry.DeadLetter
+	// blocks is the ordering key that this write blocks as soon as it is queued. frees is the key
+	// that it frees once it is committed. A key therefore never looks free while the journal
+	// still has one of its entries.
+	blocks, frees string
+	done          func(error) // nil unless a delivery waits for the result
+	canWait       bool        // the write may wait for batch.Linger, to share a commit
+	check         *OwnerCheck // nil unless the write depends on owning its message
+	repeated      bool        // a commit of this write has failed, but may have taken effect
+	finished      bool        // the entry that this write adds has already run to its end
+}
+
+type op uint8
+
+const (
+	opAdd op = iota
+	opReschedule
+	opRelease
+	opRemove
+	opDeadLetter
+)
+
+func (w write) isRemoval() bool { return w.op == opRemove }
+
+// finish reports the write's result to the delivery that waits for it, if there is one.
+func (w write) finish(err error) {
+	if w.done != nil {
+		w.done(err)
+	}
+}
+
+// enqueue queues a write. The caller holds the lock.
+func (f *Feeder) enqueue(w write) {
+	f.writer.Add(w)
+	if w.done != nil && !w.canWait {
+		f.writer.Wake()
+	} else {
+		f.writer.WakeSoon()
+	}
+}
+
+// apply stores writes in one transaction, and finishes them if that succeeds.
+func (f *Feeder) apply(ctx context.Context, writes []write) error {
+	markFinished(writes)
+	var b localretry.Batch
+	for i := range writes {
+		switch w := &writes[i]; w.op {
+		case opAdd:
+			if !w.finished {
+				b.Add = append(b.Add, w.entry)
+			}
+		case opReschedule:
+			b.Reschedule = append(b.Reschedule, w.entry)
+		case opRelease:
+			b.Release = append(b.Release, w.entry.ID)
+		case opRemove:
+			b.Remove = append(b.Remove, w.entry.ID)
+		case opDeadLetter:
+			b.DeadLetters = append(b.DeadLetters, *w.letter)
+		}
+	}
+	ctx, cancel := f.commitContext(ctx, writes)
+	defer cancel()
+	if err := f.store.WriteLocal(ctx, b); err != nil {
+		if errors.Is(context.Cause(ctx), batch.ErrWithdrawn) {
+			return batch.ErrRepeat
+		}
+		for i := range writes {
+			w := &writes[i]
+			w.repeated = true
+			if w.blocks != "" && f.shared == nil {
+				w.queue.undercounted = true
+			}
+		}
+		return err
+	}
+	f.mu.Lock()
+	f.staleStats = true
+	for i := range writes {
+		if w := &writes[i]; w.frees != "" && !w.queue.undercounted {
+			w.queue.keys.add(w.frees, -1)
+		} else if w.op == opAdd {
+			w.queue.stats.Waiting++ // count it now, or the host would look idle until the stats are read
+		}
+	}
+	f.mu.Unlock()
+	for i := range writes {
+		writes[i].finish(nil)
+	}
+	return nil
+}
+
+// markFinished finds the repeated writes that would add an entry again after its removal. That
+// happens if a commit's reply is lost, and the entry runs before the write is repeated. An entry
+// that became a dead letter is not finished, because a failover may have lost both.
+//
+// Entries with an ordering key are left to the journal. Dropping one here would let the repeat of
+// an earlier one become its key's last.
+func markFinished(writes []write) {
+	type identity struct {
+		queue *Queue
+		key   string
+	}
+	repeats := make(map[identity]*write)
+	for i := range writes {
+		w := &writes[i]
+		id := identity{w.queue, w.entry.Key}
+		if w.op == opAdd && w.repeated && id.key != "" && w.entry.OrderKey == "" {
+			repeats[id] = w
+		} else if w.op == opRemove && repeats[id] != nil {
+			repeats[id].finished = true
+		}
+	}
+}

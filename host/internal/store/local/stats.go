@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// maxStatsAge is how long busy rounds may reuse the stats of a shared journal.
+const maxStatsAge = 250 * time.Millisecond
+
+// roundStats returns the stats from which a round learns which queues have due entries.
+func (f *Feeder) roundStats(ctx context.Context) ([]localretry.Stats, error) {
+	if f.canReuseStats() {
+		return f.stats, nil
+	}
+	stats, err := f.readStats(ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.staleStats = false
+	f.mu.Notify()
+	return stats, err
+}
+
+// canReuseStats reports whether all queues with entries are busy. They will claim again whatever
+// the stats say, so reading those would only cost a round trip.
+func (f *Feeder) canReuseStats() (reuse bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.shared == nil || f.writer.Stopped() || time.Since(f.statsReadAt) >= maxStatsAge {
+		return false
+	}
+	for _, q := range f.queues {
+		if q.busy {
+			reuse = true
+		} else if q.stats.Waiting > 0 {
+			return false
+		}
+	}
+	return reuse
+}
+
+func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
+	stats, err := f.store.LocalStats(ctx)
+	if err != nil {
+		return nil, err
+	}
+	f.stats, f.statsReadAt = stats, time.Now()
+	orphans := make(lograte.OrphanCounts)
+	defer f.orphans.Update(orphans) // after the lock is released
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.orphaned = 0
+	for _, q := range f.queues {
+		q.stats, q.busy = localretry.Stats{}, false
+	}
+	for _, s := range stats {
+		if q := f.queueOf(&s); q != nil {
+			q.stats = s
+		} else {
+			f.orphaned += s.Waiting
+			orphans[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}] = s.Waiting
+		}
+	}
+	return stats, nil
+}
+
+func (f *Feeder) queueOf(s *localretry.Stats) *Queue {
+	return f.queues[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}]
+}

@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// parkDelay is when a parked message is tried again.
+const parkDelay = 5 * time.Second
+
+// lane publishes the messages of one read from a lane, until an outage stops it. Only a message
+// that is itself at fault is parked.
+type lane struct {
+	p      *pump
+	term   *term
+	id     int64
+	width  int             // how many messages may be in flight
+	silent map[string]bool // see pump.silent
+
+	mu      sync.Mutex
+	done    []stored.Outgoing
+	blocked *stored.Outgoing // see result
+	outage  publish.Outcome
+}
+
+func (l *lane) publish(messages []stored.Outgoing) result {
+	l.done = make([]stored.Outgoing, 0, len(messages))
+	pending := make([]*stored.Outgoing, len(messages))
+	dedups := l.p.Caps.Dedups
+	for i := range messages {
+		m := &messages[i]
+		// If the broker may store a message twice, it must not discard the repeats of later ones.
+		dedups = dedups && m.Token != ""
+		if !dedups {
+			m.Token = ""
+		}
+		if l.p.Caps.Headers == core.HeadersNone {
+			m.Copy.Message.Headers = m.Copy.Message.Headers.Without(core.IDHeader)
+		}
+		pending[i] = m
+	}
+	switch {
+	case shared.IsKeyLane(l.id): // a destination has only one chain at a time, so keys cannot use them
+		l.publishSerially(pending)
+	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
+		l.publishChains(pending)
+	case l.p.r.ByKey && l.width > 1:
+		l.publishByKey(pending)
+	default:
+		l.publishSerially(pending)
+	}
+	return result{lane: l.id, tenure: l.term.tenure, done: l.done, blocked: l.blocked, outage: l.outage, backlog: isLargeRead(messages)}
+}
+
+// isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
+// than the ones known here.
+func isLargeRead(messages []stored.Outgoing) bool {
+	size := 0
+	for i := range messages {
+		size += messages[i].Copy.Message.Size()
+	}
+	return len(messages) >= shared.MaxLaneMessages || size >= shared.MaxLaneBytes/2
+}
+
+// isDelayed reports whether the journal must keep m until it is due. It still leaves the outbox only
+// in its turn, or it could overtake a message that waits for an outage to end.
+func isDelayed(m *stored.Outgoing) bool { return m.Due.After(time.Now()) }
+
+// stopsLane reports whether a message that was not published stays in the outbox, with the later
+// ones behind it. Window.Blame decides what is an outage.
+func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
+
+// publishSerially has one message in flight.
+func (l *lane) publishSerially(messages []*stored.Outgoing) {
+	for _, m := range messages {
+		if isDelayed(m) {
+			l.finish(m, m.Due)
+			continue
+		}
+		switch o := l.send(m)[0]; {
+		case o.Result == core.ResultDone:
+			l.finish(m, time.Time{})
+		case stopsLane(o):
+			l.stop(m, o)
+			return
+		default:
+			l.park(m, o.Fault)
+		}
+	}
+}
+
+// publishByKey has one message of each key in flight.
+func (l *lane) publishByKey(messages []*stored.Outgoing) {
+	byKey := make(map[string][]*stored.Outgoing, len(messages))
+	keys := make(chan string, len(messages))
+	for _, m := range messages {
+		key := stored.KeyOf(&m.Copy.Message)
+		if byKey[key] == nil {
+			keys <- key
+		}
+		byKey[key] = append(byKey[key], m)
+	}
+	close(keys)
+	var senders sync.WaitGroup
+	for range min(l.width, len(byKey)) {
+		senders.Go(func() {
+			for key := range keys {
+				l.publishSerially(byKey[key])
+			}
+		})
+	}
+	senders.Wait()
+}
+
+// publishChains has one chain in flight. A refusal within a chain may be another message's fault,
+// so the refused messages are then tried one at a time.
+func (l *lane) publishChains(messages []*stored.Outgoing) {
+	var refused []*stored.Outgoing
+	for len(messages) > 0 && len(refused) == 0 {
+		if m := messages[0]; isDelayed(m) {
+			l.finish(m, m.Due)
+			messages = messages[1:]
+			continue
+		}
+		chain := l.nextChain(messages)
+		messages = messages[len(chain):]
+		for i, o := range l.send(chain...) {
+			switch {
+			case o.Result == core.ResultDone:
+				l.finish(chain[i], time.Time{})
+			case stopsLane(o):
+				// The later messages are repeated with this one, so that it does not arrive last.
+				l.stop(chain[i], o)
+				return
+			default:
+				refused = append(refused, chain[i])
+			}
+		}
+	}
+	l.publishSerially(append(refused, messages...))
+}
+
+// nextChain returns the first messages that are due, have one destination and fit in the lane's width.
+func (l *lane) nextChain(messages []*stored.Outgoing) []*stored.Outgoing {
+	for i, m := range messages {
+		if i == l.width || isDelayed(m) || m.Copy.To.Name != messages[0].Copy.To.Name {
+			return messages[:i]
+		}
+	}
+	return messages
+}
+
+func (l *lane) park(m *stored.Outgoing, cause *core.Fault) {
+	m.Reason = errtext.Fault(cause)
+	l.finish(m, time.Now().Add(parkDelay))
+	to := core.Destination{Endpoint: l.p.Name, Name: m.Copy.To.Name}
+	l.p.r.parks.Warn("outbox message could not be published",
+		"message_id", m.Copy.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
+}
+
+// finish lets m leave the outbox. Unless due is zero, the journal publishes it at that time.
+func (l *lane) finish(m *stored.Outgoing, due time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	m.Due = due
+	l.done = append(l.done, *m)
+}
+
+// stop notes why m stays in the outbox.
+func (l *lane) stop(m *stored.Outgoing, o publish.Outcome) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if o.Outage && (l.blocked == nil || m.ID < l.blocked.ID) {
+		l.blocked, l.outage = m, o
+	}
+}

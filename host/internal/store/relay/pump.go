@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+const (
+	// pollInterval is the longest wait from a commit to its publish. Polling works through
+	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
+	// Only a backlog is read more often, because a read costs much more than a message does.
+	pollInterval = 40 * time.Millisecond
+	// A write that follows quietGap without another one is looked for after firstLook, and then at
+	// doubling intervals, because its commit is not reported. Busier writers share the usual polls.
+	quietGap  = 10 * time.Millisecond
+	firstLook = time.Millisecond
+	// idleInterval is how often a replica that is not the relay looks whether it has become it.
+	idleInterval  = 200 * time.Millisecond
+	errorInterval = time.Second
+	storeTimeout  = 30 * time.Second
+	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
+	stopTimeout = 5 * time.Second
+	// maxLanes is how many lanes of an endpoint are published side by side.
+	maxLanes = 64
+	// maxRetried is how many of those may be failing ones, which can take long to fail again.
+	maxRetried = maxLanes - maxLanes/4
+	// maxBusy also counts the lanes of keys whose receipt is overdue.
+	maxBusy = 8 * maxLanes
+	// pollPerRest is added to pollInterval for each resting lane, because a read must skip them all.
+	pollPerRest = 50 * time.Microsecond
+)
+
+// pump relays one endpoint. Each lane that it reads has a goroutine.
+type pump struct {
+	Endpoint
+	r       *Relay
+	role    *role
+	results chan result
+	err     atomic.Pointer[error]
+	chains  atomic.Uint64 // the latest chain's ID
+
+	lastWrite atomic.Int64  // in Unix nanoseconds
+	written   chan struct{} // signaled by a write after quietGap
+
+	// Used by run alone.
+	busy     map[int64]struct{} // lanes that are being published or recorded
+	finished []result           // of those, the ones to record
+	resting  rests
+	nextRead time.Time // zero if messages are probably waiting
+	awaited  time.Time // of a write that no read has found yet, or zero
+	term     *term     // of the current round
+
+	// The keys of one destination that does not answer could fill all lanes. Lanes whose receipt is
+	// overdue therefore take no room, and further keys rest while their destination is silent.
+	overdue map[int64]bool
+	silent  map[string]bool
+}
+
+type result struct {
+	lane    int64
+	tenure  tenure
+	done    []stored.Outgoing
+	blocked *stored.Outgoing // the oldest message that an outage has stopped, or nil
+	outage  publish.Outcome  // of that message
+	backlog bool             // the lane probably has more messages
+}
+
+func newPump(r *Relay, e Endpoint) *pump {
+	return &pump{
+		Endpoint: e, r: r, role: &role{Endpoint: e, r: r}, results: make(chan result, maxBusy), busy: make(map[int64]struct{}),
+		resting: rests{window: e.Window, lanes: make(map[int64]*rest)}, written: make(chan struct{}, 1),
+	}
+}
+
+// onWrite may be called from any goroutine.
+func (p *pump) onWrite() {
+	now := time.Now().UnixNano()
+	if time.Duration(now-p.lastWrite.Swap(now)) >= quietGap {
+		monitor.Signal(p.written)
+	}
+}
+
+// awaitWrite brings the next read forward.
+func (p *pump) awaitWrite() {
+	p.awaited = time.Now()
+	if soon := p.awaited.Add(firstLook + p.restCost()); soon.Before(p.nextRead) {
+		p.nextRead = soon
+	}
+}
+
+func (p *pump) restCost() time.Duration { return time.Duration(p.resting.len()) * pollPerRest }
+
+func (p *pump) run() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	defer p.resting.clear()
+	p.r.Store.WatchOutbox(p.Name, p.onWrite)
+	stop := p.r.running.Done()
+	for {
+		wait, err := p.round()
+		results, written := p.results, p.written
+		p.err.Store(nil)
+		if err != nil && p.r.running.Err() == nil {
+			p.err.Store(&err)
+			wait, results, written = errorInterval, nil, nil
+		}
+		if stop == nil && (len(p.busy) == 0 || err != nil) {
+			return
+		}
+		timer.Reset(wait)
+		select {
+		case r := <-results:
+			p.note(r)
+		case <-written:
+			p.awaitWrite()
+		case <-timer.C:
+		case <-stop:
+			stop = nil
+		case <-p.r.open.Done():
+			return
+		}
+		for len(p.results) > 0 {
+			p.note(<-p.results)
+		}
+	}
+}
+
+func (p *pump) note(r result) {
+	p.finished = append(p.finished, r)
+	if r.backlog && r.blocked == nil {
+		p.nextRead = time.Time{}
+	}
+	p.resting.note(r)
+}
+
+// round records the finished lanes, starts new ones, and returns when to look again.
+func (p *pump) round() (time.Duration, error) {
+	ctx, cancel := context.WithTimeout(p.r.open, storeTimeout)
+	defer cancel()
+	if err := p.record(ctx); err != nil {
+		return 0, err
+	}
+	p.term = p.role.lead()
+	if p.term == nil || !p.Ready() {
+		p.resting.clear() // the next relay reports them, or the endpoint reports its outage
+		return idleInterval, nil
+	}
+	if down, _ := p.Window.Outage(); down {
+		return idleInterval, nil
+	}
+	p.overdue, p.silent = p.term.overdueKeys()
+	if err := p.retryLanes(ctx); err != nil {
+		return 0, err
+	}
+	if p.room() == 0 {
+		return idleInterval, nil
+	}
+	var err error
+	if !time.Now().Before(p.nextRead) {
+		err = p.findLanes(ctx)
+	}
+	return min(time.Until(p.nextRead), pollInterval), err
+}
+
+// record deletes the messages that the finished lanes have published. It keeps those of an earlier
+// tenure: another relay may have repeated only the first of them, so the rest must follow again.
+func (p *pump) record(ctx context.Context) error {
+	var done []stored.Outgoing
+	for _, r := range p.finished {
+		if r.tenure == p.role.tenure() {
+			done = append(done, r.done...)
+		}
+	}
+	if len(done) > 0 {
+		if err := p.r.Store.SettleOutbox(ctx, done); err != nil {
+			return err
+		}
+	}
+	for _, r := range p.finished {
+		delete(p.busy, r.lane)
+	}
+	p.finished = nil
+	return nil
+}
+
+// room returns how many more lanes may start.
+func (p *pump) room() int { return max(min(maxLanes+len(p.overdue), maxBusy)-len(p.busy), 0) }
+
+// retryLanes starts the resting lanes whose turn has come.
+func (p *pump) retryLanes(ctx context.Context) error {
+	room := maxRetried
+	for lane := range p.busy {
+		if p.resting.has(lane) && !p.overdue[lane] {
+			room--
+		}
+	}
+	due := p.resting.takeDue(min(room, p.room()))
+	if len(due) == 0 {
+		return nil
+	}
+	lanes, err := p.r.Store.ReadOutboxLanes(ctx, p.Name, due)
+	if err != nil {
+		for _, lane := range due {
+			p.resting.putBack(lane)
+		}
+		return err
+	}
+	p.start(lanes)
+	for _, lane := range due {
+		if _, started := p.busy[lane]; !started { // an operator has removed its messages
+			p.resting.end(lane, true)
+		}
+	}
+	return nil
+}
+
+// findLanes starts lanes that are neither busy nor resting.
+func (p *pump) findLanes(ctx context.Context) error {
+	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, p.room())
+	p.start(lanes)
+	if len(lanes) > 0 {
+		p.awaited = time.Time{}
+	}
+	p.nextRead = time.Time{}
+	if !more {
+		p.nextRead = time.Now().Add(min(time.Since(p.awaited), pollInterval) + p.restCost())
+	}
+	return err
+}
+
+func (p *pump) start(lanes [][]stored.Outgoing) {
+	for _, messages := range lanes {
+		p.busy[messages[0].Lane] = struct{}{}
+	}
+	for _, messages := range lanes {
+		l := &lane{p: p, term: p.term, id: messages[0].Lane, width: p.widthOf(messages[0].Lane), silent: p.silent}
+		p.r.goroutines.Go(func() { p.results <- l.publish(messages) })
+	}
+}
+
+// widthOf returns how many messages a lane may have in flight. The lanes share a part of the
+// window, so that a backlog does not delay the service's other publishes. One message is enough
+// to find out whether a failing destination works again.
+func (p *pump) widthOf(lane int64) int {
+	if p.resting.has(lane) {
+		return 1
+	}
+	return max(p.Window.Reserved()/len(p.busy), 1)
+}

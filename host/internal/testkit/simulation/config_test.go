@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+)
+
+// The names on the broker.
+const (
+	endpointName = "broker"
+	inputQueue   = "orders"
+	deadQueue    = "dead"
+	outputQueue  = "shipped" // forwards and a handler's publishes
+	sideQueue    = "billed"  // a handler's publishes for sideKey
+	eventQueue   = "events"  // from an application's transactions
+	otherEvents  = "changes" // likewise; never broken
+	effectQueue  = "effects" // from inbox handlers
+
+	timerQueue    = "timers"    // scheduled outside a handler
+	reminderQueue = "reminders" // scheduled by a handler; never broken
+)
+
+// sideKey is the key whose handler publishes to another destination than the others.
+const sideKey = "a"
+
+const (
+	longestBackoff = 2 * time.Second
+	drainLimit     = 20 * time.Second
+	batchWait      = 20 * time.Millisecond
+)
+
+// config is what a user would choose. Its fields are printed after a failure.
+type config struct {
+	Source     string // a key of sources
+	Identities bool   // the source identifies redeliveries
+	Session    time.Duration
+	Handover   time.Duration
+	Journal    string // shared, alone or none
+	Replicas   int
+
+	Route       string // default, local, copies or func
+	Backoff     time.Duration
+	MaxAttempts int
+	MaxElapsed  time.Duration
+	DeadLetters string // none, queue, store or hold
+	Order       string // none, by-key or keep
+	Workers     int
+	Batch       int
+	Window      int
+
+	Output       string // none, forward, publish, template or reply
+	Inbox        bool
+	Outbox       bool
+	OutboxByKey  bool
+	AcrossNames  bool // the outbox keeps a key's order across eventQueue and otherEvents
+	Chains       bool // the transport keeps the order of a chain of publishes, as Kafka's does
+	PublishLimit time.Duration
+
+	rareRules
+	scheduling
+}
+
+type source struct {
+	core.Capabilities
+	group  bool // each partition has one reader at a time
+	single bool // it allows only one reader
+	drops  bool // it discards new messages when its queue is full
+	pulled bool // a pullSession reads it
+}
+
+var sources = map[string]source{
+	"kafka":          {Capabilities: hosttest.Kafka(), group: true},
+	"keyed-queue":    {Capabilities: keyedQueue(), group: true},
+	"queue":          {Capabilities: hosttest.Queue()},
+	"counting-queue": {Capabilities: hosttest.CountingQueue()},
+	"nats":           {Capabilities: shortLease(hosttest.NATS())},
+	"pulled":         {Capabilities: shortLease(hosttest.NATS()), single: true, pulled: true},
+	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
+	"quorum":         {Capabilities: tightLimits(hosttest.RabbitMQ())},
+	"lease":          {Capabilities: hosttest.Lease()},
+	"mqtt":           {Capabilities: hosttest.Session(), single: true, drops: true},
+	"log":            {Capabilities: hosttest.Log(), single: true},
+	"file":           {Capabilities: hosttest.Group(), single: true},
+	"session":        {Capabilities: hosttest.Session(), single: true},
+	"stream":         {Capabilities: hosttest.Stream(), single: true},
+}
+
+// keyedQueue is a queue with single acks whose partitions move like Kafka's.
+func keyedQueue() core.Capabilities {
+	c := hosttest.Queue()
+	c.Unsettled, c.Order = core.UnsettledOnRebalance, core.OrderPerScope
+	return c
+}
+
+// shortLease lets a freeze outlast the ack timeout.
+func shortLease(c core.Capabilities) core.Capabilities {
+	c.MaxHold = 8 * time.Second
+	return c
+}
+
+// tightLimits lets one outage outlast a fixed ack timeout, and use up the delivery limit.
+func tightLimits(c core.Capabilities) core.Capabilities {
+	c.MaxHold, c.MaxDelay, c.MaxDeliveries = 40*time.Second, 40*time.Second, 4
+	return c
+}
+
+// drawConfig favours the configurations that promise the most. The host may refuse the result.
+func drawConfig(d dice) config {
+	c := config{
+		Source:       pick(d.of("source"), "kafka", "kafka", "keyed-queue", pick(d.of("other"), otherSources...), pick(d.of("other"), otherSources...)),
+		Identities:   d.of("identities").chance(0.8),
+		Journal:      pick(d.of("journal"), "shared", "shared", "shared", "alone", "alone", "none"),
+		Replicas:     pick(d.of("replicas"), 1, 2, 2, 3),
+		Route:        pick(d.of("route"), "default", "default", "default", "local", "local", "copies", "func"),
+		Backoff:      pick(d.of("backoff"), 0, 100*time.Millisecond, time.Second, longestBackoff),
+		Order:        pick(d.of("order"), "keep", "keep", "keep", "keep", "by-key", "none"),
+		Workers:      pick(d.of("workers"), 1, 2, 4, 8),
+		Window:       pick(d.of("window"), 0, 0, 4, 16),
+		Output:       pick(d.of("output"), "none", "none", "forward", "publish", pick(d.of("rare output"), "forward", "publish", "template", "reply")),
+		DeadLetters:  "none",
+		PublishLimit: time.Minute,
+	}
+	if d.of("pulled").chance(pulledShare) {
+		c.Source, c.Identities = "pulled", true
+	}
+	if c.source().group {
+		c.Session = pick(d.of("session"), 3*time.Second, 6*time.Second, 12*time.Second)
+		c.Handover = c.Session * pick[time.Duration](d.of("handover"), 1, 2)
+	}
+	if c.source().single || c.Journal == "alone" {
+		c.Replicas = 1
+	}
+	if c.Order == "keep" {
+		c.Route = "default"
+	} else {
+		c.Batch = pick(d.of("batch"), 0, 0, 4)
+	}
+	if c.Output == "reply" {
+		c.Batch = 0
+	}
+	if d.of("limited").chance(0.55) {
+		limits := pick(d.of("limits"), "attempts", "attempts", "attempts", "time", "both")
+		if limits != "time" {
+			c.MaxAttempts = d.of("attempts").between(1, 3)
+		}
+		if limits != "attempts" {
+			c.MaxElapsed = pick(d.of("elapsed"), 50*time.Millisecond, time.Second, 3*time.Second)
+		}
+		c.DeadLetters = c.drawDeadLetters(d.of("dead letters"))
+	}
+	if c.Journal == "shared" {
+		c.Inbox = d.of("inbox").chance(0.3) || c.Batch > 0 && d.of("batch inbox").chance(0.4)
+		c.Outbox = d.of("outbox").chance(0.35)
+	}
+	if c.Outbox {
+		c.OutboxByKey = d.of("outbox order").chance(0.5)
+		c.AcrossNames = d.of("across names").chance(0.3)
+		c.PublishLimit = pick(d.of("publish limit"), 300*time.Millisecond, time.Second, time.Minute)
+	}
+	c.Chains = (c.Outbox || c.Inbox) && d.of("chains").chance(0.5)
+	c.rareRules = c.drawRareRules(d.of("rules"))
+	c.scheduling = c.drawScheduling(d.of("scheduling"))
+	return c
+}
+
+var otherSources = []string{"queue", "counting-queue", "nats", "rabbitmq", "quorum", "lease", "mqtt", "log", "file", "session", "stream"}
+
+func (c config) drawDeadLetters(d dice) string {
+	switch {
+	case c.Journal == "none":
+		return "queue"
+	case c.Order == "keep":
+		return pick(d, "queue", "store", "hold", "hold")
+	}
+	return pick(d, "queue", "store")
+}
+
+func (c config) source() source { return sources[c.Source] }
+
+// hasFixedAckTimeout reports whether the source takes a message back after a time that a run can reach.
+func (s source) hasFixedAckTimeout() bool {
+	return s.MaxHold > 0 && s.MaxHold < settleLimit && !s.Extend
+}
+
+func (c config) settings(session string) settings.Settings {
+	s := settings.Settings{Address: "in process", Session: session}.WithSource(inputQueue, settings.Source{
+		Profiles:        []settings.Profile{settings.ProfileOf(c.source().Capabilities)},
+		NoIdentity:      !c.Identities,
+		SessionTimeout:  core.Duration(c.Session),
+		HandoverTimeout: core.Duration(c.Handover),
+	})
+	if c.BrokerDelay > 0 {
+		delays := settings.Destination{MaxDelay: core.Duration(c.BrokerDelay)}
+		s = s.WithDestination(timerQueue, delays).WithDestination(reminderQueue, delays)
+	}
+	return s
+}
+
+func (c config) subscriptionOptions() []host.SubscriptionOption {
+	if c.Window == 0 {
+		return nil
+	}
+	return []host.SubscriptionOption{host.Window(c.Window, 0)}
+}

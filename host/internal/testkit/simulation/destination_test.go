@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+)
+
+var destinationFaults = []faultKind{missing, full, slow, leaderless}
+
+// destinations returns the queues that messages wait for. That leaves out the hosts' own, and the
+// destination of a reply or a template, whose failure costs an attempt.
+func (c config) destinations() (queues []string) {
+	add := func(applies bool, queue string) {
+		if applies {
+			queues = append(queues, queue)
+		}
+	}
+	add(c.Output == "forward" || c.Output == "publish", outputQueue)
+	add(c.Output == "publish", sideQueue)
+	add(c.DeadLetters == "queue", deadQueue)
+	add(c.Outbox, eventQueue)
+	add(c.Outbox && c.Inbox, effectQueue)
+	return queues
+}
+
+// repliesOrNamesOutput reports whether the output is a reply or has a template. Neither waits for a
+// receipt that is overdue.
+func (c config) repliesOrNamesOutput() bool { return c.Output == "reply" || c.Output == "template" }
+
+// cannotWait reports whether a broken destination costs attempts, because the source drops its
+// overflow and there is no journal to wait in.
+func (c config) cannotWait() bool { return c.source().drops && c.Journal == "none" }
+
+// outputOf returns the queue that a message's handler publishes or forwards to, or "".
+func (c config) outputOf(name string) string {
+	switch {
+	case c.Output == "none":
+		return ""
+	case c.Output == "publish" && keyOf(name) == sideKey:
+		return sideQueue
+	}
+	return outputQueue
+}
+
+// breakDestination causes a destination's fault, and returns the function that ends it.
+func (w *world) breakDestination(f fault) (repair func()) {
+	if f.kind == slow {
+		return w.delayReceipts(f.queue)
+	}
+	d := w.dice.of("destination").at(int(f.at))
+	answer := memory.PublishFault{
+		Status: memory.PublishRefused,
+		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // transports differ
+	}
+	answer.Only = func(m memory.Message) bool { return d.of(string(m.Payload)).at(int(w.now())).chance(f.share) }
+	switch {
+	case f.kind == missing:
+		answer.Fault.Code = core.FaultNotFound
+	case f.kind == full:
+		answer.Fault.Code = core.FaultExhausted
+	case d.of("refuses").chance(0.5):
+		answer.Fault.Code, answer.Fault.Transient = core.FaultUnavailable, true
+	default:
+		answer.Fault.Code, answer.Fault.Transient = core.FaultTimeout, true
+		answer.Status, answer.Applied = memory.PublishUnknown, d.of("stores").chance(0.3)
+	}
+	return w.broker.FailPublishes(f.queue, answer)
+}
+
+// delayReceipts makes a queue store messages without confirming them, until the last of its
+// overlapping faults is repaired.
+func (w *world) delayReceipts(queue string) (repair func()) {
+	w.slowMu.Lock()
+	defer w.slowMu.Unlock()
+	q := w.slowQueues[queue]
+	if q == nil || q.faults == 0 {
+		q = &slowQueue{release: w.broker.HoldReceipts(queue)}
+		w.slowQueues[queue] = q
+	}
+	q.faults++
+	return func() {
+		w.slowMu.Lock()
+		defer w.slowMu.Unlock()
+		q.faults--
+		if q.faults == 0 {
+			q.release()
+		}
+	}
+}
+
+type slowQueue struct {
+	faults  int
+	release func()
+}
+
+// checkDeliveryLimit checks that no wait has used up the source's delivery limit. A real broker
+// would have discarded the message. Other faults cause redeliveries that no host can prevent.
+func (w *world) checkDeliveryLimit(x *excuses) {
+	limit := w.source().MaxDeliveries
+	if limit == 0 || w.endless.Handler == hangs { // the messages that wait for its worker time out too
+		return
+	}
+	for _, m := range w.broker.All(inputQueue) {
+		name := nameIn(m.Payload)
+		if x.isDisrupted(w.timeInQueue(x, m.Message)) {
+			continue
+		}
+		w.tally.add(checkDeliveries, name)
+		if m.Deliveries > limit {
+			w.fail(name, fmt.Sprintf("%s was delivered %d times, and the source's limit is %d", name, m.Deliveries, limit))
+		}
+	}
+}
+
+// timeInQueue returns when a message could be redelivered. A message that the host discards for lack
+// of a handler has no events, so the broker's last verdict ends that period.
+func (w *world) timeInQueue(x *excuses, m memory.Message) span {
+	name := nameIn(m.Payload)
+	during := x.lives[name].whole()
+	if w.byName[name].hasHandler() || w.deadLettersUndecodable() {
+		return during
+	}
+	for _, v := range w.broker.Verdicts(inputQueue) {
+		if v.Message.ID == m.ID {
+			during.to = max(during.to, v.At.Sub(w.began))
+		}
+	}
+	return during
+}
+
+// republishes returns an event for each time that a message went back to its queue under KeepOrder.
+// A message that waits behind its key does so without a run, and is in flight meanwhile.
+func (w *world) republishes() (events []history.Event) {
+	if w.Order != "keep" || w.Journal != "none" {
+		return nil
+	}
+	seen := make(map[string]bool)
+	for _, m := range w.broker.All(inputQueue) {
+		name := nameIn(m.Payload)
+		if seen[name] {
+			events = append(events, history.Event{Kind: history.Note, At: m.PublishedAt.Sub(w.began), Message: name, Text: "goes back to its queue"})
+		}
+		seen[name] = true
+	}
+	return events
+}

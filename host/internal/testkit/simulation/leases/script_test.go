@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+)
+
+func eachSource(t *testing.T, test func(*world)) {
+	for name, caps := range map[string]core.Capabilities{"refunding": refunding, "limited": limited} {
+		t.Run(name, func(t *testing.T) { simulate(t, caps, test) })
+	}
+}
+
+func TestKeyEndsOnItsNewestMessageAfterAnotherReplicaRepeatsAnOlderOne(t *testing.T) {
+	eachSource(t, func(w *world) {
+		var cut sync.Once
+		w.work = func(_ context.Context, r *replica, _ string) error {
+			cut.Do(func() { r.inject(cutOff, 2*lease) })
+			if r.name == "b" {
+				r.shutDown()
+				time.Sleep(time.Second)
+			}
+			return nil
+		}
+		w.publish("k", 2)
+		w.add("a")
+		time.Sleep(lease + time.Second)
+		w.add("b")
+		w.drain()
+		w.wantRuns("k", "1 2 1 2")
+	})
+}
+
+func TestAcksOfAShortOutageAreSentAgain(t *testing.T) {
+	for _, f := range []fault{cutOff, losesAcks, losesReplies} {
+		eachSource(t, func(w *world) {
+			var inject sync.Once
+			w.work = func(ctx context.Context, r *replica, _ string) error {
+				inject.Do(func() { r.inject(f, 8*time.Second) })
+				sleep(ctx, 3*time.Second)
+				return ctx.Err()
+			}
+			w.publish("k", 4)
+			w.add("a")
+			time.Sleep(lease / 2)
+			if n := w.count(anyMessage); n > 0 {
+				w.t.Errorf("a replica that %s still has %d messages", f, n)
+			}
+			w.wantRuns("k", "1 2 3 4")
+		})
+	}
+}
+
+func TestHandlerOutlastsAFailedExtension(t *testing.T) {
+	eachSource(t, func(w *world) {
+		var calls atomic.Int32
+		w.work = func(ctx context.Context, r *replica, m string) error {
+			calls.Add(1)
+			return takes(45*time.Second)(ctx, r, m)
+		}
+		w.publish("k", 1)
+		r := w.add("a")
+		time.Sleep(13 * time.Second)
+		r.inject(failsExtensions, 5*time.Second)
+		w.drain()
+		if n := calls.Load(); n != 1 {
+			w.t.Errorf("the handler was called %d times", n)
+		}
+	})
+}
+
+func TestRestartsCostUnstartedAndSnoozedMessagesNoAttempt(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.work = func(_ context.Context, _ *replica, m string) error {
+			if m == "left1" {
+				return host.Leave()
+			}
+			return host.Snooze(time.Minute, nil)
+		}
+		w.publish("left", 1)
+		w.publish("snoozed", 3)
+		r := w.add("a")
+		for range 11 {
+			time.Sleep(time.Second)
+			r.restart()
+		}
+		time.Sleep(time.Second)
+		r.stop()
+		if n := w.count(func(m *message) bool { return !isLeased(m) && m.deliveries == map[string]uint32{"left": 12}[m.key] }); n != 4 {
+			w.t.Errorf("%d of 4 messages are free with the right count", n)
+		}
+	})
+}
+
+// restartFiveTimes has a busy key meet as many restarts as the source allows deliveries.
+func (w *world) restartFiveTimes() {
+	w.workers, w.work = 16, takes(3*time.Second)
+	w.publish("k", 14)
+	r := w.add("a")
+	for range 5 {
+		time.Sleep(time.Second)
+		r.restart()
+	}
+	w.drain()
+}
+
+func TestShutdownStoresMessagesNearTheDeliveryLimit(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		w.journal = memjournal.New()
+		w.restartFiveTimes()
+		w.wantRuns("k", "1 2 3 4 5 6 7 8 9 10 11 12 13 14")
+		w.log.ExpectNoWarnings(w.t)
+	})
+}
+
+func TestShutdownWithoutAJournalWarnsOfTheDeliveryLimit(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		w.restartFiveTimes()
+		if len(w.log.Lines("WARN", "one delivery left", "raise the broker's delivery limit")) == 0 {
+			w.t.Error("got no warning")
+		}
+	})
+}
+
+// useUpDeliveries makes the next delivery of each message its fourth of five.
+func (w *world) useUpDeliveries() {
+	for _, m := range w.unacked {
+		m.deliveries = 3
+	}
+}
+
+func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		w.journal, w.workers = memjournal.New(), 16
+		w.work = func(_ context.Context, _ *replica, m string) error {
+			time.Sleep(2 * time.Second)
+			if m == "left1" {
+				return host.Leave()
+			}
+			return host.Snooze(time.Minute, nil)
+		}
+		w.publish("left", 3)
+		w.publish("snoozed", 3)
+		w.useUpDeliveries()
+		r := w.add("a")
+		time.Sleep(time.Second)
+		r.stop()
+		if left := w.count(func(m *message) bool { return m.key == "left" }); left != 3 || w.stored() != 3 {
+			w.t.Errorf("the broker has %d of the left key, and the journal %d messages; want 3 each", left, w.stored())
+		}
+		w.work = takes(0)
+		r.start()
+		w.drain()
+		w.wantKeyOrder()
+	})
+}
+
+func TestShutdownStoresSnoozedMessagesOfABatchHandler(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		w.journal, w.batches = memjournal.New(), true
+		w.work = func(context.Context, *replica, string) error { return host.Snooze(time.Minute, nil) }
+		w.publish("k", 4)
+		w.useUpDeliveries()
+		r := w.add("a")
+		time.Sleep(time.Second)
+		r.stop()
+		if w.count(anyMessage) != 0 || w.stored() != 4 {
+			w.t.Errorf("the broker has %d messages and the journal %d, want all 4 in the journal", w.count(anyMessage), w.stored())
+		}
+	})
+}
+
+// prefetchMany returns a replica that has leased hundreds of messages, because its handlers have
+// been fast. They are now slow.
+func (w *world) prefetchMany(slow time.Duration) *replica {
+	var calls atomic.Int32
+	w.work = func(ctx context.Context, r *replica, m string) error {
+		if r.name == "a" && calls.Add(1) > 600 {
+			return takes(slow)(ctx, r, m)
+		}
+		return takes(20*time.Microsecond)(ctx, r, m)
+	}
+	for range 3 {
+		for key := range 400 {
+			w.publish(fmt.Sprint("k", key, "-"), 1)
+		}
+	}
+	r := w.add("a")
+	time.Sleep(time.Second)
+	if n := w.count(isLeased); n < 100 {
+		w.t.Fatalf("only %d messages are leased", n)
+	}
+	return r
+}
+
+func TestPausedReplicaReturnsItsMessagesAfterOneLease(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.prefetchMany(2 * time.Second).sub.Pause()
+		time.Sleep(lease)
+		if n := w.count(func(m *message) bool { return isLeased(m) || m.deliveries > 0 }); n > 0 {
+			w.t.Errorf("%d messages are leased or have used an attempt", n)
+		}
+		w.add("b")
+		w.drain()
+		w.wantKeyOrder()
+	})
+}
+
+func TestSlowReplicaReturnsItsUnstartedMessagesAndFetchesNoMoreThanItCanStart(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		w.prefetchMany(10 * time.Minute)
+		time.Sleep(lease + 10*time.Second)
+		if n := w.count(isLeased); n > 3*w.workers {
+			w.t.Errorf("%d messages are leased, beyond the keys of %d workers", n, w.workers)
+		}
+		w.add("b")
+		w.drain()
+		w.wantKeyOrder()
+		if runs := w.allRuns(); len(runs) != 1200 || !slices.ContainsFunc(runs, func(r run) bool { return r.replica == "b" }) {
+			w.t.Errorf("got %d runs, want 1200 on both replicas", len(runs))
+		}
+	})
+}
+
+func TestPausedReplicaKeepsMessagesThatAReturnWouldCostADelivery(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		r := w.prefetchMany(2 * time.Second)
+		r.sub.Pause()
+		w.add("b")
+		time.Sleep(10 * lease)
+		if n := w.count(isLeased); n < 100 || w.count(func(m *message) bool { return m.deliveries > 1 }) > 0 {
+			w.t.Errorf("%d messages are leased, or some were delivered again", n)
+		}
+		r.sub.Resume()
+		w.drain()
+		w.wantKeyOrder()
+	})
+}

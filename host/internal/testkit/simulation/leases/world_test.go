@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+)
+
+// world is a broker and the replicas of one service.
+type world struct {
+	t *testing.T
+	*broker
+	journal *memjournal.Database // nil for none
+	log     servicetest.Log
+
+	// Set these before a replica starts.
+	workers int
+	batches bool
+	// work is the body of the handler. A success is recorded as a run.
+	work func(ctx context.Context, r *replica, m string) error
+
+	replicas []*replica
+
+	runsMu sync.Mutex
+	runs   []run
+}
+
+// run is a successful call of the handler.
+type run struct {
+	key     string
+	version int
+	replica string
+}
+
+// simulate calls test under fake time, and then stops the replicas.
+func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, broker: &broker{caps: caps, versions: make(map[string]int)}, workers: 4, work: takes(0)}
+		defer func() {
+			for _, r := range w.replicas {
+				r.stop()
+			}
+			if t.Failed() {
+				t.Log(&w.log)
+			}
+		}()
+		test(w)
+	})
+}
+
+func takes(d time.Duration) func(context.Context, *replica, string) error {
+	return func(ctx context.Context, _ *replica, _ string) error {
+		sleep(ctx, d)
+		return ctx.Err()
+	}
+}
+
+// replica runs one host at a time.
+type replica struct {
+	w    *world
+	name string
+	*link
+	sub      *host.Subscription
+	shutDown context.CancelFunc
+	stopped  chan struct{}
+}
+
+// add starts a replica.
+func (w *world) add(name string) *replica {
+	r := &replica{w: w, name: name, link: &link{broker: w.broker, until: make(map[fault]time.Time)}}
+	w.replicas = append(w.replicas, r)
+	r.start()
+	return r
+}
+
+func (r *replica) start() {
+	w := r.w
+	opts := []host.Option{host.WithLogger(w.log.Logger().With("replica", r.name)), host.WithDrainLimit(20 * time.Second)}
+	if w.journal != nil {
+		opts = append(opts, host.WithJournal(w.journal.Open(r.name, nil)))
+	}
+	h := host.New(opts...)
+	r.sub = h.Endpoint("broker", host.Plugin{InProcess: r.transport(), Optional: true}, nil).Subscription("in")
+	if w.batches {
+		host.HandleBatch(r.sub, 4, time.Millisecond, r.handleBatch, host.LocalRetries())
+	} else {
+		host.Handle(r.sub, r.handle, host.ByKey(), host.KeepOrder(), host.Workers(w.workers))
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	stopped := make(chan struct{})
+	r.shutDown, r.stopped = cancel, stopped
+	go func() {
+		defer close(stopped)
+		err := h.Run(ctx)
+		if ctx.Err() == nil {
+			w.t.Errorf("replica %s has ended: %v", r.name, err)
+		}
+	}()
+	synctest.Wait()
+}
+
+func (r *replica) stop() {
+	r.shutDown()
+	<-r.stopped
+}
+
+func (r *replica) restart() {
+	r.stop()
+	r.start()
+}
+
+func (r *replica) handle(ctx context.Context, m *host.Message[[]byte]) error {
+	key := m.Headers().Value("partition-key")
+	if err := r.w.work(ctx, r, key+string(m.Value)); err != nil {
+		return err
+	}
+	version, _ := strconv.Atoi(string(m.Value))
+	r.w.runsMu.Lock()
+	defer r.w.runsMu.Unlock()
+	r.w.runs = append(r.w.runs, run{key, version, r.name})
+	return nil
+}
+
+func (r *replica) handleBatch(ctx context.Context, ms []*host.Message[[]byte]) (errs []error) {
+	for _, m := range ms {
+		errs = append(errs, r.handle(ctx, m))
+	}
+	return errs
+}
+
+// drain waits until the broker and the journal are empty.
+func (w *world) drain() {
+	w.t.Helper()
+	for deadline := time.Now().Add(time.Hour); w.count(anyMessage)+w.stored() > 0; time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			w.t.Fatalf("after an hour, %d messages are unacked and %d are stored", w.count(anyMessage), w.stored())
+		}
+	}
+}
+
+func (w *world) stored() (n int) {
+	if w.journal != nil {
+		n, _ = w.journal.Pending()
+	}
+	return n
+}
+
+func (w *world) allRuns() []run {
+	w.runsMu.Lock()
+	defer w.runsMu.Unlock()
+	return slices.Clone(w.runs)
+}
+
+// versionsRun returns the runs of a key.
+func (w *world) versionsRun(key string) (versions []int) {
+	for _, r := range w.allRuns() {
+		if r.key == key {
+			versions = append(versions, r.version)
+		}
+	}
+	return versions
+}
+
+func (w *world) wantRuns(key, want string) {
+	w.t.Helper()
+	if got := strings.Trim(fmt.Sprint(w.versionsRun(key)), "[]"); got != want {
+		w.t.Errorf("key %s ran %q, want %q", key, got, want)
+	}
+}
+
+// wantKeyOrder checks that each key has skipped no version, even after a repeat, and has ended on its
+// last. It leaves out the keys of which the broker has given up a message, and counts the others.
+func (w *world) wantKeyOrder() (checked int) {
+	w.t.Helper()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for key, last := range w.versions {
+		if slices.ContainsFunc(w.givenUp, func(m *message) bool { return m.key == key }) {
+			continue
+		}
+		checked++
+		versions, previous, skipped := w.versionsRun(key), 0, false
+		for _, version := range versions {
+			skipped = skipped || version > previous+1
+			previous = version
+		}
+		if skipped || previous != last {
+			w.t.Errorf("key %s with %d versions ran %v", key, last, versions)
+		}
+	}
+	return checked
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+)
+
+const (
+	typeHeader   = "event-type"
+	outputHeader = "next-stop" // names the destination of a forward with a template
+)
+
+// The types of message. No handler takes the last two.
+const (
+	placed     = "placed"
+	paid       = "paid"
+	unknown    = "unknown"
+	unreadable = "unreadable" // the transport cannot parse it
+)
+
+// message is a message of the subscription.
+type message struct {
+	at        time.Duration
+	offset    int // its index in plan.messages
+	key       string
+	version   int
+	partition string
+	kind      string
+}
+
+func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
+
+func (m message) hasHandler() bool { return m.kind == placed || m.kind == paid }
+
+// keyOf returns the key of the message with a name.
+func keyOf(name string) string { return name[:1] }
+
+// nameIn returns the name in a payload. That of an outbox message is its whole payload.
+func nameIn(payload []byte) string {
+	if rest, ok := bytes.CutPrefix(payload, []byte(`{"name":"`)); ok {
+		payload, _, _ = bytes.Cut(rest, []byte(`"`))
+	}
+	return string(payload)
+}
+
+// isOutput reports whether a name is that of an application's event or an inbox handler's effect.
+func isOutput(name string) bool { return strings.Contains(name, "-") }
+
+// drawMessages returns bursts of messages, so that the hosts have some prefetched.
+func (c config) drawMessages(d dice) (messages []message) {
+	keys, partitions := d.of("keys").between(1, 6), d.of("partitions").between(1, 4)
+	for burst := range d.of("bursts").between(4, 8) {
+		b := d.at(burst)
+		at := time.Duration(b.of("start").fraction() * float64(loadTime))
+		longestGap := pick(b.of("gap"), time.Millisecond, 20*time.Millisecond, 400*time.Millisecond)
+		for i := range b.of("size").between(2, 12) {
+			at += b.of("gap").at(i).duration(longestGap/20, longestGap)
+			key := b.of("key").at(i).between(0, keys-1)
+			messages = append(messages, message{at: at, key: string(rune('a' + key)), partition: fmt.Sprint("p", key%partitions)})
+		}
+	}
+	slices.SortFunc(messages, func(a, b message) int { return cmp.Compare(a.at, b.at) })
+	versions := make(map[string]int)
+	for i := range messages {
+		m := &messages[i]
+		versions[m.key]++
+		m.offset, m.version, m.kind = i, versions[m.key], c.drawType(d.of("type").at(i))
+	}
+	return messages
+}
+
+func (c config) drawType(d dice) string {
+	switch {
+	case c.Routing != "none" && d.of("unknown").chance(0.05):
+		return unknown
+	case c.Undecodable != "ignored" && d.of("unreadable").chance(0.01):
+		return unreadable
+	}
+	return pick(d, placed, paid)
+}
+
+// encode returns a message as its producer sends it.
+func (c config) encode(m message) memory.Message {
+	out := memory.Message{Payload: fmt.Appendf(nil, `{"name":%q,"type":%q}`, m.name(), m.kind), Scope: m.partition}
+	add := func(name, value string) {
+		out.Headers = append(out.Headers, core.Header{Name: name, Value: []byte(value)})
+	}
+	add("partition-key", m.key)
+	add(core.IDHeader, m.name())
+	switch c.Routing {
+	case "header", "func":
+		add(typeHeader, m.kind)
+	case "events":
+		add("ce-specversion", "1.0")
+		add("ce-source", "shop")
+		add("ce-id", m.name())
+		add("ce-type", m.kind)
+	}
+	if c.Output == "template" {
+		add(outputHeader, outputQueue)
+	}
+	if m.kind == unreadable {
+		out.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: "the message is garbled"}
+	}
+	return out
+}

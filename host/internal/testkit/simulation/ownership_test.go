@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+)
+
+// maxLatency is the longest time that a frame takes between a plugin and the broker.
+const maxLatency = 5 * time.Millisecond
+
+// ownership follows the partitions of a group, and checks handler starts and journal writes
+// against them.
+// world.mu guards its fields.
+type ownership struct {
+	w          *world
+	partitions map[string]*tenure
+	handovers  []*tenure // the tenures that the broker has asked to end
+	reruns     []start   // of messages that had run before
+}
+
+// start is when a process has called a handler. The messages of a batch share one.
+type start struct {
+	process string
+	at      time.Duration
+}
+
+type lateStart struct {
+	message
+	start start
+}
+
+// tenure is the time in which one process owns a partition.
+type tenure struct {
+	owner, partition string
+	highest          int           // the highest offset that the owner had begun when it learned of the handover
+	revokedAt        time.Duration // zero until the broker asks for a handover
+	endedAt          time.Duration // forever while it lasts
+	lateStarts       []lateStart   // the messages that the owner has started after it must have learned of the handover
+}
+
+func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
+
+// mayHave reports whether the partition may have a message, or a copy of it. The partition of a
+// copy is named after its key.
+func (t *tenure) mayHave(m message) bool { return t.partition == m.partition || t.partition == m.key }
+
+func (o *ownership) change(c memory.GroupChange) {
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
+	o.w.record(history.Event{Kind: history.Note, Process: c.Member, Text: fmt.Sprintf("partition %s %s", c.Partition, c.Step)})
+	switch c.Step {
+	case memory.Assigned:
+		o.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, endedAt: forever}
+	case memory.Revoked:
+		o.partitions[c.Partition].revokedAt = o.w.now()
+		o.handovers = append(o.handovers, o.partitions[c.Partition])
+	default:
+		o.partitions[c.Partition].endedAt = o.w.now()
+		delete(o.partitions, c.Partition)
+	}
+}
+
+// checkStart checks the start of a handler. A message from the journal can run anywhere, and a
+// copy has a partition of its own.
+func (o *ownership) checkStart(p *process, name string) {
+	w, m := o.w, o.w.byName[name]
+	fromPartition := w.source().group && !w.stored[name] && (w.runs[name] == 1 || w.Order == "keep")
+	if fromPartition && w.keepsOrder() {
+		w.tally.add(checkOwner, name)
+	}
+	now := start{p.name, w.now()}
+	if w.runs[name] > 1 {
+		o.reruns = append(o.reruns, now)
+	}
+	switch t := o.partitions[m.partition]; {
+	case t == nil || t.owner != p.name:
+		if fromPartition && w.keepsOrder() {
+			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, m.partition))
+		}
+	case fromPartition && t.revokedAt > 0 && w.now() > o.knownAt(t):
+		t.lateStarts = append(t.lateStarts, lateStart{m, now})
+	default:
+		t.highest = max(t.highest, m.offset)
+	}
+}
+
+// checkStore checks that a message enters a shared journal only from the owner of its partition.
+// The owner may have begun that write long before.
+func (o *ownership) checkStore(process, name string) {
+	w, m := o.w, o.w.byName[name]
+	if t := o.partitions[m.partition]; t != nil && t.owner == process {
+		t.highest = max(t.highest, m.offset)
+	} else if w.source().group && w.keepsOrder() && w.Journal == "shared" {
+		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, m.partition))
+	}
+}
+
+// knownAt returns when the owner must know of a handover, and every message that it had begun by
+// then must have reached a handler. A batch, and journal calls for a crash mark or the inbox, can
+// lie between.
+func (o *ownership) knownAt(t *tenure) time.Duration {
+	return t.revokedAt + 2*maxLatency + batchWait + 3*o.w.load.JournalLatency
+}
+
+// checkHandovers checks that an owner starts no new message during a handover, except to fill the
+// gaps before one that it has begun.
+func (o *ownership) checkHandovers(x *excuses) {
+	w := o.w
+	for _, t := range o.handovers {
+		if x.isDisrupted(t.handover()) {
+			continue
+		}
+		highest := t.highest
+		for _, m := range w.messages {
+			if m.partition == t.partition && x.mayHaveBegunUnseen(m, o.knownAt(t)) {
+				highest = max(highest, m.offset)
+			}
+		}
+		for _, m := range t.lateStarts {
+			if m.at <= o.knownAt(t) && o.mayHaveWaited(m.start, t, x) {
+				highest = max(highest, m.offset)
+			}
+		}
+		for _, m := range w.messages[highest+1:] {
+			if m.partition == t.partition && m.at < t.revokedAt && x.lives[m.name()].began > t.revokedAt {
+				w.tally.add(checkHandover, m.name())
+			}
+		}
+		for _, m := range t.lateStarts {
+			if m.offset > highest {
+				w.fail(m.name(), fmt.Sprintf("%s started %s during the handover of partition %s at %v", t.owner, m.name(), t.partition, t.revokedAt))
+			}
+		}
+	}
+}
+
+// mayHaveWaited reports whether a handler's call may have waited for another replica since before a
+// handover. If a message had run before, its crash mark may be that replica's. An inbox batch also
+// waits for that replica's commit of one of its messages, which it then skips.
+func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
+	w := o.w
+	if w.Journal != "shared" {
+		return false
+	}
+	awaited := func(e history.Event) bool {
+		l := x.lives[e.Message]
+		justBefore := e.At <= s.at && s.at-e.At <= 3*w.load.JournalLatency
+		return e.Kind == history.Effect && e.Process != s.process && justBefore && l != nil && l.began < t.revokedAt
+	}
+	return slices.Contains(o.reruns, s) || w.Batch > 0 && slices.ContainsFunc(w.events, awaited)
+}
+
+// mayHaveBegunUnseen reports whether a host may have begun a message by some time, without a run.
+// It may have no handler, or the inbox may know it. After a disruption, it may also wait for
+// another replica's inbox transaction, or for the search for a message that crashes the host.
+func (x *excuses) mayHaveBegunUnseen(m message, by time.Duration) bool {
+	w := x.w
+	known := w.Inbox && x.lives[m.name()].began <= by
+	return m.at <= by && (!m.hasHandler() || known || w.Journal != "none" && x.isDisrupted(span{m.at, by}))
+}

@@ -1,0 +1,326 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+)
+
+// loadTime is how long messages are published. A seed's CPU time grows with its simulated time,
+// because idle hosts poll.
+const loadTime = 14 * time.Second
+
+const maxFaults = 8
+
+// A long fault, handler run or retry delay lasts long enough for a stall. Few seeds have one.
+const (
+	longShare    = 0.1
+	shortestLong = 65 * time.Second
+	longestLong  = 4 * time.Minute
+)
+
+// plan is what happens to the hosts.
+type plan struct {
+	load     load
+	messages []message
+	errands  []errand
+	faults   []fault
+	joins    []time.Duration // when each replica first starts
+	endless  endless
+}
+
+// load describes the handlers and the database. Its fields are printed after a failure.
+type load struct {
+	Longest        time.Duration // of an ordinary run
+	Slow           float64       // the share of runs that take seconds
+	Failures       float64       // the share of runs that fail
+	Snoozes        float64
+	JournalLatency time.Duration // the longest without a fault
+
+	// The first run of one message may take long, or ask for a long delay.
+	LongRun, LongDelay string
+}
+
+type faultKind string
+
+const (
+	kill       faultKind = "kill"
+	restart    faultKind = "graceful restart"
+	freeze     faultKind = "freeze"
+	cutOff     faultKind = "cut off from the broker" // so voids come late
+	disconnect faultKind = "disconnect"
+	killPlugin faultKind = "plugin kill"
+	outage     faultKind = "broker outage"
+	lostAcks   faultKind = "broker loses acks and nacks, and then restarts"
+	rebalance  faultKind = "rebalance"
+	void       faultKind = "void of all deliveries"
+	pause      faultKind = "pause"
+
+	lostRequests faultKind = "acks and pulls are silently lost"
+	lostAnswers  faultKind = "deliveries and answers are silently lost"
+
+	missing    faultKind = "destination is missing"
+	full       faultKind = "destination is full"
+	slow       faultKind = "destination withholds its receipts"
+	leaderless faultKind = "destination has no leader"
+
+	journalFails    faultKind = "journal fails"
+	journalHangs    faultKind = "journal hangs"
+	journalIsSlow   faultKind = "journal is slow"
+	journalNoAnswer faultKind = "journal commits without an answer"
+)
+
+var journalFaults = []faultKind{journalFails, journalFails, journalHangs, journalIsSlow, journalNoAnswer}
+
+// everyReplica is the replica of a fault that affects all of them.
+const everyReplica = -1
+
+type fault struct {
+	kind       faultKind
+	at, length time.Duration
+	replica    int
+	queue      string // of a destination's fault
+
+	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
+	trigger memjournal.Call
+
+	// A journal fault affects a share of these calls, or of all calls if there are none. A
+	// destination's fault affects a share of the publishes.
+	calls []memjournal.Call
+	share float64
+}
+
+func (f fault) String() string {
+	s := fmt.Sprintf("%s for %v", f.kind, f.length.Round(time.Millisecond))
+	if f.kind == rebalance || f.kind == void || f.kind == disconnect || f.kind == killPlugin {
+		s = string(f.kind)
+	}
+	if f.queue != "" {
+		s += " at " + f.queue
+	}
+	if f.replica != everyReplica {
+		s += " on " + replicaName(f.replica)
+	}
+	if f.trigger != "" {
+		s += fmt.Sprintf(", or at the next %s call", f.trigger)
+	}
+	if f.share > 0 {
+		s += fmt.Sprintf(" in %.0f%% of calls", 100*f.share)
+	}
+	if f.calls != nil {
+		s += fmt.Sprint(" ", f.calls)
+	}
+	return s
+}
+
+func replicaName(replica int) string { return string(rune('A' + replica)) }
+
+func drawPlan(d dice, c config) plan {
+	p := plan{messages: c.drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
+	p.load = load{
+		Longest:        pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
+		Slow:           pick(d.of("slow"), 0, 0.02, 0.06),
+		Failures:       pick(d.of("failures"), 0, 0.1, 0.3, 0.3),
+		Snoozes:        pick(d.of("snoozes"), 0, 0, 0, 0.05),
+		JournalLatency: pick(d.of("journal latency"), 2*time.Millisecond, 20*time.Millisecond, 300*time.Millisecond),
+	}
+	if c.SnoozeTotal > 0 {
+		p.load.Snoozes = pick(d.of("snoozes"), 0.1, 0.4)
+	}
+	for i := 1; i < c.Replicas; i++ {
+		if d.of("joins late").at(i).chance(0.3) {
+			p.joins[i] = p.busyMoment(d.of("join").at(i))
+		}
+	}
+	kinds := c.drawFaultKinds(d.of("kinds"))
+	if slices.Equal(kinds, []faultKind{rebalance}) { // a handover needs a backlog to matter
+		p.load.Longest = 2 * time.Second
+		p.load.Failures = pick(d.of("failures"), 0, 0, 0.2)
+	}
+	if len(kinds) > 0 {
+		for i := range d.of("faults").between(len(kinds)+1, maxFaults) {
+			p.faults = append(p.faults, p.drawFault(d.of("fault").at(i), kinds[i%len(kinds)], c))
+		}
+	}
+	if c.source().group && c.Replicas > 1 && d.of("rebalances too").chance(0.5) {
+		p.load.Longest = max(p.load.Longest, 500*time.Millisecond)
+		for i := range 3 {
+			p.faults = append(p.faults, p.drawFault(d.of("rebalance").at(i), rebalance, c))
+		}
+	}
+	if c.Outbox && c.Replicas > 1 && len(kinds) > 0 && d.of("isolates").chance(0.4) {
+		p.faults = append(p.faults, p.drawIsolation(d.of("isolation"), c)...)
+	}
+	switch {
+	case d.of("is endless").chance(endlessShare):
+		p.endless = p.drawEndless(d.of("endless"), c)
+	case len(kinds) == 0 || d.of("long").chance(longShare):
+		p.prolong(d.of("prolong"), c)
+	}
+	if c.Names > 0 {
+		p.errands = p.drawErrands(d.of("errands"), c)
+		if !p.hasOnly(rebalance, pause) {
+			p.faults = append(p.faults, p.drawErrandFault(d.of("errand fault"), c))
+		}
+	}
+	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
+	return p
+}
+
+// drawIsolation cuts a replica off from the broker, and then from the journal until another has taken
+// over the outbox. The publishes in its cable arrive late, unless it aborts them.
+func (p *plan) drawIsolation(d dice, c config) []fault {
+	cut := fault{kind: cutOff, at: p.busyMoment(d.of("at")), length: 18 * time.Second, replica: d.of("replica").between(0, c.Replicas-1)}
+	delay := d.of("delay").duration(100*time.Millisecond, 4*time.Second)
+	return []fault{cut, {kind: journalFails, at: cut.at + delay, length: cut.length - delay, replica: cut.replica, share: 1}}
+}
+
+// prolong makes a fault last long. If none can, it picks a handler run or a retry delay.
+func (p *plan) prolong(d dice, c config) {
+	for i := range p.faults {
+		f := &p.faults[i]
+		if f.kind == outage || f.kind == pause || f.kind == journalFails || f.kind == journalHangs || f.queue != "" {
+			f.length = d.of("length").duration(shortestLong, longestLong)
+			if f.share > 0 {
+				f.share = 1
+			}
+			return
+		}
+	}
+	name := pick(d.of("message"), p.messages...).name()
+	switch {
+	case c.source().hasFixedAckTimeout():
+	case c.Backoff > 0 && c.MaxAttempts != 1 && d.of("delay").chance(0.5):
+		p.load.LongDelay = name
+	default:
+		p.load.LongRun = name
+	}
+}
+
+// hasOnly reports whether every fault is of one of the kinds.
+func (p *plan) hasOnly(kinds ...faultKind) bool {
+	return !slices.ContainsFunc(p.faults, func(f fault) bool { return !slices.Contains(kinds, f.kind) })
+}
+
+// onlyWaits reports whether the faults only make messages wait. No process or connection fails.
+func (p *plan) onlyWaits() bool { return p.hasOnly(missing, full, slow, leaderless, pause) }
+
+// breaks reports whether a fault affects a destination.
+func (p *plan) breaks(queue string) bool {
+	return queue != "" && (p.endless.Queue == queue || slices.ContainsFunc(p.faults, func(f fault) bool { return f.queue == queue }))
+}
+
+// busyMoment returns a time soon after a message, when it is probably in flight.
+func (p *plan) busyMoment(d dice) time.Duration {
+	return pick(d.of("message"), p.messages...).at + d.of("delay").duration(200*time.Microsecond, time.Second)
+}
+
+// drawFaultKinds returns only a few kinds, so that faults of one kind often meet. Some seeds have
+// no faults, or only rebalances, pauses or broken destinations, because more is promised then.
+func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
+	switch {
+	case d.of("faultless").chance(0.02):
+		return nil
+	case d.of("pauses").chance(0.02):
+		return []faultKind{pause}
+	case c.source().group && c.Replicas > 1 && d.of("calm").chance(0.2):
+		return []faultKind{rebalance}
+	case len(c.destinations()) > 0 && d.of("destinations").chance(0.25):
+		return []faultKind{pick(d.at(0), destinationFaults...), pick(d.at(1), missing, full, slow, leaderless, pause)}
+	}
+	for i := range d.between(1, 4) {
+		kinds = append(kinds, pick(d.at(i), c.faultKinds()...))
+	}
+	return kinds
+}
+
+func (c config) faultKinds() []faultKind {
+	kinds := []faultKind{kill, restart, freeze, cutOff, disconnect, killPlugin, outage, pause}
+	if len(c.destinations()) > 0 {
+		kinds = append(kinds, destinationFaults...)
+	}
+	if c.source().group && c.Replicas > 1 {
+		kinds = append(kinds, rebalance, rebalance, rebalance, freeze, freeze, freeze, cutOff, cutOff)
+	}
+	if s := c.source(); s.Ack != core.AckNone && s.MaxHold == 0 { // an ack timeout would redeliver out of order
+		kinds = append(kinds, lostAcks, lostAcks)
+		if c.Inbox {
+			kinds = append(kinds, slices.Repeat([]faultKind{lostAcks}, 8)...)
+		}
+	}
+	if c.source().pulled {
+		kinds = append(kinds, slices.Repeat([]faultKind{lostRequests, lostAnswers}, 6)...)
+	} else if !c.source().group {
+		kinds = append(kinds, void, void)
+	}
+	if c.Journal != "none" {
+		kinds = append(kinds, journalFaults...)
+		kinds = append(kinds, journalFaults...)
+	}
+	if c.Outbox {
+		kinds = append(kinds, outage, outage, outage)
+	}
+	return kinds
+}
+
+func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
+	f := fault{
+		kind:    kind,
+		at:      p.busyMoment(d.of("at")),
+		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
+		replica: d.of("replica").between(0, c.Replicas-1),
+	}
+	// Some faults strike while the system reacts to the start or the end of an earlier one.
+	if len(p.faults) > 0 && d.of("follows").chance(0.3) {
+		earlier := pick(d.of("earlier"), p.faults...)
+		after := earlier.at + pick(d.of("edge"), 0, earlier.length)
+		if after < 2*loadTime {
+			f.at = after + d.of("delay").duration(time.Millisecond, 4*time.Second)
+		}
+	}
+	if c.Journal != "none" && !slices.Contains(journalFaults, kind) && d.of("triggered").chance(0.5) {
+		f.trigger = c.drawTrigger(d.of("trigger"))
+	}
+	switch {
+	case kind == rebalance || kind == void || kind == outage || kind == lostAcks:
+		f.replica = everyReplica
+	case slices.Contains(destinationFaults, kind):
+		f.replica, f.queue = everyReplica, pick(d.of("queue"), c.destinations()...)
+		f.share = pick(d.of("share"), 0.3, 1, 1)
+		if d.of("from the start").chance(0.2) {
+			f.at, f.trigger = 0, ""
+		}
+	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
+		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases
+	case slices.Contains(journalFaults, kind):
+		f.replica = pick(d.of("everywhere"), f.replica, everyReplica)
+		f.share = pick(d.of("share"), 0.3, 0.6, 1)
+		f.calls = pick(d.of("calls"), nil, nil, writeCalls, writeCalls, keyCalls, []memjournal.Call{memjournal.CallHeartbeat})
+	}
+	return f
+}
+
+func (c config) drawTrigger(d dice) memjournal.Call {
+	calls := []memjournal.Call{memjournal.CallWriteLocal, memjournal.CallWriteLocal, memjournal.CallClaim}
+	if c.Order != "keep" {
+		calls = append(calls, memjournal.CallWrite)
+	}
+	if c.Inbox {
+		calls = append(calls, memjournal.CallBeginInbox, memjournal.CallCommitInbox)
+	}
+	if c.Outbox {
+		calls = append(calls, memjournal.CallSettleOutbox)
+	}
+	return pick(d, calls...)
+}
+
+var (
+	writeCalls = []memjournal.Call{memjournal.CallWrite, memjournal.CallWriteLocal, memjournal.CallWriteNamed, memjournal.CallCommitInbox, memjournal.CallSettleOutbox}
+	keyCalls   = []memjournal.Call{memjournal.CallLookup, memjournal.CallHeldKeys, memjournal.CallClaim}
+)

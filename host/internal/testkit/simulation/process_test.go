@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	plugins "github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+)
+
+// process is one run of a host with its plugin.
+type process struct {
+	w        *world
+	name     string
+	replica  int
+	dice     dice
+	host     *host.Host
+	journal  *memjournal.Journal
+	endpoint *host.Endpoint
+	sub      *host.Subscription
+
+	publishers map[string]*host.Publisher[[]byte] // by queue
+
+	life     context.Context // done once the process has exited or was killed
+	die      context.CancelFunc
+	shutDown context.CancelFunc
+
+	reportedStall bool // only the watcher uses it
+
+	// Guarded by w.mu.
+	frozenUntil, cutUntil time.Duration
+	frozen                bool // the history has no Thawed event yet
+	handlers              int  // the number of running handlers
+	hanging               int  // how many of them never return by themselves
+	pauses                int
+	loggedStall           bool
+	cables                []*cable
+	plugin                plugins.Generation
+}
+
+// newProcess declares a host, but does not run it.
+func (w *world) newProcess(replica, number int) *process {
+	p := &process{w: w, replica: replica, name: fmt.Sprint(replicaName(replica), number)}
+	p.dice = w.dice.of(p.name)
+	p.life, p.die = context.WithCancel(context.Background())
+	p.journal = w.db.Open(p.name, p.callJournal)
+	opts := []host.Option{
+		host.WithLogger(slog.New(&historyLog{p: p})), host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit),
+		host.WithBreaker(maxFaults+1, time.Hour), // otherwise the host rightly gives up on a plugin that is killed often
+	}
+	switch w.Journal {
+	case "shared":
+		opts = append(opts, host.WithJournal(p.journal))
+	case "alone":
+		opts = append(opts, host.WithJournal(p.journal.Alone()))
+	}
+	if w.OutboxByKey {
+		opts = append(opts, host.WithOutboxOrderByKey())
+	}
+	if w.AcrossNames {
+		opts = append(opts, host.WithOutboxOrderAcrossNames())
+	}
+	if w.NoDefaults { // a default that would dead-letter healthy messages
+		opts = append(opts, host.WithDefaults(host.Timeout(time.Nanosecond)))
+	}
+	p.host = host.New(opts...)
+	p.endpoint = p.host.Endpoint(endpointName, p.newPlugin(), nil)
+	p.publishers = make(map[string]*host.Publisher[[]byte])
+	for _, queue := range w.handlerQueues() {
+		p.publishers[queue] = host.To[[]byte](p.host, p.endpoint.To(queue))
+	}
+	if w.Names > 0 {
+		p.publishers[timerQueue] = host.To[[]byte](p.host, p.endpoint.To(timerQueue))
+	}
+	p.sub = p.endpoint.Subscription(inputQueue, w.subscriptionOptions()...)
+	p.register(p.rules(p.endpoint))
+	return p
+}
+
+// handlerQueues returns the queues that the handler itself publishes to.
+func (c config) handlerQueues() (queues []string) {
+	if c.Output == "publish" {
+		queues = append(queues, outputQueue, sideQueue)
+	}
+	if c.Inbox && c.Outbox {
+		queues = append(queues, effectQueue)
+	}
+	if c.InHandlers {
+		queues = append(queues, reminderQueue)
+	}
+	return queues
+}
+
+func (p *process) targets() (targets []host.Target) {
+	for _, queue := range p.w.handlerQueues() {
+		targets = append(targets, p.publishers[queue])
+	}
+	return targets
+}
+
+func (p *process) register(rules []host.Rule) {
+	switch w := p.w; {
+	case w.Batch > 0:
+		host.HandleBatch(p.sub, w.Batch, batchWait, p.handleBatch, rules...)
+	case w.Output == "reply":
+		host.HandleReply(p.sub, p.reply, rules...)
+	case w.Routing != "none":
+		router := host.HandleTypes(p.sub, rules...)
+		host.On(router, placed, p.handlerOf(placed))
+		host.On(router, paid, p.handlerOf(paid))
+	default:
+		host.Handle(p.sub, p.handle, rules...)
+	}
+}
+
+// supervise runs a replica's processes, one after another, until the world ends.
+func (w *world) supervise(replica int, wait time.Duration) {
+	var hosts sync.WaitGroup
+	defer hosts.Wait()
+	r := &w.replicas[replica]
+	for number := 1; sleep(w.ending, wait); number++ {
+		p := w.newProcess(replica, number)
+		var running context.Context
+		running, p.shutDown = context.WithCancel(w.ending)
+		w.mu.Lock()
+		r.current, r.downtime = p, restartDelay
+		w.record(history.Event{Kind: history.Note, Process: p.name, Text: "starts"})
+		w.mu.Unlock()
+		hosts.Go(func() { p.run(running) })
+		<-p.life.Done()
+		w.mu.Lock()
+		r.current, wait = nil, r.downtime
+		w.mu.Unlock()
+	}
+}
+
+func (p *process) run(ctx context.Context) {
+	defer p.shutDown()
+	err := p.host.Run(ctx)
+	// A host may fail to start during a fault, but must not give up once it runs.
+	if _, failedToStart := errors.AsType[*host.StartError](err); ctx.Err() == nil && p.life.Err() == nil && !failedToStart {
+		p.w.lockAndFail("", fmt.Sprintf("%s stopped by itself: %v", p.name, err))
+	}
+	p.kill(fmt.Sprintf("(exit with error %v)", err))
+}
+
+// kill ends the process. What remains of its host can reach nothing, and ends by itself.
+func (p *process) kill(how string) {
+	if p.life.Err() != nil {
+		return
+	}
+	p.journal.Kill()
+	p.w.mu.Lock()
+	p.w.record(history.Event{Kind: history.Killed, Process: p.name, Text: how})
+	p.die()
+	p.w.mu.Unlock()
+	p.disconnect()
+	p.host.Abort()
+}
+
+// disconnect breaks the connections to the broker.
+func (p *process) disconnect() {
+	p.w.mu.Lock()
+	cables := p.cables
+	p.cables = nil
+	p.w.mu.Unlock()
+	for _, c := range cables {
+		c.cut()
+	}
+}
+
+// hasStalled reports whether the process has ever been frozen or cut off. The caller holds w.mu.
+func (p *process) hasStalled() bool { return p != nil && max(p.frozenUntil, p.cutUntil) > 0 }
+
+// awaitThaw waits while the process is frozen. It returns false if the process is dead.
+func (p *process) awaitThaw() bool {
+	return p.awaitTime(p.life, func() time.Duration { return p.frozenUntil })
+}
+
+// awaitTime waits until a time that faults can postpone. It returns false if ctx ends first, and
+// calls until with w.mu held.
+func (p *process) awaitTime(ctx context.Context, until func() time.Duration) bool {
+	w := p.w
+	for {
+		w.mu.Lock()
+		wait := until() - w.now()
+		if p.frozen && p.frozenUntil <= w.now() && p.life.Err() == nil {
+			p.frozen = false
+			w.record(history.Event{Kind: history.Thawed, Process: p.name})
+		}
+		w.mu.Unlock()
+		if !sleep(ctx, wait) || wait <= 0 {
+			return ctx.Err() == nil
+		}
+	}
+}
+
+// historyLog is a log handler that adds a host's warnings to the history, or with -history all
+// its logs but debug logs.
+type historyLog struct{ p *process }
+
+func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn || *showHistory && level >= slog.LevelInfo
+}
+
+func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
+	text := "logs: " + r.Message
+	var code, id string
+	var attempt int
+	var cause *core.Fault
+	r.Attrs(func(a slog.Attr) bool {
+		switch a.Key {
+		case "code":
+			code = a.Value.String()
+		case "message_id":
+			id = a.Value.String()
+		case "attempt":
+			attempt, _ = strconv.Atoi(a.Value.String())
+		case "error":
+			err, _ := a.Value.Any().(error)
+			cause, _ = errors.AsType[*core.Fault](err)
+		}
+		if *showHistory {
+			text += " " + a.String()
+		}
+		return true
+	})
+	p, w := l.p, l.p.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p.life.Err() != nil {
+		return nil
+	}
+	w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
+	switch {
+	case code == "L-STALL":
+		p.loggedStall = true
+	case code == "L-CAP-DL":
+		w.noteGiveUp(p.name, id, attempt)
+	case code == "L-CRASH":
+		w.crashSuspects[id] = true
+	case cause != nil && cause.Code == core.FaultInternal && r.Level == slog.LevelError:
+		w.fail("", p.name+" and its plugin disagree about the protocol: "+cause.Message)
+	}
+	return nil
+}
+
+func (l *historyLog) WithAttrs([]slog.Attr) slog.Handler { return l }
+func (l *historyLog) WithGroup(string) slog.Handler      { return l }

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+)
+
+// undrawnRules are the rules of package host that no seed selects, with the reason.
+var undrawnRules = map[string]string{
+	"AllowNull":          "it only decides whether a payload is undecodable, and OnUndecodable is drawn",
+	"DefaultContentType": "it only selects a codec, and the handlers take bytes",
+}
+
+// longestCircuitPause is the longest time for which a drawn circuit breaker stays open.
+const longestCircuitPause = 4 * time.Second
+
+// rareRules are the rules that only some seeds have, so that most runs stay easy to read.
+type rareRules struct {
+	Timeout     time.Duration
+	Snoozes     int
+	SnoozeTotal time.Duration // zero without SnoozeLimit
+	Floor       time.Duration
+	Breaker     bool
+	Rate        float64
+
+	// Some of a handler's failures are special. They have their own reaction.
+	Special  string // none, error or panic
+	Reaction host.Reaction
+
+	Routing     string // none, header, field, func or events
+	Undecodable string // what becomes of a message without a handler: default, ignored, acked, dropped or dead-lettered
+
+	KeyFunc, Middleware, ReuseBuffers, Hooks, NoDefaults bool
+}
+
+func (c config) drawRareRules(d dice) rareRules {
+	r := rareRules{
+		Special: "none", Routing: "none",
+		Breaker:      d.of("breaker").chance(0.15),
+		KeyFunc:      d.of("key func").chance(0.2),
+		Middleware:   c.Batch == 0 && d.of("middleware").chance(0.15),
+		ReuseBuffers: d.of("reuse").chance(0.15),
+		Hooks:        d.of("hooks").chance(0.15),
+		NoDefaults:   d.of("no defaults").chance(0.05),
+		Undecodable:  pick(d.of("undecodable"), "default", "default", "acked", "dropped", "dead-lettered"),
+	}
+	if d.of("times out").chance(0.2) {
+		r.Timeout = pick(d.of("timeout"), time.Second, 5*time.Second)
+	}
+	if d.of("limits snoozes").chance(0.2) {
+		r.Snoozes, r.SnoozeTotal = d.of("snoozes").between(0, 2), pick(d.of("snooze total"), 500*time.Millisecond, time.Hour)
+	}
+	if d.of("has floor").chance(0.1) {
+		r.Floor = pick(d.of("floor"), 100*time.Millisecond, longestBackoff)
+	}
+	if d.of("limits rate").chance(0.1) {
+		r.Rate = pick(d.of("rate"), 5.0, 50)
+	}
+	// In a batch, a panic fails every message, and under the inbox an error may cost none an attempt.
+	if c.Batch == 0 && d.of("has special").chance(0.3) {
+		reactions := []host.Reaction{host.AsRetry, host.AsDrop, host.AsAck}
+		if c.Backoff > 0 { // otherwise the source may have no way to delay a retry
+			reactions = append(reactions, host.AsRetryAfter(c.Backoff/2))
+		}
+		if c.DeadLetters != "none" {
+			reactions = append(reactions, host.AsDeadLetter, host.NeverRetry)
+		}
+		r.Special, r.Reaction = pick(d.of("special"), "error", "panic"), pick(d.of("reaction"), reactions...)
+	}
+	if c.Batch == 0 && c.Output != "reply" && d.of("routes").chance(0.3) {
+		r.Routing = pick(d.of("routing"), "header", "field", "func", "events")
+		r.Undecodable = pick(d.of("unknown types"), r.Undecodable, r.Undecodable, "ignored")
+	}
+	return r
+}
+
+// deadLettersUndecodable reports whether a message that reaches no handler must become a dead letter.
+func (c config) deadLettersUndecodable() bool {
+	return c.DeadLetters != "none" && (c.Undecodable == "dead-lettered" || c.Undecodable == "default" && c.Routing != "none")
+}
+
+// rules returns the subscription's rules.
+func (p *process) rules(e *host.Endpoint) []host.Rule {
+	c := &p.w.config
+	rules := []host.Rule{host.Workers(c.Workers)}
+	add := func(applies bool, r host.Rule) {
+		if applies {
+			rules = append(rules, r)
+		}
+	}
+	add(c.Backoff > 0, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
+	add(c.Floor > 0, host.Floor(c.Floor))
+	add(c.Route == "local", host.LocalRetries())
+	add(c.Route == "copies", host.RetryTo(e.To(inputQueue)))
+	add(c.Route == "func", host.RetryToFunc(func(core.Message, uint64) (core.Destination, error) { return e.To(inputQueue), nil }))
+	add(c.MaxAttempts > 0, host.MaxAttempts(c.MaxAttempts))
+	add(c.MaxElapsed > 0, host.MaxElapsed(c.MaxElapsed))
+	add(c.SnoozeTotal > 0, host.SnoozeLimit(c.Snoozes, c.SnoozeTotal))
+	add(c.Timeout > 0, host.Timeout(c.Timeout))
+	add(c.Special == "error", host.OnError(host.Is(errSpecial), c.Reaction))
+	add(c.Special == "panic", host.OnPanic(c.Reaction))
+	add(c.DeadLetters == "queue", host.DeadLetterTo(e.To(deadQueue)))
+	add(c.DeadLetters == "store" || c.DeadLetters == "hold", host.StoreDeadLetters())
+
+	add(c.Order != "none" && !c.KeyFunc, host.ByKey())
+	add(c.Order != "none" && c.KeyFunc, host.ByKeyFunc(func(m core.Message) string { return keyOf(nameIn(m.Payload)) }))
+	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
+	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
+	add(c.Breaker, host.CircuitBreaker(host.Circuit{Of: 4, Pause: 500 * time.Millisecond, Longest: longestCircuitPause}))
+	add(c.Rate > 0, host.RateLimit(c.Rate, 2))
+
+	add(c.Routing == "header", host.TypeHeader(typeHeader))
+	add(c.Routing == "field", host.TypeField("type"))
+	add(c.Routing == "func", host.TypeFunc(func(_ context.Context, m core.Message) (string, error) { return m.Headers.Value(typeHeader), nil }))
+	add(c.Routing == "events", host.CloudEvents())
+	add(c.Undecodable == "ignored", host.IgnoreUnknownTypes())
+	add(c.Undecodable == "acked", host.OnUndecodable(host.AsAck))
+	add(c.Undecodable == "dropped", host.OnUndecodable(host.AsDrop))
+	add(c.Undecodable == "dead-lettered", host.OnUndecodable(host.AsDeadLetter))
+
+	add(c.Output == "forward", host.Forward(e.To(outputQueue)))
+	add(c.Output == "template", host.ForwardWith(e.To("{header:"+outputHeader+"}"), host.Forwarding{Template: true}))
+	add(c.Output == "reply", host.ReplyTo(e.To(outputQueue)))
+	add(c.Output == "reply", host.ReplyOn(e))
+	add(c.Inbox, host.Inbox())
+	if targets := p.targets(); len(targets) > 0 {
+		rules = append(rules, host.Publishes(targets...))
+	}
+
+	add(c.Middleware, host.Middleware(func(next host.Next) host.Next { return next }))
+	add(c.ReuseBuffers, host.ReuseBuffers())
+	add(c.Hooks, host.AfterSettle(p.checkSettled))
+	add(c.Hooks, host.OnFinalFailure(p.checkFinalFailure))
+	add(c.NoDefaults, host.NoDefaults())
+	return rules
+}
+
+// checkSettled checks that a hook hears of a success only if the message has been handled.
+func (p *process) checkSettled(_ context.Context, s host.Settled) {
+	w, name := p.w, nameIn(s.Message.Payload)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if s.Outcome.Kind == core.OutcomeAck && w.runs[name] == 0 && w.byName[name].hasHandler() && p.life.Err() == nil {
+		w.fail(name, "AfterSettle reports a success of "+name+", which has never run")
+	}
+}
+
+// checkFinalFailure checks that a hook gets the error of the message that it is told about.
+func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
+	w, name := p.w, nameIn(f.Message.Payload)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if errors.Is(f.Err, errHandler) && w.failures[name] == nil && p.life.Err() == nil {
+		w.fail(name, "OnFinalFailure reports a handler's error for "+name+", which has never failed")
+	}
+}
+
+func TestEveryRuleIsDrawn(t *testing.T) {
+	const seeds = 400 // those of TestSimulation
+	drawn := make(map[string]bool)
+	synctest.Test(t, func(t *testing.T) {
+		for seed := 1; seed <= seeds; seed++ {
+			d := dice(0).at(seed)
+			c, _ := acceptedConfig(t, d)
+			p := newWorld(d, c).newProcess(0, 0)
+			for _, r := range p.rules(p.endpoint) {
+				drawn[reflect.ValueOf(r).FieldByName("name").String()] = true
+			}
+			drawn["ForwardWith"] = drawn["ForwardWith"] || c.Output == "template" // its rule is named Forward
+		}
+	})
+	exported := exportedRules(t)
+	for _, name := range exported {
+		if _, listed := undrawnRules[name]; drawn[name] == listed {
+			t.Errorf("host.%s is drawn: %t, and listed in undrawnRules: %t; it must be one or the other", name, drawn[name], listed)
+		}
+	}
+	for name := range undrawnRules {
+		if !slices.Contains(exported, name) {
+			t.Errorf("undrawnRules lists %s, which is not a rule of package host", name)
+		}
+	}
+}
+
+// exportedRules returns the names of package host's functions that return a Rule.
+func exportedRules(t *testing.T) (names []string) {
+	paths, err := filepath.Glob("../../../*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			if f, ok := decl.(*ast.FuncDecl); ok && f.Name.IsExported() && returnsRule(f) {
+				names = append(names, f.Name.Name)
+			}
+		}
+	}
+	return names
+}
+
+func returnsRule(f *ast.FuncDecl) bool {
+	if f.Type.Results.NumFields() != 1 {
+		return false
+	}
+	result, ok := f.Type.Results.List[0].Type.(*ast.Ident)
+	return ok && result.Name == "Rule"
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+)
+
+const (
+	// schedulingShare is the share of the seeds with a journal that schedule messages.
+	schedulingShare = 0.3
+	// longHold is how long one transaction may stay open. Other calls with its name time out.
+	longHold = 32 * time.Second
+)
+
+// scheduling says who schedules messages. Its fields are printed after a failure.
+type scheduling struct {
+	Names       int // few, so that they collide; zero if nothing is scheduled
+	InHandlers  bool
+	BrokerDelay time.Duration // the broker itself delays an unnamed message by less than this
+}
+
+// script is the calls that one caller makes, one after another. They have the same name, so two
+// transactions never deadlock.
+type script struct {
+	dice  dice
+	name  string          // empty for unnamed messages
+	calls []time.Duration // the delay of each message, or cancel
+}
+
+// cancel stands for a cancel among a script's delays.
+const cancel = forever
+
+// errand is a script that runs outside a handler.
+type errand struct {
+	script
+	at        time.Duration
+	inTx      bool
+	hold      time.Duration // how long the transaction stays open after its last call
+	rollsBack bool
+}
+
+func (c config) drawScheduling(d dice) scheduling {
+	if c.Journal == "none" || !d.chance(schedulingShare) {
+		return scheduling{}
+	}
+	return scheduling{
+		Names:       d.of("names").between(1, 3),
+		InHandlers:  d.of("handlers").chance(0.5) || c.Inbox,
+		BrokerDelay: pick(d.of("broker delay"), 0, 0, time.Second),
+	}
+}
+
+func (c config) drawScript(d dice) script {
+	delay := func(i int) time.Duration {
+		if d.of("is due").at(i).chance(0.1) {
+			return 0
+		}
+		return d.of("delay").at(i).duration(20*time.Millisecond, 5*time.Second)
+	}
+	s := script{dice: d, calls: []time.Duration{delay(0)}}
+	if d.of("unnamed").chance(0.2) {
+		return s
+	}
+	s.name = fmt.Sprint("name", d.of("name").between(1, c.Names))
+	if d.of("several").chance(0.5) {
+		s.calls = pick(d.of("calls"), [][]time.Duration{
+			{cancel}, {cancel}, {cancel, cancel}, {cancel, delay(0)}, {delay(0), cancel}, {delay(0), delay(1)},
+		}...)
+	}
+	return s
+}
+
+// handlerScript returns the script that each run of a message follows, which may have no calls.
+func (w *world) handlerScript(message string) script {
+	d, c := w.dice.of("script").of(message), w.config
+	if !c.InHandlers || !d.chance(0.3) {
+		return script{}
+	}
+	if c.Batch > 0 { // its messages share a transaction
+		c.Names = 1
+	}
+	return c.drawScript(d)
+}
+
+// drawErrands follows many a named message with a cancel or a replacement at about its due time.
+func (p *plan) drawErrands(d dice, c config) (errands []errand) {
+	for i := range d.of("number").between(6, 12) {
+		first := c.drawErrand(d.at(i))
+		first.at = p.busyMoment(d.at(i).of("at"))
+		errands = append(errands, first)
+		d := d.of("rival").at(i)
+		if delay := first.calls[len(first.calls)-1]; first.name != "" && delay != cancel && d.chance(0.7) {
+			rival := c.drawErrand(d)
+			rival.name = first.name
+			rival.calls = pick(d.of("cancels"), []time.Duration{cancel}, []time.Duration{cancel}, rival.calls)
+			distance := d.of("distance").duration(100*time.Microsecond, time.Second)
+			rival.at = first.at + delay + pick(d.of("side"), -distance, -distance, 0, distance, distance)
+			errands = append(errands, rival)
+		}
+	}
+	if !c.InHandlers && d.of("long hold").chance(0.1) {
+		errands[0].hold = longHold
+	}
+	return errands
+}
+
+func (c config) drawErrand(d dice) errand {
+	e := errand{script: c.drawScript(d), inTx: c.Journal == "shared" && d.of("transaction").chance(0.5)}
+	e.rollsBack = d.of("rolls back").chance(0.3)
+	if d.of("stays open").chance(0.6) {
+		e.hold = d.of("hold").duration(time.Millisecond, 3*time.Second)
+	}
+	return e
+}
+
+// drawErrandFault returns a fault that strikes while an errand's message is stored, or is about to be sent.
+func (p *plan) drawErrandFault(d dice, c config) fault {
+	f := fault{
+		kind:    pick(d.of("kind"), kill, restart, freeze, outage, journalNoAnswer, pick(d.of("destination"), destinationFaults...)),
+		at:      max(pick(d.of("errand"), p.errands...).at-time.Millisecond, 0),
+		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
+		replica: everyReplica,
+	}
+	switch f.kind {
+	case kill, restart, freeze:
+		f.replica = d.of("replica").between(0, c.Replicas-1)
+		f.trigger = pick(d.of("trigger"), memjournal.CallWriteNamed, memjournal.CallClaim)
+	case outage:
+	case journalNoAnswer:
+		f.share, f.calls = 0.6, []memjournal.Call{memjournal.CallWriteNamed, memjournal.CallClaim}
+	default:
+		f.share, f.queue = 1, timerQueue
+	}
+	return f
+}

@@ -1,0 +1,380 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+)
+
+const (
+	// settleLimit is how long the hosts may take to finish their work after the last fault.
+	settleLimit  = 10 * time.Minute
+	pollInterval = 500 * time.Millisecond
+	// restartDelay is how long a replica stays down after its host has stopped by itself.
+	restartDelay = time.Second
+	// maxSimultaneous is how many events at one instant count as an endless loop.
+	maxSimultaneous = 5000
+	excerptLines    = 25
+)
+
+// world is one run: the broker, the journal's database, the replicas and the history.
+type world struct {
+	config
+	plan
+	dice   dice
+	began  time.Time
+	broker *memory.Broker
+	db     *memjournal.Database
+	owners *ownership
+	byName map[string]message
+	calls  map[memjournal.Call]chan *process // for the faults that wait for a call
+	lifted chan struct{}                     // closed once there is no endless fault
+	ending context.Context                   // done once the hosts should stop for the last time
+
+	guarantees []core.Guarantee
+	discards   bool // the policy drops a message whose handler fails
+
+	slowMu     sync.Mutex
+	slowQueues map[string]*slowQueue
+
+	mu            sync.Mutex // never held during a call to the broker or the database
+	events        []history.Event
+	simultaneous  int      // the number of events at the time of the last
+	problems      []string // what went wrong, apart from the history
+	tally         tally
+	replicas      []replica
+	outages       int
+	strikes       []*strike
+	faultsEnded   time.Duration        // forever until the last fault has ended
+	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
+	quietUntil    time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
+	runs          map[string]int       // handler runs by message
+	failures      map[string]*failures // of the messages whose handler has failed or snoozed
+	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
+	stored        map[string]bool      // the messages that have been in the journal
+	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
+	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
+	commits       int
+	timers        map[string]*timer   // by ID
+	changes       []*change           // the calls that schedule and cancel them
+	successes     map[string][]*timer // by message, for each successful run without the inbox: its timer, or nil
+}
+
+// replica is a place that runs one process after another.
+type replica struct {
+	current  *process // nil while it is down
+	downtime time.Duration
+}
+
+func newWorld(d dice, c config) *world {
+	w := &world{
+		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
+		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
+		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
+		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{},
+		timers: map[string]*timer{}, successes: map[string][]*timer{},
+	}
+	for _, m := range w.messages {
+		w.byName[m.name()] = m
+	}
+	w.owners = &ownership{w: w, partitions: map[string]*tenure{}}
+	w.calls = make(map[memjournal.Call]chan *process)
+	for _, f := range w.faults {
+		w.calls[f.trigger] = make(chan *process)
+	}
+	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
+	w.broker.KeepVerdicts()
+	w.broker.WatchGroups(w.owners.change)
+	w.db.Watch(w.journalChanged)
+	return w
+}
+
+func (w *world) now() time.Duration { return time.Since(w.began) }
+
+func (w *world) sleepUntil(at time.Duration) { time.Sleep(at - w.now()) }
+
+// sleep waits for d, and reports whether ctx is still not done then.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d > 0 {
+		timer := time.NewTimer(d)
+		defer timer.Stop()
+		select {
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// record adds an event to the history. The caller holds w.mu.
+func (w *world) record(e history.Event) {
+	e.At = w.now()
+	if w.events[len(w.events)-1].At != e.At {
+		w.simultaneous = 0
+	}
+	w.events = append(w.events, e)
+	w.simultaneous++
+	if w.simultaneous == maxSimultaneous {
+		w.fail("", "the hosts are in a loop that takes no time")
+		for _, r := range w.replicas {
+			if r.current != nil {
+				go r.current.kill("(to end the loop)")
+			}
+		}
+	}
+}
+
+func (w *world) lockAndRecord(e history.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.record(e)
+}
+
+func (w *world) lockAndFail(message, problem string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fail(message, problem)
+}
+
+// fail reports a problem that the history's checker cannot see, with the latest events. If it
+// names a message, it leaves out the events of the others. The caller holds w.mu.
+func (w *world) fail(message, problem string) {
+	var lines []string
+	for i := len(w.events) - 1; i >= 0 && len(lines) < excerptLines; i-- {
+		if e := w.events[i]; message == "" || e.Message == "" || e.Message == message {
+			lines = append(lines, fmt.Sprintf("%7d %v", i, e))
+		}
+	}
+	slices.Reverse(lines)
+	w.problems = append(w.problems, "problem: "+problem+"\n"+strings.Join(lines, "\n"))
+}
+
+// run carries out the plan, lets the hosts finish their work, and stops them.
+func (w *world) run() {
+	var end context.CancelFunc
+	w.ending, end = context.WithCancel(context.Background())
+	var background, planned sync.WaitGroup
+	for i, at := range w.joins {
+		background.Go(func() { w.supervise(i, at) })
+	}
+	if w.DeadLetters == "hold" {
+		background.Go(w.deleteDeadLetters)
+	}
+	background.Go(w.watch)
+	planned.Go(w.publish)
+	for _, e := range w.errands {
+		planned.Go(func() { w.runErrand(e) })
+	}
+	for _, f := range w.faults {
+		planned.Go(func() { w.inject(f) })
+	}
+	othersEnded := make(chan struct{})
+	background.Go(func() { w.runEndless(othersEnded) })
+	planned.Wait()
+	close(othersEnded)
+	<-w.lifted
+	w.mu.Lock()
+	w.faultsEnded = w.now()
+	w.record(history.Event{Kind: history.Note, Text: "the faults have ended"})
+	w.mu.Unlock()
+	w.awaitIdle()
+	w.recordRemains()
+	end()
+	background.Wait()
+	w.broker.Close()
+}
+
+func (w *world) publish() {
+	for _, m := range w.messages {
+		w.sleepUntil(m.at)
+		name := m.name()
+		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.version, Text: "in " + m.partition})
+		w.broker.Publish(inputQueue, w.encode(m))
+		if w.Outbox {
+			w.commitEvent("event-"+name, m.key)
+		}
+	}
+}
+
+// commitEvent stores a message in the outbox, as a program without a host does.
+func (w *world) commitEvent(name, key string) {
+	line := eventQueue
+	if w.OutboxByKey || w.AcrossNames {
+		line += "/" + key
+	}
+	w.commit(name, line)
+	to := core.Destination{Endpoint: endpointName, Name: eventQueue}
+	if w.AcrossNames && key != "" {
+		to.Name = pick(w.dice.of("event queue").of(name), eventQueue, otherEvents)
+	}
+	if err := host.PublishTx(context.Background(), w.db, to, []byte(name), host.WithKey(key)); err != nil {
+		panic(err)
+	}
+}
+
+// commit records that a message enters the outbox.
+func (w *world) commit(name, queue string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.commits++
+	w.record(history.Event{Kind: history.Committed, Message: name, Key: queue, Version: w.commits})
+}
+
+// deleteDeadLetters acts as an operator who frees the keys that dead letters hold.
+func (w *world) deleteDeadLetters() {
+	operator := w.db.Open("operator", nil)
+	for i := 0; sleep(w.ending, w.dice.of("operator").at(i).duration(100*time.Millisecond, 2*time.Second)); i++ {
+		operator.ExpireDeadLetters(w.ending, time.Now())
+	}
+}
+
+func (w *world) journalChanged(c memjournal.Change) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e := history.Event{Kind: history.Note, Process: c.Replica, Message: nameIn(c.Message.Payload), Text: string(c.Action) + " in the journal"}
+	switch {
+	case c.Action == memjournal.DeadLettered:
+		e.Kind, e.Text = history.DeadLettered, ""
+	case c.Action == memjournal.Named:
+		w.noteNamed(e.Message)
+	case c.Action != memjournal.Stored && c.Action != memjournal.Copied, w.timers[e.Message] != nil:
+	case isOutput(e.Message):
+		// A stalled relay parks messages after the publish timeout, and others overtake them.
+		e.Text = "parked"
+		w.overtaken[e.Message] = w.process(c.Replica).hasStalled()
+	default:
+		e.Kind, e.Text = history.Stored, ""
+		w.stored[e.Message] = true
+	}
+	if c.Action == memjournal.Stored {
+		w.owners.checkStore(c.Replica, e.Message)
+	}
+	w.record(e)
+}
+
+// process returns the running process with a name, or nil. The caller holds w.mu.
+func (w *world) process(name string) *process {
+	for _, r := range w.replicas {
+		if r.current != nil && r.current.name == name {
+			return r.current
+		}
+	}
+	return nil
+}
+
+// processes returns the running processes.
+func (w *world) processes() (running []*process) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.replicas {
+		if r.current != nil {
+			running = append(running, r.current)
+		}
+	}
+	return running
+}
+
+// awaitIdle waits until nothing is left to do. A retry that waits in a host's memory is
+// invisible, so the system must stay idle for longer than any backoff. So is a message without
+// acks that waits in the plugin for a circuit breaker.
+func (w *world) awaitIdle() {
+	deadline, busyAt, quiet := w.now()+settleLimit, w.now(), w.Backoff+pollInterval
+	if w.Breaker && w.source().Ack == core.AckNone {
+		quiet += longestCircuitPause
+	}
+	for w.now() < deadline && w.now() <= busyAt+quiet {
+		w.mu.Lock()
+		recorded := len(w.events)
+		w.mu.Unlock()
+		time.Sleep(pollInterval)
+		if len(w.remains()) > 0 || w.isBusy(recorded) {
+			busyAt = w.now()
+		}
+	}
+}
+
+// isBusy reports whether a handler is running, a long retry delay lasts, or the history has grown beyond a length.
+func (w *world) isBusy(recorded int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.events) > recorded || w.now() < max(w.activeUntil, w.quietUntil) ||
+		slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
+}
+
+// remains returns an event for each message in the broker or the journal, and for those that only a
+// host has.
+func (w *world) remains() (events []history.Event) {
+	add := func(payload []byte, where string) {
+		events = append(events, history.Event{Kind: history.Remaining, Message: nameIn(payload), Text: where})
+	}
+	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
+		for _, m := range w.broker.All(inputQueue) {
+			if m.State == memory.Queued || m.State == memory.Outstanding {
+				add(m.Payload, "in the broker, "+m.State.String())
+			}
+		}
+	}
+	contents := w.db.Contents()
+	for _, e := range contents.Copies {
+		add(e.Copy.Message.Payload, "as a copy")
+	}
+	for _, e := range contents.LocalRetries {
+		add(e.Message.Payload, "as a local retry")
+	}
+	for _, o := range contents.Outbox {
+		add(o.Copy.Message.Payload, "in the outbox")
+	}
+	for _, o := range contents.Named {
+		add(o.Copy.Message.Payload, "under its name")
+	}
+	// Without acks, only a host knows of its messages in flight.
+	if w.source().Ack == core.AckNone {
+		for _, p := range w.processes() {
+			for _, e := range p.host.Health().Endpoints {
+				if n := e.Subscriptions[0].Counters.InWork; n > 0 {
+					add(fmt.Appendf(nil, "a backlog of %d", n), "in the memory of "+p.name)
+				}
+			}
+		}
+	}
+	return events
+}
+
+func (w *world) recordRemains() {
+	for _, e := range w.remains() {
+		w.lockAndRecord(e)
+	}
+}
+
+// outputs returns an event for each message that the hosts have published.
+func (w *world) outputs() (events []history.Event) {
+	add := func(kind history.Kind, queues ...string) {
+		for _, queue := range queues {
+			for _, m := range w.broker.Published(queue) {
+				e := history.Event{Kind: kind, Message: nameIn(m.Payload), At: m.PublishedAt.Sub(w.began)}
+				if kind == history.Arrived {
+					e.ID, _ = m.Header(core.IDHeader)
+				}
+				events = append(events, e)
+			}
+		}
+	}
+	add(history.DeadLettered, deadQueue)
+	add(history.Forwarded, outputQueue, sideQueue)
+	others := len(events)
+	add(history.Arrived, eventQueue, otherEvents, effectQueue)
+	slices.SortStableFunc(events[others:], func(a, b history.Event) int { return cmp.Compare(a.At, b.At) })
+	return events
+}

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgclient
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/internal/text/redact"
+)
+
+// tlsRefusal ends pgx's line for a server without TLS. The error has no type of its own.
+const tlsRefusal = "server refused TLS connection"
+
+// HidePassword replaces an error of connecting to url if it may quote a part of the password. It also
+// names white space around a refused password.
+func HidePassword(url string, err error) error {
+	const undefinedObject, invalidName, invalidPassword = "42704", "42602", "28P01"
+	var code string
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		code = e.Code
+	}
+	switch connecting := errors.As(err, new(*pgconn.ConnectError)); {
+	case connecting && IsAmbiguous(url):
+		return errors.New("cannot connect, and the cause may show the password, because the URL has an ambiguous @: " + escapingAdvice)
+	// An unquoted space or ampersand splits a password, whose second half becomes the name of a setting.
+	case connecting && (code == undefinedObject || code == invalidName) && setsPassword(url):
+		return &ParseError{"the server does not know one of its settings", "check their names, " + quotingAdvice}
+	case code == invalidPassword:
+		if c, parseErr := pgconn.ParseConfig(Trim(url)); parseErr == nil {
+			return fmt.Errorf("%w%s", err, redact.PasswordHint(c.Password))
+		}
+	}
+	return err
+}
+
+// OneLine wraps an error of a connection with the configuration c, so that its message has one line.
+// pgx writes a line for each attempt to connect, and by default it tries each address twice: with TLS
+// and without.
+func OneLine(c *pgconn.Config, err error) error {
+	return oneLineError{err, slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool {
+		return f.TLSConfig == nil && !strings.HasPrefix(f.Host, "/") // a Unix socket never has TLS
+	})}
+}
+
+type oneLineError struct {
+	error
+	isTLSOptional bool // a server without TLS is then not the cause
+}
+
+func (e oneLineError) Error() string {
+	lines := strings.Split(e.error.Error(), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return e.isTLSOptional && strings.HasSuffix(line, tlsRefusal) })
+	return strings.Join(strings.Fields(strings.Join(slices.Compact(lines), " ")), " ")
+}
+
+func (e oneLineError) Unwrap() error { return e.error }
