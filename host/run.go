@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 // run holds the state of one call of Run or Explain.
@@ -105,7 +106,7 @@ func (h *Host) notifyTestKit(ctx context.Context) {
 		return
 	}
 	h.mu.Lock()
-	var parts hostlink.Parts
+	parts := hostlink.Parts{Plugin: h.livePlugin}
 	for _, e := range h.endpoints {
 		if t := e.plugin.InProcess; t != nil {
 			parts.InProcess = append(parts.InProcess, t)
@@ -116,6 +117,15 @@ func (h *Host) notifyTestKit(ctx context.Context) {
 		parts.ReadScheduled = j.ReadScheduled
 	}
 	notify(parts)
+}
+
+func (h *Host) livePlugin(endpoint string) process.Generation {
+	if r := h.run.Load(); r != nil {
+		if g := r.byName[endpoint].supervisor.Current(); g != nil {
+			return g.Generation
+		}
+	}
+	return nil
 }
 
 func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.CancelFunc) {

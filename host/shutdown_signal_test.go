@@ -19,15 +19,16 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
 // untilSignal runs the host until a signal.
-func (s *service) untilSignal(t *testing.T, signals ...os.Signal) {
+func untilSignal(s *rig.Service, t *testing.T, signals ...os.Signal) {
 	t.Helper()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		s.done <- host.RunUntilSignal(context.Background(), s.Host, signals...)
+		s.Done <- host.RunUntilSignal(context.Background(), s.Host, signals...)
 	}()
 	t.Cleanup(func() {
 		s.Abort()
@@ -53,24 +54,24 @@ func TestFirstSignalStopsInOrder(t *testing.T) {
 		{syscall.SIGWINCH, []os.Signal{syscall.SIGWINCH}},
 	} {
 		t.Run(c.signal.String(), func(t *testing.T) {
-			q := newQueues()
-			q.put("orders", "one")
-			s := newService()
+			q := rig.NewQueues()
+			q.Put("orders", "one")
+			s := rig.NewService()
 			began, release := make(chan struct{}), make(chan struct{})
-			host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
+			host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
 				close(began)
 				<-release
 				return nil
 			})
-			s.untilSignal(t, c.signals...)
+			untilSignal(s, t, c.signals...)
 			waittest.Receive(t, began)
 			send(t, c.signal)
 			waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
 			close(release)
-			if err := s.result(t); err != nil {
+			if err := s.Result(t); err != nil {
 				t.Errorf("got %v", err)
 			}
-			if d := cmp.Diff([]string{"ack one"}, q.verdicts("orders")); d != "" {
+			if d := cmp.Diff([]string{"ack one"}, q.Verdicts("orders")); d != "" {
 				t.Errorf("verdicts (-want +got):\n%s", d)
 			}
 		})
@@ -80,15 +81,15 @@ func TestFirstSignalStopsInOrder(t *testing.T) {
 func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 	stoppedBy := func(want syscall.Signal, sent ...syscall.Signal) {
 		t.Helper()
-		s := newService()
-		host.Handle(attach(s.Host, "in", newQueues()).Subscription("orders"), acks)
-		s.untilSignal(t)
+		s := rig.NewService()
+		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks)
+		untilSignal(s, t)
 		waittest.Until(t, "the host is ready", s.Ready)
 		for _, sig := range sent {
 			send(t, sig)
 		}
-		if err := s.result(t); err != nil || len(s.log.lines("shutting down", "signal="+want.String())) != 1 {
-			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.log.text())
+		if err := s.Result(t); err != nil || len(s.Log.Lines("shutting down", "signal="+want.String())) != 1 {
+			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.Log.Text())
 		}
 	}
 	signal.Ignore(syscall.SIGHUP)
@@ -101,21 +102,21 @@ func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 }
 
 func TestSecondSignalEndsAtOnce(t *testing.T) {
-	q := newQueues()
-	q.put("orders", "one")
-	s := newService()
+	q := rig.NewQueues()
+	q.Put("orders", "one")
+	s := rig.NewService()
 	began := make(chan struct{})
-	host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 		close(began)
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	s.untilSignal(t)
+	untilSignal(s, t)
 	waittest.Receive(t, began)
 	send(t, syscall.SIGINT)
 	waittest.Until(t, "the host stops", func() bool { return s.Health().State == host.StateStopping })
 	send(t, syscall.SIGTERM)
-	err := s.result(t)
+	err := s.Result(t)
 	var ended *host.SignalError
 	if !errors.As(err, &ended) || ended.Signal != syscall.SIGTERM || ended.ExitCode() != 143 {
 		t.Fatalf("got %v, want a *SignalError of SIGTERM", err)
@@ -124,7 +125,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	if !errors.As(err, &abandoned) {
 		t.Errorf("%v does not list what was cut off", err)
 	}
-	if left := q.left("orders"); len(left) != 1 {
+	if left := q.Left("orders"); len(left) != 1 {
 		t.Errorf("left %v, want the message", left)
 	}
 }
@@ -146,11 +147,11 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := newQueues()
-				q.put("orders", "one")
-				s := newService()
+				q := rig.NewQueues()
+				q.Put("orders", "one")
+				s := rig.NewService()
 				release, caught := make(chan struct{}), make(chan os.Signal, 2)
-				host.Handle(attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
+				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(ctx context.Context, _ *host.Message[[]byte]) error {
 					select {
 					case <-release:
 						return nil
@@ -158,7 +159,7 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 						return ctx.Err()
 					}
 				})
-				go func() { s.done <- s.RunUntil(t.Context(), caught) }()
+				go func() { s.Done <- s.RunUntil(t.Context(), caught) }()
 				synctest.Wait()
 				caught <- syscall.SIGTERM
 				synctest.Wait()
@@ -166,7 +167,7 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 				caught <- c.second
 				synctest.Wait()
 				close(release)
-				err := s.result(t)
+				err := s.Result(t)
 				var ended *host.SignalError
 				if errors.As(err, &ended) != c.ends || !c.ends && err != nil {
 					t.Errorf("got %v, want that it ends at once: %v", err, c.ends)
@@ -179,26 +180,26 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 // A start that a signal cuts short is a stop like any other; one that the
 // caller's context cuts short says so, as Run does.
 func TestSignalDuringTheStart(t *testing.T) {
-	q := newQueues()
+	q := rig.NewQueues()
 	connecting := make(chan struct{})
-	q.connected = func(ctx context.Context, _ []byte) error {
+	q.Connected = func(ctx context.Context, _ []byte) error {
 		close(connecting)
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	s := newService()
-	host.Handle(attach(s.Host, "in", q).Subscription("orders"), acks)
-	s.untilSignal(t)
+	s := rig.NewService()
+	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
+	untilSignal(s, t)
 	waittest.Receive(t, connecting)
 	send(t, syscall.SIGTERM)
-	if err := s.result(t); err != nil {
+	if err := s.Result(t); err != nil {
 		t.Errorf("got %v", err)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	again := newService()
-	host.Handle(attach(again.Host, "in", newQueues()).Subscription("orders"), acks)
+	again := rig.NewService()
+	host.Handle(rig.Attach(again.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks)
 	var refused *host.StartError
 	if err := host.RunUntilSignal(ctx, again.Host); !errors.As(err, &refused) || !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want a *StartError of the context", err)
@@ -206,7 +207,7 @@ func TestSignalDuringTheStart(t *testing.T) {
 }
 
 func TestRunUntilSignalReturnsWhatRunReturns(t *testing.T) {
-	s := newService()
+	s := rig.NewService()
 	var refused *host.StartError
 	if err := host.RunUntilSignal(t.Context(), s.Host); !errors.As(err, &refused) || len(refused.Findings) != 1 {
 		t.Errorf("got %v, want a *StartError with a finding", err)

@@ -15,10 +15,10 @@ flags=(-count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
 
 # The packages that take longest, or mostly wait, start first so that none is left to run alone.
 if [ "$tier" = default ]; then
-	everything=(./host ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
+	everything=(./host/test/... ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
 	export CGO_ENABLED=0 LINK_CACHE=$PWD/.cache/tests
 else
-	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host ./examples/... ./test/... ./host/... ./...)
+	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./examples/... ./test/... ./host/... ./...)
 	flags+=(-tags integration -race -short -exec "'$PWD/tools/testexec.sh'")
 	# SQLite is translated from C, and is many times slower with the detector's checks.
 	# Its driver and the journal keep them.

@@ -123,7 +123,7 @@ func readSources(t *testing.T) {
 // exportFiles maps each public package to the file that holds its export data.
 func exportFiles(t *testing.T) map[string]string {
 	t.Helper()
-	args := []string{"list", "-export", "-f", `{{if ne .Name "main"}}{{.ImportPath}} {{.Export}}{{end}}`}
+	args := []string{"list", "-export", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}} {{.Export}}{{end}}`}
 	cmd := exec.CommandContext(t.Context(), "go", append(args, public...)...)
 	cmd.Dir, cmd.Stderr = root, t.Output()
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0") // share the build cache with make build

@@ -65,7 +65,7 @@ func forwardOrders(t *testing.T, hour int, subscription string, payloads ...stri
 				return host.RetryAfter(30*time.Minute, nil)
 			}
 			return nil
-		}, host.Forward(next), host.LocalRetries(), host.MaxAttempts(2))
+		}, host.Forward(next), host.LocalRetries(), host.MaxAttempts(2), host.ByKeyFunc(func(core.Message) string { return "k" }), host.KeepOrder())
 		hosttest.Start(t, h)
 		for _, payload := range payloads {
 			in.Deliver(subscription, hosttest.Text(payload))

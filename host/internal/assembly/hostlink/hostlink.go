@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -17,6 +18,8 @@ type key struct{}
 type Parts struct {
 	InProcess     []pluginapi.Transport
 	ReadScheduled ScheduleReader // nil unless the journal keeps named messages
+	// Plugin returns the live plugin of an endpoint, or nil.
+	Plugin func(endpoint string) process.Generation
 }
 
 // ScheduleReader queries a journal about the messages for some endpoints.

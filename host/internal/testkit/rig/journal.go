@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+)
+
+// LetterStore is a journal with an operator's view of it.
+type LetterStore struct {
+	*journal.Admin
+	T *testing.T
+	J *journal.Journal
+}
+
+func (s *LetterStore) Check(err error) {
+	s.T.Helper()
+	if err != nil {
+		s.T.Fatal(err)
+	}
+}
+
+func (s *LetterStore) Expect(want string, got ...any) {
+	s.T.Helper()
+	if fmt.Sprintln(got...) != want+"\n" {
+		s.T.Fatalf("\ngot  %swant %s", fmt.Sprintln(got...), want)
+	}
+}
+
+func (s *LetterStore) Letters() []journal.DeadLetter {
+	letters, err := s.DeadLetters(s.T.Context(), journal.DeadLetterFilter{}, journal.Page{Limit: 1000})
+	s.Check(err)
+	return letters
+}
+
+func (s *LetterStore) ReplayAll(o dlq.ReplayOptions) {
+	_, err := s.RequestReplay(s.T.Context(), journal.DeadLetterFilter{}, o)
+	s.Check(err)
+}
+
+// After lets fake time pass and describes the latest replay.
+func (s *LetterStore) After(d time.Duration) string {
+	time.Sleep(d)
+	synctest.Wait()
+	r, err := s.Replays(s.T.Context(), 1)
+	s.Check(err)
+	return fmt.Sprintf("%s succeeded=%d failed=%d stored=%d", r[0].State, r[0].Succeeded, r[0].Failed, len(s.Letters()))
+}
+
+func (s *LetterStore) Serve(q *Queues, h host.Handler[[]byte], rules ...host.Rule) *Service {
+	return ServeOrders(s.T, q, h, host.WithJournal(s.J), host.WithDefaults(append(rules, host.StoreDeadLetters())...))
+}
+
+type RawMessage = host.Message[[]byte]
+
+// BreakableJournal fails its writes while broken is set.
+type BreakableJournal struct {
+	host.BatchJournal
+	Broken atomic.Bool
+}
+
+func (j *BreakableJournal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
+	if j.Broken.Load() {
+		return nil, ErrBroken
+	}
+	return j.BatchJournal.Write(ctx, b)
+}
+
+// NewLetterStore returns a store with n letters of the subscription orders.
+func NewLetterStore(t *testing.T, n int) *LetterStore {
+	s, path := &LetterStore{T: t}, filepath.Join(t.TempDir(), "journal.db")
+	var err error
+	s.J, err = journal.Open(path)
+	s.Check(err)
+	s.Admin, err = journal.OpenAdmin(path)
+	s.Check(err)
+	t.Cleanup(func() { s.Check(errors.Join(s.Close(), s.J.Close())) })
+	_, err = s.J.Write(t.Context(), host.JournalBatch{DeadLetters: slices.Repeat([]dlq.Letter{{Endpoint: "in", Subscription: "orders", Time: time.Now()}}, n)})
+	s.Check(err)
+	return s
+}
+
+// OpenSQLite opens a journal that closes after the test's hosts have stopped.
+func OpenSQLite(t *testing.T) *journal.Journal {
+	t.Helper()
+	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { j.Close() })
+	return j
+}
+
+func RetryOnceAfter(delay time.Duration) host.Handler[[]byte] {
+	return func(_ context.Context, m *RawMessage) error {
+		if m.Attempt() == 1 {
+			return host.RetryAfter(delay, nil)
+		}
+		return nil
+	}
+}
+
+func ServeOrders(t *testing.T, q *Queues, h host.Handler[[]byte], opts ...host.Option) *Service {
+	t.Helper()
+	s := NewService(opts...)
+	host.Handle(Attach(s.Host, "in", q).Subscription("orders"), h)
+	s.Launch(t)
+	synctest.Wait()
+	return s
+}
+
+// StopAtOnce checks that shutdown neither waits nor fails.
+func StopAtOnce(t *testing.T, s *Service) {
+	t.Helper()
+	began := time.Now()
+	s.Stop()
+	if err := s.Result(t); err != nil || s.StopTook(began) > time.Second {
+		t.Errorf("shutdown returned %v after %v", err, s.StopTook(began))
+	}
+}
+
+func NewBreakableJournal(t *testing.T) *BreakableJournal {
+	t.Helper()
+	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = j.Close() })
+	return &BreakableJournal{BatchJournal: j}
+}
+
+// ServeDelaying starts a host with a publisher to "later". Its handler passes each order
+// on to that with the given options.
+func ServeDelaying(t *testing.T, q *Queues, send []host.SendOption, opts ...host.Option) (*Service, *host.Publisher[[]byte]) {
+	t.Helper()
+	s := NewService(opts...)
+	in := Attach(s.Host, "in", q)
+	p := host.To[[]byte](s.Host, in.To("later"))
+	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+		return p.PublishWith(m, m.Value, send...)
+	}, host.Publishes(p))
+	s.Serve(t)
+	return s, p
+}

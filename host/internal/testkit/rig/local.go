@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rig
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+)
+
+// Local runs hosts, one after another, that read "orders" from one broker.
+type Local struct {
+	*Service
+	T      *testing.T
+	Broker *hosttest.Broker
+	Source core.Capabilities
+	Store  *LetterStore // nil without a journal
+	Wrap   host.Journal // replaces the store's journal, if set
+	Opts   []host.Option
+	Window []host.SubscriptionOption
+	In     *host.Endpoint
+	Sub    *host.Subscription
+	Began  time.Time
+
+	Mu   sync.Mutex
+	Runs []string
+}
+
+// Declare makes the next host without starting it.
+func (r *Local) Declare() *host.Subscription {
+	opts := slices.Clone(r.Opts)
+	if r.Wrap != nil {
+		opts = append(opts, host.WithJournal(r.Wrap))
+	} else if r.Store != nil {
+		opts = append(opts, host.WithJournal(r.Store.J))
+	}
+	r.Service = NewService(opts...)
+	r.In = r.Endpoint("in", r.Broker.Plugin(r.Source), nil)
+	r.Sub = r.In.Subscription("orders", r.Window...)
+	return r.Sub
+}
+
+// Start runs a host that records each call of h as payload#attempt@time.
+func (r *Local) Start(h host.Handler[[]byte], rules ...host.Rule) {
+	host.Handle(r.Declare(), func(ctx context.Context, m *RawMessage) error {
+		r.Mu.Lock()
+		r.Runs = append(r.Runs, fmt.Sprintf("%s#%d@%v", m.Value, m.Attempt(), time.Since(r.Began).Truncate(100*time.Millisecond)))
+		r.Mu.Unlock()
+		return h(ctx, m)
+	}, rules...)
+	r.Launch(r.T)
+	synctest.Wait()
+}
+
+// Send delivers messages. The first byte of a payload is its key.
+func (r *Local) Send(payloads ...string) {
+	for _, p := range payloads {
+		r.Broker.Deliver("orders", hosttest.Text(p).With("partition-key", p[:1]))
+	}
+	synctest.Wait()
+}
+
+// After lets time pass and returns the calls since it was last called.
+func (r *Local) After(d time.Duration) []string {
+	time.Sleep(d)
+	synctest.Wait()
+	r.Mu.Lock()
+	defer r.Mu.Unlock()
+	runs := r.Runs
+	r.Runs = nil
+	return runs
+}
+
+func (r *Local) Expect(want string, got ...any) {
+	r.T.Helper()
+	if fmt.Sprintln(got...) != want+"\n" {
+		r.T.Fatalf("\ngot  %swant %s\n%s", fmt.Sprintln(got...), want, r.Log.Text())
+	}
+}
+
+func (r *Local) Counts() host.SubscriptionHealth { return r.Health().Endpoints[0].Subscriptions[0] }
+
+func (r *Local) Acked() (n int) {
+	for _, v := range r.Broker.Verdicts("orders") {
+		if v.Kind == core.VerdictAck {
+			n++
+		}
+	}
+	return n
+}
+
+func (r *Local) DeadLetters() (payloads []string) {
+	for _, l := range r.Store.Letters() {
+		payloads = append(payloads, string(l.Message.Payload))
+	}
+	return payloads
+}
+
+// RouteOrders declares a subscription with the types placed and cancelled.
+func (r *Local) RouteOrders(rules ...host.Rule) *host.Router {
+	orders := host.HandleTypes(r.Declare(), append(rules, host.MaxAttempts(3), host.StoreDeadLetters())...)
+	host.On(orders, "placed", Recorded[OrderPlaced](r))
+	host.On(orders, "cancelled", Recorded[orderCancelled](r))
+	return orders
+}
+
+// HandleAll runs the host on ms for a few seconds, and returns the recorded calls.
+func (r *Local) HandleAll(ms ...hosttest.Message) []string {
+	r.Serve(r.T)
+	r.Broker.Deliver("orders", ms...)
+	return r.After(3 * time.Second)
+}
+
+// ExpectLetter checks that there is one dead letter, whose error contains cause.
+func (r *Local) ExpectLetter(cause string) {
+	r.T.Helper()
+	if letters := r.Store.Letters(); len(letters) != 1 || !strings.Contains(letters[0].Error, cause) {
+		r.T.Errorf("got dead letters %+v, want one with %q", letters, cause)
+	}
+}
+
+func NewLocal(t *testing.T, source core.Capabilities, journaled bool) *Local {
+	r := &Local{T: t, Broker: hosttest.NewBroker(), Source: source, Began: time.Now()}
+	if journaled {
+		r.Store = NewLetterStore(t, 0)
+	}
+	return r
+}
+
+// AcksOnly is a source like MQTT with a persistent session. hosttest.Session would not resume
+// for a second host.
+func AcksOnly() core.Capabilities {
+	c := hosttest.Session()
+	c.Unsettled = core.UnsettledOnDisconnect
+	return c
+}
+
+// WithAndWithoutJournal runs a test twice: with retries in a journal, and in memory.
+func WithAndWithoutJournal(t *testing.T, source core.Capabilities, test func(*testing.T, *Local)) {
+	for name, journaled := range map[string]bool{"journal": true, "in place": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, NewLocal(t, source, journaled)) })
+		})
+	}
+}
+
+// FailsAsNamed fails a message "x!2" on its first two attempts.
+func FailsAsNamed(_ context.Context, m *RawMessage) error {
+	_, times, _ := strings.Cut(string(m.Value), "!")
+	if n, _ := strconv.ParseUint(times, 10, 64); m.Attempt() <= n {
+		return fmt.Errorf("failure %d", m.Attempt())
+	}
+	return nil
+}
+
+func Every(d time.Duration) host.Rule { return host.Backoff(host.Constant(d).Jitter(0)) }

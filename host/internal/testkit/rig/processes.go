@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rig
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// Processes is a memory broker whose plugins run as real processes, with a folder
+// of their own for what they might leave behind.
+type Processes struct {
+	*memtest.Fixture
+	Ctx context.Context
+	Dir string
+}
+
+// Service is NewService with limits of a plugin's life for a busy machine.
+func (b *Processes) Service(opts ...host.Option) *Service {
+	return NewService(append([]host.Option{
+		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
+	}, opts...)...)
+}
+
+// Attach attaches a memory plugin.
+func (b *Processes) Attach(h *host.Host, name string, s settings.Settings) *host.Endpoint {
+	s.Control = true
+	return h.Endpoint(name, host.Plugin{Name: "memory", Path: b.Path, Env: []string{memory.EnvAddress}}, s)
+}
+
+// NothingLeft checks that no process and no file of a host that ended is there.
+func (b *Processes) NothingLeft(t *testing.T, pids ...int) {
+	t.Helper()
+	for _, pid := range pids {
+		waittest.Until(t, "the plugin is gone", func() bool { return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) })
+	}
+	if files := b.files(t); len(files) > 0 {
+		t.Errorf("left behind: %v", files)
+	}
+}
+
+// files lists what plugins have in the folder of their sockets.
+func (b *Processes) files(t *testing.T) []string {
+	t.Helper()
+	var out []string
+	entries, err := os.ReadDir(b.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		inner, _ := os.ReadDir(b.Dir + "/" + e.Name())
+		if !e.IsDir() || len(inner) > 0 {
+			out = append(out, e.Name())
+		}
+		for _, i := range inner {
+			out = append(out, e.Name()+"/"+i.Name())
+		}
+	}
+	return out
+}
+
+func (b *Processes) Must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func NewProcesses(t *testing.T) *Processes {
+	t.Helper()
+	b := OpenProcesses(t, RuntimeFolder(t))
+	t.Setenv(memory.EnvAddress, b.Address)
+	return b
+}
+
+// RuntimeFolder makes the folder of this process' sockets for a test.
+func RuntimeFolder(t *testing.T) string {
+	t.Helper()
+	dir := tempdir.Short(t)
+	t.Setenv("XDG_RUNTIME_DIR", dir)
+	return dir
+}
+
+// OpenProcesses is NewProcesses for tests that run side by side: its plugins hear of
+// their broker when they are configured, so no test can stop them before.
+func OpenProcesses(t *testing.T, dir string) *Processes {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
+	t.Cleanup(cancel)
+	return &Processes{Fixture: memtest.Start(t), Ctx: ctx, Dir: dir}
+}

@@ -1,0 +1,388 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rig
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// NamedQueues are queues that report another transport name.
+type NamedQueues struct {
+	*Queues
+	Name string
+}
+
+func (q NamedQueues) Describe() pluginapi.Spec {
+	spec := q.Queues.Describe()
+	spec.Name = q.Name
+	return spec
+}
+
+// Queues is a transport of named queues that live in the test, so that they
+// outlive generations. A subscription that ends in "#" reads every name that
+// begins like it.
+type Queues struct {
+	Mu    sync.Mutex
+	named map[string]*Queue
+	conns int // connections that are open
+
+	// What the transport says and does; set before the host runs.
+	Source       core.Capabilities
+	ceilings     []core.Capabilities                   // beside source
+	Profiles     func(name string) []core.Capabilities // nil = source, with the name as address
+	Publishing   core.Publishing
+	Targets      func(t pluginapi.Target) *pluginapi.TargetReport // nil = computed
+	Settings     pluginapi.Schema
+	Options      pluginapi.Schema
+	Messages     pluginapi.Schema
+	Configured   func(s pluginapi.Settings) error
+	inspected    func(u pluginapi.Usage) []pluginapi.Finding
+	Refuses      func(r pluginapi.Registration) bool // at Inspect, without profiles
+	Connected    func(ctx context.Context, resume []byte) error
+	Subscribed   func(ctx context.Context, r pluginapi.Registration) error
+	Narrowed     func(name string) []core.Capabilities
+	Published    func(m pluginapi.Outgoing) *pluginapi.Receipt // nil = accepted
+	Delivered    func(m core.Message)                          // sees each delivery
+	Settled      func(m core.Message, v pluginapi.Verdict)     // sees each verdict
+	SilentUntil  map[string]time.Time                          // when a destination begins to confirm
+	NeverRestart bool
+	Latency      time.Duration   // of receipts
+	Reports      []byte          // resume bytes, reported while connected
+	Listens      func() []string // where each connection says that it listens; nil = nowhere
+}
+
+// Queue is one queue.
+type Queue struct {
+	Ready    []*Item
+	out      map[*Item]bool // delivered, without a verdict
+	verdicts []string       // what became of deliveries, "ack one"
+	took     []core.Message // all that was published here
+	ended    bool           // nothing comes any more
+	fault    error          // ends the next Receive
+	Strange  []pluginapi.Report
+	received int         // deliveries
+	readers  int         // subscriptions so far
+	replays  bool        // an empty queue is caught up
+	Subs     []*QueueSub // that are open
+	wake     chan struct{}
+}
+
+// Item is one message in a queue.
+type Item struct {
+	M     core.Message
+	carry []byte
+	Count uint32
+}
+
+// KindA settles one by one and does not count, the commonest kind of source.
+var KindA = core.Capabilities{
+	Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops,
+	Unsettled: core.UnsettledOnDisconnect, Address: "own",
+}
+
+// Queue returns a queue; q.mu is held.
+func (q *Queues) Queue(name string) *Queue {
+	x := q.named[name]
+	if x == nil {
+		x = &Queue{out: make(map[*Item]bool), wake: make(chan struct{})}
+		q.named[name] = x
+	}
+	return x
+}
+
+// bell wakes what waits on the queue; q.mu is held.
+func (x *Queue) bell() {
+	close(x.wake)
+	x.wake = make(chan struct{})
+}
+
+// Put publishes texts to a name.
+func (q *Queues) Put(name string, payloads ...string) {
+	for _, p := range payloads {
+		q.Take(core.Message{Name: name, Payload: []byte(p)}, nil)
+	}
+}
+
+// Take adds a message to every queue that matches its name.
+func (q *Queues) Take(m core.Message, carry []byte) {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	q.add(m, carry)
+}
+
+// add is take; q.mu is held.
+func (q *Queues) add(m core.Message, carry []byte) {
+	m = core.Message{
+		Name: strings.Clone(m.Name), Payload: slices.Clone(m.Payload),
+		Headers: slices.Clone(m.Headers),
+	}
+	for i, h := range m.Headers {
+		m.Headers[i] = core.Header{Name: strings.Clone(h.Name), Value: slices.Clone(h.Value)}
+	}
+	exact := q.Queue(m.Name)
+	exact.took = append(exact.took, m)
+	for name, x := range q.named {
+		if matches(name, m.Name) {
+			x.Ready = append(x.Ready, &Item{M: m, carry: slices.Clone(carry)})
+			x.bell()
+		}
+	}
+}
+
+// End says that nothing comes any more.
+func (q *Queues) End(name string) {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	q.Queue(name).ended = true
+	q.Queue(name).bell()
+}
+
+// Fail ends the queue's subscription with an error.
+func (q *Queues) Fail(name string, err error) {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	q.Queue(name).fault = err
+	q.Queue(name).bell()
+}
+
+// Subscriptions returns how often a queue was subscribed to.
+func (q *Queues) Subscriptions(name string) int {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	return q.Queue(name).readers
+}
+
+// Replay makes an empty queue report that it is caught up.
+func (q *Queues) Replay(name string) {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	q.Queue(name).replays = true
+	q.Queue(name).bell()
+}
+
+// Verdicts returns what became of a queue's deliveries so far, sorted.
+func (q *Queues) Verdicts(name string) []string {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	vs := slices.Clone(q.Queue(name).verdicts)
+	slices.Sort(vs)
+	return vs
+}
+
+// Took returns what was published to a name so far.
+func (q *Queues) Took(name string) []core.Message {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	return slices.Clone(q.Queue(name).took)
+}
+
+// Left returns the payloads that a queue still has, delivered or not, sorted.
+func (q *Queues) Left(name string) []string {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	x := q.Queue(name)
+	var out []string
+	for _, i := range x.Ready {
+		out = append(out, string(i.M.Payload))
+	}
+	for i := range x.out {
+		out = append(out, string(i.M.Payload))
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Open returns the number of open connections.
+func (q *Queues) Open() int {
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	return q.conns
+}
+
+func (q *Queues) Describe() pluginapi.Spec {
+	return pluginapi.Spec{
+		Name: "queues", Version: "test", Settings: q.Settings, Subscription: q.Options, Publish: q.Messages,
+		NeverRestart: q.NeverRestart, Publishing: q.Publishing, Ceilings: append(q.ceilings, q.Source), OriginFormat: "number {text}",
+	}
+}
+
+func (q *Queues) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
+	if q.Configured != nil {
+		if err := q.Configured(s); err != nil {
+			return nil, err
+		}
+	}
+	return q, nil
+}
+
+func (q *Queues) Inspect(u pluginapi.Usage) pluginapi.Inspection {
+	var in pluginapi.Inspection
+	if q.inspected != nil {
+		in.Findings = q.inspected(u)
+	}
+	for _, r := range u.Registrations {
+		if q.Refuses != nil && q.Refuses(r) {
+			in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{
+				Findings: []pluginapi.Finding{{Option: "name", Message: "is reserved", Fix: "use another"}},
+			})
+			continue
+		}
+		in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{Profiles: q.profilesOf(r.Name)})
+	}
+	for _, t := range u.Destinations {
+		if q.Targets != nil {
+			if report := q.Targets(t); report != nil {
+				in.Destinations = append(in.Destinations, *report)
+				continue
+			}
+		}
+		report := pluginapi.TargetReport{Publishing: q.Publishing}
+		for _, r := range u.Registrations {
+			if matches(r.Name, t.Name) {
+				report.ReturnsTo = append(report.ReturnsTo, r.ID)
+				if r.Name == t.Name {
+					report.Exactly = append(report.Exactly, r.ID)
+				}
+			}
+		}
+		in.Destinations = append(in.Destinations, report)
+	}
+	return in
+}
+
+func (q *Queues) profilesOf(name string) []core.Capabilities {
+	if q.Profiles != nil {
+		return q.Profiles(name)
+	}
+	c := q.Source
+	if c.Address != "" {
+		c.Address = name
+	}
+	return []core.Capabilities{c}
+}
+
+func (q *Queues) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
+	if q.Connected != nil {
+		if err := q.Connected(ctx, resume); err != nil {
+			return nil, err
+		}
+	}
+	q.Mu.Lock()
+	defer q.Mu.Unlock()
+	q.conns++
+	return &QueueConn{Q: q}, nil
+}
+
+// QueueConn is one connection.
+type QueueConn struct {
+	Q     *Queues
+	mu    sync.Mutex
+	subs  []*QueueSub
+	close sync.Once
+}
+
+func (c *QueueConn) Addresses() []string {
+	if c.Q.Listens == nil {
+		return nil
+	}
+	return c.Q.Listens()
+}
+
+func (c *QueueConn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
+	if c.Q.Subscribed != nil {
+		if err := c.Q.Subscribed(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	c.Q.Mu.Lock()
+	defer c.Q.Mu.Unlock()
+	c.Q.Queue(r.Name).readers++
+	s := &QueueSub{q: c.Q, name: r.Name, x: c.Q.Queue(r.Name), Mine: make(map[*Item]bool)}
+	s.x.Subs = append(s.x.Subs, s)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.subs = append(c.subs, s)
+	return s, nil
+}
+
+func (c *QueueConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	if c.Q.Latency > 0 {
+		report := done
+		done = func(i int, r pluginapi.Receipt) { time.AfterFunc(c.Q.Latency, func() { report(i, r) }) }
+	}
+	for i, m := range msgs {
+		if c.Q.Published != nil {
+			if r := c.Q.Published(m); r != nil {
+				done(i, *r)
+				continue
+			}
+		}
+		confirm := func() { done(i, pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed}) }
+		if wait := time.Until(c.Q.SilentUntil[m.Message.Name]); wait > 0 {
+			report := confirm
+			confirm = func() { time.AfterFunc(wait, report) }
+		}
+		if !c.Q.publish(m.Message, m.Carry, confirm) {
+			confirm()
+		}
+	}
+}
+
+// Close gives back what has no verdict.
+func (c *QueueConn) Close(context.Context) ([]byte, error) {
+	c.close.Do(func() {
+		c.Q.Mu.Lock()
+		defer c.Q.Mu.Unlock()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, s := range c.subs {
+			s.x.Subs = slices.DeleteFunc(s.x.Subs, func(o *QueueSub) bool { return o == s })
+			for i := range s.Mine {
+				delete(s.x.out, i)
+				s.x.Ready = append([]*Item{i}, s.x.Ready...)
+			}
+			clear(s.Mine)
+			s.x.bell()
+		}
+		c.Q.conns--
+	})
+	return nil, nil
+}
+
+// ReportResume reports what the test set, once.
+func (c *QueueConn) ReportResume(keep func([]byte)) {
+	if c.Q.Reports != nil {
+		keep(c.Q.Reports)
+	}
+}
+
+func NewQueues() *Queues {
+	return &Queues{
+		named: make(map[string]*Queue), Source: KindA,
+		Publishing: core.Publishing{
+			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true,
+		},
+	}
+}
+
+// matches reports whether a subscription reads a name.
+func matches(subscription, name string) bool {
+	if prefix, ok := strings.CutSuffix(subscription, "#"); ok {
+		return strings.HasPrefix(name, prefix)
+	}
+	return subscription == name
+}
+
+// Counting is a source that counts deliveries.
+func Counting() *Queues {
+	q := NewQueues()
+	q.Source.Counts = core.CountNative
+	return q
+}

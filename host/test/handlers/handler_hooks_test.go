@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package handlers_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// does is a handler that does what the payload says.
+func does(_ context.Context, m *host.Message[[]byte]) error {
+	switch string(m.Value) {
+	case "retry":
+		return errors.New("no")
+	case "drop":
+		return host.Drop(errors.New("bad"))
+	case "dead":
+		return host.DeadLetter(nil)
+	case "leave":
+		return host.Leave()
+	case "panic":
+		panic("ouch")
+	default:
+		return nil
+	}
+}
+
+// Each hook runs once, after the settle, and not for what was
+// left unsettled.
+func TestHooks(t *testing.T) {
+	in := rig.NewQueues()
+	s := rig.NewService()
+	var told rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "q")),
+		host.AfterSettle(told.OnSettled), host.OnFinalFailure(told.OnFailed))
+	s.Serve(t)
+	in.Put("orders", "fine", "retry", "drop", "dead", "leave", "panic")
+	want := []string{
+		"failed dead 1 dead-lettered <nil> q",
+		"failed drop 1 dropped bad ",
+		"failed panic 2 dead-lettered handler panicked: ouch q",
+		"failed retry 2 dead-lettered no q",
+		"settled dead 1 dead-letter dead-lettered <nil>",
+		"settled drop 1 drop dropped bad",
+		"settled fine 1 ack acked <nil>",
+		"settled panic 1 retry retried handler panicked: ouch",
+		"settled panic 2 retry dead-lettered handler panicked: ouch",
+		"settled retry 1 retry retried no",
+		"settled retry 2 retry dead-lettered no",
+	}
+	waittest.Until(t, "all is told", func() bool { return len(told.All()) >= len(want) })
+	if diff := cmp.Diff(want, told.All()); diff != "" {
+		t.Errorf("told (-want +got):\n%s", diff)
+	}
+}
+
+// A message that is refused for its attempts without a run is given up as well,
+// and so is one that its source rejects.
+func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
+	in := rig.NewQueues()
+	in.Source.Counts = core.CountNative
+	s := rig.NewService()
+	var told rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does, host.MaxAttempts(2), host.OnFinalFailure(told.OnFailed))
+	in.Mu.Lock()
+	x := in.Queue("orders")
+	x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("late")}, Count: 7})
+	in.Mu.Unlock()
+	s.Serve(t)
+	in.Put("orders", "retry")
+	want := []string{"failed late 8 dropped <nil> ", "failed retry 2 dropped no "}
+	waittest.Until(t, "both are told", func() bool { return len(told.All()) >= len(want) })
+	if diff := cmp.Diff(want, told.All()); diff != "" {
+		t.Errorf("told (-want +got):\n%s", diff)
+	}
+}
+
+// What a hook throws is logged and does not keep it from the next message.
+func TestHooksThatThrow(t *testing.T) {
+	in := rig.NewQueues()
+	s := rig.NewService()
+	var told rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+		host.AfterSettle(func(ctx context.Context, x host.Settled) {
+			told.OnSettled(ctx, x)
+			switch string(x.Message.Payload) {
+			case "one":
+				panic("ouch")
+			case "two":
+				runtime.Goexit()
+			}
+		}))
+	s.Serve(t)
+	in.Put("orders", "one", "two", "three")
+	waittest.Until(t, "all are told", func() bool { return len(told.All()) == 3 })
+	waittest.Until(t, "both are logged", func() bool {
+		return len(s.Log.Lines("level=ERROR", "hook panicked", "panic=ouch", "rule=AfterSettle", "subscription=orders")) == 1 &&
+			len(s.Log.Lines("level=ERROR", "runtime.Goexit")) == 1
+	})
+	s.ShutDown(t)
+}
+
+// A stop waits for hooks.
+func TestStopWaitsForHooks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := rig.NewQueues()
+		s := rig.NewService()
+		began, release := make(chan struct{}), make(chan struct{})
+		var told rig.HookLog
+		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+			host.AfterSettle(func(ctx context.Context, x host.Settled) {
+				if string(x.Message.Payload) == "one" {
+					close(began)
+					<-release
+				}
+				if ctx.Err() != nil {
+					t.Error("the hook's context has ended")
+				}
+				told.OnSettled(ctx, x)
+			}))
+		s.Serve(t)
+		in.Put("orders", "one", "two")
+		waittest.Receive(t, began)
+		waittest.Until(t, "both are settled", func() bool { return len(in.Verdicts("orders")) == 2 })
+		s.Stop()
+		synctest.Wait()
+		close(release)
+		if err := s.Result(t); err != nil {
+			t.Errorf("the host stops with %v", err)
+		}
+		if got := len(told.All()); got != 2 {
+			t.Errorf("%d were told, want 2", got)
+		}
+	})
+}
+
+// A hook that does not return cannot hold up a stop beyond its limit, and is
+// named.
+func TestStopLeavesHooksBehind(t *testing.T) {
+	synctest.Test(t, testStopLeavesHooksBehind)
+}
+
+func testStopLeavesHooksBehind(t *testing.T) {
+	in := rig.NewQueues()
+	s := rig.NewService(host.WithDrainLimit(50 * time.Millisecond))
+	began, release := make(chan context.Context, 1), make(chan struct{})
+	t.Cleanup(func() { close(release) })
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+		host.AfterSettle(func(ctx context.Context, _ host.Settled) {
+			began <- ctx
+			<-release
+		}))
+	s.Serve(t)
+	in.Put("orders", "one", "two", "three")
+	ctx := waittest.Receive(t, began)
+	synctest.Wait()
+	s.Stop()
+	var e *host.AbandonedError
+	if err := s.Result(t); !errors.As(err, &e) || len(e.Subscriptions) != 1 || e.Subscriptions[0].Hooks != 3 {
+		t.Errorf("got %v, want three hooks of one subscription", err)
+	}
+	waittest.Receive(t, ctx.Done())
+}
+
+// A hook given twice is refused, with both places.
+func TestHooksGivenTwice(t *testing.T) {
+	s := rig.NewService()
+	var told rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), does,
+		host.AfterSettle(told.OnSettled), host.AfterSettle(told.OnSettled),
+		host.OnFinalFailure(told.OnFailed), host.OnFinalFailure(nil))
+	e := rig.StartError(t, s)
+	if diff := cmp.Diff([]string{"orders: AfterSettle", "orders: OnFinalFailure"}, rig.FindingOptions(e)); diff != "" {
+		t.Errorf("findings (-want +got):\n%s", diff)
+	}
+	for _, f := range e.Findings {
+		if len(f.Places) != 2 {
+			t.Errorf("%v names %v, want both places", f, f.Places)
+		}
+	}
+}

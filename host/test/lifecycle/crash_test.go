@@ -1,0 +1,323 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lifecycle_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// The handler keeps running, its verdict is stale, and the redelivered message is not
+// also copied.
+func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		unsettled core.Unsettled
+		copies    int
+		left      []string
+	}{
+		"and its deliveries return": {core.UnsettledOnDisconnect, 0, nil},
+		"and they do not":           {core.UnsettledLost, 1, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := rig.NewQueues()
+				q.Source.Unsettled = c.unsettled
+				q.Put("orders", "one")
+				s := rig.NewService(host.WithRestartBackoff(time.Second, time.Second))
+				in := rig.Attach(s.Host, "in", q)
+				var attempts []uint64
+				crashed := make(chan struct{})
+				host.Handle(in.Subscription("orders"), func(ctx context.Context, m *host.Message[[]byte]) error {
+					attempts = append(attempts, m.Attempt())
+					if len(attempts) == 1 {
+						<-crashed
+						if ctx.Err() != nil {
+							t.Error("the handler was cancelled")
+						}
+						return host.Retry(nil)
+					}
+					return nil
+				}, host.MaxAttempts(3))
+				s.Launch(t)
+				synctest.Wait()
+				s.Crash("in")
+				synctest.Wait()
+				if s.Ready() {
+					t.Error("ready without a plugin")
+				}
+				close(crashed)
+				time.Sleep(time.Minute)
+				if got := len(q.Took("orders")) - 1; got != c.copies {
+					t.Errorf("%d copies, want %d", got, c.copies)
+				}
+				if s.Generation("in") != 2 || !s.Ready() {
+					t.Errorf("generation %d, ready %v", s.Generation("in"), s.Ready())
+				}
+				if c.copies == 0 {
+					if diff := cmp.Diff([]uint64{1, 1}, attempts); diff != "" {
+						t.Errorf("attempts (-want +got):\n%s", diff)
+					}
+				}
+				s.ShutDown(t)
+			})
+		})
+	}
+}
+
+func TestBreakerEndsTheHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		s := rig.NewService(host.WithBreaker(3, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
+		s.Launch(t)
+		for range 3 {
+			synctest.Wait()
+			time.Sleep(time.Second)
+			s.Crash("in")
+		}
+		err := s.Result(t)
+		var e *host.EndpointError
+		if !errors.As(err, &e) || e.Endpoint != "in" {
+			t.Fatalf("got %v, want an *EndpointError", err)
+		}
+		if !strings.Contains(err.Error(), "crashed 3 times") {
+			t.Errorf("%v does not count the crashes", err)
+		}
+	})
+}
+
+func TestOptionalEndpointOnlyTurnsReadinessOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, other := rig.NewQueues(), rig.NewQueues()
+		s := rig.NewService(host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Millisecond, time.Millisecond))
+		host.Handle(rig.Attach(s.Host, "main", other).Subscription("orders"), rig.Acks)
+		host.Handle(s.Endpoint("side", host.Plugin{InProcess: q, Optional: true}, nil).Subscription("orders"), rig.Acks)
+		s.Launch(t)
+		for range 2 {
+			synctest.Wait()
+			time.Sleep(time.Second)
+			s.Crash("side")
+		}
+		synctest.Wait()
+		if s.Ready() {
+			t.Error("ready with an open breaker")
+		}
+		other.Put("orders", "one")
+		synctest.Wait()
+		if diff := cmp.Diff([]string{"ack one"}, other.Verdicts("orders")); diff != "" {
+			t.Errorf("the other endpoint works on (-want +got):\n%s", diff)
+		}
+		time.Sleep(2 * time.Minute) // one try a minute
+		if !s.Ready() {
+			t.Error("not ready again")
+		}
+		q.Put("orders", "two")
+		synctest.Wait()
+		if diff := cmp.Diff([]string{"ack two"}, q.Verdicts("orders")); diff != "" {
+			t.Errorf("it reads again (-want +got):\n%s", diff)
+		}
+		s.ShutDown(t)
+	})
+}
+
+func TestEndpointThatNeverRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.NeverRestart = true
+		q.Source.Unsettled = core.UnsettledLost
+		q.Put("orders", "one", "two", "three")
+		s := rig.NewService(host.WithDrainLimit(time.Second))
+		n := 0
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders", host.Window(3, 0)), func(ctx context.Context, _ *host.Message[[]byte]) error {
+			n++
+			if n == 2 {
+				<-ctx.Done()
+			}
+			return nil
+		})
+		s.Launch(t)
+		synctest.Wait()
+		s.Crash("in")
+		err := s.Result(t)
+		var e *host.EndpointError
+		if !errors.As(err, &e) {
+			t.Fatalf("got %v, want an *EndpointError", err)
+		}
+		if e.Endpoint != "in" || e.Received != 3 || e.Unsettled != 2 || e.Position != "3" {
+			t.Errorf("got %+v, want 3 received, 2 unsettled, the last one at 3", e)
+		}
+	})
+}
+
+func TestSubscriptionThatEndsWithAFault(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault   *core.Fault
+		reopens bool
+	}{
+		"for good":    {&core.Fault{Code: core.FaultClosed, Message: "the next stage is gone"}, false},
+		"for a while": {&core.Fault{Code: core.FaultUnavailable, Message: "rebalanced", Transient: true}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := rig.NewQueues()
+				s := rig.NewService()
+				in := rig.Attach(s.Host, "in", q)
+				host.Handle(in.Subscription("orders"), rig.Acks)
+				s.Launch(t)
+				synctest.Wait()
+				q.Fail("orders", c.fault)
+				synctest.Wait()
+				if !c.reopens {
+					err := s.Result(t)
+					var e *host.EndpointError
+					var f *core.Fault
+					if !errors.As(err, &e) || e.Subscription != "orders" || !errors.As(err, &f) || f.Code != core.FaultClosed {
+						t.Errorf("got %v, want an *EndpointError of the subscription", err)
+					}
+					return
+				}
+				q.Put("orders", "one")
+				time.Sleep(time.Minute)
+				if diff := cmp.Diff([]string{"ack one"}, q.Verdicts("orders")); diff != "" {
+					t.Errorf("verdicts (-want +got):\n%s", diff)
+				}
+				if s.Generation("in") != 1 || !s.Ready() {
+					t.Errorf("generation %d, ready %v; want the first one to serve", s.Generation("in"), s.Ready())
+				}
+				s.ShutDown(t)
+			})
+		})
+	}
+}
+
+func TestResumeBytesReachTheNextGeneration(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		var resumes []string
+		q.Connected = func(_ context.Context, resume []byte) error {
+			resumes = append(resumes, string(resume))
+			return nil
+		}
+		q.Reports = []byte("session 7")
+		s := rig.NewService()
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
+		s.Launch(t)
+		time.Sleep(time.Second)
+		s.Crash("in")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if diff := cmp.Diff([]string{"", "session 7"}, resumes); diff != "" {
+			t.Errorf("resume bytes (-want +got):\n%s", diff)
+		}
+		s.ShutDown(t)
+	})
+}
+
+// TestSourcesThatEndedAreNotReadAgain makes sure that a replay does not run
+// twice because its plugin died after it.
+func TestSourcesThatEndedAreNotReadAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("orders", "one")
+		q.End("orders")
+		s := rig.NewService(host.StayUp())
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
+		s.Launch(t)
+		synctest.Wait()
+		if !s.Ready() {
+			t.Error("not ready after the end of a source")
+		}
+		s.Crash("in")
+		time.Sleep(time.Minute)
+		if got := q.Subscriptions("orders"); got != 1 {
+			t.Errorf("subscribed %d times", got)
+		}
+		s.ShutDown(t)
+	})
+}
+
+// TestSourcesThatEndedWithWorkLeftAreReadAgain is the other half: what was in
+// work when the plugin died returns, and somebody must be there to read it.
+func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("orders", "one")
+		q.End("orders")
+		s := rig.NewService()
+		crashed := make(chan struct{})
+		runs := 0
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
+			runs++
+			if runs == 1 {
+				<-crashed
+			}
+			return nil
+		})
+		s.Launch(t)
+		synctest.Wait()
+		s.Crash("in")
+		synctest.Wait()
+		close(crashed)
+		if err := s.Result(t); err != nil {
+			t.Error(err)
+		}
+		if diff := cmp.Diff([]string{"ack one"}, q.Verdicts("orders")); diff != "" || runs != 2 {
+			t.Errorf("%d runs; verdicts (-want +got):\n%s", runs, diff)
+		}
+	})
+}
+
+func TestLostConnectionTurnsReadinessOff(t *testing.T) {
+	b := rig.NewProcesses(t)
+	s := b.Service()
+	host.Handle(b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
+	s.Serve(t)
+	b.Down()
+	waittest.Until(t, "not ready without the broker", func() bool { return !s.Ready() })
+	b.Up()
+	waittest.Until(t, "ready again", s.Ready)
+	b.Publish("orders", memory.Text("one"))
+	b.Must(t, b.WaitSettled(b.Ctx, "orders", 1))
+	if s.Generation("mem") != 1 {
+		t.Errorf("generation %d; the plugin reconnects by itself", s.Generation("mem"))
+	}
+	s.ShutDown(t)
+}
+
+// TestWaitingCopiesOutliveThePlugin makes a copy due while its endpoint is
+// down: it leaves with the next generation.
+func TestWaitingCopiesOutliveThePlugin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := rig.NewQueues()
+		q.Put("orders", "one")
+		s := rig.NewService(host.WithRestartBackoff(5*time.Second, 5*time.Second))
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			if m.Attempt() == 1 {
+				return host.RetryAfter(time.Second, nil)
+			}
+			return nil
+		})
+		s.Launch(t)
+		time.Sleep(500 * time.Millisecond)
+		s.Crash("in")
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.Verdicts("orders")); diff != "" {
+			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+		s.ShutDown(t)
+	})
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lifecycle_test
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
+	for name, c := range map[string]struct {
+		transport        string
+		drops, exclusive bool
+		group            string
+		wantCopies       int64
+	}{
+		"declared":                      {transport: "other", drops: true, exclusive: true, wantCopies: 2},
+		"declared, with a group option": {transport: "other", drops: true, exclusive: true, group: "g", wantCopies: 2},
+		"not exclusive":                 {transport: "other", drops: true, wantCopies: 1},
+		"never drops":                   {transport: "other", exclusive: true, wantCopies: 1},
+		"nothing declared":              {transport: "other", wantCopies: 1},
+		"old mqtt":                      {transport: "mqtt", wantCopies: 2},
+		"old mqtt in a group":           {transport: "mqtt", group: "g", wantCopies: 1},
+		"new mqtt, not exclusive":       {transport: "mqtt", drops: true, wantCopies: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := rig.NewQueues()
+				q.Options = pluginapi.AnySchema()
+				q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own", Exclusive: c.exclusive}
+				q.Publishing.Drops = c.drops
+				var copies atomic.Int64
+				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
+					if copies.Add(1) == 1 {
+						return new(pluginapi.Confirmed()) // and dropped
+					}
+					return nil
+				}
+				s := rig.NewService(host.WithJournal(rig.OpenSQLite(t)))
+				in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+				host.Handle(in.Subscription("orders", host.Options(map[string]any{"group": c.group})), rig.RetryOnceAfter(time.Second))
+				s.Launch(t)
+				q.Put("orders", "one")
+				time.Sleep(time.Minute)
+				if got := copies.Load(); got != c.wantCopies {
+					t.Errorf("got %d copies, want %d", got, c.wantCopies)
+				}
+			})
+		})
+	}
+}
+
+func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
+	for name, c := range map[string]struct {
+		transport         string
+		described, target bool // whether the description and the destination declare Drops
+		want              bool
+	}{
+		"every destination": {transport: "other", described: true, want: true},
+		"one destination":   {transport: "other", target: true, want: true},
+		"nothing declared":  {transport: "other"},
+		"old mqtt":          {transport: "mqtt", want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := rig.NewQueues()
+			target := pluginapi.TargetReport{Publishing: q.Publishing}
+			target.Publishing.Drops = c.target
+			q.Targets = func(pluginapi.Target) *pluginapi.TargetReport { return &target }
+			q.Publishing.Drops = c.described
+			s := rig.NewService()
+			in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+			tables, err := s.Explain(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			overview := fmt.Sprint(tables[0].Profiles[0].Overview)
+			if got := strings.Contains(overview, "They multiply"); got != c.want {
+				t.Errorf("got a warning: %t, want %t, in %s", got, c.want, overview)
+			}
+		})
+	}
+}
+
+func TestContinuedCountWarnsOfDeadLettersWithNoAttemptsLeft(t *testing.T) {
+	for name, c := range map[string]struct {
+		transport string
+		continues bool
+		local     bool
+		want      bool
+	}{
+		"declared":         {transport: "other", continues: true, want: true},
+		"local retries":    {transport: "other", continues: true, local: true},
+		"nothing declared": {transport: "other"},
+		"old file":         {transport: "file", want: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := rig.NewQueues()
+			q.Source.Counts, q.Source.ContinuesCount = core.CountNative, c.continues
+			s := rig.NewService()
+			in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
+			rules := []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(in.To("last"))}
+			if c.local {
+				rules = append(rules, host.LocalRetries())
+			}
+			host.Handle(in.Subscription("dead"), rig.Acks, rules...)
+			warnings := strings.Join(warned(t, s), "\n")
+			if got := strings.Contains(warnings, "keep their attempt count of 3"); got != c.want {
+				t.Errorf("got a warning: %t, want %t, in %q", got, c.want, warnings)
+			}
+		})
+	}
+}

@@ -1,0 +1,348 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lifecycle_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// The load of TestKillsUnderLoad.
+const (
+	killMessages = 1_500
+	kills        = 8
+	window       = 64 // of a source without acks
+)
+
+// TestKillsUnderLoad kills the plugin with signal 9 again and again while it
+// carries a load of every outcome, and accounts for each message afterwards:
+// what Unsettled says survives a plugin, survives.
+func TestKillsUnderLoad(t *testing.T) {
+	dir := rig.RuntimeFolder(t) // of all of them
+	t.Cleanup(func() { (&rig.Processes{Dir: dir}).NothingLeft(t) })
+	for name, source := range map[string]core.Capabilities{
+		"A settles":              settings.Queue(),
+		"C counts":               settings.CountingQueue(),
+		"D delays":               settings.DelayQueue(),
+		"M resumes a session":    settings.Session(),
+		"U has no acks at all":   settings.Stream(),
+		"A, with no dead letter": settings.Queue(),
+		"A, by workers and keys": settings.Queue(),
+		"C, in batches":          settings.CountingQueue(),
+		"U, in batches by keys":  settings.Stream(),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := &killLoad{Processes: rig.OpenProcesses(t, dir), source: source, runs: make(map[string]int), done: make(map[string]string)}
+			l.dead = name != "A, with no dead letter"
+			l.keys = strings.Contains(name, "keys")
+			l.batches = strings.Contains(name, "batches")
+			l.run(t)
+		})
+	}
+}
+
+// killLoad is one run of TestKillsUnderLoad.
+type killLoad struct {
+	*rig.Processes
+	source core.Capabilities
+	dead   bool
+
+	keys, batches bool // by several workers
+
+	mu   sync.Mutex
+	runs map[string]int    // handler runs by payload
+	done map[string]string // the last outcome that ends a message, by payload
+}
+
+// handle gives every outcome its share.
+func (l *killLoad) handle(_ context.Context, m *host.Message[[]byte]) error {
+	p := string(m.Value)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.runs[p]++
+	switch kind := p[len(p)-1]; {
+	case kind == '0' && m.Attempt() < 3: // fails until it is spent
+		return errors.New("always")
+	case kind == '0':
+		l.done[p] = "spent"
+		return errors.New("always")
+	case kind == '1' && m.Attempt() == 1:
+		return host.Retry(nil)
+	case kind == '2' && m.Attempt() == 1:
+		return host.RetryAfter(5*time.Millisecond, nil)
+	case kind == '3':
+		l.done[p] = "dropped"
+		return host.Drop(nil)
+	default:
+		l.done[p] = "acked"
+		return nil
+	}
+}
+
+// handleAll is handle of batches.
+func (l *killLoad) handleAll(ctx context.Context, ms []*host.Message[[]byte]) []error {
+	out := make([]error, len(ms))
+	for i, m := range ms {
+		out[i] = l.handle(ctx, m)
+	}
+	return out
+}
+
+func (l *killLoad) run(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*waittest.Timeout)
+	defer cancel()
+	s := l.Service(host.WithRestartBackoff(time.Millisecond, 10*time.Millisecond), host.WithBreaker(10*kills, time.Hour))
+	in := l.Attach(s.Host, "mem", l.Settings.With("orders", l.source))
+	rules := []host.Rule{host.MaxAttempts(3)}
+	if l.dead {
+		rules = append(rules, host.DeadLetterTo(in.To("graves")))
+	}
+	if l.keys {
+		rules = append(rules, host.Workers(4), host.ByKeyFunc(func(m core.Message) string { return string(m.Payload[4:]) }))
+	}
+	var options []host.SubscriptionOption
+	if l.source.Unsettled == core.UnsettledLost { // the window bounds the loss
+		options = append(options, host.Window(window, 0))
+	}
+	orders := in.Subscription("orders", options...)
+	if l.batches { // four workers with two batches each are no more than the window
+		host.HandleBatch(orders, window/8, 2*time.Millisecond, l.handleAll, rules...)
+	} else {
+		host.Handle(orders, l.handle, rules...)
+	}
+	for i := range killMessages {
+		l.Publish("orders", memory.Text(fmt.Sprintf("%05d", i)))
+	}
+	s.Serve(t)
+	for n := range kills {
+		// Evenly over the load, so that the last one still hits it.
+		l.Must(t, l.Wait(ctx, "progress", func(v memory.View) bool {
+			a := v.Totals("orders")
+			return a.Settled()+a.Sent >= (n+1)*killMessages/(kills+5)
+		}))
+		c, err := l.Client(ctx, "mem")
+		l.Must(t, err)
+		l.Must(t, c.Kill())
+	}
+	l.WaitIdle(t, s.Host)
+	s.ShutDown(t)
+	l.account(t, s)
+}
+
+// missing lists the messages that did not come to the end that they should.
+// A source that counts counts crashes as well, so what was delivered too often is
+// a dead letter without another run.
+func (l *killLoad) missing() []string {
+	buried := l.buried()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var out []string
+	for i := range killMessages {
+		p := fmt.Sprintf("%05d", i)
+		want := "acked"
+		switch p[4] {
+		case '0':
+			want = "spent"
+		case '3':
+			want = "dropped"
+		}
+		ended := l.done[p] == want || l.source.Counts == core.CountNative && buried[p]
+		if !ended {
+			out = append(out, fmt.Sprintf("%s came to %q after %d runs, not to %q", p, l.done[p], l.runs[p], want))
+		}
+	}
+	return out
+}
+
+// buried is the set of dead letters.
+func (l *killLoad) buried() map[string]bool {
+	buried := make(map[string]bool)
+	for _, m := range l.Published("graves") {
+		buried[string(m.Payload)] = true
+	}
+	return buried
+}
+
+// account compares what every message came to with what it should, at the
+// handler and at the broker.
+func (l *killLoad) account(t *testing.T, s *rig.Service) {
+	t.Helper()
+	missing := l.missing()
+	graves, buried := l.Published("graves"), l.buried()
+	l.mu.Lock()
+	runs := 0
+	for _, n := range l.runs {
+		runs += n
+	}
+	l.mu.Unlock()
+	a := l.Totals("orders")
+	t.Logf("%d messages, %d kills: %d missing, %d handler runs, %d dead letters of %d messages; broker: %v",
+		killMessages, kills, len(missing), runs, len(graves), len(buried), a)
+	if l.source.Unsettled == core.UnsettledLost {
+		// A plugin of this transport reads nothing beyond its window of 64, so a
+		// life loses at most that many deliveries on their way, and as many
+		// copies whose receipts were missing.
+		if lost := a.Sent - runs; lost > kills*window {
+			t.Errorf("%d deliveries did not reach a handler, more than %d", lost, kills*window)
+		}
+		if limit := kills * 2 * window; len(missing) > limit {
+			t.Errorf("%d are missing, more than %d", len(missing), limit)
+		}
+		return
+	}
+	if len(missing) > 0 {
+		t.Errorf("%d are missing, such as %v", len(missing), missing[:min(3, len(missing))])
+	}
+	if want := killMessages / 10; l.dead && (len(buried) < want || len(buried) > want && l.source.Counts == core.CountNone) {
+		t.Errorf("%d messages have a dead letter, want %d", len(buried), want)
+	}
+	if a.Lost > 0 {
+		t.Errorf("the broker lost %d", a.Lost)
+	}
+	if lines := s.Log.Lines("code=L-LOST"); len(lines) > 0 {
+		t.Errorf("the host says that it lost: %v", lines[:min(3, len(lines))])
+	}
+}
+
+// TestPublishesOverKills publishes without pause while the plugin is killed
+// again and again: all that is confirmed arrived, once.
+func TestPublishesOverKills(t *testing.T) {
+	b := rig.NewProcesses(t)
+	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	mem := b.Attach(s.Host, "mem", b.Settings)
+	p := host.To[[]byte](s.Host, mem.To("out"), host.OrderedReceipts(), host.InFlight(64, 1<<20))
+	s.Serve(t)
+	var confirmed sync.Map
+	var sure, unsent atomic.Int64
+	stop := make(chan struct{})
+	var all sync.WaitGroup
+	for g := range 4 {
+		all.Go(func() {
+			for i := 0; ; i++ {
+				select {
+				case <-stop:
+					return
+				default:
+				}
+				text := fmt.Sprint(g, "-", i)
+				var err error
+				if g%2 == 0 {
+					_, err = p.Publish(b.Ctx, []byte(text))
+				} else {
+					var q *host.Pending
+					if q, err = p.PublishAsync(b.Ctx, []byte(text)); err == nil {
+						_, err = q.Receipt(b.Ctx)
+					}
+				}
+				var e *host.PublishError
+				switch {
+				case err == nil:
+					sure.Add(1)
+					confirmed.Store(text, true)
+				case !errors.As(err, &e):
+					t.Errorf("got %v", err)
+				case !e.MaybeSent:
+					unsent.Add(1)
+					confirmed.Store(text, false)
+					time.Sleep(time.Millisecond)
+				}
+			}
+		})
+	}
+	for range 5 {
+		c, err := b.Client(b.Ctx, "mem")
+		b.Must(t, err)
+		before := sure.Load()
+		waittest.Until(t, "publishes are confirmed", func() bool { return sure.Load() > before+50 })
+		b.Must(t, c.Kill())
+	}
+	close(stop)
+	all.Wait()
+	arrived := make(map[string]int)
+	for _, m := range b.Published("out") {
+		arrived[string(m.Payload)]++
+	}
+	confirmed.Range(func(text, ok any) bool {
+		want := 0
+		if ok == true {
+			want = 1
+		}
+		if n := arrived[text.(string)]; n != want {
+			t.Errorf("%v arrived %d times, want %d", text, n, want)
+		}
+		return true
+	})
+	t.Logf("%d confirmed, %d unsent, %d arrived", sure.Load(), unsent.Load(), len(arrived))
+}
+
+// TestHeldBackOverKills kills both plugins again and again while deliveries hold
+// two publishes back: in the end each delivery is acked and each of its two
+// messages arrived, some of them twice.
+func TestHeldBackOverKills(t *testing.T) {
+	b := rig.NewProcesses(t)
+	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
+	in := b.Attach(s.Host, "in", b.Settings.With("orders", settings.Queue()))
+	other := b.Attach(s.Host, "other", b.Settings)
+	here, there := host.To[[]byte](s.Host, in.To("here")), host.To[[]byte](s.Host, other.To("there"))
+	var handled atomic.Int64
+	host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+		handled.Add(1)
+		if err := here.PublishWith(m, m.Value); err != nil {
+			return err
+		}
+		return there.PublishWith(m, m.Value)
+	}, host.Publishes(here, there), host.Backoff(host.Constant(5*time.Millisecond)))
+	const n = 2000
+	var want sync.Map
+	for i := range n {
+		text := strings.Repeat("x", i%50) + string(rune('0'+i%10)) + time.Duration(i).String()
+		want.Store(text, true)
+		b.Publish("orders", memory.Text(text))
+	}
+	s.Serve(t)
+	for i := range 6 {
+		c, err := b.Client(b.Ctx, []string{"in", "other"}[i%2])
+		b.Must(t, err)
+		before := handled.Load()
+		if err := b.Wait(b.Ctx, "some are handled", func(v memory.View) bool {
+			a := v.Totals("orders")
+			return handled.Load() > before+100 || a.Queued+a.Outstanding == 0
+		}); err != nil {
+			t.Fatal(err)
+		}
+		b.Must(t, c.Kill())
+	}
+	b.Must(t, b.Wait(b.Ctx, "all is settled", func(v memory.View) bool {
+		a := v.Totals("orders")
+		return a.Queued == 0 && a.Outstanding == 0
+	}))
+	if a := b.Totals("orders"); a.Lost != 0 || a.Rejected != 0 {
+		t.Errorf("account: %v", a)
+	}
+	for _, queue := range []string{"here", "there"} {
+		came := make(map[string]bool)
+		for _, m := range b.Published(queue) {
+			came[string(m.Payload)] = true
+		}
+		want.Range(func(text, _ any) bool {
+			if !came[text.(string)] {
+				t.Errorf("%v did not come to %s", text, queue)
+			}
+			return true
+		})
+	}
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lifecycle_test
+
+import (
+	"runtime"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// The allowed growth between restarts 10 and 50.
+const (
+	moreGoroutines  = 5
+	moreDescriptors = 3
+	moreHeap        = 400 << 10
+)
+
+// held is what a process holds.
+type held struct {
+	goroutines, descriptors int
+	heap                    uint64
+}
+
+func holding(t *testing.T) held {
+	t.Helper()
+	runtime.GC()
+	runtime.GC() // what finalizers and pools let go of
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return held{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
+}
+
+// upAgain waits until the plugin was started again n times and is up: a host
+// that has not seen the last kill yet is ready as well.
+func upAgain(t *testing.T, s *rig.Service, n uint64) {
+	t.Helper()
+	waittest.Until(t, "the host is up again", func() bool {
+		e := s.Health().Endpoints[0]
+		return e.Restarts >= n && e.State == host.EndpointUp && s.Ready()
+	})
+}
+
+// TestRestartsLeakNothing checks that after 50 restarts it
+// holds what it held after 10.
+func TestRestartsLeakNothing(t *testing.T) {
+	b := rig.NewProcesses(t)
+	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
+	in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
+	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))
+	s.Serve(t)
+	var before held
+	for n := 1; n <= 50; n++ {
+		b.Publish("orders", memory.Text("one"))
+		b.Must(t, b.WaitSettled(t.Context(), "orders", n))
+		c, err := b.Client(t.Context(), "mem")
+		b.Must(t, err)
+		b.Must(t, c.Kill())
+		if n == 10 {
+			upAgain(t, s, uint64(n))
+			before = holding(t)
+		}
+	}
+	upAgain(t, s, 50)
+	var after held
+	t.Cleanup(func() {
+		if t.Failed() {
+			stacks := make([]byte, 1<<20)
+			t.Logf("after 10 restarts: %+v; after 50: %+v\n%s", before, after, stacks[:runtime.Stack(stacks, true)])
+		}
+	})
+	// Goroutines of the last restart may take a moment to end.
+	waittest.Until(t, "goroutines and descriptors are as before", func() bool {
+		after = holding(t)
+		return after.goroutines <= before.goroutines+moreGoroutines && after.descriptors <= before.descriptors+moreDescriptors
+	})
+	t.Logf("after 10 restarts: %+v; after 50: %+v", before, after)
+	// The log that the test itself keeps grows as well.
+	if kept := uint64(len(s.Log.Text())); after.heap > before.heap+moreHeap+2*kept {
+		t.Errorf("the heap grew from %d to %d", before.heap, after.heap)
+	}
+	s.ShutDown(t)
+	b.NothingLeft(t)
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+)
+
+// newCircuitService uses the memory transport, because hosttest turns the automatic window off.
+func newCircuitService(t *testing.T, source core.Capabilities) (*rig.Service, *memory.Broker, *host.Endpoint) {
+	s, broker := rig.NewService(), memtest.Broker(t)
+	plugin := host.Plugin{Name: transport.Name, InProcess: transport.New(transport.Dial(broker.Dial))}
+	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", source))
+}
+
+var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, Longest: time.Second})
+
+// The broker delivers a requeued message before new ones.
+func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newCircuitService(t, hosttest.Group())
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			if string(m.Value) == "bad" {
+				return rig.ErrBroken
+			}
+			return nil
+		}, touchyCircuit, rig.Every(time.Millisecond))
+		s.Launch(t)
+		broker.Publish("orders", memory.Text("bad"), memory.Text("bad"), memory.Text("bad"))
+		time.Sleep(time.Minute)
+		broker.Publish("orders", memory.Text("good"))
+		time.Sleep(time.Minute)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the good message acked", got)
+		}
+	})
+}
+
+func TestProbeThatWaitsForItsDestinationLetsAnotherMessageProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newCircuitService(t, hosttest.Group())
+		next := host.To[[]byte](s.Host, in.To("next"))
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			switch string(m.Value) {
+			case "trips":
+				return host.RetryAfter(time.Hour, rig.ErrBroken)
+			case "publishes":
+				return next.PublishWith(m, m.Value)
+			}
+			return nil
+		}, touchyCircuit, host.Publishes(next))
+		s.Launch(t)
+		defer rig.DestinationFaults["missing"](broker)()
+		broker.Publish("orders", memory.Text("trips"))
+		synctest.Wait()
+		broker.Publish("orders", memory.Text("publishes"), memory.Text("unrelated"))
+		time.Sleep(time.Minute)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the unrelated message acked", got)
+		}
+	})
+}
+
+func TestMessageThatKeepsSnoozingIsNotTheCircuitsOnlyProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, broker, in := newCircuitService(t, rig.AcksOnly())
+		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
+			if string(m.Value) == "snoozes" {
+				return host.Snooze(time.Millisecond, nil)
+			}
+			return nil
+		}, touchyCircuit)
+		s.Launch(t)
+		broker.Publish("orders", memory.Text("snoozes"))
+		time.Sleep(10 * time.Second)
+		broker.Publish("orders", memory.Text("good"))
+		time.Sleep(10 * time.Second)
+		if got := broker.Totals("orders"); got.Acked != 1 {
+			t.Errorf("got %v, want the good message acked", got)
+		}
+	})
+}

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries_test
+
+import (
+	"context"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// mqttQueues are queues that the host takes for a broker that can drop messages.
+type mqttQueues struct{ *rig.Queues }
+
+func (q mqttQueues) Describe() pluginapi.Spec {
+	spec := q.Queues.Describe()
+	spec.Name = "mqtt"
+	return spec
+}
+
+func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
+	for name, hold := range map[string]func(q *rig.Queues, orders *host.Subscription){
+		"paused": func(_ *rig.Queues, orders *host.Subscription) {
+			orders.Pause()
+			time.AfterFunc(rig.LongWait(), orders.Resume)
+		},
+		"busy":         func(q *rig.Queues, _ *host.Subscription) { q.Put("orders", "slow") },
+		"sibling busy": func(q *rig.Queues, _ *host.Subscription) { q.Put("other", "slow") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, j := rig.NewQueues(), rig.OpenSQLite(t)
+				q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+				var copies atomic.Int64
+				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
+					if copies.Add(1) == 1 {
+						return new(pluginapi.Confirmed()) // and dropped
+					}
+					return nil
+				}
+				s := rig.NewService(host.WithJournal(j))
+				in := s.Endpoint("in", host.Plugin{InProcess: mqttQueues{q}}, nil)
+				handler := func(ctx context.Context, m *rig.RawMessage) error {
+					if string(m.Value) == "slow" {
+						time.Sleep(rig.LongWait())
+						return nil
+					}
+					return rig.RetryOnceAfter(time.Second)(ctx, m)
+				}
+				orders := in.Subscription("orders")
+				host.Handle(orders, handler)
+				host.Handle(in.Subscription("other"), handler)
+				s.Launch(t)
+				q.Put("orders", "one")
+				synctest.Wait()
+				hold(q, orders)
+				expect := func(after time.Duration, published int64, rows int) {
+					t.Helper()
+					time.Sleep(after)
+					synctest.Wait()
+					if got := storedRows(t, j); copies.Load() != published || got != rows {
+						t.Fatalf("got %d copies and %d rows, want %d and %d", copies.Load(), got, published, rows)
+					}
+				}
+				expect(rig.LongWait(), 1, 1)
+				expect(6*time.Second, 2, 0)
+			})
+		})
+	}
+}
+
+func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := loopbackQueues()
+		var handled atomic.Bool
+		for i := range 500 {
+			q.Put("orders", strconv.Itoa(i))
+		}
+		rig.ServeOrders(t, q, func(ctx context.Context, m *rig.RawMessage) error {
+			if string(m.Value) == "new" {
+				handled.Store(true)
+				return nil
+			}
+			if m.Attempt() > 1 {
+				time.Sleep(20 * time.Millisecond)
+			}
+			return rig.RetryOnceAfter(time.Minute)(ctx, m)
+		}, host.WithJournal(rig.OpenSQLite(t)))
+		time.Sleep(time.Minute + time.Second)
+		q.Put("orders", "new")
+		time.Sleep(500 * time.Millisecond) // a window of at most 24
+		if !handled.Load() {
+			t.Error("the new message still waits behind the retries")
+		}
+		time.Sleep(10 * time.Second)
+	})
+}
+
+// Left to a broker that redelivers it, a copy is as safe as any other unacked message.
+func TestCopyThatIsLeftToTheBrokerIsNotPublishedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, j := rig.NewQueues(), rig.OpenSQLite(t)
+		q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+		s := rig.NewService(host.WithJournal(j))
+		in := s.Endpoint("in", host.Plugin{InProcess: mqttQueues{q}}, nil)
+		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
+			if m.Attempt() > 1 {
+				return host.Leave()
+			}
+			return rig.RetryOnceAfter(time.Second)(ctx, m)
+		})
+		s.Launch(t)
+		q.Put("orders", "one")
+		time.Sleep(time.Hour)
+		if took, rows := len(q.Took("orders")), storedRows(t, j); took != 2 || rows != 0 {
+			t.Errorf("got %d messages and %d rows, want the original, one copy and no row", took, rows)
+		}
+	})
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+)
+
+// journalRun is a service with a journal whose handler asks for one retry
+// later of each message.
+func journalRun(t *testing.T, q *rig.Queues, d *rig.JournalDisk, delay time.Duration) *rig.Service {
+	t.Helper()
+	s := rig.NewService(host.WithJournal(d.Open()))
+	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+		if m.Header("x-longshore-journal") != "" {
+			t.Error("the handler sees the journal's header")
+		}
+		if m.Attempt() == 1 {
+			return host.RetryAfter(delay, nil)
+		}
+		return nil
+	})
+	s.Launch(t)
+	synctest.Wait()
+	return s
+}
+
+func TestJournalForgetsAtTheReceipt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, d := rig.NewQueues(), rig.NewJournal()
+		q.Put("orders", "one")
+		s := journalRun(t, q, d, 2*time.Second)
+		if diff := cmp.Diff([]string{"one to orders@in"}, d.Rows()); diff != "" {
+			t.Errorf("rows (-want +got):\n%s", diff)
+		}
+		time.Sleep(3 * time.Second)
+		if rows := d.Rows(); len(rows) != 0 {
+			t.Errorf("the journal still holds %v", rows)
+		}
+		if diff := cmp.Diff([]string{"store one", "forget one"}, d.Log()); diff != "" {
+			t.Errorf("calls (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff([]string{"ack one", "ack one"}, q.Verdicts("orders")); diff != "" {
+			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+		s.ShutDown(t)
+	})
+}
+
+func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
+	for name, end := range map[string]func(s *rig.Service){
+		"an abort": func(s *rig.Service) { s.Abort() }, // as good as kill -9 for what the journal holds
+		"a stop":   func(s *rig.Service) { s.Stop() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, d := rig.NewQueues(), rig.NewJournal()
+				q.Put("orders", "one", "two")
+				first := journalRun(t, q, d, 10*time.Second)
+				time.Sleep(2 * time.Second)
+				end(first)
+				first.Result(t)
+				if diff := cmp.Diff([]string{"one to orders@in", "two to orders@in"}, d.Rows()); diff != "" {
+					t.Errorf("rows after the first run (-want +got):\n%s", diff)
+				}
+				if got := len(q.Took("orders")); got != 2 {
+					t.Errorf("%d messages, want no copy yet", got)
+				}
+				second := journalRun(t, q, d, 10*time.Second)
+				time.Sleep(7 * time.Second) // 9 of 10 s are over
+				if got := len(q.Took("orders")); got != 2 {
+					t.Errorf("%d messages, want no copy before it is due", got)
+				}
+				time.Sleep(2 * time.Second)
+				if got := len(q.Took("orders")); got != 4 {
+					t.Errorf("%d messages, want both copies when they are due", got)
+				}
+				if rows := d.Rows(); len(rows) != 0 {
+					t.Errorf("the journal still holds %v", rows)
+				}
+				if left := q.Left("orders"); len(left) != 0 {
+					t.Errorf("the queue still holds %v", left)
+				}
+				second.ShutDown(t)
+			})
+		})
+	}
+}
+
+func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // only this process reads the destination
+		q, d := rig.NewQueues(), rig.NewJournal()
+		q.Source = core.Capabilities{Address: "own"}
+		q.Publishing.Retains = core.RetainProcess
+		q.Put("orders", "one")
+		s := rig.NewService(host.WithJournal(d.Open()))
+		release := make(chan struct{})
+		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
+			if m.Header("x-longshore-journal") != "" {
+				t.Error("the handler sees the journal's header")
+			}
+			if m.Attempt() == 1 {
+				return host.Retry(nil)
+			}
+			<-release
+			return nil
+		}, host.MaxAttempts(3))
+		s.Launch(t)
+		synctest.Wait()
+		took := q.Took("orders")
+		if len(took) != 2 || rig.Header(took[1], "x-longshore-journal") == "" {
+			t.Fatalf("published %v, want a copy that names its row", took)
+		}
+		if diff := cmp.Diff([]string{"one to orders@in"}, d.Rows()); diff != "" {
+			t.Errorf("the row must stay while the copy is in work (-want +got):\n%s", diff)
+		}
+		close(release)
+		synctest.Wait()
+		if rows := d.Rows(); len(rows) != 0 {
+			t.Errorf("the journal still holds %v", rows)
+		}
+		s.ShutDown(t)
+	})
+}
+
+func TestJournalParksWhatCannotBePublished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, d := rig.NewQueues(), rig.NewJournal()
+		q.Published = rig.RefuseFor("dead")
+		q.Put("orders", "one")
+		s := rig.NewService(host.WithJournal(d.Open()), host.WithPublishLimit(10*time.Second))
+		in := rig.Attach(s.Host, "in", q)
+		host.Handle(in.Subscription("orders"), rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(in.To("dead")))
+		s.Launch(t)
+		time.Sleep(time.Minute)
+		if diff := cmp.Diff([]string{"one to dead@in"}, d.ParkedRows()); diff != "" {
+			t.Errorf("parked (-want +got):\n%s", diff)
+		}
+		if diff := cmp.Diff([]string{"ack one"}, q.Verdicts("orders")); diff != "" {
+			t.Errorf("verdicts (-want +got):\n%s", diff)
+		}
+		if lines := s.Log.Lines("level=WARN", "code=L-COPY"); len(lines) != 1 {
+			t.Errorf("got %v, want one line", lines)
+		}
+		s.ShutDown(t)
+	})
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// distant is a transport whose broker takes a while to answer each Receive.
+type distant struct {
+	*rig.Queues
+	anonymous bool // deliveries have no identity
+	shared    bool // another consumer takes the requeued messages
+}
+
+const roundTrip = 5 * time.Millisecond
+
+func (d distant) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return d, nil }
+
+func (d distant) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
+	c, err := d.Queues.Connect(ctx, resume)
+	return distantConn{c, d}, err
+}
+
+type distantConn struct {
+	pluginapi.Conn
+	d distant
+}
+
+func (c distantConn) Subscribe(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
+	s, err := c.Conn.Subscribe(ctx, r)
+	return pluginapi.Held(distantSub{s, c.d}, 0), err
+}
+
+// Publish confirms a message as soon as the broker has it.
+func (c distantConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	for i, m := range msgs {
+		c.d.Take(m.Message, nil)
+		done(i, pluginapi.Confirmed())
+	}
+}
+
+type distantSub struct {
+	pluginapi.Subscription
+	d distant
+}
+
+func (s distantSub) Profiles() []core.Capabilities { return []core.Capabilities{rig.KindA} }
+
+func (s distantSub) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
+	b, err := s.Subscription.Receive(ctx, room)
+	if err == nil {
+		time.Sleep(roundTrip)
+	}
+	for i := range b.Deliveries {
+		if s.d.anonymous {
+			b.Deliveries[i].Identity = nil
+		}
+	}
+	return b, err
+}
+
+func (s distantSub) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
+	for i := range vs {
+		if s.d.shared {
+			vs[i].Kind = core.VerdictAck
+		}
+	}
+	return s.Subscription.Settle(ctx, vs)
+}
+
+func TestRunWaitsForARetryThatCaughtUpCrosses(t *testing.T) {
+	for name, tt := range map[string]struct {
+		source   distant
+		rules    []host.Rule
+		workers  int
+		handling time.Duration
+		runs     int32
+		within   time.Duration
+	}{
+		"requeue":                    {runs: 4, within: time.Second},
+		"requeue without identities": {source: distant{anonymous: true}, runs: 4, within: time.Second},
+		"delayed requeue":            {rules: []host.Rule{host.Backoff(host.Constant(time.Minute))}, runs: 4, within: 61 * time.Second},
+		"copy":                       {rules: []host.Rule{host.MaxAttempts(2)}, runs: 4, within: time.Second},
+		"copy behind a slow handler": {rules: []host.Rule{host.MaxAttempts(2)}, workers: 1, handling: time.Minute, runs: 4, within: 241 * time.Second},
+		"requeue that never returns": {source: distant{shared: true}, runs: 3, within: 6 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q := rig.NewQueues()
+				q.Source, tt.source.Queues = pluginapi.HeldCapabilities(rig.KindA), q
+				q.Put("own", "1", "2", "3")
+				q.Replay("own")
+				s := rig.NewService()
+				var runs atomic.Int32
+				var failed atomic.Bool
+				in := s.Endpoint("in", host.Plugin{InProcess: tt.source}, nil)
+				host.Handle(in.Subscription("own"), func(_ context.Context, m *host.Message[[]byte]) error {
+					runs.Add(1)
+					time.Sleep(tt.handling + roundTrip/2)
+					if string(m.Value) == "3" && !failed.Swap(true) {
+						return errors.New("not yet")
+					}
+					return nil
+				}, append(tt.rules, host.Workers(cmp.Or(tt.workers, 4)))...)
+				began := time.Now()
+				if err := s.Run(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				if took := time.Since(began); runs.Load() != tt.runs || took >= tt.within {
+					t.Errorf("got %d runs in %v, want %d within %v", runs.Load(), took, tt.runs, tt.within)
+				}
+			})
+		})
+	}
+}
