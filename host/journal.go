@@ -14,12 +14,20 @@ type Journal = journaltype.Journal
 // memory. See [journaltype.BatchJournal] for its methods.
 type BatchJournal = journaltype.BatchJournal
 
-// The arguments and results of a journal's methods. Package [journaltype] documents their fields.
-type (
-	Copy         = journaltype.Copy         // a message that the host publishes later
-	Row          = journaltype.Row          // a copy in a [Journal]
-	JournalEntry = journaltype.JournalEntry // a copy in a [BatchJournal]
-	JournalBatch = journaltype.JournalBatch // a group of writes
-	JournalClaim = journaltype.JournalClaim // selects due entries
-	JournalStats = journaltype.JournalStats // counts the entries for one endpoint
-)
+// Copy is a message that the host publishes later. See [journaltype.Copy].
+type Copy = journaltype.Copy
+
+// Row is a copy in a [Journal]. See [journaltype.Row].
+type Row = journaltype.Row
+
+// JournalEntry is a copy in a [BatchJournal]. See [journaltype.JournalEntry].
+type JournalEntry = journaltype.JournalEntry
+
+// JournalBatch is a group of writes. See [journaltype.JournalBatch].
+type JournalBatch = journaltype.JournalBatch
+
+// JournalClaim selects due entries. See [journaltype.JournalClaim].
+type JournalClaim = journaltype.JournalClaim
+
+// JournalStats counts the entries for one endpoint. See [journaltype.JournalStats].
+type JournalStats = journaltype.JournalStats

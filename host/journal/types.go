@@ -13,19 +13,35 @@ type Inspector = journaltype.Inspector
 // Editor is the optional interface of an [Inspector] that can change and add dead letters.
 type Editor = journaltype.Editor
 
-// The arguments and results of an [Inspector]. Package [journaltype] documents their fields.
-type (
-	Entry            = journaltype.Entry            // a stored retry or a scheduled message
-	State            = journaltype.State            // what is happening to an entry
-	Filter           = journaltype.Filter           // selects entries
-	Result           = journaltype.Result           // counts the entries that a change has matched
-	HeldKey          = journaltype.HeldKey          // an order key whose later messages wait
-	Moved            = journaltype.Moved            // counts what [Admin.Move] has moved
-	DeadLetter       = journaltype.DeadLetter       // a stored dead letter
-	DeadLetterFilter = journaltype.DeadLetterFilter // selects dead letters
-	DeadLetterGroup  = journaltype.DeadLetterGroup  // counts the dead letters with a similar error
-	Page             = journaltype.Page             // selects a part of a list
-)
+// Entry is a stored retry or a scheduled message. See [journaltype.Entry].
+type Entry = journaltype.Entry
+
+// State is what is happening to an entry. See [journaltype.State].
+type State = journaltype.State
+
+// Filter selects entries. See [journaltype.Filter].
+type Filter = journaltype.Filter
+
+// Result counts the entries that a change has matched. See [journaltype.Result].
+type Result = journaltype.Result
+
+// HeldKey is an order key whose later messages wait. See [journaltype.HeldKey].
+type HeldKey = journaltype.HeldKey
+
+// Moved counts what [Admin.Move] has moved. See [journaltype.Moved].
+type Moved = journaltype.Moved
+
+// DeadLetter is a stored dead letter. See [journaltype.DeadLetter].
+type DeadLetter = journaltype.DeadLetter
+
+// DeadLetterFilter selects dead letters. See [journaltype.DeadLetterFilter].
+type DeadLetterFilter = journaltype.DeadLetterFilter
+
+// DeadLetterGroup counts the dead letters with a similar error. See [journaltype.DeadLetterGroup].
+type DeadLetterGroup = journaltype.DeadLetterGroup
+
+// Page selects a part of a list. See [journaltype.Page].
+type Page = journaltype.Page
 
 // The states of an entry. See [journaltype.State].
 const (
