@@ -28,9 +28,19 @@ linters:
     depguard:
       rules:
         product:
-          files: ["!$test", "!**/internal/testkit/**", "!**/bench/**"]
+          files: ["!$test", "!**/internal/testkit/**", "!**/bench/**", "!**/host/hosttest/*.go"]
           deny:
             - {pkg: github.com/longshore-go/longshore/internal/testkit, desc: product code must not import test kits}
+            - {pkg: github.com/longshore-go/longshore/host/internal/testkit, desc: product code must not import test kits}
+        hosttest:
+          files: ["**/host/hosttest/*.go", "!$test"]
+          list-mode: lax
+          allow:
+            - github.com/longshore-go/longshore/internal/testkit/memory
+            - github.com/longshore-go/longshore/host/internal/testkit/memjournal
+          deny:
+            - {pkg: github.com/longshore-go/longshore/internal/testkit, desc: "users link hosttest, so it takes only the broker and the journal"}
+            - {pkg: github.com/longshore-go/longshore/host/internal/testkit, desc: "users link hosttest, so it takes only the broker and the journal"}
         test-libraries:
           files: ["!**/test/thirdparty/**", "!**/bench/watermill/**"]
           deny:
@@ -71,6 +81,43 @@ linters:
           deny:
             - {pkg: github.com/longshore-go/longshore/cmd, desc: "imports point one way: core, pluginapi, host, cmd"}
             - {pkg: github.com/hashicorp/go-plugin, desc: go-plugin is used in internal/plugin/process and pluginapi only}
+        # The layers of docs/internals/architecture.md. Each rule keeps the lower layers from importing one.
+        layer-assembly:
+          files: ["${config-path}/host/internal/{consume,store,pluginio,health,codec,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/assembly/, desc: it is in a higher layer}]
+        layer-consume:
+          files: ["${config-path}/host/internal/{store,pluginio,health,codec,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/consume/, desc: it is in a higher layer}]
+        layer-store:
+          files: ["${config-path}/host/internal/{pluginio,health,codec,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/store/, desc: it is in a higher layer}]
+        layer-pluginio:
+          files: ["${config-path}/host/internal/{health,codec,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/pluginio/, desc: it is in a higher layer}]
+        layer-health:
+          files: ["${config-path}/host/internal/{codec,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/health/, desc: it is in a higher layer}]
+        layer-codec:
+          files: ["${config-path}/host/internal/base/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/host/internal/codec/, desc: it is in a higher layer}]
+        layer-app:
+          files: ["${config-path}/internal/{journal,plugin,wire,client,text,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/app/, desc: it is in a higher layer}]
+        layer-journal:
+          files: ["${config-path}/internal/{plugin,wire,client,text,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/journal/, desc: it is in a higher layer}]
+        layer-plugin:
+          files: ["${config-path}/internal/{wire,client,text,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/plugin/, desc: it is in a higher layer}]
+        layer-wire:
+          files: ["${config-path}/internal/{client,text,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/wire/, desc: it is in a higher layer}]
+        layer-client:
+          files: ["${config-path}/internal/{text,base}/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/client/, desc: it is in a higher layer}]
+        layer-text:
+          files: ["${config-path}/internal/base/**", "!$test"]
+          deny: [{pkg: github.com/longshore-go/longshore/internal/text/, desc: it is in a higher layer}]
     forbidigo:
       forbid:
         - {pattern: '^time\.After$', msg: leaks a timer in loops; use time.NewTimer}
@@ -94,7 +141,7 @@ linters:
   exclusions:
     generated: strict
     rules:
-      - path: _test\.go
+      - path: _test\.go|^host/internal/testkit/rig/
         linters: [errcheck, unparam, forbidigo, revive]
       - text: "SA1019: .* is deprecated: It is internal to the host" # deprecated only for users
         linters: [staticcheck]
