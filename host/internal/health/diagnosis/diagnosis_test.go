@@ -67,7 +67,8 @@ func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
 	for _, want := range []int{0, 1} {
 		facts.Now = facts.Now.Add(recovery / 2)
 		var got Result
-		if got, memory = Derive(facts, memory); len(got.Problems) != want {
+		got, memory = Derive(facts, memory)
+		if len(got.Problems) != want {
 			t.Errorf("got %v, want %d problems", got.Problems, want)
 		}
 	}
@@ -79,7 +80,8 @@ func eachFinding(places ...core.Destination) (all []Finding) {
 	for _, k := range kinds {
 		for _, at := range places {
 			f := Finding{Kind: k.name, Endpoint: at.Endpoint, Subscription: at.Name, Messages: InDeadLetters, Since: time.Unix(1, 0)}
-			if all = append(all, f); !k.critical {
+			all = append(all, f)
+			if !k.critical {
 				f.Critical = true
 				all = append(all, f)
 			}
