@@ -164,14 +164,15 @@ func (db *database) ping(ctx context.Context) error {
 		var readOnly bool
 		var server int64
 		err := conn.QueryRow(ctx, "SELECT current_setting('transaction_read_only')::bool, "+pgclient.ServerStartSQL).Scan(&readOnly, &server)
-		db.server = cmp.Or(db.server, server)
 		switch {
 		case err != nil:
 			return err
 		case readOnly:
 			return errReadOnly
+		case db.server == 0:
+			db.server = server
 		case server != db.server:
-			return errors.New("PostgreSQL has restarted or failed over")
+			return errServerChanged
 		}
 		return nil
 	})

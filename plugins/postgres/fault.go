@@ -12,8 +12,9 @@ import (
 )
 
 var (
-	errReadOnly    = errors.New("the server is read-only: connect to the primary, or check default_transaction_read_only")
-	errUnconfirmed = errors.New("the primary has committed, but no standby has confirmed it: check the synchronous standby")
+	errReadOnly      = errors.New("the server is read-only: connect to the primary, or check default_transaction_read_only")
+	errUnconfirmed   = errors.New("the primary has committed, but no standby has confirmed it: check the synchronous standby")
+	errServerChanged = errors.New("PostgreSQL has restarted or failed over")
 )
 
 // faultBySQLState has the errors that leave the connection usable, or that reconnecting would not fix.

@@ -5,11 +5,16 @@
 package postgres
 
 import (
+	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	pgtest "github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
@@ -30,5 +35,37 @@ func TestPingFailsIfANewConnectionReachesAnotherServer(t *testing.T) {
 	pg.Start(t)
 	if err := db.ping(t.Context()); err == nil || !strings.Contains(err.Error(), "failed over") {
 		t.Errorf("the ping returned %v", err)
+	}
+}
+
+func TestSessionLeasesNothingOnAnotherServer(t *testing.T) {
+	t.Parallel()
+	url := pgtest.New(t, "fsync=off").URL("postgres")
+	db, err := openDatabase(&settings.Settings{URL: core.NewSecret(url), MaxConnections: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.close()
+	schema, err := checkSchema(t.Context(), db, false, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &reader{db: db, sub: new(driver.Subscription), lease: time.Hour}
+	if err := errors.Join(
+		schema.ensure(t.Context()),
+		db.call(t.Context(), "SELECT longshore_queue.create_group('t', 'g')", nil, nil),
+		db.call(t.Context(), "SELECT longshore_queue.publish('t', 'x')", nil, nil),
+		db.call(t.Context(), "SELECT id FROM longshore_queue.groups", nil, &r.group),
+	); err != nil {
+		t.Fatal(err)
+	}
+
+	db.server = 1 // as if its first ping had reached an earlier server
+	if _, _, err := r.claim(t.Context(), pluginapi.Room{Messages: 1, Bytes: 100}); err == nil || !strings.Contains(err.Error(), "failed over") {
+		t.Errorf("the claim returned %v", err)
+	}
+	var leased int
+	if err := db.call(t.Context(), "SELECT count(*) FROM longshore_queue.deliveries", nil, &leased); err != nil || leased != 0 {
+		t.Errorf("got %d leases and the error %v, want none", leased, err)
 	}
 }

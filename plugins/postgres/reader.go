@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -92,12 +93,23 @@ func (r *reader) await(ctx context.Context, wait time.Duration) {
 	}
 }
 
+// claimQuery leases nothing and has no row unless the server has the start $6. On another server,
+// the next ping closes the session, which could interrupt the claim.
+const claimQuery = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5) WHERE " + pgclient.ServerStartSQL + " = $6"
+
 // claim leases messages and passes them to the driver. more means that another claim may find some.
 func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bool, err error) {
 	limit := min(int64(room.Messages), maxClaim, room.Bytes/max(r.averageSize, 1)+1)
-	c, began := claimed{origin: origin{group: r.group}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
-	const query = "SELECT *, " + pgclient.ServerStartSQL + " FROM longshore_queue.claim($1, $2, $3, $4, $5)"
-	err = r.db.call(ctx, query, []any{r.group, r.sub.KeepOrder, limit, c.token, r.lease}, &c.ids, &c.locations, &c.attempts, &more, &c.server)
+	c, began := claimed{origin: origin{r.group, r.db.server}, token: rand.Int64()}, time.Now() //nolint:gosec // it only tells claims apart
+	err = r.db.transact(ctx, func(b *pgx.Batch) {
+		b.Queue(claimQuery, c.group, r.sub.KeepOrder, limit, c.token, r.lease, c.server).QueryRow(func(row pgx.Row) error {
+			err := row.Scan(&c.ids, &c.locations, &c.attempts, &more)
+			if errors.Is(err, pgx.ErrNoRows) {
+				return errServerChanged
+			}
+			return err
+		})
+	})
 	if err != nil || len(c.ids) == 0 {
 		return false, more, err
 	}
