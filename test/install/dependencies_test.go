@@ -22,7 +22,7 @@ func TestKafkaServiceDependsOnNoOtherBroker(t *testing.T) {
 	t.Parallel()
 	u := newUser(t)
 	u.sh(`mkdir shop; echo 'package main' > shop/main.go
-		(cd "$SRC"; go list -f 'import _ "{{.ImportPath}}"' ./core/... ./host/... ./pluginapi/... ./plugins/kafka ./plugins/*/settings) > imports
+		(cd "$SRC"; go list -f '{{if .GoFiles}}import _ "{{.ImportPath}}"{{end}}' ./core/... ./host/... ./pluginapi/... ./plugins/kafka ./plugins/*/settings) > imports
 		grep -v /internal imports >> shop/main.go
 		echo 'func main() {}' >> shop/main.go`)
 	u.sh("cat shop/main.go", "host/service", "host/hosttest", "plugins/pulsar/settings")
