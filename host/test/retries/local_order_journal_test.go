@@ -264,3 +264,28 @@ func TestKeyStaysHeldWhenAnUnansweredRemovalIsRepeated(t *testing.T) {
 		r.Expect("[]", r.After(time.Second))
 	})
 }
+
+// lateClaimJournal returns a claim's entries only after the host has cancelled the call.
+type lateClaimJournal struct{ *journal.Journal }
+
+func (j lateClaimJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+	entries, err := j.Journal.ClaimLocal(ctx, c)
+	<-ctx.Done()
+	return entries, err
+}
+
+func TestRetryClaimedDuringShutdownRunsOnTheNextHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := rig.NewLocal(t, rig.AcksOnly(), true)
+		rules := []host.Rule{host.ByKey(), host.KeepOrder(), rig.Every(time.Second)}
+		r.Wrap = lateClaimJournal{r.Store.J}
+		r.Start(rig.FailsAsNamed, rules...)
+		r.Send("a1!1", "a2")
+		r.Expect("[a1!1#1@0s]", r.After(2*time.Second))
+		rig.StopAtOnce(t, r.Service)
+
+		r.Wrap = nil
+		r.Start(rig.FailsAsNamed, rules...)
+		r.Expect("[a1!1#2@2s a2#1@2s]", r.After(time.Minute))
+	})
+}

@@ -81,7 +81,9 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	}
 	q.busy = len(entries) >= busyPace
 	full := len(entries) >= c.Messages
-	q.inject(entries, lease, full)
+	if !q.inject(entries, lease, full) {
+		return 0, q.f.releaseLate(entries)
+	}
 	switch {
 	case len(entries) == 0:
 		return batch.Linger, nil // the journal's clock may be behind ours
@@ -93,7 +95,8 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	}
 }
 
-func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) {
+// inject passes claimed entries to the subscription. It returns false if the feeder is closing.
+func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) bool {
 	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
 	lines := make(map[string]*stream.Line)
 	var leasedUntil func() time.Time
@@ -101,6 +104,10 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 		leasedUntil = func() time.Time { return q.f.leasedUntil(lease) }
 	}
 	q.f.mu.Lock()
+	if q.f.closing != nil {
+		q.f.mu.Unlock()
+		return false
+	}
 	q.starved = starved
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
@@ -120,6 +127,7 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 	}
 	q.f.mu.Unlock()
 	q.Target.Inject(injected...)
+	return true
 }
 
 // settle queues the write that records the result of an attempt. The caller holds the

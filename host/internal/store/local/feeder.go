@@ -46,6 +46,7 @@ type Feeder struct {
 	// staleStats is set from a commit until the stats are read again.
 	staleStats bool
 	orphaned   int
+	closing    context.Context // that of Close, once it has released the claimed entries
 }
 
 // Status describes a Feeder.
@@ -137,6 +138,7 @@ func (f *Feeder) Close(ctx context.Context) {
 		return
 	}
 	f.mu.Lock()
+	f.closing = ctx
 	for _, q := range f.queues {
 		for id := range q.claimed {
 			f.enqueue(write{op: opRelease, entry: localretry.Entry{ID: id}})
@@ -147,6 +149,20 @@ func (f *Feeder) Close(ctx context.Context) {
 	f.Stop()
 	_ = f.mu.Wait(ctx, func() bool { return !f.writing() })
 	f.writer.Close(ctx)
+}
+
+// releaseLate ends a claim that returned after Close had released the others. A claim does not
+// expire, so the next host on the same open journal would never get these entries. The writer may
+// already refuse writes, but Close waits for the round that calls this.
+func (f *Feeder) releaseLate(entries []localretry.Entry) error {
+	if len(entries) == 0 || f.shared != nil { // a replica's claims end when it leaves
+		return nil
+	}
+	var b localretry.Batch
+	for i := range entries {
+		b.Release = append(b.Release, entries[i].ID)
+	}
+	return f.store.WriteLocal(f.closing, b)
 }
 
 // writing reports whether there are writes that the queues' stats do not include yet. The caller
