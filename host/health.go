@@ -5,7 +5,7 @@ package host
 import (
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // Health is a snapshot of the host's status. It can be marshaled as JSON, where
@@ -64,6 +64,10 @@ type Health struct {
 	// called.
 	Endpoints []EndpointHealth `json:"endpoints"`
 }
+
+// Problem is one cause of trouble, with a headline, its impact and advice. See [journaltype.Problem]
+// for its fields.
+type Problem = journaltype.Problem
 
 // Stall is work that has waited for a minute without any progress. A pause, an open circuit
 // breaker, a rate limit, a backoff or a long handler is not a stall. The host looks for stalls
@@ -271,12 +275,4 @@ type Counters struct {
 	Lost    uint64 `json:"lost"`    // messages lost unintentionally
 	Failed  uint64 `json:"failed"`  // verdicts that failed or came too late
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
-}
-
-func countersOf(c settlement.Counters) Counters {
-	return Counters{
-		Received: c.Received, Acked: c.Acked, Retried: c.Retried, Dropped: c.Dropped,
-		DeadLettered: c.DeadLettered, Parked: c.Parked, Released: c.Released, Stale: c.Stale,
-		InWork: c.InWork, Waiting: c.Waiting, Lost: c.Lost, Failed: c.Failed, Reports: c.Reports,
-	}
 }

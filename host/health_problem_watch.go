@@ -7,15 +7,19 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
+	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
 // problemWatch is what a run remembers in order to find problems. Its lock also guards the trends
 // of the endpoints and subscriptions.
 type problemWatch struct {
 	mu      sync.Mutex
+	sample  stall.Sample // the latest
 	memory  diagnosis.Memory
-	sampled chan struct{} // has room for one signal to shareProblems
+	causes  []diagnosis.Finding // from the latest diagnosis
+	sampled chan struct{}       // has room for one signal to shareProblems
 }
 
 type endpointTrends struct{ lost, restarts diagnosis.Burst }
@@ -26,17 +30,26 @@ type subscriptionTrends struct {
 	backlog       diagnosis.Growth
 }
 
-// sampleProblems counts the recent failures. Call it every stall.Interval.
-func (r *run) sampleProblems() {
+// sampleProblems diagnoses the waiting work and the recent failures. Call it every stall.Interval.
+func (r *run) sampleProblems(waits []stall.Wait) {
 	r.problems.mu.Lock()
+	earlier := r.problems.memory.Samples
+	r.problems.sample = stall.Sample{At: time.Now(), Waits: waits}
 	for _, s := range r.subs {
 		s.trends.failures.Sample(s.consumer.Calls())
 	}
 	r.problems.mu.Unlock()
-	select {
-	case r.problems.sampled <- struct{}{}:
-	default:
-	}
+
+	r.host.Health() // each sample must be diagnosed, even if nobody asks
+	samples, _ := r.problems.latest()
+	samples.LogChanges(r.log, earlier)
+	monitor.Signal(r.problems.sampled)
+}
+
+func (w *problemWatch) latest() (samples stall.History, causes []diagnosis.Finding) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.memory.Samples, w.causes
 }
 
 // shareProblems passes this replica's problems to the journal after each sample, until the run ends.
@@ -45,7 +58,7 @@ func (r *run) shareProblems() {
 	for {
 		select {
 		case <-r.problems.sampled:
-			_, causes := r.host.snapshot()
+			_, causes := r.problems.latest()
 			r.durable.ShareProblems(diagnosis.Encode(causes))
 		case <-r.lifetime.Done():
 			return
@@ -53,21 +66,23 @@ func (r *run) shareProblems() {
 	}
 }
 
-// diagnose completes the snapshot of a serving host, and returns this replica's causes.
-func (r *run) diagnose(h *Health, stored *durable.Status) []diagnosis.Finding {
-	facts := diagnosis.Facts{Serving: r.serving(), Stalls: r.stalls.Stalls(), Inbox: r.subscriptions((*servedSubscription).hasInbox)}
+// diagnose completes the snapshot of a serving host.
+func (r *run) diagnose(h *Health, stored *durable.Status) {
+	facts := diagnosis.Facts{Serving: r.serving(), Inbox: r.subscriptions((*servedSubscription).hasInbox)}
 	facts.Replica, facts.Others = stored.Reports()
 	var result diagnosis.Result
 	r.problems.mu.Lock()
 	f := finder{run: r, health: h}
 	facts.Findings = f.findAll(stored)
+	facts.Sample = r.problems.sample
 	facts.Now = time.Now()
 	result, r.problems.memory = diagnosis.Derive(facts, r.problems.memory)
+	r.problems.causes = result.Causes
 	r.problems.mu.Unlock()
 
 	h.Ready = result.Ready
-	h.setProblems(result.Problems)
-	for _, s := range facts.Stalls {
+	h.Problems = result.Problems
+	for _, s := range result.Stalls {
 		h.Stalls = append(h.Stalls, Stall{
 			WaitsFor: s.For, Endpoint: s.Endpoint, Subscription: s.Subscription, Destination: s.Destination, Reason: s.Text(), Since: s.Since,
 		})
@@ -77,7 +92,6 @@ func (r *run) diagnose(h *Health, stored *durable.Status) []diagnosis.Finding {
 			h.Endpoints[i].Subscriptions[j].Problem = string(diagnosis.HoldingUp(result.Causes, a.config.To(s.config.name)))
 		}
 	}
-	return result.Causes
 }
 
 // addLifecycleProblem explains why a host that has started or stopped is not ready.
@@ -86,11 +100,5 @@ func (h *Health) addLifecycleProblem() {
 	if h.State == StateStarting {
 		f.Kind = diagnosis.Starting
 	}
-	h.setProblems(diagnosis.List([]diagnosis.Report{{Findings: []diagnosis.Finding{f}}}))
-}
-
-func (h *Health) setProblems(all []diagnosis.Problem) {
-	for _, p := range all {
-		h.Problems = append(h.Problems, Problem(p))
-	}
+	h.Problems = diagnosis.List([]diagnosis.Report{{Findings: []diagnosis.Finding{f}}})
 }

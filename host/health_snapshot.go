@@ -11,7 +11,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
-	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
@@ -22,12 +21,6 @@ import (
 // contact the plugins.
 func (h *Host) Health() Health {
 	h.mustExist("Health")
-	now, _ := h.snapshot()
-	return now
-}
-
-// snapshot returns the health, and the findings behind this replica's problems.
-func (h *Host) snapshot() (_ Health, causes []diagnosis.Finding) {
 	h.mu.Lock()
 	now := Health{State: h.state, Since: h.since, Reason: h.reason, Endpoints: []EndpointHealth{}}
 	r, ran := h.builtRun, h.runCalled
@@ -43,7 +36,7 @@ func (h *Host) snapshot() (_ Health, causes []diagnosis.Finding) {
 		now.addDeadLetters(stored.DeadLetters)
 		if now.State == StateServing {
 			now.Reason = r.retryProblem(stored.Err)
-			causes = r.diagnose(&now, &stored)
+			r.diagnose(&now, &stored)
 		}
 	case ran: // registration is over, so h.endpoints is safe to read
 		for _, e := range h.endpoints {
@@ -53,7 +46,7 @@ func (h *Host) snapshot() (_ Health, causes []diagnosis.Finding) {
 	if now.State != StateNew && now.State != StateServing {
 		now.addLifecycleProblem()
 	}
-	return now, causes
+	return now
 }
 
 // retryingInPlace counts the local retries that wait in memory.
@@ -169,7 +162,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 	delays := s.consumer.Delays()
 	problemSince, problem := s.problem(&consumer)
 	out := SubscriptionHealth{
-		Name: s.config.name, State: SubscriptionOpen, Counters: countersOf(s.consumer.Counters()),
+		Name: s.config.name, State: SubscriptionOpen, Counters: Counters(s.consumer.Counters()),
 		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
 		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
 		RateLimited: consumer.Throttled,

@@ -51,8 +51,7 @@ func (r *run) watchStalls() {
 		for i := range samplers {
 			waits = append(waits, samplers[i].sample(parked)...)
 		}
-		r.stalls.Update(waits)
-		r.sampleProblems()
+		r.sampleProblems(waits)
 	}
 }
 

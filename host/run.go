@@ -14,7 +14,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
-	"github.com/longshore-go/longshore/host/internal/health/stall"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
@@ -26,7 +25,6 @@ type run struct {
 	log      *slog.Logger
 	clock    *clock.Clock
 	durable  *durable.Runtime
-	stalls   stall.Tracker
 	problems problemWatch
 	warnings []Finding // the warnings of the startup checks
 
@@ -56,7 +54,6 @@ func newRun(h *Host) *run {
 		changed:  make(chan struct{}, 1),
 		failed:   make(chan error, 1),
 	}
-	r.stalls.Log = r.log
 	r.problems.sampled = make(chan struct{}, 1)
 	r.lifetime, r.endLifetime = context.WithCancel(context.Background())
 	return r

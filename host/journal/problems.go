@@ -24,7 +24,7 @@ func (j *Journal) PostProblems(encoded []byte) error {
 
 // Problems returns the worst few problems of the running host, about 5 s late, or none if no host
 // is running. It leaves out those that the journal's contents show, such as dead letters.
-func (a *Admin) Problems(context.Context) (problems []host.Problem, _ error) {
+func (a *Admin) Problems(context.Context) ([]host.Problem, error) {
 	if running, err := a.HostRunning(); err != nil || !running {
 		return nil, err
 	}
@@ -34,8 +34,5 @@ func (a *Admin) Problems(context.Context) (problems []host.Problem, _ error) {
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	encoded, err := io.ReadAll(io.LimitReader(f, diagnosis.MaxBytes))
-	for _, p := range diagnosis.List([]diagnosis.Report{diagnosis.Decode("", encoded)}) {
-		problems = append(problems, host.Problem(p))
-	}
-	return problems, wrapError(a.db.path, err)
+	return diagnosis.List([]diagnosis.Report{diagnosis.Decode("", encoded)}), wrapError(a.db.path, err)
 }

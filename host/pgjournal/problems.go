@@ -13,7 +13,7 @@ import (
 )
 
 // Problems is like journal.Admin.Problems, for all live replicas.
-func (a admin) Problems(ctx context.Context) (problems []host.Problem, _ error) {
+func (a admin) Problems(ctx context.Context) ([]host.Problem, error) {
 	var replicas []shared.Replica
 	if err := a.d.transact(ctx, 0, func(b *pgx.Batch) { a.d.readReplicas(b, &replicas) }); err != nil {
 		return nil, a.d.wrapError(err)
@@ -22,8 +22,5 @@ func (a admin) Problems(ctx context.Context) (problems []host.Problem, _ error) 
 	for _, r := range replicas {
 		reports = append(reports, diagnosis.Decode(r.Name, r.Problems))
 	}
-	for _, p := range diagnosis.List(reports) {
-		problems = append(problems, host.Problem(p))
-	}
-	return problems, nil
+	return diagnosis.List(reports), nil
 }

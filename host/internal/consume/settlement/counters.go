@@ -22,8 +22,8 @@ const (
 	ResultStale
 )
 
-// Counters tally a subscription's deliveries. Each received delivery is in exactly one
-// of the fields from Acked to InWork.
+// Counters tally a subscription's deliveries, and convert to host.Counters. Each received
+// delivery is in exactly one of the fields from Acked to InWork.
 type Counters struct {
 	Received     uint64
 	Acked        uint64

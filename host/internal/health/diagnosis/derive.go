@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // recovery is how long a sampled finding may outlast its cause.
@@ -18,9 +19,9 @@ const recovery = 3 * stall.Interval
 // Facts are what a replica knows at one moment.
 type Facts struct {
 	Now      time.Time
-	Serving  bool      // startup has ended, and shutdown has not begun
-	Findings []Finding // including the effects of other findings
-	Stalls   []stall.Stall
+	Serving  bool               // startup has ended, and shutdown has not begun
+	Findings []Finding          // including the effects of other findings
+	Sample   stall.Sample       // the latest
 	Inbox    []core.Destination // the subscriptions that need the journal's connection pool
 
 	Replica string   // empty unless the journal is shared
@@ -30,26 +31,33 @@ type Facts struct {
 // Result is what follows from Facts.
 type Result struct {
 	Ready    bool
-	Causes   []Finding // this replica's, worst first
-	Problems []Problem // of all replicas
+	Stalls   []stall.Stall         // oldest first
+	Causes   []Finding             // this replica's, worst first
+	Problems []journaltype.Problem // of all replicas
 }
 
-// Memory is when findings first appeared, and when another one last explained them.
-type Memory struct{ seen, explained map[identity]time.Time }
+// Memory is what Derive needs to know about earlier facts.
+type Memory struct {
+	Samples stall.History
+	// When findings first appeared, and when another one last explained them.
+	seen, explained map[identity]time.Time
+}
 
-// Derive decides a replica's readiness and problems. It is a pure function. earlier is the memory
-// from the previous call, or zero.
+// Derive decides a replica's stalls, problems and readiness. It is a pure function. earlier is the
+// memory from the previous call, or zero.
 func Derive(facts Facts, earlier Memory) (Result, Memory) {
+	next := Memory{Samples: earlier.Samples.With(facts.Sample)}
+	stalls := next.Samples.Stalls()
 	all := slices.Clone(facts.Findings)
-	for i := range facts.Stalls {
-		all = addStall(all, &facts.Stalls[i], facts.Inbox)
+	for i := range stalls {
+		all = addStall(all, &stalls[i], facts.Inbox)
 	}
-	var next Memory
 	all, next.seen = lasting(all, facts.Now, earlier.seen)
 	all, next.explained = withoutAftereffects(all, facts.Now, earlier.explained)
 	causes := causesOf(all)
 	return Result{
 		Ready:    facts.Serving && Ready(facts.Findings),
+		Stalls:   stalls,
 		Causes:   causes,
 		Problems: List(append([]Report{{Replica: facts.Replica, Findings: causes}}, facts.Others...)),
 	}, next

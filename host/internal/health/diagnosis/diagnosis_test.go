@@ -60,9 +60,30 @@ func TestCauseExplainsOnlyTheWorkThatItHoldsUp(t *testing.T) {
 	}
 }
 
+func deriveUntilStalled(facts *Facts, w stall.Wait) (result Result, memory Memory) {
+	for range stall.Samples + 1 {
+		facts.Now = facts.Now.Add(stall.Interval)
+		facts.Sample = stall.Sample{At: facts.Now, Waits: []stall.Wait{w}}
+		result, memory = Derive(*facts, memory)
+	}
+	return result, memory
+}
+
+func TestFrequentHealthChecksDoNotMakeAStall(t *testing.T) {
+	facts := Facts{Now: time.Now(), Sample: stall.Sample{At: time.Now(), Waits: []stall.Wait{{For: stall.Journal}}}}
+	var got Result
+	var memory Memory
+	for range 2 * stall.Samples {
+		got, memory = Derive(facts, memory)
+	}
+	if len(got.Stalls) > 0 {
+		t.Errorf("got %v from one sample", got.Stalls)
+	}
+}
+
 func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
-	facts := Facts{Now: time.Now(), Findings: []Finding{{Kind: Journal}}, Stalls: []stall.Stall{{Wait: stall.Wait{For: stall.Journal}}}}
-	_, memory := Derive(facts, Memory{})
+	facts := Facts{Now: time.Now(), Findings: []Finding{{Kind: Journal}}}
+	_, memory := deriveUntilStalled(&facts, stall.Wait{For: stall.Journal})
 	facts.Findings = nil
 	for _, want := range []int{0, 1} {
 		facts.Now = facts.Now.Add(recovery / 2)
@@ -125,9 +146,9 @@ func TestPluginThatIsUpAgainHidesNothing(t *testing.T) {
 
 func TestStalledDestinationIsCriticalBesideAnotherThatOnlyFails(t *testing.T) {
 	full := stall.Wait{Place: stall.Place{Endpoint: "a", Destination: "full"}, For: stall.Destination, Err: &core.Fault{Code: core.FaultExhausted}}
-	got, _ := Derive(Facts{
-		Now: time.Now(), Findings: []Finding{{Kind: Destination, Endpoint: "a", Destination: "gone", Cause: "missing"}}, Stalls: []stall.Stall{{Wait: full}},
-	}, Memory{})
+	got, _ := deriveUntilStalled(&Facts{
+		Now: time.Now(), Findings: []Finding{{Kind: Destination, Endpoint: "a", Destination: "gone", Cause: "missing"}},
+	}, full)
 	if p := got.Problems; len(p) != 2 || p[0].Destination != "full" || !p[0].Critical || p[1].Critical {
 		t.Errorf("got %+v", p)
 	}

@@ -6,31 +6,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/journaltype"
 )
 
 // maxProblems is more than anyone reads, and bounds the list of a service with many subscriptions.
 const maxProblems = 20
-
-// Problem converts to host.Problem, which documents it.
-type Problem struct {
-	Kind         string
-	Critical     bool
-	Headline     string
-	Since        time.Time
-	Impact       string
-	Advice       string
-	Error        string
-	Endpoint     string
-	Subscription string
-	Destination  string
-	Messages     string
-	MessageID    string
-	Replicas     []string
-}
 
 // Report is the findings of one replica.
 type Report struct {
@@ -47,7 +30,7 @@ type merged struct {
 
 // List returns the problems of the replicas, worst first. Where several have one problem, it takes
 // the error from the first.
-func List(reports []Report) (problems []Problem) {
+func List(reports []Report) (problems []journaltype.Problem) {
 	all := merge(reports)
 	slices.SortStableFunc(all, func(a, b *merged) int { return worstFirst(&a.Finding, &b.Finding) })
 	if len(all) > maxProblems {
@@ -99,10 +82,10 @@ func (m *merged) add(f *Finding) {
 	}
 }
 
-func (m *merged) describe() Problem {
+func (m *merged) describe() journaltype.Problem {
 	kind := kindOf(m.Kind)
 	t := kind.describe(&m.Finding)
-	p := Problem{
+	p := journaltype.Problem{
 		Kind: string(m.Kind), Critical: m.critical(), Headline: t.headline, Since: m.Since, Impact: t.impact, Advice: t.advice,
 		Error: errtext.Screenful(m.Error), Endpoint: m.Endpoint, Subscription: m.Subscription, Destination: m.Destination,
 		Messages: m.Messages, Replicas: m.replicas,

@@ -3,7 +3,6 @@
 package stall_test
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -53,15 +52,15 @@ func TestIntakeStallsOnlyIfTheMessagesAreForThisReplica(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var in stall.Intake
 			var got string
-			tracker := stall.Tracker{Log: slog.New(slog.DiscardHandler)}
+			var history stall.History
 			for i := range uint64(3 * stall.Samples) {
 				c.Backlog = c.backlog(i)
 				var waits []stall.Wait
 				if w, ok := in.Sample(c.Reading); ok {
 					waits = append(waits, w)
 				}
-				tracker.Update(waits)
-				for _, s := range tracker.Stalls() {
+				history = history.With(sample(int(i), waits))
+				for _, s := range history.Stalls() {
 					got = s.Text()
 				}
 			}

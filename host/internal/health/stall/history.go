@@ -2,7 +2,7 @@
 
 // Package stall detects work that waits without progress. The host samples its parts at a fixed
 // interval, so detection costs nothing per message. Each part reports its waiting work with a
-// measure of progress, and a Tracker compares the samples.
+// measure of progress, and a History compares the samples.
 //
 // A broker's backlog alone is no evidence of a stall: it may be delayed, or belong to other
 // replicas.
@@ -13,8 +13,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -82,13 +82,17 @@ func (b Blockage) String() string {
 	return b.Reason + "; " + b.Fix
 }
 
-// Tracker finds the stalls in a series of samples, and logs when each begins and ends.
-type Tracker struct {
-	Log *slog.Logger
+// Sample is all waiting work at one time.
+type Sample struct {
+	At    time.Time
+	Waits []Wait
+}
 
+// History is what a series of samples has shown. It is immutable, and starts as the zero value.
+type History struct {
+	latest  time.Time
 	streaks map[check]streak
 	stalled map[Place]Stall
-	sorted  atomic.Pointer[[]Stall]
 }
 
 type check struct {
@@ -103,67 +107,61 @@ type streak struct {
 	samples  int // after the first
 }
 
-// Update takes the waits of one sample. A place has at most one stall, which its first stalled
-// wait describes. Calls must not overlap.
-func (t *Tracker) Update(waits []Wait) {
-	if len(waits) == 0 && len(t.streaks) == 0 {
-		return
+// With returns the history after a sample, or h if that is already its latest. A place has at most
+// one stall, which its first stalled wait describes.
+func (h History) With(sample Sample) History {
+	if sample.At.Equal(h.latest) {
+		return h
 	}
-	streaks, stalled := make(map[check]streak), make(map[Place]Stall)
-	var places []Place // of stalled, in the order of the waits
-	for _, w := range waits {
+	next := History{latest: sample.At, streaks: make(map[check]streak), stalled: make(map[Place]Stall)}
+	var places []Place // of the stalls, in the order of the waits
+	for _, w := range sample.Waits {
 		id := check{w.Place, w.Check}
-		s, ok := t.streaks[id]
+		s, ok := h.streaks[id]
 		if ok && s.progress == w.Progress {
 			s.samples++
 		} else {
-			s = streak{progress: w.Progress, since: time.Now()}
+			s = streak{progress: w.Progress, since: sample.At}
 		}
-		streaks[id] = s
-		if _, reported := stalled[w.Place]; s.samples >= Samples && !reported {
-			stalled[w.Place] = t.describe(&w, s.since)
+		next.streaks[id] = s
+		if s.samples >= Samples && !next.isStalled(w.Place) {
+			next.stalled[w.Place] = h.describe(&w, s.since)
 			places = append(places, w.Place)
 		}
 	}
-	t.prolong(stalled, waits, streaks)
-	t.limit(stalled, places)
-	t.streaks = streaks
-	t.replace(stalled)
+	h.prolong(next, sample.Waits)
+	h.limit(next, places)
+	return next
+}
+
+func (h History) isStalled(place Place) bool {
+	_, ok := h.stalled[place]
+	return ok
 }
 
 // prolong keeps a stall whose wait is gone, if another wait of its place stands still for the same
 // thing. Work can move from one journal call to the next without getting anywhere.
-func (t *Tracker) prolong(stalled map[Place]Stall, waits []Wait, streaks map[check]streak) {
+func (h History) prolong(next History, waits []Wait) {
 	for _, w := range waits {
-		earlier, wasStalled := t.stalled[w.Place]
-		_, reported := stalled[w.Place]
-		if wasStalled && !reported && earlier.For == w.For && streaks[check{w.Place, w.Check}].samples > 0 {
-			stalled[w.Place] = t.describe(&w, earlier.Since)
+		earlier, wasStalled := h.stalled[w.Place]
+		if wasStalled && !next.isStalled(w.Place) && earlier.For == w.For && next.streaks[check{w.Place, w.Check}].samples > 0 {
+			next.stalled[w.Place] = h.describe(&w, earlier.Since)
 		}
 	}
 }
 
 // limit removes the stalls beyond maxStalls. The order of the waits may vary, so it prefers the
 // places that are already reported. Otherwise each sample would log different ones.
-func (t *Tracker) limit(stalled map[Place]Stall, places []Place) {
+func (h History) limit(next History, places []Place) {
 	for _, place := range slices.Backward(places) {
-		if _, reported := t.stalled[place]; !reported && len(stalled) > maxStalls {
-			delete(stalled, place)
+		if !h.isStalled(place) && len(next.stalled) > maxStalls {
+			delete(next.stalled, place)
 		}
 	}
 }
 
-// Stalls returns the current stalls, oldest first. It is safe for concurrent use. The caller must
-// not modify the result.
-func (t *Tracker) Stalls() []Stall {
-	if stalls := t.sorted.Load(); stalls != nil {
-		return *stalls
-	}
-	return nil
-}
-
-func (t *Tracker) describe(w *Wait, since time.Time) Stall {
-	if earlier, ok := t.stalled[w.Place]; ok {
+func (h History) describe(w *Wait, since time.Time) Stall {
+	if earlier, ok := h.stalled[w.Place]; ok {
 		since = earlier.Since
 	}
 	s := Stall{*w, since}
@@ -171,37 +169,29 @@ func (t *Tracker) describe(w *Wait, since time.Time) Stall {
 	return s
 }
 
-// replace publishes the new stalls, and then logs the changes.
-func (t *Tracker) replace(stalled map[Place]Stall) {
-	var all, begun, ended []Stall
-	for place, s := range stalled {
-		all = append(all, s)
-		if _, ok := t.stalled[place]; !ok {
-			begun = append(begun, s)
-		}
-	}
-	for place, s := range t.stalled {
-		if _, ok := stalled[place]; !ok {
-			ended = append(ended, s)
-		}
-	}
-	slices.SortFunc(all, compare)
-	t.stalled = stalled
-	t.sorted.Store(&all)
-	for _, s := range ended {
-		t.log(slog.LevelInfo, "stall has ended", &s)
-	}
-	for _, s := range begun {
-		t.log(slog.LevelWarn, "work is stalled", &s, "reason", s.Text())
-	}
-}
+// Stalls returns the current stalls, oldest first.
+func (h History) Stalls() []Stall { return slices.SortedFunc(maps.Values(h.stalled), compare) }
 
 func compare(a, b Stall) int {
 	return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Endpoint, b.Endpoint),
 		cmp.Compare(a.Subscription, b.Subscription), cmp.Compare(a.Destination, b.Destination))
 }
 
-func (t *Tracker) log(level slog.Level, text string, s *Stall, more ...any) {
+// LogChanges logs the stalls that have ended or begun since an earlier history.
+func (h History) LogChanges(log *slog.Logger, earlier History) {
+	for place, s := range earlier.stalled {
+		if !h.isStalled(place) {
+			s.log(log, slog.LevelInfo, "stall has ended")
+		}
+	}
+	for place, s := range h.stalled {
+		if !earlier.isStalled(place) {
+			s.log(log, slog.LevelWarn, "work is stalled", "reason", s.Text())
+		}
+	}
+}
+
+func (s *Stall) log(log *slog.Logger, level slog.Level, text string, more ...any) {
 	attrs := []any{"waits_for", s.For}
 	add := func(key, value string) {
 		if value != "" {
@@ -212,7 +202,7 @@ func (t *Tracker) log(level slog.Level, text string, s *Stall, more ...any) {
 	add("subscription", s.Subscription)
 	add("destination", s.Destination)
 	attrs = append(attrs, "duration", time.Since(s.Since).Round(time.Second))
-	lograte.Log(t.Log, level, core.LogStall, text, append(attrs, more...)...)
+	lograte.Log(log, level, core.LogStall, text, append(attrs, more...)...)
 }
 
 // Name returns a destination's name for a report. The name may come from a message.

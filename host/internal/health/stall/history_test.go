@@ -8,9 +8,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
+
+func sample(n int, waits []stall.Wait) stall.Sample {
+	return stall.Sample{At: time.Unix(0, 0).Add(time.Duration(n) * stall.Interval), Waits: waits}
+}
 
 func TestReportsAreBounded(t *testing.T) {
 	var waits []stall.Wait
@@ -18,11 +23,11 @@ func TestReportsAreBounded(t *testing.T) {
 	for i := range 500 {
 		waits = append(waits, stall.Wait{Place: stall.Place{Destination: fmt.Sprint(i, long)}, Reason: long})
 	}
-	tracker := stall.Tracker{Log: slog.New(slog.DiscardHandler)}
-	for range stall.Samples + 1 {
-		tracker.Update(waits)
+	var history stall.History
+	for i := range stall.Samples + 1 {
+		history = history.With(sample(i, waits))
 	}
-	got := tracker.Stalls()
+	got := history.Stalls()
 	if text := got[0].Destination + got[0].Text(); len(got) != 100 || len(text) > 2000 || strings.Contains(text, "\n") {
 		t.Errorf("got %d stalls such as %+v, want 100 with short lines", len(got), got[0])
 	}
@@ -34,10 +39,12 @@ func TestReportedStallsStayTheSameWhenThereAreTooMany(t *testing.T) {
 		waits = append(waits, stall.Wait{Place: stall.Place{Destination: fmt.Sprint(i)}})
 	}
 	var log strings.Builder
-	tracker := stall.Tracker{Log: slog.New(slog.NewTextHandler(&log, nil))}
-	for range 2 * stall.Samples {
+	var history stall.History
+	for i := range 2 * stall.Samples {
 		slices.Reverse(waits)
-		tracker.Update(waits)
+		next := history.With(sample(i, waits))
+		next.LogChanges(slog.New(slog.NewTextHandler(&log, nil)), history)
+		history = next
 	}
 	if got := strings.Count(log.String(), "\n"); got != 100 {
 		t.Errorf("logged %d lines, want one for each of 100 stalls", got)

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package host
+package journaltype
 
 import "time"
 
@@ -27,7 +27,7 @@ type Problem struct {
 	Messages string `json:"messages,omitempty"`
 	// MessageID is set if the problem is a single message that keeps failing. Impact then names it too.
 	MessageID string `json:"message_id,omitempty"`
-	// Replicas names the replicas that have the problem, as in [Health.Replicas]. It is empty if the
+	// Replicas names the replicas that have the problem, as in host.Health.Replicas. It is empty if the
 	// journal is not shared, or the problem belongs to the whole service.
 	Replicas []string `json:"replicas,omitempty"`
 }
