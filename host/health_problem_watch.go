@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // problemWatch is what a run remembers in order to find problems. Its lock also guards the trends

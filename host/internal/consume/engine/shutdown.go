@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (

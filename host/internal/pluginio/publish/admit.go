@@ -2,7 +2,7 @@
 
 package publish
 
-import "github.com/longshore-go/longshore/host/internal/base/monitor"
+import "github.com/longshore-go/longshore/internal/base/monitor"
 
 // The methods in this file need the lock.
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // ErrClosed is the error of writes that Close refuses.

@@ -16,10 +16,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // Feeder writes and claims the local retries of all subscriptions of a host, on one goroutine. A

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/clock"
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // pollInterval bounds how long a message from another process goes unnoticed. It is short enough

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/base/monitor"
 	"github.com/longshore-go/longshore/host/internal/store/batch"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (
