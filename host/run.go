@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
@@ -143,10 +144,7 @@ func (r *run) ready() bool { return r.serving() && diagnosis.Ready(r.outages(r.d
 
 // fail triggers shutdown. Only the first error is kept.
 func (r *run) fail(err error) {
-	select {
-	case r.failed <- err:
-	default:
-	}
+	monitor.TrySend(r.failed, err)
 }
 
 // pendingFailure returns the error that was passed to fail, or nil if there is none or
@@ -163,10 +161,7 @@ func (r *run) pendingFailure() error {
 // notifyChanged wakes serve and WaitReady, so that they check the state again.
 func (r *run) notifyChanged() {
 	r.host.changed.notify()
-	select {
-	case r.changed <- struct{}{}:
-	default:
-	}
+	monitor.Signal(r.changed)
 }
 
 // serve blocks until the host should shut down. It returns the failure, or nil if ctx

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -49,7 +50,7 @@ func (p *sender) read() {
 		}
 		p.err = err
 		p.mu.Unlock()
-		wake(p.changed)
+		monitor.Signal(p.changed)
 		if err != nil {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -27,15 +28,7 @@ func (p *pluginProcess) exitWithHost() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	flushed := make(chan struct{})
-	go func() {
-		defer close(flushed)
-		p.server.closeAfterHostExit(ctx)
-	}()
-	select {
-	case <-flushed:
-	case <-ctx.Done(): // stop waiting for a transport that ignores its context
-	}
+	_ = monitor.Join(ctx, func() { p.server.closeAfterHostExit(ctx) }) // a transport may ignore its context
 	removeRunDir(os.Getenv(handshake.EnvRunDir))
 	os.Exit(0)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
@@ -93,12 +94,7 @@ func (s *server) closeAfterHostExitWithGrace(ctx context.Context, grace time.Dur
 	case <-ctx.Done():
 	}
 	state.cancel()
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
-	select {
-	case <-state.done:
-	case <-timer.C:
-	}
+	monitor.AwaitFor(context.Background(), state.done, grace)
 }
 
 // runShutdown stops all subscriptions and the publish stream, then closes the

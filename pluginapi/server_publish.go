@@ -3,14 +3,15 @@
 package pluginapi
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -102,19 +103,15 @@ func (p *publisher) run() error {
 	p.readEnded = true
 	p.streamLost = !halfClosed
 	p.mu.Unlock()
-	wake(p.wakeDispatcher)
-	wake(p.wakeWriter)
+	monitor.Signal(p.wakeDispatcher)
+	monitor.Signal(p.wakeWriter)
 	<-written
 	p.mu.Lock()
 	p.streamLost = true
 	invalidDones := p.invalidDoneCalls
 	p.mu.Unlock()
 	// Wait for accepted messages to reach the transport, even if the host has exited.
-	timer := time.NewTimer(p.server.options.AbandonTimeout)
-	defer timer.Stop()
-	select {
-	case <-dispatched:
-	case <-timer.C:
+	if !monitor.AwaitFor(context.Background(), dispatched, p.server.options.AbandonTimeout) {
 		p.log.Error("transport did not return from Publish; abandoning the call")
 	}
 	if invalidDones > 0 {
@@ -180,8 +177,8 @@ func (p *publisher) accept(f *frame.Publishes) {
 		p.recycle(call)
 	}
 	p.mu.Unlock()
-	wake(p.wakeDispatcher)
-	wake(p.wakeWriter)
+	monitor.Signal(p.wakeDispatcher)
+	monitor.Signal(p.wakeWriter)
 }
 
 // checkMessage returns the reason to refuse m, or nil to accept it. The caller holds
@@ -258,7 +255,7 @@ func (p *publisher) dispatch() {
 		if len(p.queue) == 0 {
 			end := p.readEnded
 			p.mu.Unlock()
-			wake(p.changed)
+			monitor.Signal(p.changed)
 			if end {
 				return
 			}
@@ -293,7 +290,7 @@ func (p *publisher) writeReceipts() {
 			return
 		}
 		if len(out) == 0 {
-			wake(p.changed)
+			monitor.Signal(p.changed)
 			select {
 			case <-p.wakeWriter:
 			case <-streamDone:
@@ -361,7 +358,7 @@ func (p *publisher) failOutstanding() {
 		p.failRemaining(call, frame.ReceiptUnknown, newFault(core.FaultClosed, "publish: the transport closed without a receipt"))
 		delete(p.dispatchedCalls, call)
 	}
-	wake(p.wakeWriter)
+	monitor.Signal(p.wakeWriter)
 }
 
 // queueReceipt queues r for writeReceipts. The caller holds p.mu.

@@ -4,6 +4,7 @@ package pluginapi
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -89,7 +90,7 @@ func (c *publishCall) onReceipt(epoch uint64, i int, r Receipt) {
 		p.recycle(c)
 	}
 	p.mu.Unlock()
-	wake(p.wakeWriter)
+	monitor.Signal(p.wakeWriter)
 }
 
 // complete queues r as the receipt of message i. The caller holds p.mu.
@@ -125,7 +126,7 @@ func (p *publisher) abort(c *publishCall, epoch uint64, fault *core.Fault) {
 	}
 	p.failRemaining(c, frame.ReceiptUnknown, fault)
 	delete(p.dispatchedCalls, c)
-	wake(p.wakeWriter)
+	monitor.Signal(p.wakeWriter)
 }
 
 // failRemaining completes each message of c that has no receipt yet. The caller holds

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -357,8 +358,8 @@ func (sub *subscription) drain() error {
 	sub.mu.Lock()
 	sub.halfClosed = true
 	sub.mu.Unlock()
-	wake(sub.wakeReceiver)
-	wake(sub.wakeSettler)
+	monitor.Signal(sub.wakeReceiver)
+	monitor.Signal(sub.wakeSettler)
 	select {
 	case <-sub.settlerDone:
 	case <-sub.ctx.Done():
@@ -378,14 +379,7 @@ func (sub *subscription) waitOrAbandon(done <-chan struct{}, call string) bool {
 
 // waitFor reports whether done is closed within AbandonTimeout.
 func (sub *subscription) waitFor(done <-chan struct{}) bool {
-	t := time.NewTimer(sub.server.options.AbandonTimeout)
-	defer t.Stop()
-	select {
-	case <-done:
-		return true
-	case <-t.C:
-		return false
-	}
+	return monitor.AwaitFor(context.Background(), done, sub.server.options.AbandonTimeout)
 }
 
 // read handles the host's messages until the host half-closes the stream (io.EOF), the
@@ -410,18 +404,9 @@ func (sub *subscription) read() error {
 		case r.Stop:
 			sub.stopIntake()
 		case r.ConfirmOwnership:
-			wake(sub.wakeConfirmer)
+			monitor.Signal(sub.wakeConfirmer)
 		case r.Start != nil:
 			return outOfOrderFault("subscribe", "start was already sent")
 		}
-	}
-}
-
-// wake signals c without blocking. Signals coalesce, so the woken goroutine must
-// recheck its state.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -57,7 +58,7 @@ const (
 func (sub *subscription) roomChanged() {
 	sub.wakeHandovers()
 	if sub.cancelReceive == nil {
-		wake(sub.wakeReceiver)
+		monitor.Signal(sub.wakeReceiver)
 		return
 	}
 	now := sub.room()
@@ -81,7 +82,7 @@ func (sub *subscription) stopIntake() {
 	if sub.cancelReceive != nil {
 		sub.cancelReceive()
 	}
-	wake(sub.wakeReceiver)
+	monitor.Signal(sub.wakeReceiver)
 }
 
 // end tells the host that the subscription has ended. Later calls do nothing.
@@ -120,7 +121,7 @@ func (sub *subscription) queueVerdicts(runs []frame.VerdictRun) *core.Fault {
 		r := &sub.queuedVerdicts[from+i]
 		r.Reason = strings.Clone(r.Reason)
 	}
-	wake(sub.wakeSettler)
+	monitor.Signal(sub.wakeSettler)
 	return nil
 }
 
@@ -142,7 +143,7 @@ func (sub *subscription) queueSeek(p *transportpb.Seek) *core.Fault {
 	if sub.cancelReceive != nil {
 		sub.cancelReceive()
 	}
-	wake(sub.wakeReceiver)
+	monitor.Signal(sub.wakeReceiver)
 	return nil
 }
 

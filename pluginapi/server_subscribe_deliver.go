@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi/internal/ledger"
@@ -154,7 +155,7 @@ func (r *receiver) sendWithinWindow(ds []Delivery, ref *memoryRef) int {
 		r.sub.flush()
 	}
 	if sent > 0 {
-		wake(r.sub.wakeSender)
+		monitor.Signal(r.sub.wakeSender)
 	}
 	return sent
 }

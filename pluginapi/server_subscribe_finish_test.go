@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -231,7 +232,7 @@ func TestHeldFinishes(t *testing.T) {
 		if len(rs) > 0 {
 			t.Fatalf("passed on: %v", rs)
 		}
-		wake(h.dueChanged)
+		monitor.Signal(h.dueChanged)
 		time.Sleep(2 * time.Second)
 		p.finisher.Finish(t.Context(), []any{"of a wrapper"})
 		<-h.sourceLock

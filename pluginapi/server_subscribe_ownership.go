@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -41,7 +42,7 @@ func (sub *subscription) notify(ctx context.Context, send func()) error {
 		sub.cancelReceive()
 	}
 	sub.mu.Unlock()
-	wake(sub.wakeReceiver)
+	monitor.Signal(sub.wakeReceiver)
 	select {
 	case <-n.sent:
 		return nil

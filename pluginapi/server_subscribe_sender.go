@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -110,10 +111,7 @@ func (sub *subscription) failOnError(err error) {
 	if err == nil {
 		return
 	}
-	select {
-	case sub.sendErr <- err:
-	default:
-	}
+	monitor.TrySend(sub.sendErr, err)
 	sub.cancel()
 }
 

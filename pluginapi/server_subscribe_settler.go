@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -91,7 +92,7 @@ func (s *settler) applyRuns() {
 	defer sub.mu.Unlock()
 	sub.totalRunsApplied += uint64(len(s.runs))
 	if len(sub.seeks) > 0 {
-		wake(sub.wakeReceiver)
+		monitor.Signal(sub.wakeReceiver)
 	}
 }
 
@@ -114,7 +115,7 @@ func (s *settler) waitForRuns() bool {
 		sub.settling = false
 		halfClosed := sub.halfClosed
 		sub.mu.Unlock()
-		wake(sub.settlerIdle)
+		monitor.Signal(sub.settlerIdle)
 		if halfClosed {
 			return false
 		}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -59,10 +60,7 @@ func (s *supervision) init(log *slog.Logger) {
 }
 
 func (s *supervision) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(s.wake)
 }
 
 func (s *supervision) reportLinkState(st LinkState) {

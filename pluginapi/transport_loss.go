@@ -2,7 +2,11 @@
 
 package pluginapi
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
+)
 
 // LossCounter counts messages that a transport discards without the host noticing, for
 // example because a queue is full. Do not count a publish whose receipt reports the
@@ -22,10 +26,7 @@ func (c *LossCounter) Add(n int) {
 		return
 	}
 	c.total.Add(uint64(n))
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	monitor.Signal(c.changed)
 }
 
 // Total returns the number of messages counted so far.

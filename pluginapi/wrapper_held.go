@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // DefaultMaxHeld is the default number of delayed requeues that [Held] accepts at a
@@ -249,7 +250,7 @@ func (h *held) Settle(ctx context.Context, vs []Verdict) []Result {
 	}
 	out := make([]Result, len(vs))
 	forward, indexes, heldHandles := h.splitDelayed(vs, out)
-	wake(h.dueChanged)
+	monitor.Signal(h.dueChanged)
 	if len(forward) == 0 && len(heldHandles) == 0 {
 		return out
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // requeueRetryDelay is how long Held waits before it retries a failed requeue.
@@ -50,12 +51,7 @@ func (h *held) stopHolding(ctx context.Context) bool {
 		return true
 	}
 	stop()
-	select {
-	case <-stopped:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return monitor.Await(ctx, stopped)
 }
 
 // recordHeldAtShutdown saves the handles of entries that will not be requeued, for Finish.

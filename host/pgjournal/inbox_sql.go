@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/stdlib"
 
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // sqlCloseTimeout limits the wait for statements and rows that a handler has left behind.
@@ -68,23 +69,13 @@ func (t *inboxTx) lend(query string) (*stdlib.Conn, error) {
 // is broken.
 func (t *inboxTx) closeSQL() error {
 	closed := t.sql.close()
-	if closed != nil && !closesInTime(closed) {
+	if closed != nil && !monitor.AwaitFor(context.Background(), closed, sqlCloseTimeout) {
 		t.sqlErr = errSQLInUse
 		_ = t.raw.Conn().Close() // interrupts a statement; unlike pgx, the socket is safe for concurrent use
-		closesInTime(closed)     // it does not while the handler holds sql.RawBytes
+		// This times out while the handler holds sql.RawBytes.
+		monitor.AwaitFor(context.Background(), closed, sqlCloseTimeout)
 	}
 	return t.sqlErr
-}
-
-func closesInTime(c <-chan struct{}) bool {
-	timer := time.NewTimer(sqlCloseTimeout)
-	defer timer.Stop()
-	select {
-	case <-c:
-		return true
-	case <-timer.C:
-		return false
-	}
 }
 
 // sqlHandle holds the *sql.Tx of an inbox transaction, once the handler has asked for one. The

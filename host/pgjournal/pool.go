@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
 )
 
@@ -137,11 +138,7 @@ func (p *pool) close() {
 		p.Close()
 		close(closed)
 	}()
-	timer := time.NewTimer(closeTimeout)
-	defer timer.Stop()
-	select {
-	case <-closed:
-	case <-timer.C:
+	if !monitor.AwaitFor(context.Background(), closed, closeTimeout) {
 		p.sockets.closeAll()
 	}
 }

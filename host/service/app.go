@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/postgres"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // App connects a program's own parts to its service. [Service].Setup receives it. It is safe for
@@ -122,7 +123,7 @@ func (a *App) runCleanups(ctx context.Context) error {
 	for i, cleanup := range slices.Backward(cleanups) {
 		name := fmt.Sprintf("cleanup %d of %d", i+1, len(cleanups))
 		if ctx.Err() == nil {
-			if t := startTask(ctx, cleanup); t.wait(ctx) && t.err != nil {
+			if t := startTask(ctx, cleanup); monitor.Await(ctx, t.done) && t.err != nil {
 				errs = append(errs, fmt.Errorf("%s: %w", name, t.err))
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // minCleanupTime lets the cleanups run even if a stuck handler has used up the shutdown timeout.
@@ -26,7 +27,7 @@ func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) er
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	settingUp := startTask(ctx, func(ctx context.Context) error { return setup(ctx, l.app) })
-	settingUp.wait(ctx)
+	monitor.Await(ctx, settingUp.done)
 	servers := l.app.endSetup()
 	if err := setupError(ctx, settingUp); err != nil {
 		cancel()
@@ -66,7 +67,7 @@ func (l lifecycle) abandonSetup(settingUp *task, servers httpServers, cause erro
 	shutdown, release := l.host.BeginShutdown()
 	defer release()
 	var stuck error
-	if !settingUp.wait(shutdown) {
+	if !monitor.Await(shutdown, settingUp.done) {
 		stuck = unfinished(shutdown, "Setup")
 	}
 	return result(cause, stuck, servers.shutdown(shutdown), l.cleanUp(shutdown))
@@ -134,14 +135,4 @@ func startTask(ctx context.Context, f func(context.Context) error) *task {
 		t.err = f(ctx)
 	}()
 	return t
-}
-
-// wait reports whether the call returned before ctx ended.
-func (t *task) wait(ctx context.Context) bool {
-	select {
-	case <-t.done:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

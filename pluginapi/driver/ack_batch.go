@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -66,7 +67,7 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 		n -= n % size
 	}
 	l.acks.unsent = acks[n:]
-	signal(buf.toFlush)
+	monitor.Signal(buf.toFlush)
 	return acks[:n], true
 }
 

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -206,7 +207,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	c.mu.Lock()
 	c.stopReading()
 	c.mu.Unlock()
-	wait(ctx, c.readers.Wait)
+	_ = monitor.Join(ctx, c.readers.Wait)
 	return c.resume, c.link.close(ctx)
 }
 

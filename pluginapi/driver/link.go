@@ -217,18 +217,3 @@ func (l *link) close(ctx context.Context) error {
 	s.flush(ctx)
 	return s.close(ctx)
 }
-
-// wait runs a blocking function, and reports false if ctx ended before it returned.
-func wait(ctx context.Context, block func()) bool {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		block()
-	}()
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -118,7 +119,7 @@ func (buf *receiveBuffer) ackLater(e *entry, v pluginapi.Verdict, cause error) {
 // queueAck queues an ack for resendAcks. buf.mu is held.
 func (buf *receiveBuffer) queueAck(a unsentAck) {
 	buf.ledger.acks.unsent = append(buf.ledger.acks.unsent, a)
-	signal(buf.toResend)
+	monitor.Signal(buf.toResend)
 }
 
 // appendUnfinished buffers deliveries, but acks those whose message the host has already finished.
@@ -200,13 +201,13 @@ func (buf *receiveBuffer) recordResends(acks []unsentAck, errs []error) (abandon
 			abandoned = append(abandoned, errs[i])
 			if a.entry != nil && a.entry.lease != nil {
 				l.expireEntry(a.entry)
-				signal(buf.toReceive)
+				monitor.Signal(buf.toReceive)
 			}
 		}
 	}
 	if len(left) > 0 {
 		l.acks.unsent = append(left, l.acks.unsent...)
-		signal(buf.toResend)
+		monitor.Signal(buf.toResend)
 	}
 	return abandoned
 }
@@ -226,7 +227,7 @@ func (buf *receiveBuffer) takeUnsentLocked() []unsentAck {
 	acks = slices.DeleteFunc(acks, func(a unsentAck) bool { return a.entry != nil && !l.stillOwns(a.entry) })
 	if dropped := queued - len(acks); dropped > 0 {
 		buf.log.Warn("acks were not sent within their leases; their messages run again, to keep key order", "count", dropped)
-		signal(buf.toReceive)
+		monitor.Signal(buf.toReceive)
 	}
 	return acks
 }

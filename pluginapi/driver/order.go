@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -216,5 +217,5 @@ func (buf *receiveBuffer) currentGap() *gap {
 func (buf *receiveBuffer) closeGap() {
 	slices.SortStableFunc(buf.next.Deliveries, func(a, b pluginapi.Delivery) int { return bytes.Compare(a.Identity, b.Identity) })
 	buf.gap, buf.demand = nil, pluginapi.Room{}
-	signal(buf.toReceive)
+	monitor.Signal(buf.toReceive)
 }

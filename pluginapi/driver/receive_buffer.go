@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -93,7 +94,7 @@ func (buf *receiveBuffer) receive(ctx context.Context, room pluginapi.Room) (plu
 		if b, ok, err := buf.take(room, true); ok {
 			return b, err
 		}
-		signal(buf.toPoll)
+		monitor.Signal(buf.toPoll)
 		select {
 		case <-buf.toReceive:
 			continue
@@ -181,7 +182,7 @@ func (buf *receiveBuffer) setPaused(paused bool) {
 	if paused && buf.fetching {
 		buf.cancelFetch()
 	}
-	signal(buf.toPoll)
+	monitor.Signal(buf.toPoll)
 }
 
 // room returns how much to fetch: the host's demand, but not beyond maxUncommitted.
@@ -212,7 +213,7 @@ func (buf *receiveBuffer) endFetch() bool {
 	defer buf.mu.Unlock()
 	buf.fetching = false
 	if buf.fetchCtx.Err() != nil {
-		signal(buf.toReceive) // wakes awaitIdle
+		monitor.Signal(buf.toReceive) // wakes awaitIdle
 	}
 	return buf.found > 0
 }
@@ -246,7 +247,7 @@ func (buf *receiveBuffer) update(change func()) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	change()
-	signal(buf.toReceive)
+	monitor.Signal(buf.toReceive)
 }
 
 func (buf *receiveBuffer) put(deliveries []pluginapi.Delivery) {
@@ -360,10 +361,10 @@ func (buf *receiveBuffer) settled(vs []pluginapi.Verdict, results []pluginapi.Re
 		buf.ledger.settle(&vs[i], results[i].Status, sentAt)
 	}
 	if buf.maxUncommitted > 0 {
-		signal(buf.toPoll)
+		monitor.Signal(buf.toPoll)
 	}
 	if buf.ledger.hasVoids() {
-		signal(buf.toReceive)
+		monitor.Signal(buf.toReceive)
 	}
 }
 

@@ -2,7 +2,11 @@
 
 package driver
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
+)
 
 // SendQueue keeps a queue for each destination, for a client whose publishes block. [Session.Send]
 // adds messages and returns at once, so a blocked destination does not delay the others. K
@@ -49,7 +53,7 @@ func (q *SendQueue[K, T]) Add(destination K, messages ...T) {
 		q.senders.Go(func() { q.drain(destination, l) })
 	}
 	if len(l.queued) == 0 {
-		signal(l.more)
+		monitor.Signal(l.more)
 	}
 	l.queued = append(l.queued, messages...)
 }

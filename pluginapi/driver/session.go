@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -80,7 +81,7 @@ func (s *session) answer(call *sendCall, i int, r pluginapi.Receipt) {
 	}
 	delete(s.sends, call)
 	if len(s.sends) == 0 {
-		signal(s.flushed)
+		monitor.Signal(s.flushed)
 	}
 }
 
@@ -109,7 +110,7 @@ func (s *session) close(ctx context.Context) error {
 	s.fail(errors.New("the connection was closed"))
 	err := callDriver(s.log, "Close", func() error { return s.Close(ctx) })
 	// If ctx ends first, this goes on in the background.
-	if !wait(ctx, func() { s.calls.Wait(); s.abandonSends() }) {
+	if monitor.Join(ctx, func() { s.calls.Wait(); s.abandonSends() }) != nil {
 		return cmp.Or(err, ctx.Err())
 	}
 	return err
@@ -123,13 +124,5 @@ func (s *session) abandonSends() {
 		for i := range call.answered {
 			s.answer(call, i, unknown)
 		}
-	}
-}
-
-// signal wakes the goroutine that waits on c, which has capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

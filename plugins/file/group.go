@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/position"
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
@@ -70,10 +71,7 @@ func (g *group) Stats() pluginapi.Stats { return g.backlog.stats() }
 
 // wakeReceive wakes Receive so that it checks the group's state again.
 func (g *group) wakeReceive() {
-	select {
-	case g.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(g.wake)
 	g.mu.Lock()
 	if g.cancelWait != nil {
 		g.cancelWait()

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (
@@ -183,10 +184,7 @@ func (m *member) OnGroupManageError(err error) {
 }
 
 func (m *member) reportJoin(err error) {
-	select {
-	case m.joinDone <- err:
-	default:
-	}
+	monitor.TrySend(m.joinDone, err)
 }
 
 // assigned runs after each join, with the partitions that the member has gained.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -101,10 +102,7 @@ func (p *partition) finish(next kgo.EpochOffset) {
 	if p.unacked() == 0 {
 		p.finished = p.read
 	}
-	select {
-	case p.consumer.progress <- struct{}{}:
-	default:
-	}
+	monitor.Signal(p.consumer.progress)
 }
 
 // Settle records acks in memory. The member commits them in the background, so that handlers never

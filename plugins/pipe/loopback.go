@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
@@ -86,7 +87,7 @@ func (sr *stdinReader) loopBack(m core.Message, p pluginapi.Purpose, done func(p
 		sr.loopbackUsage.add(l)
 		s.loopbackQueue = append(s.loopbackQueue, l)
 		s.delayReceipt(r, &due)
-		s.signal()
+		monitor.Signal(s.wake)
 	}
 	return true, nil
 }

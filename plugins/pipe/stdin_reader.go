@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -165,13 +166,6 @@ func (sr *stdinReader) linesWanted() int {
 	return n
 }
 
-func (sr *stdinReader) wakeReader() {
-	select {
-	case sr.wake <- struct{}{}:
-	default:
-	}
-}
-
 // route queues lines for their subscriptions in order, waiting whenever a queue is
 // full. It reports false if the stdin reader stops while it waits.
 func (sr *stdinReader) route(batch []parsedLine) bool {
@@ -240,7 +234,7 @@ func (sr *stdinReader) countLost(n int) {
 
 func (sr *stdinReader) wakeAll() {
 	for _, s := range sr.subs {
-		s.signal()
+		monitor.Signal(s.wake)
 	}
 }
 
@@ -265,7 +259,7 @@ func (sr *stdinReader) abort(f *core.Fault) {
 	if sr.abortFault == nil {
 		sr.abortFault = f
 	}
-	sr.wakeReader()
+	monitor.Signal(sr.wake)
 	sr.wakeAll()
 }
 

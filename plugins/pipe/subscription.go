@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -60,13 +61,6 @@ func (s *subscription) enqueue(inputLine *parsedLine, shared bool) {
 	s.queuedBytes += inputLine.size
 }
 
-func (s *subscription) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Profiles returns one profile, without acks.
 func (s *subscription) Profiles() []core.Capabilities {
 	return []core.Capabilities{s.conn.endpoint.capabilities(s.key)}
@@ -95,7 +89,7 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 		if !hasCredit(room) {
 			s.stopDelayingReceipt(&due)
 		}
-		i.wakeReader()
+		monitor.Signal(i.wake)
 		i.mu.Unlock()
 		due.confirm()
 		select {
@@ -132,7 +126,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	}
 	if len(i.reports) > 0 {
 		b.Reports, i.reports = i.reports, nil
-		i.wakeReader()
+		monitor.Signal(i.wake)
 	}
 	s.deliveries = s.deliveries[:0]
 	var taken int64
@@ -155,7 +149,7 @@ func (s *subscription) nextBatch(room pluginapi.Room) (b pluginapi.Batch, err er
 	s.queue = slices.Delete(s.queue, 0, n)
 	if len(s.deliveries) > 0 {
 		b.Deliveries, s.caughtUp = s.deliveries, false
-		i.wakeReader()
+		monitor.Signal(i.wake)
 	}
 	if !i.inputEnded || len(s.queue)+len(s.loopbackQueue) > 0 {
 		return b, nil
@@ -198,7 +192,7 @@ func (s *subscription) Release(handles []any) {
 // are printed instead.
 func (s *subscription) StopIntake() {
 	s.stdin.mu.Lock()
-	s.stdin.wakeReader()
+	monitor.Signal(s.stdin.wake)
 	s.stopAndUnlock()
 }
 
@@ -209,7 +203,7 @@ func (s *subscription) Close(context.Context) error {
 	i.subs = slices.DeleteFunc(i.subs, func(o *subscription) bool { return o == s })
 	i.countLost(len(s.queue))
 	s.queue, s.queuedBytes = nil, 0
-	i.wakeReader()
+	monitor.Signal(i.wake)
 	s.stopAndUnlock()
 	return nil
 }

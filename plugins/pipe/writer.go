@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -119,15 +120,8 @@ func (w *writer) enqueue(m core.Message, p pluginapi.Purpose, done func(pluginap
 	}
 	w.waiting = append(w.waiting, entry{message: m, done: done})
 	w.bytes += m.Size()
-	w.wake()
+	monitor.Signal(w.ready)
 	return nil
-}
-
-func (w *writer) wake() {
-	select {
-	case w.ready <- struct{}{}:
-	default:
-	}
 }
 
 // run prints until it is closed.
@@ -262,16 +256,9 @@ func (w *writer) waitToRetry(p *retryState, err error) bool {
 		return false
 	}
 	delay := backoff.Delay(firstRetryDelay, maxRetryDelay, p.retries)
-	t := time.NewTimer(delay)
-	defer t.Stop()
 	p.total += delay
 	p.retries++
-	select {
-	case <-t.C:
-		return true
-	case <-w.ctx.Done():
-		return false
-	}
+	return backoff.Sleep(w.ctx, delay)
 }
 
 // fail marks the output as failed and refuses the unwritten messages in the buffer. A
@@ -311,7 +298,7 @@ func (w *writer) fail(err error, written, confirmed int) {
 func (w *writer) close(ctx context.Context) error {
 	w.mu.Lock()
 	w.closing = true
-	w.wake()
+	monitor.Signal(w.ready)
 	w.mu.Unlock()
 	select {
 	case <-w.done:

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // A group's cursor relies on message IDs that only grow. They do not if the sequence has a cache, or
@@ -70,7 +72,7 @@ func (s *session) auditCursor(ctx context.Context, r *reader) {
 		rest = max(auditInterval, auditRest*time.Since(began))
 		if hasHidden {
 			err = s.db.rewind(ctx, r.group)
-			signal(r.wake)
+			monitor.Signal(r.wake)
 		}
 		switch {
 		case err != nil:

@@ -13,6 +13,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -184,7 +185,7 @@ func (c *consumer) add(d *amqp.Delivery) {
 	c.size += (size - c.size) / 8
 	c.buffer = append(c.buffer, delivery)
 	if len(c.buffer) == 1 {
-		signal(c.arrived)
+		monitor.Signal(c.arrived)
 	}
 	if c.mustTakeReturned() {
 		c.reviewPrefetch()
@@ -309,12 +310,4 @@ func (c *consumer) awaitLastDeliveries() bool {
 		}
 	}
 	return false
-}
-
-// signal wakes the goroutine that waits on c, without blocking. c must have capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

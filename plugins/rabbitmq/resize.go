@@ -9,6 +9,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (
@@ -39,7 +40,7 @@ const (
 // reviewPrefetch wakes regulate if the prefetch should change. The caller must hold c.mu.
 func (c *consumer) reviewPrefetch() {
 	if size, early := c.nextPrefetch(); size > 0 || early {
-		signal(c.misfit)
+		monitor.Signal(c.misfit)
 	}
 }
 
@@ -66,7 +67,7 @@ func (c *consumer) regulate(ctx context.Context) {
 			return
 		}
 		if usedUp && (size > 0 || postponed) { // no delivery may come that would prompt another look
-			signal(c.misfit)
+			monitor.Signal(c.misfit)
 		}
 	}
 }

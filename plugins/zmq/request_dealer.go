@@ -13,6 +13,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -179,10 +180,7 @@ func peerLostFault(p *peering.Peer) *core.Fault {
 
 // fail records why no reply will come. Only the first fault is kept.
 func (r *request) fail(f *core.Fault) {
-	select {
-	case r.failure <- f:
-	default:
-	}
+	monitor.TrySend(r.failure, f)
 }
 
 // register adds a pending request with the given correlation id.

@@ -178,7 +178,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			leaf := inner == "internal/base/backoff" || inner == "internal/client/deadpeer" || (inner == "internal/text/redact" || inner == "internal/client/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
+			leaf := inner == "internal/base/backoff" || inner == "internal/base/monitor" && top == "plugins" || inner == "internal/client/deadpeer" || (inner == "internal/text/redact" || inner == "internal/client/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
 			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !leaf) {
 				t.Errorf("%s imports %s", pkg, i)
 			}

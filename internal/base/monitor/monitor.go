@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package monitor provides a mutex that callers can wait on, and that postpones
-// callbacks until it is unlocked.
+// Package monitor lets goroutines wake and wait for each other, on channels or on a [Monitor].
 package monitor
 
 import (
@@ -9,7 +8,8 @@ import (
 	"sync"
 )
 
-// Monitor is a mutex with a condition. The zero value is ready to use.
+// Monitor is a mutex that callers can wait on, and that postpones callbacks until it is unlocked.
+// The zero value is ready to use.
 type Monitor struct {
 	// OnChange, if set, runs after each critical section that called Notify.
 	OnChange func()
@@ -73,28 +73,5 @@ func (m *Monitor) Wait(ctx context.Context, done func() bool) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-}
-
-// Signal wakes the receiver of c, a channel with capacity 1, without blocking.
-func Signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// Join waits for a group of goroutines, or until ctx ends.
-func Join(ctx context.Context, group *sync.WaitGroup) error {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		group.Wait()
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/link"
@@ -344,23 +345,12 @@ func (p *Process) callClose() {
 }
 
 func (p *Process) hasExited() bool {
-	select {
-	case <-p.proc.Done():
-		return true
-	default:
-		return false
-	}
+	return monitor.Closed(p.proc.Done())
 }
 
 // waitExit reports whether the process exits within the timeout.
 func (p *Process) waitExit(timeout time.Duration) bool {
-	wait := time.NewTimer(timeout)
-	defer wait.Stop()
-	select {
-	case <-p.proc.Done():
-	case <-wait.C:
-	}
-	return p.hasExited()
+	return monitor.AwaitFor(context.Background(), p.proc.Done(), timeout)
 }
 
 func (p *Process) forgetSub(s *Sub) {

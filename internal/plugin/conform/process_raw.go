@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
@@ -146,20 +147,7 @@ func (raw *rawProcess) nextChange() <-chan struct{} {
 
 // waitExit reports whether the process exits within the timeout.
 func (raw *rawProcess) waitExit(timeout time.Duration) bool {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-raw.done:
-		return true
-	case <-timer.C:
-	case <-raw.t.Ctx.Done():
-	}
-	select {
-	case <-raw.done:
-		return true
-	default:
-		return false
-	}
+	return monitor.AwaitFor(raw.t.Ctx, raw.done, timeout)
 }
 
 // kill kills the process group, unless the plugin has already exited.

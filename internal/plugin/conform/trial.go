@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/plugin/conform/proxy"
 )
 
@@ -327,12 +328,7 @@ func (t *Trial) poller(timeout time.Duration) func() bool {
 	const interval = 20 * time.Millisecond
 	until := time.Now().Add(timeout)
 	return func() bool {
-		wait := time.NewTimer(interval)
-		defer wait.Stop()
-		select {
-		case <-wait.C:
-		case <-t.Ctx.Done():
-		}
+		backoff.Sleep(t.Ctx, interval)
 		return time.Now().Before(until) && t.Ctx.Err() == nil
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // reapTimeout bounds the wait for a killed process, and then for go-plugin's cleanup.
@@ -26,9 +28,9 @@ func (s *spawnedBackend) shutdown(ctx context.Context, timeout time.Duration) er
 	c := r.currentChild()
 	if c != nil {
 		_ = r.pipes.stdin.Close()
-		waitClosed(ctx, c.done, timeout)
+		monitor.AwaitFor(ctx, c.done, timeout)
 		c.kill()
-		if !waitClosed(context.Background(), c.done, reapTimeout) {
+		if !monitor.AwaitFor(context.Background(), c.done, reapTimeout) {
 			return fmt.Errorf("stop plugin process %d: still running %v after SIGKILL", c.pid, reapTimeout)
 		}
 	}
@@ -48,23 +50,5 @@ func (s *spawnedBackend) closeClient() bool {
 		s.client.Kill()
 		close(done)
 	}()
-	return waitClosed(context.Background(), done, reapTimeout)
-}
-
-// waitClosed reports whether done is closed before the timeout expires or ctx ends.
-func waitClosed(ctx context.Context, done <-chan struct{}, timeout time.Duration) bool {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-	select {
-	case <-done:
-		return true
-	default:
-		return false
-	}
+	return monitor.AwaitFor(context.Background(), done, reapTimeout)
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin/runner"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // pipeGrace is how long to wait for EOF on a dead plugin's pipes. A grandchild outside
@@ -179,7 +181,7 @@ func (r *procRunner) Kill(ctx context.Context) error {
 		return nil
 	}
 	if stdoutClosed {
-		waitClosed(ctx, c.done, exitGrace)
+		monitor.AwaitFor(ctx, c.done, exitGrace)
 	}
 	c.kill()
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -123,7 +124,7 @@ func (s *Supervisor) outageDelay(outages int, cause error) time.Duration {
 	p := s.breaker.policy
 	fault, isFault := errors.AsType[*core.Fault](cause)
 	denied := isFault && fault.Code == core.FaultDenied // frequent logins could lock the account
-	if !isClosed(s.firstUp) && !denied {
+	if !monitor.Closed(s.firstUp) && !denied {
 		p.Max = min(p.Max, max(p.First, maxFirstConnectDelay))
 	}
 	return backoff.Delay(p.First, p.Max, outages-1)
@@ -155,7 +156,7 @@ func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 	if g.Description().GetRestart() == transportpb.RestartMode_RESTART_MODE_NEVER {
 		s.breaker.policy.Never = true
 	}
-	m := newMonitor(g)
+	m := newSupervision(g)
 	defer m.stop()
 	if err := s.callUp(ctx, g, m); err != nil {
 		return s.handleUpError(ctx, g, m, err)
@@ -177,7 +178,7 @@ func (s *Supervisor) runGeneration(ctx context.Context, n uint64) *failure {
 }
 
 // callUp calls the Up hook with a context that ends if the generation is lost.
-func (s *Supervisor) callUp(ctx context.Context, g Generation, m *monitor) error {
+func (s *Supervisor) callUp(ctx context.Context, g Generation, m *supervision) error {
 	if s.hooks.Up == nil {
 		return nil
 	}
@@ -202,14 +203,14 @@ func (s *Supervisor) callUp(ctx context.Context, g Generation, m *monitor) error
 }
 
 // handleUpError ends a generation whose Up hook failed, and classifies the failure.
-func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *monitor, err error) *failure {
+func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *supervision, err error) *failure {
 	s.forwardResume(g, m)
 	var fault *core.Fault
 	isFault := errors.As(err, &fault)
 	if !isFault || fault.Transient {
 		m.waitForExit(g) // the connection may break just before the process exits
 	}
-	died := isClosed(g.Done())
+	died := monitor.Closed(g.Done())
 	outage := !died && s.isOutage(g, err)
 	if s.hooks.UpFailed != nil && ctx.Err() == nil {
 		s.hooks.UpFailed(g, err, outage)
@@ -236,7 +237,7 @@ func (s *Supervisor) isOutage(g Generation, err error) bool {
 	if !isFault {
 		return optional && errors.Is(err, context.DeadlineExceeded)
 	}
-	return isOutageFault(fault) && (isClosed(s.firstUp) || optional && (fault.Transient || g.Generation() > 1))
+	return isOutageFault(fault) && (monitor.Closed(s.firstUp) || optional && (fault.Transient || g.Generation() > 1))
 }
 
 // isOutageFault reports whether a connect fault can mean a temporary broker outage.
@@ -254,13 +255,13 @@ func isOutageFault(f *core.Fault) bool {
 
 // handleCrash cleans up after a running generation has exited or lost its Supervise
 // stream.
-func (s *Supervisor) handleCrash(g Generation, m *monitor) *failure {
+func (s *Supervisor) handleCrash(g Generation, m *supervision) *failure {
 	m.waitForExit(g)
 	var killReason error
-	if !isClosed(g.Done()) {
+	if !monitor.Closed(g.Done()) {
 		killReason = m.err
 		g.Kill() // the process is still running, but the host cannot reach it
-		waitClosed(s.EndContext, g.Done(), reapTimeout)
+		monitor.AwaitFor(s.EndContext, g.Done(), reapTimeout)
 	}
 	s.forwardReports(g, m)
 	cause := &link.LostError{Cause: exitError(g, killReason)}
@@ -272,7 +273,7 @@ func (s *Supervisor) handleCrash(g Generation, m *monitor) *failure {
 }
 
 func (s *Supervisor) markUp() {
-	if !isClosed(s.firstUp) {
+	if !monitor.Closed(s.firstUp) {
 		close(s.firstUp)
 	}
 	if s.breaker.recordUp() {
@@ -286,7 +287,7 @@ func (s *Supervisor) reportBreaker(open bool, cause error) {
 	}
 }
 
-func (s *Supervisor) forwardReports(g Generation, m *monitor) {
+func (s *Supervisor) forwardReports(g Generation, m *supervision) {
 	if state := m.takeLink(); state != nil && s.hooks.Link != nil {
 		s.hooks.Link(g, state.GetUp(), state.GetReason())
 	}
@@ -301,7 +302,7 @@ func (s *Supervisor) forwardReports(g Generation, m *monitor) {
 	s.forwardResume(g, m)
 }
 
-func (s *Supervisor) forwardResume(g Generation, m *monitor) {
+func (s *Supervisor) forwardResume(g Generation, m *supervision) {
 	if resume, ok := m.takeResume(); ok && s.hooks.Resume != nil {
 		s.hooks.Resume(g, resume)
 	}
@@ -311,7 +312,7 @@ func (s *Supervisor) forwardResume(g Generation, m *monitor) {
 // killed it.
 func exitError(g Generation, killReason error) error {
 	e := &ExitError{Generation: g.Generation(), PID: g.PID(), Exit: Exit{Code: -1}, KillReason: killReason}
-	if isClosed(g.Done()) {
+	if monitor.Closed(g.Done()) {
 		e.Exit = g.Exit()
 	}
 	if e.Exit.Code >= 0 || e.Exit.Signal != nil && e.Exit.Signal != syscall.SIGKILL {
@@ -320,13 +321,4 @@ func exitError(g Generation, killReason error) error {
 		e.KillReason = nil
 	}
 	return e
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/childproc"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -116,15 +117,11 @@ func (p *Process) Signal(sig syscall.Signal) {
 // Stop sends SIGTERM and waits for the process to exit.
 func (p *Process) Stop() error {
 	p.Signal(syscall.SIGTERM)
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-p.exited:
+	if monitor.AwaitFor(context.Background(), p.exited, timeout) {
 		return nil
-	case <-timer.C:
-		p.Kill()
-		return errors.New("the server did not exit:\n" + p.Log())
 	}
+	p.Kill()
+	return errors.New("the server did not exit:\n" + p.Log())
 }
 
 // Kill sends SIGKILL and waits for the process to exit. A nil Process ignores it.

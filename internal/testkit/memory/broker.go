@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
@@ -312,10 +313,7 @@ func (b *Broker) notify() {
 	close(b.changed)
 	b.changed = make(chan struct{})
 	for _, c := range b.watchers {
-		select {
-		case c <- struct{}{}:
-		default:
-		}
+		monitor.Signal(c)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
@@ -115,10 +116,7 @@ func (b *Broker) handlePoint(p *peer, f *wire.Frame) {
 	for _, pause := range b.pauses {
 		if pause.at == Point(f.Text) && (pause.endpoint == "" || pause.endpoint == p.endpoint) {
 			pause.heldReplies = append(pause.heldReplies, answer)
-			select {
-			case pause.reached <- PausedPlugin{PID: p.pid, Endpoint: p.endpoint, Generation: p.generation, Name: f.Name}:
-			default: // the buffer is full; no test waits for that many plugins
-			}
+			monitor.TrySend(pause.reached, PausedPlugin{PID: p.pid, Endpoint: p.endpoint, Generation: p.generation, Name: f.Name}) // no test waits for more plugins than the buffer holds
 			return
 		}
 	}

@@ -3,12 +3,14 @@
 package memory
 
 import (
+	"context"
 	"net"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
@@ -80,14 +82,8 @@ func (p *peer) write() {
 		p.unsent = nil
 		p.b.mu.Unlock()
 		for _, f := range out {
-			if delay > 0 {
-				t := time.NewTimer(delay)
-				select {
-				case <-t.C:
-				case <-p.gone:
-					t.Stop()
-					return
-				}
+			if delay > 0 && monitor.AwaitFor(context.Background(), p.gone, delay) {
+				return
 			}
 			if err := f.Write(p.conn); err != nil {
 				_ = p.conn.Close() // the read loop handles the disconnect
@@ -106,10 +102,7 @@ func (p *peer) send(f *wire.Frame) {
 	if len(p.unsent) > maxUnsent {
 		_ = p.conn.Close()
 	}
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(p.wake)
 }
 
 // close closes the connection. The read loop then calls Broker.disconnect.

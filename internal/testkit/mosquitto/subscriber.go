@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/childproc"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -108,10 +109,7 @@ func (s *Subscriber) readLoop(tb testing.TB, out io.Reader) {
 		s.mu.Lock()
 		s.received = append(s.received, m)
 		s.mu.Unlock()
-		select {
-		case s.arrived <- struct{}{}:
-		default:
-		}
+		monitor.Signal(s.arrived)
 	}
 	_, _ = io.Copy(io.Discard, out)
 }

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -41,17 +42,7 @@ func (l *LocalLink) Break(cause error) {
 // Wait blocks until the server has returned from all calls and streams, or ctx ends. No
 // new calls start after Break.
 func (l *LocalLink) Wait(ctx context.Context) error {
-	done := make(chan struct{})
-	go func() {
-		l.calls.Wait()
-		close(done)
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return monitor.Join(ctx, l.calls.Wait)
 }
 
 // beginCall registers a call and returns the server's context, which ends when ctx ends

@@ -80,6 +80,6 @@ func (c *counter[T]) latest() (result T) {
 func (c *counter[T]) close(ctx context.Context) {
 	if c != nil {
 		c.cancel()
-		_ = monitor.Join(ctx, &c.goroutine) // a journal that ignores its context is left behind
+		_ = monitor.Join(ctx, c.goroutine.Wait) // a journal that ignores its context is left behind
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -231,10 +232,7 @@ func (s *Supervisor) onUpFailed(g process.Generation, cause error, outage bool) 
 
 // reportOpened does not block, because startup reads only the first result.
 func (s *Supervisor) reportOpened(err error) {
-	select {
-	case s.opened <- err:
-	default:
-	}
+	monitor.TrySend(s.opened, err)
 }
 
 // onStats records the plugin's figures for a subscription, and its problem.

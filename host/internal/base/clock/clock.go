@@ -10,6 +10,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // Clock fires alarms in time order. Callers bound the number of alarms.
@@ -54,10 +56,7 @@ func (c *Clock) Set(a *Alarm, at time.Time) {
 	first := c.alarms[0] == a
 	c.mu.Unlock()
 	if first {
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		monitor.Signal(c.wake)
 	}
 }
 

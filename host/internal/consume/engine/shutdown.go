@@ -65,7 +65,7 @@ func (c *Consumer) Close(ctx context.Context) error {
 		c.source.Detach(nil)
 	})
 	c.flushLogs()
-	if err := monitor.Join(ctx, &c.goroutines); err != nil {
+	if err := monitor.Join(ctx, c.goroutines.Wait); err != nil {
 		return fmt.Errorf("close subscription %q: a handler does not return: %w", c.o.Subscription, err)
 	}
 	return nil

@@ -99,7 +99,7 @@ func (r *Replayer) Close(ctx context.Context) {
 	if r != nil {
 		r.stop()
 		close(r.closing)
-		_ = monitor.Join(ctx, &r.goroutines) // unrecorded messages are replayed again
+		_ = monitor.Join(ctx, r.goroutines.Wait) // unrecorded messages are replayed again
 		r.close()
 	}
 }

@@ -106,7 +106,7 @@ func (w *Writer[W]) Close(ctx context.Context) {
 	w.stopped, w.refusal = true, ErrClosed
 	w.o.Lock.Unlock()
 	w.close()
-	_ = monitor.Join(ctx, &w.goroutine) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
 	w.refuse(w.take(nil), ErrClosed)
 }
 

@@ -129,7 +129,7 @@ func (r *Relay) Stop(ctx context.Context) {
 		r.stop()
 		ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 		defer cancel()
-		_ = monitor.Join(ctx, &r.goroutines) // unrecorded messages are published again
+		_ = monitor.Join(ctx, r.goroutines.Wait) // unrecorded messages are published again
 	}
 }
 

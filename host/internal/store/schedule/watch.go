@@ -72,7 +72,7 @@ func (w *Watch) Start(endpoints []string) {
 // Close stops polling, and waits for the journal until ctx ends.
 func (w *Watch) Close(ctx context.Context) {
 	w.cancel()
-	_ = monitor.Join(ctx, &w.goroutine) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
 }
 
 // Expect notes that this host has stored a message that is due at the given time.

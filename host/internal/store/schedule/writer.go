@@ -94,7 +94,7 @@ func (w *Writer) Close(ctx context.Context) {
 	w.queue, w.closed = nil, true
 	w.mu.Unlock()
 	fail(queue, &WriteError{Err: errClosed})
-	_ = monitor.Join(ctx, &w.goroutine) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
 }
 
 func (w *Writer) enqueue(r *request) {

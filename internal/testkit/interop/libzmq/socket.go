@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // quietPeriod is how long Drain waits for another message.
@@ -43,10 +45,7 @@ func (l *queue[T]) add(v T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, v)
-	select {
-	case l.added <- struct{}{}:
-	default:
-	}
+	monitor.Signal(l.added)
 }
 
 // take returns up to limit items that it has not returned before.

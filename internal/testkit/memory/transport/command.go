@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
@@ -145,7 +146,7 @@ func (l *link) wakeReceivers() {
 	subs := l.subscriptions()
 	l.mu.Unlock()
 	for _, s := range subs {
-		s.signal()
+		monitor.Signal(s.wake)
 	}
 }
 

@@ -261,11 +261,7 @@ func (l *link) subscriptions() []*subscription {
 // is stopped first.
 func (l *link) redial() bool {
 	for n := 0; ; n++ {
-		t := time.NewTimer(backoff.Delay(redialFirst, redialMax, n))
-		select {
-		case <-t.C:
-		case <-l.ctx.Done():
-			t.Stop()
+		if !backoff.Sleep(l.ctx, backoff.Delay(redialFirst, redialMax, n)) {
 			return false
 		}
 		if conn, err := l.transport.dial(l.ctx, l.address); err == nil {

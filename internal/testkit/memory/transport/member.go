@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -136,6 +137,6 @@ func (m *member) voidScopes(scopes []string, epoch int) bool {
 	for _, scope := range scopes {
 		m.voids = append(m.voids, pluginapi.Void{Scope: scope, Returns: true})
 	}
-	m.signal()
+	monitor.Signal(m.wake)
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -109,13 +110,7 @@ func (s *subscription) waitForVoids(ctx context.Context) {
 	if reported == nil {
 		return
 	}
-	t := time.NewTimer(voidTimeout)
-	defer t.Stop()
-	select {
-	case <-reported:
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	monitor.AwaitFor(ctx, reported, voidTimeout)
 }
 
 // Release forgets deliveries and reports them to the broker, which stops counting

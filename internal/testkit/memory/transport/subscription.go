@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
@@ -179,17 +180,10 @@ func (s *subscription) creditFrame(room pluginapi.Room) *wire.Frame {
 	return &wire.Frame{Kind: wire.Credit, Sub: s.id, Num: s.handedOff, Num2: limits[0], Num3: limits[1]}
 }
 
-func (s *subscription) signal() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (s *subscription) handle(f *wire.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.signal()
+	defer monitor.Signal(s.wake)
 	switch f.Kind {
 	case wire.Deliver:
 		for i := range f.Items {
@@ -307,7 +301,7 @@ func (s *subscription) voidAfterDisconnect() {
 	if len(s.voids) > 0 && s.voidsReported == nil {
 		s.voidsReported = make(chan struct{})
 	}
-	s.signal()
+	monitor.Signal(s.wake)
 }
 
 func (s *subscription) reopen() {
@@ -318,7 +312,7 @@ func (s *subscription) reopen() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.ended, s.endErr = true, r.Fault
-		s.signal()
+		monitor.Signal(s.wake)
 	})
 	if err != nil {
 		return // disconnected again
@@ -326,7 +320,7 @@ func (s *subscription) reopen() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sentCredit = [2]int64{-1, -1}
-	s.signal() // a blocked Receive must send its credit again
+	monitor.Signal(s.wake) // a blocked Receive must send its credit again
 }
 
 // Close unsubscribes. The broker requeues the deliveries that never reached the host.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // Polling intervals. Without file system notifications, the interval starts at minPoll
@@ -175,10 +177,7 @@ func (w *watcher) epoch() uint64 {
 // requestWake asks the watcher's goroutine to wake the waiting cursors. It can delay
 // that as described at wakeDelayPerWaiter.
 func (w *watcher) requestWake() {
-	select {
-	case w.wakeRequests <- struct{}{}:
-	default:
-	}
+	monitor.Signal(w.wakeRequests)
 }
 
 // wake starts a new epoch, wakes all waiting cursors and returns their number.
@@ -238,10 +237,7 @@ func (w *watcher) wait(ctx context.Context, closed <-chan struct{}, epoch uint64
 	changed := w.changed
 	w.waiters++
 	if w.timerDuration == 0 || w.interval < w.timerDuration {
-		select {
-		case w.armRequests <- struct{}{}:
-		default:
-		}
+		monitor.Signal(w.armRequests)
 	}
 	w.mu.Unlock()
 	select {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
@@ -70,10 +71,7 @@ func (s *syncer) noteWrite(records []pendingRecord, done Done) {
 }
 
 func (s *syncer) trigger() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(s.wake)
 }
 
 // flush waits until all writes are on disk.

@@ -12,6 +12,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -171,12 +172,8 @@ func (l *Link) Abort(err error) {
 
 // cutAfter waits up to d for the link to close, and then cuts it.
 func (l *Link) cutAfter(d time.Duration, cause error) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
+	if !monitor.AwaitFor(context.Background(), l.closed, d) {
 		l.cut(cause)
-	case <-l.closed:
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 	"github.com/eclipse/paho.golang/paho/log"
 	"github.com/eclipse/paho.golang/paho/session"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // noWait is a canceled context. It makes Paho return once a packet is buffered,
@@ -38,10 +40,7 @@ func newPaho(l *Link) *paho.Client {
 		PacketTimeout:     time.Hour, // Client.connect has its own timeout
 		OnPublishReceived: []func(paho.PublishReceived) (bool, error){m.receiveQoS0},
 		OnClientError: func(err error) {
-			select {
-			case l.pahoErr <- err:
-			default:
-			}
+			monitor.TrySend(l.pahoErr, err)
 		},
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
@@ -81,10 +82,7 @@ func (w *writer) Unlock() {
 }
 
 func (w *writer) flush() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(w.wake)
 }
 
 func (w *writer) buffered() int {

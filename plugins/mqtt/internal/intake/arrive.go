@@ -10,6 +10,7 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -217,6 +218,6 @@ func (in *Intake) enqueue(rt *Route, it item, e *entry) {
 	}
 	b.push(it)
 	if rc != nil {
-		rc.notify()
+		monitor.Signal(rc.wake)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
@@ -142,7 +143,7 @@ func (in *Intake) Close() {
 		in.abandon(b)
 	}
 	for rc := range in.receivers {
-		rc.notify()
+		monitor.Signal(rc.wake)
 	}
 	in.warnings.summarize()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
@@ -45,17 +46,10 @@ type Receiver struct {
 	stopped bool
 }
 
-func (rc *Receiver) notify() {
-	select {
-	case rc.wake <- struct{}{}:
-	default:
-	}
-}
-
 func (rc *Receiver) void(h *handle) {
 	if !rc.stopped {
 		rc.voids = append(rc.voids, h)
-		rc.notify()
+		monitor.Signal(rc.wake)
 	}
 }
 
@@ -190,7 +184,7 @@ func (rc *Receiver) StopIntake() {
 		in.abandon(&rc.box)
 	case next != nil:
 		rc.box.moveTo(&next.box, next)
-		next.notify()
+		monitor.Signal(next.wake)
 	default:
 		for _, it := range rc.box.drain() {
 			if it.handle.queued() {
@@ -201,7 +195,7 @@ func (rc *Receiver) StopIntake() {
 			}
 		}
 	}
-	rc.notify()
+	monitor.Signal(rc.wake)
 }
 
 // Close stops the receiver and releases its deliveries without acking them.

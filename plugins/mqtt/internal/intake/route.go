@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 const (
@@ -80,7 +81,7 @@ func (rt *Route) Fail(f *core.Fault) {
 	rt.fault = f
 	for _, rc := range rt.members {
 		rc.fault = f
-		rc.notify()
+		monitor.Signal(rc.wake)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 )
 
@@ -104,6 +105,6 @@ func (in *Intake) prune() {
 		}
 	}
 	for rc := range in.receivers {
-		rc.notify()
+		monitor.Signal(rc.wake)
 	}
 }

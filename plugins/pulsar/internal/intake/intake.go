@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -205,15 +206,8 @@ func (in *Intake) announceProgress() {
 // unlock releases the mutex and wakes whoever can continue.
 func (in *Intake) unlock() {
 	if len(in.queue)+len(in.voids) > 0 || in.err != nil {
-		signal(in.wake)
+		monitor.Signal(in.wake)
 	}
 	in.announceProgress()
 	in.mu.Unlock()
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -132,7 +133,7 @@ func (l *Lane) Add(messages []Message) {
 	in := l.in
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	defer signal(in.wake)
+	defer monitor.Signal(in.wake)
 	var e *entry
 	if in.config.Profile.Ack != core.AckNone {
 		e = l.entry(messages[0].ID)
@@ -197,7 +198,7 @@ func (l *Lane) Reset() {
 	l.disconnected = false
 	l.markReassigned()
 	l.voidAll()
-	signal(l.wake)
+	monitor.Signal(l.wake)
 }
 
 // Clear voids all deliveries and forgets all acks, after a seek.
@@ -333,7 +334,7 @@ func (l *Lane) scheduleAck(e *entry) {
 	l.in.unconfirmed++
 	l.acks = append(l.acks, e)
 	if len(l.acks) == 1 {
-		signal(l.wake)
+		monitor.Signal(l.wake)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
@@ -63,14 +64,7 @@ func (l *lane) add(p *post) {
 	if l.timer == nil {
 		l.timer = time.AfterFunc(l.timeout, l.expire)
 	}
-	l.signal()
-}
-
-func (l *lane) signal() {
-	select {
-	case l.wake <- struct{}{}:
-	default:
-	}
+	monitor.Signal(l.wake)
 }
 
 // run opens a producer whenever there are messages and no working producer.

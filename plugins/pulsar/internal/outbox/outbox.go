@@ -15,6 +15,7 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
@@ -133,7 +134,7 @@ func (o *Outbox) Close(ctx context.Context) error {
 	o.mu.Lock()
 	o.err = closed
 	for _, l := range o.lanes {
-		l.signal()
+		monitor.Signal(l.wake)
 	}
 	o.mu.Unlock()
 	err := client.Do(ctx, func() error { o.unconfirmed.Wait(); return nil })

@@ -10,6 +10,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/internal/coalesce"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -77,7 +78,7 @@ func (f *feed) serve() error {
 	}
 	for {
 		if err := f.fill(); err != nil {
-			if f.in.isStopping() {
+			if monitor.Closed(f.in.stopping) {
 				return nil
 			}
 			return err
@@ -86,7 +87,7 @@ func (f *feed) serve() error {
 			return nil
 		}
 		f.awaitTurn()
-		if f.err != nil || f.in.isStopping() {
+		if f.err != nil || monitor.Closed(f.in.stopping) {
 			return f.err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -150,14 +151,6 @@ func (in *Intake) markReady(f *feed) bool {
 		return false
 	}
 	in.ready.push(f)
-	in.signal()
+	monitor.Signal(in.wake)
 	return true
-}
-
-// signal wakes Receive.
-func (in *Intake) signal() {
-	select {
-	case in.wake <- struct{}{}:
-	default:
-	}
 }

@@ -4,6 +4,7 @@ package intake
 
 import (
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
@@ -74,7 +75,7 @@ func (in *Intake) PublishLoopback(m core.Message, p pluginapi.Purpose) *core.Fau
 		in.loopback.published.push(c)
 		in.markLoopbackReady()
 	}
-	in.signal()
+	monitor.Signal(in.wake)
 	return nil
 }
 

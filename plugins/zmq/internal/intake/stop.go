@@ -60,15 +60,6 @@ func (in *Intake) Stop() {
 	in.loopback.copies, in.loopback.published = fifo{}, fifo{}
 }
 
-func (in *Intake) isStopping() bool {
-	select {
-	case <-in.stopping:
-		return true
-	default:
-		return false
-	}
-}
-
 func (in *Intake) removeFeed(f *feed) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

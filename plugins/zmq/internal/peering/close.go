@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // closeGrace is the time allowed for goroutines to exit after their connections are
@@ -24,26 +26,17 @@ func (p *Peering) CancelLinger() { p.cancelLinger() }
 func (p *Peering) Close(ctx context.Context) error {
 	p.StopListening()
 	p.closeOnce.Do(func() { go p.shutdown(ctx) })
-	if p.waitClosed(ctx) {
+	if monitor.Await(ctx, p.closed) {
 		return nil
 	}
 	// ctx has ended, which makes shutdown close the connections. Give their goroutines
 	// time to exit.
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeGrace)
 	defer cancel()
-	if p.waitClosed(grace) {
+	if monitor.Await(grace, p.closed) {
 		return nil
 	}
 	return fmt.Errorf("close the connections: %d of %d peers are still connected: %w", len(p.Peers()), p.counters.attached.Load(), context.Cause(ctx))
-}
-
-func (p *Peering) waitClosed(ctx context.Context) bool {
-	select {
-	case <-p.closed:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // shutdown does the work of the first Close call.

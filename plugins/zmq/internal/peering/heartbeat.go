@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
@@ -39,10 +40,7 @@ func (p *Peer) HandlePing(body []byte) error {
 	}
 	p.notePing()
 	if p.ttl.Swap(int64(ttl)) != int64(ttl) && p.wakeWatcher != nil {
-		select {
-		case p.wakeWatcher <- struct{}{}:
-		default: // a wakeup is already pending
-		}
+		monitor.Signal(p.wakeWatcher)
 	}
 	if !p.Out.PushCommand(zmtp.AppendPong(nil, context)) && !p.mayHaveBacklog() {
 		return errHeartbeatsUnread
@@ -100,13 +98,6 @@ func (p *Peering) watch() {
 			}
 			return
 		}
-	}
-}
-
-func (p *Peering) wakeWatcher() {
-	select {
-	case p.wake <- struct{}{}:
-	default: // a wakeup is already pending
 	}
 }
 

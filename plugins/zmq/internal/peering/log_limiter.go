@@ -5,6 +5,8 @@ package peering
 import (
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // logInterval is the minimum time between log lines of one kind.
@@ -78,6 +80,6 @@ func (l *LogLimiter) flush(now time.Time) (next time.Time) {
 // logLimited logs through a limiter, and wakes the watcher to flush a deferred line.
 func (p *Peering) logLimited(l *LogLimiter, write func(times int)) {
 	if l.log(write) {
-		p.wakeWatcher()
+		monitor.Signal(p.wake)
 	}
 }

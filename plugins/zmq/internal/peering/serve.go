@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
@@ -37,7 +38,7 @@ func (p *Peering) handshake(ctx context.Context, nc net.Conn, remote string, dia
 		return nil, ErrClosed
 	}
 	p.counters.attached.Add(1)
-	p.wakeWatcher()
+	monitor.Signal(p.wake)
 	return peer, nil
 }
 

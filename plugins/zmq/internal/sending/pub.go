@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
@@ -75,7 +76,7 @@ func NewPub(c Config) *Pub {
 // it.
 func (p *Pub) Serve(peer *peering.Peer) error {
 	s := &subscriber{peer: peer}
-	peer.Out.OnRoom(func() { wake(p.wake) })
+	peer.Out.OnRoom(func() { monitor.Signal(p.wake) })
 	p.mu.Lock()
 	p.subscribers = append(p.subscribers, s)
 	p.mu.Unlock()
@@ -112,7 +113,7 @@ func (p *Pub) markSubscribed(s *subscriber) {
 		}
 	}
 	p.mu.Unlock()
-	wake(p.wake)
+	monitor.Signal(p.wake)
 }
 
 // detach removes a disconnected subscriber and aborts its queue.
@@ -125,7 +126,7 @@ func (p *Pub) detach(s *subscriber, cause error) {
 		p.backlog.lastPeerLeft = time.Now()
 	}
 	p.mu.Unlock()
-	wake(p.wake)
+	monitor.Signal(p.wake)
 	s.peer.Out.Abort(cause) // the queued messages were confirmed when queued, so there is nothing to refuse
 	p.mu.Lock()
 	line := p.losses.recordDisconnect(s, s.peer.Out.Lost(), cause)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
@@ -49,7 +50,7 @@ func (p *Pub) Close(ctx context.Context) {
 	p.closed = true
 	unsent := p.backlog.takeAll()
 	p.mu.Unlock()
-	wake(p.wake)
+	monitor.Signal(p.wake)
 	p.running.Wait()
 	refuseClosed(unsent)
 }

@@ -5,6 +5,7 @@ package sending
 import (
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
@@ -65,7 +66,7 @@ func (p *Pub) sendBatch() (moved, more bool) {
 	more = p.backlog.len() > 0
 	p.pumping = more
 	if !more && p.closing {
-		wake(p.drained)
+		monitor.Signal(p.drained)
 	}
 	line := p.losses.takeLine()
 	p.mu.Unlock()

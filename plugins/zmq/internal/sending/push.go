@@ -11,6 +11,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -195,7 +196,7 @@ func (p *Push) flush() {
 	p.armPeerTimeout()
 	p.wakeSenders()
 	if p.closing && p.detaching == 0 && p.backlog.len() == 0 {
-		wake(p.drained)
+		monitor.Signal(p.drained)
 	}
 }
 

@@ -78,11 +78,3 @@ func causeOf(p *peering.Peer, err error) error {
 	}
 	return err
 }
-
-// wake signals c, which has capacity 1, without blocking.
-func wake(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -8,13 +8,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// monitor runs the host's side of the Supervise stream for one generation. It sends
+// supervision runs the host's side of the Supervise stream for one generation. It sends
 // heartbeats and keeps the plugin's latest reports.
-type monitor struct {
+type supervision struct {
 	cancel      context.CancelFunc
 	tasks       sync.WaitGroup
 	streamEnded chan struct{} // closed when the stream has ended
@@ -31,9 +32,9 @@ type monitor struct {
 	resumePending bool // takeResume has not returned the latest state yet
 }
 
-func newMonitor(g Generation) *monitor {
+func newSupervision(g Generation) *supervision {
 	ctx, cancel := context.WithCancel(context.Background())
-	m := &monitor{cancel: cancel, streamEnded: make(chan struct{}), updated: make(chan struct{}, 1)}
+	m := &supervision{cancel: cancel, streamEnded: make(chan struct{}), updated: make(chan struct{}, 1)}
 	stream, err := g.Link().Supervise(ctx)
 	if err != nil {
 		m.err = err
@@ -47,12 +48,12 @@ func newMonitor(g Generation) *monitor {
 	return m
 }
 
-func (m *monitor) stop() {
+func (m *supervision) stop() {
 	m.cancel()
 	m.tasks.Wait()
 }
 
-func (m *monitor) receive(stream link.SuperviseStream) {
+func (m *supervision) receive(stream link.SuperviseStream) {
 	defer close(m.streamEnded)
 	for {
 		r, err := stream.Recv()
@@ -67,30 +68,23 @@ func (m *monitor) receive(stream link.SuperviseStream) {
 			m.mu.Lock()
 			m.link = part.Link
 			m.mu.Unlock()
-			m.notify()
+			monitor.Signal(m.updated)
 		case *transportpb.SuperviseResponse_Lost:
 			m.discarded.Store(part.Lost)
-			m.notify()
+			monitor.Signal(m.updated)
 		case *transportpb.SuperviseResponse_Stats:
 			m.putStats(part.Stats)
-			m.notify()
+			monitor.Signal(m.updated)
 		case *transportpb.SuperviseResponse_Resume:
 			m.mu.Lock()
 			m.resume, m.resumePending = part.Resume, true
 			m.mu.Unlock()
-			m.notify()
+			monitor.Signal(m.updated)
 		}
 	}
 }
 
-func (m *monitor) notify() {
-	select {
-	case m.updated <- struct{}{}:
-	default: // a signal is already pending
-	}
-}
-
-func (m *monitor) takeLink() *transportpb.LinkState {
+func (m *supervision) takeLink() *transportpb.LinkState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := m.link
@@ -98,7 +92,7 @@ func (m *monitor) takeLink() *transportpb.LinkState {
 	return l
 }
 
-func (m *monitor) takeResume() ([]byte, bool) {
+func (m *supervision) takeResume() ([]byte, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	ok := m.resumePending
@@ -108,7 +102,7 @@ func (m *monitor) takeResume() ([]byte, bool) {
 
 // sendHeartbeats sets the plugin's log level and then sends heartbeats. It kills a
 // plugin that misses too many.
-func (m *monitor) sendHeartbeats(ctx context.Context, stream link.SuperviseStream, h heartbeater) {
+func (m *supervision) sendHeartbeats(ctx context.Context, stream link.SuperviseStream, h heartbeater) {
 	interval, maxMissed, level := h.Heartbeats()
 	err := stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_LogLevel{LogLevel: level}})
 	if err != nil || interval <= 0 {
@@ -163,16 +157,16 @@ func (c *heartbeatCounter) tick(now time.Time, answered uint64) int {
 const streamEndExitTimeout = 250 * time.Millisecond
 
 // waitForExit waits briefly for the process to exit if its stream has ended.
-func (m *monitor) waitForExit(g Generation) {
-	if isClosed(m.streamEnded) {
-		waitClosed(context.Background(), g.Done(), streamEndExitTimeout)
+func (m *supervision) waitForExit(g Generation) {
+	if monitor.Closed(m.streamEnded) {
+		monitor.AwaitFor(context.Background(), g.Done(), streamEndExitTimeout)
 	}
 }
 
 // maxStats bounds the figures that wait for the supervisor, whatever ids a faulty plugin sends.
 const maxStats = 1 << 16
 
-func (m *monitor) putStats(stats *transportpb.SubscriptionStats) {
+func (m *supervision) putStats(stats *transportpb.SubscriptionStats) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.stats == nil {
@@ -183,7 +177,7 @@ func (m *monitor) putStats(stats *transportpb.SubscriptionStats) {
 	}
 }
 
-func (m *monitor) takeStats() map[uint32]*transportpb.SubscriptionStats {
+func (m *supervision) takeStats() map[uint32]*transportpb.SubscriptionStats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	stats := m.stats
