@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // A group's cursor relies on message IDs that only grow. They do not if the sequence has a cache, or
@@ -72,7 +70,7 @@ func (s *session) auditCursor(ctx context.Context, r *reader) {
 		rest = max(auditInterval, auditRest*time.Since(began))
 		if hasHidden {
 			err = s.db.rewind(ctx, r.group)
-			monitor.Signal(r.wake)
+			signal(r.wake)
 		}
 		switch {
 		case err != nil:

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
@@ -47,7 +46,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	}
 	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.poller.interval, wake: make(chan struct{}, 1)}
 	defer s.poller.watch(r)()
-	monitor.Signal(s.listener.needed)
+	signal(s.listener.needed)
 
 	var background sync.WaitGroup
 	defer background.Wait() // Poll ends ctx

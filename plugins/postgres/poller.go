@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
 // followUpDelay is the time from a notification to the poll for messages that were published
@@ -47,7 +45,7 @@ func (p *poller) wake(matches func(*reader) bool) {
 	defer p.mu.Unlock()
 	for r := range p.readers {
 		if matches(r) {
-			monitor.Signal(r.wake)
+			signal(r.wake)
 		}
 	}
 }
@@ -57,7 +55,7 @@ func (p *poller) notify(topic string) {
 	p.wake(func(r *reader) bool { return r.sub.Name == topic })
 	// In older schemas, each topic has its own notifier, and a poll takes a claim for each reader.
 	if p.schema.hasPoll() {
-		monitor.Signal(p.notified)
+		signal(p.notified)
 	}
 }
 
@@ -89,4 +87,12 @@ func (p *poller) poll(ctx context.Context, groups []int32) (due []int32) {
 		return groups
 	}
 	return due
+}
+
+// signal wakes the goroutine that waits on c, which has capacity 1.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
