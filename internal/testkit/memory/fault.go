@@ -12,10 +12,9 @@ type SettleStatus uint8
 
 // The settle statuses.
 const (
-	SettleDone        = SettleStatus(wire.StatusDone)
-	SettleStale       = SettleStatus(wire.StatusStale)
-	SettleUnsupported = SettleStatus(wire.StatusUnsupported)
-	SettleFailed      = SettleStatus(wire.StatusFailed)
+	SettleDone   = SettleStatus(wire.StatusDone)
+	SettleStale  = SettleStatus(wire.StatusStale)
+	SettleFailed = SettleStatus(wire.StatusFailed)
 )
 
 // SettleFault overrides the broker's response to verdicts.

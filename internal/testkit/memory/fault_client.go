@@ -17,13 +17,8 @@ import (
 // The commands that a broker sends to a plugin. The comments list the fields of
 // wire.Frame that each one uses.
 const (
-	CommandHangReceive = "hang-receive" // Num: 1 for on, 0 for off
-	CommandHangSettle  = "hang-settle"  // Num: 1 for on, 0 for off
-	CommandPanic       = "panic"        // Name: a Panic constant
-	CommandExit        = "exit"         // Num: exit status
-	CommandExitAfter   = "exit-after"   // Num: ack count; Num2: 1 to exit before sending the last ack
-	CommandNoise       = "noise"        // Name: stream; Num: repetitions; Data: the line
-	CommandResume      = "resume"       // Data: the new resume state
+	CommandPanic = "panic" // Name: a Panic constant
+	CommandNoise = "noise" // Name: stream; Num: repetitions; Data: the line
 )
 
 // The places where [Client.Panic] can make a plugin panic.
@@ -43,7 +38,7 @@ type Client struct {
 }
 
 // Client waits until a plugin of the endpoint is connected and returns the newest one.
-// After killing a plugin, wait for Gone first, or Client may return the dead one.
+// After killing a plugin, call WaitGone first, or Client may return the dead one.
 func (b *Broker) Client(ctx context.Context, endpoint string) (*Client, error) {
 	var c *Client
 	err := b.Wait(ctx, "a plugin of endpoint "+endpoint, func(View) bool {
@@ -66,9 +61,6 @@ func (c *Client) Generation() uint64 { return c.generation }
 
 // Session returns the name of the plugin's session.
 func (c *Client) Session() string { return c.session }
-
-// Gone is closed when the connection has ended.
-func (c *Client) Gone() <-chan struct{} { return c.p.gone }
 
 // WaitGone waits until the connection has closed.
 func (c *Client) WaitGone(ctx context.Context) error {
@@ -111,22 +103,6 @@ func (c *Client) Slow(delay time.Duration) {
 	c.p.writeDelay = delay
 }
 
-// Exit ends the process with a status and waits until it is gone.
-func (c *Client) Exit(ctx context.Context, status int) error {
-	return c.sendFatal(ctx, &wire.Frame{Text: CommandExit, Num: int64(status)})
-}
-
-// ExitAfterAcks makes the process exit at its nth ack from now. It exits after the
-// broker has applied that ack but before the host gets the result. If beforeAck is set,
-// it exits without sending the ack.
-func (c *Client) ExitAfterAcks(ctx context.Context, n int, beforeAck bool) error {
-	f := &wire.Frame{Text: CommandExitAfter, Num: int64(n)}
-	if beforeAck {
-		f.Num2 = 1
-	}
-	return c.sendAndWait(ctx, f)
-}
-
 // Panic makes the plugin panic at place, which is one of the Panic constants.
 func (c *Client) Panic(ctx context.Context, place string) error {
 	f := &wire.Frame{Text: CommandPanic, Name: place}
@@ -136,35 +112,10 @@ func (c *Client) Panic(ctx context.Context, place string) error {
 	return c.sendAndWait(ctx, f)
 }
 
-// HangReceive makes Receive block and ignore its context, or unblocks it if on is
-// false.
-func (c *Client) HangReceive(ctx context.Context, on bool) error {
-	return c.sendAndWait(ctx, toggleFrame(CommandHangReceive, on))
-}
-
-// HangSettle makes Settle block and ignore its context, or unblocks it if on is false.
-func (c *Client) HangSettle(ctx context.Context, on bool) error {
-	return c.sendAndWait(ctx, toggleFrame(CommandHangSettle, on))
-}
-
 // Noise makes the plugin write line the given number of times. stream is "stdout",
 // "stderr" or "log", which logs warnings. No newline is added.
 func (c *Client) Noise(ctx context.Context, stream, line string, times int) error {
 	return c.sendAndWait(ctx, &wire.Frame{Text: CommandNoise, Name: stream, Num: int64(times), Data: []byte(line)})
-}
-
-// SetResume makes the plugin report new resume state immediately. The state names the
-// session that the next generation resumes.
-func (c *Client) SetResume(ctx context.Context, resume string) error {
-	return c.sendAndWait(ctx, &wire.Frame{Text: CommandResume, Data: []byte(resume)})
-}
-
-func toggleFrame(command string, on bool) *wire.Frame {
-	f := &wire.Frame{Text: command}
-	if on {
-		f.Num = 1
-	}
-	return f
 }
 
 func (c *Client) sendAndWait(ctx context.Context, f *wire.Frame) error {

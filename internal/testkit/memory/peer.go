@@ -50,13 +50,14 @@ func (b *Broker) serve(conn net.Conn) {
 		pendingCommands: map[uint64]chan *core.Fault{}, nextLinks: map[*queue]wire.Link{},
 	}
 	b.peers = append(b.peers, p)
-	b.wg.Go(p.read)
-	b.wg.Go(p.write)
+	frames := wire.NewConn(conn) // not a field, so that a disconnected peer does not keep its buffers
+	b.wg.Go(func() { p.read(frames) })
+	b.wg.Go(func() { p.write(frames) })
 }
 
-func (p *peer) read() {
+func (p *peer) read(frames *wire.Conn) {
 	for {
-		f, err := wire.Read(p.conn)
+		f, err := frames.Read()
 		p.b.mu.Lock()
 		if err != nil {
 			p.b.disconnect(p)
@@ -70,7 +71,7 @@ func (p *peer) read() {
 	}
 }
 
-func (p *peer) write() {
+func (p *peer) write(frames *wire.Conn) {
 	for {
 		select {
 		case <-p.wake:
@@ -85,9 +86,8 @@ func (p *peer) write() {
 			if delay > 0 && monitor.AwaitFor(context.Background(), p.gone, delay) {
 				return
 			}
-			if err := f.Write(p.conn); err != nil {
-				_ = p.conn.Close() // the read loop handles the disconnect
-				return
+			if err := frames.Write(f); err != nil {
+				return // the read loop handles the disconnect
 			}
 		}
 	}

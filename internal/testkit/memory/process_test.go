@@ -145,7 +145,6 @@ func TestEndsOnCommand(t *testing.T) {
 		signal syscall.Signal
 		stderr string
 	}{
-		{"exit", func(ctx context.Context, c *memory.Client) error { return c.Exit(ctx, 3) }, 3, 0, ""},
 		{"panic", func(ctx context.Context, c *memory.Client) error { return c.Panic(ctx, memory.PanicGoroutine) }, 2, 0, "panic on command"},
 		{"kill", func(_ context.Context, c *memory.Client) error { return c.Kill() }, -1, syscall.SIGKILL, ""},
 	} {

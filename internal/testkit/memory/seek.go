@@ -4,6 +4,7 @@ package memory
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -27,16 +28,6 @@ type Position struct {
 	Kind PositionKind
 	Time time.Time
 	ID   uint64
-}
-
-// Seek moves all subscriptions of a queue, as a broker administrator would. In-flight
-// deliveries become void. Messages at or after the position are redelivered, and
-// earlier ones count as acked.
-func (b *Broker) Seek(queue string, to Position) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.seek(b.queue(queue), to)
-	b.dispatch()
 }
 
 func (b *Broker) handleSeek(p *peer, f *wire.Frame) *core.Fault {
@@ -73,7 +64,7 @@ func (b *Broker) seek(q *queue, to Position) {
 	for _, r := range q.records {
 		switch {
 		case !to.includes(r):
-			if r.state == Queued || r.state == Lost && contains(skipped, r) {
+			if r.state == Queued || r.state == Lost && slices.Contains(skipped, r) {
 				b.finish(r, Acked, "skipped by a seek")
 			}
 		case r.state == Acked || r.state == Sent:
@@ -94,15 +85,6 @@ func (p Position) includes(r *record) bool {
 	default:
 		return false
 	}
-}
-
-func contains(rs []*record, r *record) bool {
-	for _, o := range rs {
-		if o == r {
-			return true
-		}
-	}
-	return false
 }
 
 func positionID(b []byte) uint64 { return binary.BigEndian.Uint64(b) }

@@ -87,29 +87,6 @@ func (v View) Published(queue string) []Message {
 	return ms
 }
 
-// Outstanding returns a queue's delivered but unsettled messages.
-func (v View) Outstanding(queue string) []Message {
-	var ms []Message
-	for _, r := range v.b.records(queue) {
-		if r.state == Outstanding {
-			ms = append(ms, r.msg)
-		}
-	}
-	return ms
-}
-
-// Settled returns the messages in a final state, including Sent and Lost, in publish
-// order.
-func (v View) Settled(queue string) []Settlement {
-	var ss []Settlement
-	for _, s := range v.All(queue) {
-		if s.State != Queued && s.State != Outstanding {
-			ss = append(ss, s)
-		}
-	}
-	return ss
-}
-
 // All returns every message of a queue with its state.
 func (v View) All(queue string) []Settlement {
 	var ss []Settlement
@@ -163,17 +140,6 @@ func (b *Broker) Totals(queues ...string) Totals {
 // Published locks the broker and returns all messages published to a queue, in order.
 func (b *Broker) Published(queue string) []Message {
 	return withView(b, func(v View) []Message { return v.Published(queue) })
-}
-
-// Outstanding locks the broker and returns a queue's delivered but unsettled messages.
-func (b *Broker) Outstanding(queue string) []Message {
-	return withView(b, func(v View) []Message { return v.Outstanding(queue) })
-}
-
-// Settled locks the broker and returns a queue's messages that are in a final state, in
-// publish order.
-func (b *Broker) Settled(queue string) []Settlement {
-	return withView(b, func(v View) []Settlement { return v.Settled(queue) })
 }
 
 // All locks the broker and returns every message of a queue with its state.

@@ -19,7 +19,7 @@ import (
 const dialEarlyTimeout = time.Minute
 
 func main() {
-	t := transport.New(transport.Exit(os.Exit))
+	t := transport.New()
 	ctx, cancel := context.WithTimeout(context.Background(), dialEarlyTimeout)
 	err := t.DialEarly(ctx)
 	cancel()

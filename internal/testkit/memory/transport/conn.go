@@ -76,9 +76,6 @@ func (c *conn) ReportLink(report func(pluginapi.LinkState)) {
 
 // ReportResume reports the session name as the resume state.
 func (c *conn) ReportResume(report func([]byte)) {
-	c.link.mu.Lock()
-	c.link.reportResume = report
-	c.link.mu.Unlock()
 	report(c.link.session())
 }
 

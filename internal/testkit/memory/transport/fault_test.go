@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -165,45 +164,6 @@ func TestSettingsAreChecked(t *testing.T) {
 	}
 }
 
-func TestHangs(t *testing.T) { synctest.Test(t, testHangs) }
-
-func testHangs(t *testing.T) {
-	b := broker(t)
-	b.Publish("q", memory.Text("m"))
-	c := connect(t, b, settings.Settings{})
-	s := c.subscribe("q")
-	d := c.receive(s, 1)[0]
-	p := c.peer()
-	for _, tt := range []struct {
-		name string
-		hang func(ctx context.Context, on bool) error
-		call func(ctx context.Context)
-	}{
-		{"receive", p.HangReceive, func(ctx context.Context) { _, _ = s.Receive(ctx, plenty) }},
-		{"settle", p.HangSettle, func(ctx context.Context) {
-			s.Settle(ctx, []pluginapi.Verdict{{Handle: d.Handle, Kind: core.VerdictAck}})
-		}},
-	} {
-		if err := tt.hang(c.ctx, true); err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		back := make(chan struct{})
-		go func() { tt.call(ctx); close(back) }()
-		synctest.Wait()
-		select {
-		case <-back:
-			t.Errorf("%s returned when its context ended", tt.name)
-		default:
-		}
-		if err := tt.hang(c.ctx, false); err != nil {
-			t.Fatal(err)
-		}
-		<-back
-	}
-}
-
 func TestPanicsOnCommand(t *testing.T) {
 	b := broker(t)
 	c := connect(t, b, settings.Settings{})
@@ -233,54 +193,9 @@ func TestPanicsOnCommand(t *testing.T) {
 	}
 }
 
-// The process ends at the n-th ack: with it carried out, or just before.
-func TestExitAfterAcks(t *testing.T) {
-	for _, before := range []bool{false, true} {
-		b := broker(t)
-		b.Publish("q", memory.Text("m1"), memory.Text("m2"), memory.Text("m3"))
-		e, err := configure(b, settings.Settings{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn, err := e.Connect(t.Context(), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c := &client{t: t, b: b, conn: conn, ctx: t.Context()}
-		s := c.subscribe("q")
-		ds := c.receive(s, 3)
-		p := c.peer()
-		if err := p.ExitAfterAcks(c.ctx, 2, before); err != nil {
-			t.Fatal(err)
-		}
-		var vs []pluginapi.Verdict
-		for _, d := range ds {
-			vs = append(vs, pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictAck})
-		}
-		s.Settle(c.ctx, vs)
-		if err := p.WaitGone(c.ctx); err != nil {
-			t.Fatal(err)
-		}
-		want := map[bool]int{false: 2, true: 1}[before]
-		if a := b.Totals("q"); a.Acked != want || a.Queued != 3-want {
-			t.Errorf("before=%v: %v", before, a)
-		}
-		c.close()
-	}
-}
-
-func TestExitOnCommand(t *testing.T) {
-	b := broker(t)
-	c := connect(t, b, settings.Settings{})
-	p := c.peer()
-	if err := p.Exit(c.ctx, 3); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.HangSettle(c.ctx, true); err == nil {
-		t.Error("a command to a plugin that is gone was taken")
-	}
-	if err := p.Kill(); err == nil {
-		t.Error("the test's own process was to be killed")
+func TestKillSparesTheTestProcess(t *testing.T) {
+	if err := connect(t, broker(t), settings.Settings{}).peer().Kill(); err == nil {
+		t.Error("got no error for an in-process plugin")
 	}
 }
 
@@ -310,16 +225,13 @@ func TestNoiseAndResume(t *testing.T) {
 	if err := p.Noise(t.Context(), "log", "a line\n", 3); err != nil {
 		t.Fatal(err)
 	}
-	if err := p.SetResume(t.Context(), "session-9"); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := conn.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if got := strings.Count(log.String(), "a line"); got != 3 {
 		t.Errorf("%d lines in the log", got)
 	}
-	if !slices.Equal(kept, []string{p.Session(), "session-9"}) {
+	if !slices.Equal(kept, []string{p.Session()}) {
 		t.Errorf("resume bytes %q", kept)
 	}
 }

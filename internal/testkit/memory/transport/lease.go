@@ -3,7 +3,6 @@
 package transport
 
 import (
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -43,8 +42,8 @@ func (s *subscription) renew() {
 	s.renewing = false
 	s.scheduleRenewal()
 	s.mu.Unlock()
-	for items := range slices.Chunk(extensions, wire.MaxItems) {
+	if len(extensions) > 0 {
 		// This fails only after a disconnect, which empties the queue.
-		_ = s.link.callAsync(&wire.Frame{Kind: wire.Settle, Sub: s.id, Items: items}, func(*wire.Frame) {})
+		_ = s.link.callAsync(&wire.Frame{Kind: wire.Settle, Sub: s.id, Items: extensions}, func(*wire.Frame) {})
 	}
 }

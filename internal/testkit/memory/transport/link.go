@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"sync"
 	"time"
@@ -37,10 +36,8 @@ type link struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	writeMu sync.Mutex // serializes frame writes
-
 	mu             sync.Mutex
-	conn           net.Conn      // nil while disconnected
+	conn           *wire.Conn    // nil while disconnected
 	connClosed     chan struct{} // closed when conn has ended
 	hello          wire.Frame
 	sessionOpen    bool
@@ -53,8 +50,7 @@ type link struct {
 	flushed        chan struct{} // closed when publishes becomes empty; nil unless flush is waiting
 	lastPublishID  uint64
 	reportLink     func(pluginapi.LinkState)
-	reportResume   func([]byte)
-	commands       commands
+	panicAt        map[string]bool // the places where the broker has asked for a panic
 }
 
 func newLink(t *Transport, address string, log *slog.Logger) *link {
@@ -78,7 +74,7 @@ func (l *link) open(ctx context.Context, endpoint string, generation uint64) err
 	}
 	l.hello = wire.Frame{Kind: wire.Hello, Text: endpoint, Num: int64(os.Getpid()), Num2: int64(generation)}
 	l.mu.Lock()
-	l.conn, l.connClosed = conn, make(chan struct{})
+	l.conn, l.connClosed = wire.NewConn(conn), make(chan struct{})
 	l.mu.Unlock()
 	l.wg.Go(l.run)
 	return l.sendHello(ctx, endpoint, generation)
@@ -160,7 +156,7 @@ func (l *link) callAsync(f *wire.Frame, onReply func(*wire.Frame)) error {
 	l.replyCallbacks[f.Req] = onReply
 	conn := l.conn
 	l.mu.Unlock()
-	if err := l.write(conn, f); err != nil {
+	if err := conn.Write(f); err != nil {
 		l.cancelCall(f.Req)
 		return fmt.Errorf("%w: %w", errDown, err)
 	}
@@ -180,17 +176,7 @@ func (l *link) send(f *wire.Frame) error {
 	if conn == nil {
 		return errDown
 	}
-	return l.write(conn, f)
-}
-
-func (l *link) write(conn net.Conn, f *wire.Frame) error {
-	l.writeMu.Lock()
-	defer l.writeMu.Unlock()
-	err := f.Write(conn)
-	if err != nil {
-		_ = conn.Close() // the frame may be partly written; the read loop sees the close
-	}
-	return err
+	return conn.Write(f)
 }
 
 // run reads frames and reconnects until the link is stopped.
@@ -209,9 +195,9 @@ func (l *link) run() {
 	}
 }
 
-func (l *link) read(conn net.Conn) error {
+func (l *link) read(conn *wire.Conn) error {
 	for {
-		f, err := wire.Read(conn)
+		f, err := conn.Read()
 		if err != nil {
 			return err
 		}
@@ -265,7 +251,7 @@ func (l *link) redial() bool {
 			return false
 		}
 		if conn, err := l.transport.dial(l.ctx, l.address); err == nil {
-			if l.restoreSession(conn) {
+			if l.restoreSession(wire.NewConn(conn)) {
 				return true
 			}
 			_ = conn.Close()
@@ -274,16 +260,16 @@ func (l *link) redial() bool {
 }
 
 // restoreSession reopens the session and its subscriptions on a new connection.
-func (l *link) restoreSession(conn net.Conn) bool {
+func (l *link) restoreSession(conn *wire.Conn) bool {
 	l.mu.Lock()
 	hello := l.hello
 	l.mu.Unlock()
 	stop := context.AfterFunc(l.ctx, func() { _ = conn.Close() })
 	defer stop()
-	if err := l.write(conn, &hello); err != nil {
+	if err := conn.Write(&hello); err != nil {
 		return false
 	}
-	if f, err := wire.Read(conn); err != nil || f.Kind != wire.Welcome {
+	if f, err := conn.Read(); err != nil || f.Kind != wire.Welcome {
 		return false
 	}
 	l.mu.Lock()

@@ -150,7 +150,7 @@ func (b *publishBatch) send() {
 		}
 	}
 	if conn != nil {
-		err := l.write(conn, &b.frame)
+		err := conn.Write(&b.frame)
 		for i, o := range b.pending {
 			switch {
 			case err != nil:

@@ -4,7 +4,6 @@ package transport
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -20,31 +19,7 @@ const voidTimeout = time.Second
 // Settle sends verdicts to the broker.
 func (s *subscription) Settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi.Result {
 	s.link.panicIfRequested(memory.PanicSettle)
-	s.link.waitIfSettleHung()
 	results := make([]pluginapi.Result, len(vs))
-	from := 0
-	for i := range vs {
-		if vs[i].Kind != core.VerdictAck {
-			continue
-		}
-		last, before := s.link.countAck()
-		if !last {
-			continue
-		}
-		if before {
-			s.settle(ctx, vs[from:i], results[from:i])
-		} else {
-			s.settle(ctx, vs[from:i+1], results[from:i+1])
-		}
-		from = i + 1
-		s.link.exit(exitStatus)
-	}
-	s.settle(ctx, vs[from:], results[from:])
-	return results
-}
-
-// settle sends one frame of verdicts and fills in their results.
-func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, results []pluginapi.Result) {
 	f := &wire.Frame{Kind: wire.Settle, Sub: s.id}
 	var indexes []int
 	s.mu.Lock()
@@ -69,12 +44,12 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, resul
 	}
 	s.mu.Unlock()
 	if len(indexes) == 0 {
-		return
+		return results
 	}
 	reply, err := s.link.call(ctx, f)
 	if err != nil || len(reply.Items) != len(indexes) {
 		s.waitForVoids(ctx)
-		return
+		return results
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,6 +64,7 @@ func (s *subscription) settle(ctx context.Context, vs []pluginapi.Verdict, resul
 			s.forgetAckedBefore(d)
 		}
 	}
+	return results
 }
 
 // forgetAckedBefore forgets the earlier deliveries that a cumulative ack of d covers.
@@ -125,8 +101,7 @@ func (s *subscription) Release(handles []any) {
 		}
 	}
 	s.mu.Unlock()
-	for items := range slices.Chunk(f.Items, wire.MaxItems) {
-		f.Items = items
+	if len(f.Items) > 0 {
 		_ = s.link.send(f) // fails only after a disconnect, which voids the deliveries anyway
 	}
 }

@@ -48,7 +48,6 @@ type subscription struct {
 // delivery is the handle of one delivery.
 type delivery struct {
 	id           uint64
-	epoch        int
 	bytes        int64
 	hostDelivery pluginapi.Delivery
 }
@@ -94,7 +93,6 @@ func (s *subscription) Receive(ctx context.Context, room pluginapi.Room) (plugin
 	s.reportHandoff(false) // the host now has the previous batch
 	for {
 		s.link.panicIfRequested(memory.PanicReceive)
-		s.link.waitIfReceiveHung()
 		s.mu.Lock()
 		b, ok := s.takeBatch(room)
 		var err error
@@ -207,7 +205,7 @@ func (s *subscription) handle(f *wire.Frame) {
 }
 
 func (s *subscription) newDelivery(it *wire.Item) *delivery {
-	d := &delivery{id: it.ID, epoch: s.disconnects, bytes: int64(len(it.Payload))}
+	d := &delivery{id: it.ID, bytes: int64(len(it.Payload))}
 	for _, h := range it.Headers {
 		d.bytes += int64(len(h.Name) + len(h.Value))
 	}

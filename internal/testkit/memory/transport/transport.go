@@ -34,12 +34,6 @@ func Dial(dial func(ctx context.Context, address string) (net.Conn, error)) Opti
 	return func(t *Transport) { t.dial = dial }
 }
 
-// Exit sets the function that terminates the process when a test asks for that. By
-// default, the transport only disconnects permanently.
-func Exit(exit func(status int)) Option {
-	return func(t *Transport) { t.exit = exit }
-}
-
 // Match replaces memory.Matches for matching subscriptions to queues. The broker must
 // use the same function.
 func Match(match func(subscription, name string) bool) Option {
@@ -58,7 +52,6 @@ func SubscribeWith(subscribe func(context.Context, pluginapi.Registration) (plug
 // Transport is the memory transport.
 type Transport struct {
 	dial            func(ctx context.Context, address string) (net.Conn, error)
-	exit            func(status int)
 	match           func(subscription, name string) bool
 	subscribe       func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)
 	reportsHandoffs bool

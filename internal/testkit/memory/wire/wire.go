@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package wire is the protocol between the memory broker and its plugin.
-// Length-prefixed binary frames on one socket carry messages, verdicts, receipts and
-// fault injection commands.
+// Package wire is the protocol between the memory broker and its plugin. Frames on one
+// socket carry messages, verdicts, receipts and fault injection commands.
 package wire
 
 import (
@@ -50,13 +49,6 @@ const (
 	Expired                   // Sub; the member has lost all its partitions
 )
 
-// The limits of a frame.
-const (
-	MaxFrame   = 66 << 20 // bytes; fits the largest message of the plugin protocol
-	MaxItems   = 4096
-	MaxHeaders = 1 << 16
-)
-
 // Frame is one message of the protocol. Kind determines which fields are used.
 type Frame struct {
 	Kind     Kind
@@ -97,6 +89,16 @@ type Item struct {
 	Time     int64 // nanoseconds since 1970, 0 = unknown
 	Fault    *core.Fault
 	Link     Link
+}
+
+// Size estimates the item's encoded size in bytes.
+func (it *Item) Size() int {
+	n := 64 + len(it.Name) + len(it.Payload) + len(it.Scope) + len(it.Identity) + len(it.Position) +
+		len(it.Carry) + len(it.Options) + len(it.Text)
+	for _, h := range it.Headers {
+		n += 8 + len(h.Name) + len(h.Value)
+	}
+	return n
 }
 
 // Link is the place of a publish in a chain, or zero. See pluginapi.Outgoing.
