@@ -144,7 +144,7 @@ func TestInboxBatchChargesOnlyTheMessageAtFault(t *testing.T) {
 				r := startInboxBatches(t, tt.fail)
 				r.Expect(tt.want, r.handle("abXcd"), r.undone.Load())
 				r.expectEffects("abcd", "X")
-				r.Expect("true", strings.Contains(r.Log.Text(), tt.log))
+				r.Expect("true", strings.Contains(r.Log.String(), tt.log))
 			})
 		})
 	}

@@ -320,6 +320,6 @@ func TestErrorThatQuotesALargePayloadIsLoggedInPart(t *testing.T) {
 			return fmt.Errorf("cannot parse %s", large)
 		}, host.MaxAttempts(1))
 		r.Send("error", "panic")
-		r.Expect("2 true", len(r.Log.Lines("xxx... (31457")), len(r.Log.Text()) < 64<<10)
+		r.Expect("2 true", len(r.Log.Lines("xxx... (31457")), len(r.Log.String()) < 64<<10)
 	})
 }

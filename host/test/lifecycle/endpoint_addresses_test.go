@@ -71,7 +71,7 @@ func TestAddressesThatNobodyCanRead(t *testing.T) {
 	if n := len(s.Log.Lines("level=WARN", "ignoring plugin addresses", "endpoint=evil", "addresses=9")); n != 1 {
 		t.Errorf("%d lines say that some are left out, want 1", n)
 	}
-	if strings.Contains(s.Log.Text(), "owned") {
+	if strings.Contains(s.Log.String(), "owned") {
 		t.Error("the log has what is no text for people")
 	}
 }

@@ -82,7 +82,7 @@ func TestRestartsLeakNothing(t *testing.T) {
 	})
 	t.Logf("after 10 restarts: %+v; after 50: %+v", before, after)
 	// The log that the test itself keeps grows as well.
-	if kept := uint64(len(s.Log.Text())); after.heap > before.heap+moreHeap+2*kept {
+	if kept := uint64(len(s.Log.String())); after.heap > before.heap+moreHeap+2*kept {
 		t.Errorf("the heap grew from %d to %d", before.heap, after.heap)
 	}
 	s.ShutDown(t)

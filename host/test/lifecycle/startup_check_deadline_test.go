@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // What a source takes back before it could be handled is found at the start,
@@ -42,7 +42,7 @@ func TestHoldsThatAreTooShort(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
-			book := &rig.LogBuffer{}
+			book := &servicetest.Log{}
 			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(book, nil))))
 			var options []host.SubscriptionOption
 			if c.window > 0 {

@@ -66,7 +66,7 @@ func (g *cutOffGroup) expectAfter(t *testing.T, d time.Duration, consumers, gave
 	})
 	logged := len(g.first.Log.Lines("level=WARN", "code=L-JOURNAL", "gives way"))
 	if open != consumers || logged != gaveWay {
-		t.Fatalf("got %d consumers and %d warnings, want %d and %d\n%s", open, logged, consumers, gaveWay, g.first.Log.Text())
+		t.Fatalf("got %d consumers and %d warnings, want %d and %d\n%s", open, logged, consumers, gaveWay, g.first.Log.String())
 	}
 }
 

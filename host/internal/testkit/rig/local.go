@@ -84,7 +84,7 @@ func (r *Local) After(d time.Duration) []string {
 func (r *Local) Expect(want string, got ...any) {
 	r.T.Helper()
 	if fmt.Sprintln(got...) != want+"\n" {
-		r.T.Fatalf("\ngot  %swant %s\n%s", fmt.Sprintln(got...), want, r.Log.Text())
+		r.T.Fatalf("\ngot  %swant %s\n%s", fmt.Sprintln(got...), want, r.Log.String())
 	}
 }
 

@@ -3,14 +3,12 @@
 package rig
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -21,48 +19,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
-
-// LogBuffer collects a host's log output.
-type LogBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *LogBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *LogBuffer) Text() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
-// Lines returns the lines that contain all the words.
-func (l *LogBuffer) Lines(words ...string) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var out []string
-lines:
-	for line := range strings.Lines(l.b.String()) {
-		for _, w := range words {
-			if !strings.Contains(line, w) {
-				continue lines
-			}
-		}
-		out = append(out, strings.TrimSpace(line))
-	}
-	return out
-}
 
 // Service is a host under test.
 type Service struct {
 	*host.Host
-	Log   *LogBuffer
+	Log   *servicetest.Log
 	Stop  context.CancelFunc
 	Done  chan error
 	ended time.Time // valid after Done
@@ -90,7 +54,7 @@ func (s *Service) Launch(t *testing.T) {
 		s.Abort()
 		<-ended
 		if t.Failed() {
-			t.Log("host's log:\n" + strings.Join(s.Log.Lines(), "\n"))
+			t.Log("host's log:\n" + s.Log.String())
 		}
 	})
 }
@@ -165,7 +129,7 @@ func (s *Service) ExpectStall(t *testing.T, want string, heal func()) {
 		t.Fatalf("stalled within a minute: %s", got)
 	}
 	if got := s.StallsAfter(13 * time.Second); !strings.Contains(got, want) {
-		t.Fatalf("got stalls %q, want %q\n%s", got, want, s.Log.Text())
+		t.Fatalf("got stalls %q, want %q\n%s", got, want, s.Log.String())
 	}
 	stalls := s.Health().Stalls
 	if late := stalls[0].Since.Sub(began); late < 0 || late > 10*time.Second {
@@ -216,9 +180,9 @@ func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string)
 	}
 }
 
-// NewService returns a host that logs to a LogBuffer.
+// NewService returns a host that logs to a servicetest.Log.
 func NewService(opts ...host.Option) *Service {
-	s := &Service{Log: &LogBuffer{}, Done: make(chan error, 1)}
+	s := &Service{Log: &servicetest.Log{}, Done: make(chan error, 1)}
 	logger := slog.New(slog.NewTextHandler(s.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.Host = host.New(append([]host.Option{host.WithLogger(logger)}, opts...)...)
 	return s
