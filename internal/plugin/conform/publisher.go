@@ -40,7 +40,6 @@ type Publisher struct {
 	pending      int            // messages that await a receipt
 	pendingBytes int            // total size of those messages
 	halfClosed   bool
-	canceled     bool
 	streamDone   bool
 	err          error
 }
@@ -50,7 +49,6 @@ type SentMessage struct {
 	frame.Outgoing
 	Receipt    frame.Receipt
 	HasReceipt bool
-	At         time.Time // when the receipt arrived
 }
 
 // Publisher returns the process's publish stream, opened at the first call.
@@ -86,7 +84,7 @@ func (pub *Publisher) receive() {
 		if err != nil {
 			pub.streamDone, pub.err = true, err
 			switch {
-			case pub.canceled || !pub.p.isUnexpected(err) && !errors.Is(err, io.EOF):
+			case !pub.p.isUnexpected(err) && !errors.Is(err, io.EOF):
 			case !errors.Is(err, io.EOF):
 				pub.t.failf(pub.t.withCaseFix(fixIfManyFail), "the Publish stream failed while it should have stayed open: %v", err)
 			case !pub.halfClosed:
@@ -115,7 +113,7 @@ func (pub *Publisher) handleReceipt(r frame.Receipt) {
 		pub.t.failf(fixReceipts, "got a second receipt for message %d, want exactly one", r.ID)
 		return
 	}
-	s.Receipt, s.HasReceipt, s.At = r, true, time.Now()
+	s.Receipt, s.HasReceipt = r, true
 	pub.pending--
 	pub.pendingBytes -= frame.Weight(&s.Message)
 }
@@ -280,15 +278,6 @@ func (pub *Publisher) HalfClose() {
 	if !pub.waitFor(func() bool { return pub.streamDone }) {
 		pub.t.abortf(fixHalfClose, "the Publish stream did not end within %v after the host's half-close", pub.t.Subject.Wait)
 	}
-}
-
-// Cancel aborts the stream, as a host crash would.
-func (pub *Publisher) Cancel() {
-	pub.mu.Lock()
-	pub.canceled = true
-	pub.mu.Unlock()
-	pub.cancel()
-	pub.wg.Wait()
 }
 
 func (pub *Publisher) nextChange() <-chan struct{} {

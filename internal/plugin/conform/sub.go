@@ -71,7 +71,6 @@ type Sub struct {
 	seekReplies    []*transportpb.Sought
 	identities     map[string]*Delivery // latest delivery of each identity
 	caughtUp       []int                // number of deliveries received before each caught_up
-	stopped        bool
 	halfClosed     bool
 	canceled       bool
 	ended          *transportpb.Ended

@@ -159,17 +159,6 @@ func (s *Sub) Settle(runs ...frame.VerdictRun) []*verdict {
 	return sent
 }
 
-// Ack sends a separate ACK for each delivery.
-func (s *Sub) Ack(ds ...*Delivery) {
-	runs := make([]frame.VerdictRun, 0, len(ds))
-	for _, d := range ds {
-		runs = append(runs, frame.VerdictRun{First: d.ID, Kind: core.VerdictAck})
-	}
-	if len(runs) > 0 {
-		s.Settle(runs...)
-	}
-}
-
 // SettleAndWait sends verdicts and returns the result of each.
 func (s *Sub) SettleAndWait(runs ...frame.VerdictRun) []frame.SettleResult {
 	for i := range runs {
@@ -237,9 +226,6 @@ func (s *Sub) Barrier() {
 
 // Stop sends the "stop" message and waits for the plugin's "ended" message.
 func (s *Sub) Stop() {
-	s.mu.Lock()
-	s.stopped = true
-	s.mu.Unlock()
 	s.sendRequest(&frame.SubscribeRequest{Stop: true})
 	if !s.waitFor(func() bool { return s.ended != nil || s.streamDone }) {
 		s.t.abortf(fixEnded, "the plugin did not answer stop with an ended message within %v", s.t.Subject.Wait)

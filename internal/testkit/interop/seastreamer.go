@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"fmt"
 	"os/exec"
-	"strconv"
 	"testing"
 )
 
@@ -17,7 +16,6 @@ import (
 type WriteOptions struct {
 	Interval uint32 // beacon interval of a new file; 0 uses the client's default
 	EndMark  bool
-	Limit    uint64 // file size limit in bytes; 0 uses the client's default
 }
 
 // Write appends records with the client's producer, using only their keys and payloads.
@@ -27,9 +25,6 @@ func Write(tb testing.TB, path string, o WriteOptions, records ...Record) []Reco
 	args := []string{"write", path}
 	if o.Interval > 0 {
 		args = append(args, "--beacon", fmt.Sprint(o.Interval))
-	}
-	if o.Limit > 0 {
-		args = append(args, "--limit", strconv.FormatUint(o.Limit, 10))
 	}
 	if o.EndMark {
 		args = append(args, "--eos")

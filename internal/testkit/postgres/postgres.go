@@ -148,9 +148,6 @@ func (s *Server) ShutDown(tb testing.TB) {
 	}
 }
 
-// Log returns what the server has logged since it last started.
-func (s *Server) Log() string { return s.daemon.Output() }
-
 // URL returns the superuser's URL for a database.
 func (s *Server) URL(database string) string {
 	return fmt.Sprintf("postgres://postgres@127.0.0.1:%d/%s?sslmode=disable", s.port, database)

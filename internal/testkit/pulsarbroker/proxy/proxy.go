@@ -19,32 +19,17 @@ import (
 
 // Types of commands [PulsarApi.proto, BaseCommand.Type].
 const (
-	Connect       = 2
-	Connected     = 3
 	Subscribe     = 4
-	Producer      = 5
 	Send          = 6
 	SendReceipt   = 7
 	Message       = 9
 	Ack           = 10
-	Flow          = 11
-	Success       = 13
 	Error         = 14
-	CloseProducer = 15
 	CloseConsumer = 16
-	Ping          = 18
-	Pong          = 19
-	Redeliver     = 20
-	Partitions    = 21 // PARTITIONED_METADATA
-	Lookup        = 23
 	LookupResult  = 24
 	Seek          = 28
 	ActiveChange  = 31 // ACTIVE_CONSUMER_CHANGE
-	AckResponse   = 38
 )
-
-// Direction is the direction in which a command travels.
-type Direction = tcpproxy.Direction
 
 // CutPoint says how much of a command is forwarded before the connection is cut.
 type CutPoint = tcpproxy.CutPoint

@@ -37,8 +37,6 @@ const (
 	RecordOverhead = headFixedLen + 1 + TailLen
 	// TailLen is the length of the checksum and delimiter after the payload.
 	TailLen = 2 + 1
-	// MaxRecord is the maximum record length, excluding beacons.
-	MaxRecord = RecordOverhead + MaxKey + MaxPayload
 	// MaxPayload is the maximum payload length. It fits a 64 MiB message with the
 	// maximum number of headers, as package envelope encodes it. A record that declares
 	// a longer payload is corrupt.

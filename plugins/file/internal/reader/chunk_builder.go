@@ -98,10 +98,9 @@ func (b *builder) build(s *source, off, next int64, buf []byte, pinnedBytes int)
 // parseEnd describes where and why parsing stopped. at is the index after the last
 // complete record, and the other fields describe the bytes there.
 type parseEnd struct {
-	at      int
-	need    int // if the record there is incomplete, the minimum number of bytes that it needs
-	damage  *format.DamageError
-	endMark bool
+	at     int
+	need   int // if the record there is incomplete, the minimum number of bytes that it needs
+	damage *format.DamageError
 }
 
 // parse adds an entry for each record in buf. The buffer was read from the file offset
@@ -123,7 +122,7 @@ func (b *builder) parse(buf []byte, off, size int64, intern func([]byte) string)
 		}
 		if len(rec.Key) == len(format.EndKey) && string(rec.Key) == format.EndKey {
 			if rec.IsEnd() && b.atEOF(buf, at+n, off, size) {
-				return parseEnd{at: at, endMark: true}
+				return parseEnd{at: at}
 			}
 			at += n
 			continue

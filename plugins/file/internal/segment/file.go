@@ -55,21 +55,13 @@ func (e *NotStreamError) Unwrap() error { return e.Err }
 
 // Open opens a stream file for reading and parses its header. It returns a
 // *NotStreamError for any other kind of file.
-func Open(s Segment) (*File, error) {
-	f, err := open(s.Path, os.O_RDONLY)
-	if err != nil {
-		return nil, err
-	}
-	h, id, err := readHeaderAndID(f)
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return &File{File: f, Segment: s, Header: h, ID: id}, nil
-}
+func Open(s Segment) (*File, error) { return openSegment(s, os.O_RDONLY) }
 
 // OpenWritable is like Open but also allows appending. The file must exist.
-func OpenWritable(s Segment) (*File, error) {
-	f, err := open(s.Path, os.O_RDWR|os.O_APPEND)
+func OpenWritable(s Segment) (*File, error) { return openSegment(s, os.O_RDWR|os.O_APPEND) }
+
+func openSegment(s Segment, flag int) (*File, error) {
+	f, err := open(s.Path, flag)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,6 @@ type Pub struct {
 	ready           chan struct{} // closed once every dialed address has subscribed
 	drained         chan struct{} // signaled during Close when the backlog is empty
 	closing         bool
-	closed          bool
 	losses          losses
 	sequence        int // number of the last message, used as its Ticket.Index
 

@@ -47,7 +47,6 @@ func (p *Pub) Close(ctx context.Context) {
 		}
 	}
 	p.mu.Lock()
-	p.closed = true
 	unsent := p.backlog.takeAll()
 	p.mu.Unlock()
 	monitor.Signal(p.wake)
