@@ -36,7 +36,7 @@ func (a *Admin) DeadLetterGroups(ctx context.Context, f DeadLetterFilter) (group
 				return true
 			})
 	})
-	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
+	if err == nil && stored.SplitsGroups(f) {
 		var s *stored.LetterSearch
 		if s, err = a.search(ctx, f, false); err == nil {
 			groups, err = s.Recount(groups)

@@ -52,7 +52,7 @@ func (a admin) DeadLetterGroups(ctx context.Context, f journal.DeadLetterFilter)
 			g.First, g.Last = g.First.UTC(), g.Last.UTC()
 			groups = append(groups, g)
 		})
-	if err == nil && (len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()) {
+	if err == nil && stored.SplitsGroups(f) {
 		var s *stored.LetterSearch
 		if s, err = a.search(ctx, f, false); err == nil {
 			groups, err = s.Recount(groups)

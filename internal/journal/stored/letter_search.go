@@ -129,6 +129,11 @@ func ReadPage(s *LetterSearch, limit int, read func(ids []int64, size int) ([]jo
 	return page, nil
 }
 
+// SplitsGroups reports whether f can match only part of a group, which then needs a Recount.
+func SplitsGroups(f journaltype.DeadLetterFilter) bool {
+	return len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()
+}
+
 // Recount returns those of the groups that have matches, largest first, describing only their
 // matches. The search must be ascending.
 func (s *LetterSearch) Recount(groups []journaltype.DeadLetterGroup) ([]journaltype.DeadLetterGroup, error) {

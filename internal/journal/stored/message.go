@@ -75,8 +75,7 @@ func FromEntry(e *journaltype.Entry) *Message {
 	c := &e.Copy
 	m := &Message{
 		ID: e.ID, Table: TableOf(e.ID), Kind: KindRetry, At: core.Destination{Endpoint: c.To.Endpoint, Name: cmp.Or(c.Subscription, c.To.Name)},
-		InUse:   e.State == journaltype.StateRunning || e.State == journaltype.StatePublishing,
-		Damaged: e.Err != nil, History: e.History, Entry: e,
+		InUse: InUse(e), Damaged: e.Err != nil, History: e.History, Entry: e,
 	}
 	switch {
 	case m.Table == Outbox:
@@ -103,6 +102,11 @@ func FromEntry(e *journaltype.Entry) *Message {
 		m.Contents = append(m.Contents, content)
 	}
 	return m
+}
+
+// InUse reports whether a host is running or publishing an entry.
+func InUse(e *journaltype.Entry) bool {
+	return e.State == journaltype.StateRunning || e.State == journaltype.StatePublishing
 }
 
 func copyContent(role Role, c *journaltype.Copy) Content {

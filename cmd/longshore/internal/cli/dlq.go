@@ -108,7 +108,7 @@ func (a *App) dlqDeleteCommand() *cobra.Command {
 				return err
 			}
 			n, err := interruptible(cmd.Context(), func(ctx context.Context) (int, error) { return s.DeleteDeadLetters(ctx, c.filter) })
-			return errors.Join(err, a.print(c.output, map[string]int{"deleted": n}, "Deleted "+retries.CountLetters(n)+".\n"))
+			return errors.Join(err, a.print(c.output, map[string]int{"deleted": n}, "Deleted "+retries.DeadLetters.Count(n)+".\n"))
 		}),
 	}
 	c.addFlags(cmd)

@@ -74,7 +74,7 @@ and checked there. Retention and the age in metrics count from the import.`,
 					return err
 				}
 			}
-			text := "Imported " + retries.CountLetters(added) + ".\n"
+			text := "Imported " + retries.DeadLetters.Count(added) + ".\n"
 			if skipped > 0 {
 				text += fmt.Sprintf("Skipped %d already stored. To change a stored letter, use longshore dlq edit.\n", skipped)
 			}

@@ -114,7 +114,7 @@ func (a *App) followReplays(ctx context.Context, s *retries.Store, replays []dlq
 			if queued := shown == nil && r.Unfinished(); left == 0 || queued {
 				return nil
 			}
-			return fmt.Errorf("%s not replayed successfully and still stored: see longshore dlq list", retries.CountLetters(left))
+			return fmt.Errorf("%s not replayed successfully and still stored: see longshore dlq list", retries.DeadLetters.Count(left))
 		}
 		if quiet := time.Since(shownAt); quiet >= replayRepeatInterval || quiet >= replayPrintInterval && !slices.Equal(r.Replays, shown) {
 			shown, shownAt = r.Replays, time.Now()

@@ -97,7 +97,7 @@ func (a *App) previewOrConfirm(cmd *cobra.Command, s *retries.Store, c *dlqChang
 	if err != nil {
 		return err
 	}
-	change := c.action + " " + retries.CountLetters(m.Total)
+	change := c.action + " " + retries.DeadLetters.Count(m.Total)
 	if c.dryRun {
 		return a.print(c.output, m, m.Text()+"Would "+change+".\n")
 	}

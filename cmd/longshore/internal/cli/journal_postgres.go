@@ -175,7 +175,7 @@ func importedText(n pgjournal.Imported) string {
 	if n.Copies+n.Named > 0 { // copies include the scheduled messages without a name
 		noun = "waiting messages"
 	}
-	text := fmt.Sprintf("Imported %s and %s.\n", noun.Count(n.Copies+n.Local+n.Named), retries.CountLetters(n.DeadLetters))
+	text := fmt.Sprintf("Imported %s and %s.\n", noun.Count(n.Copies+n.Local+n.Named), retries.DeadLetters.Count(n.DeadLetters))
 	if n.Superseded > 0 {
 		text += fmt.Sprintf("Left out %s, because the service already has one with the same name.\n", retries.Scheduled.Count(n.Superseded))
 	}

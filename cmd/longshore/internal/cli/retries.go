@@ -109,7 +109,7 @@ func (a *App) retriesShowCommand() *cobra.Command {
 	})
 }
 
-// showCommand makes cmd show one message. For state, see retries.Store.Find.
+// showCommand makes cmd show one message. For state, see retries.Store.Detail.
 func (a *App) showCommand(state journal.State, cmd *cobra.Command) *cobra.Command {
 	var output, id string
 	cmd.Args = fileAndID(&id)

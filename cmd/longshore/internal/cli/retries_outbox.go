@@ -141,7 +141,7 @@ func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f operator.Outb
 		return err
 	}
 	report := func(verb string, n int) error {
-		return a.print(flags.output, retries.Change{Changed: n}, fmt.Sprintf("%s %s.\n", verb, retries.CountOutbox(n)))
+		return a.print(flags.output, retries.Change{Changed: n}, fmt.Sprintf("%s %s.\n", verb, retries.OutboxMessages.Count(n)))
 	}
 	var n int
 	n, f.LastID, err = outbox.CountOutbox(cmd.Context(), f)
@@ -157,7 +157,7 @@ func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f operator.Outb
 		if err := a.requireTerminal(cmd, "delete the outbox messages permanently"); err != nil {
 			return err
 		}
-		if err := a.confirm("Permanently delete "+retries.CountOutbox(n), "nothing was cancelled"); err != nil {
+		if err := a.confirm("Permanently delete "+retries.OutboxMessages.Count(n), "nothing was cancelled"); err != nil {
 			return err
 		}
 	}

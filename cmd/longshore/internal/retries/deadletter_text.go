@@ -34,7 +34,7 @@ func (p LetterPage) Text() string {
 		fmt.Fprintf(&b, "%d\t%s\t%s\n", l.Attempts, term.Escape(l.Error, cellLimit), l.preview)
 	}
 	if p.NextAfter != "" {
-		fmt.Fprintf(&b, "%s match. Continue with --after %s.\n", CountLetters(p.Total), p.NextAfter)
+		fmt.Fprintf(&b, "%s match. Continue with --after %s.\n", DeadLetters.Count(p.Total), p.NextAfter)
 	}
 	return align(b.String()) + "\n" + p.Matches.Text()
 }
@@ -113,14 +113,6 @@ func (r Replays) Text(now time.Time) string {
 		}
 	}
 	return b.String()
-}
-
-// CountLetters returns "1 dead letter" or "n dead letters".
-func CountLetters(n int) string {
-	if n == 1 {
-		return "1 dead letter"
-	}
-	return fmt.Sprintf("%d dead letters", n)
 }
 
 func (f letterFacts) keyCell() string {

@@ -36,10 +36,10 @@ func (m Moved) Text() string {
 		parts = append(parts, Scheduled.Count(m.Scheduled))
 	}
 	if m.DeadLetters > 0 {
-		parts = append(parts, CountLetters(m.DeadLetters))
+		parts = append(parts, DeadLetters.Count(m.DeadLetters))
 	}
 	if m.Outbox > 0 {
-		parts = append(parts, CountOutbox(m.Outbox))
+		parts = append(parts, OutboxMessages.Count(m.Outbox))
 	}
 	switch last := len(parts) - 1; last {
 	case -1:

@@ -18,6 +18,9 @@ const (
 	Retries   Noun = "retries"
 	Scheduled Noun = "scheduled messages"
 	Messages  Noun = "messages" // may be of either kind
+
+	OutboxMessages Noun = "outbox messages"
+	DeadLetters    Noun = "dead letters"
 )
 
 // Count returns a phrase such as "1 retry" or "2 retries".

@@ -86,11 +86,3 @@ func (t OutboxTotal) advice() string {
 	}
 	return ""
 }
-
-// CountOutbox returns "1 outbox message" or "n outbox messages".
-func CountOutbox(n int) string {
-	if n == 1 {
-		return "1 outbox message"
-	}
-	return fmt.Sprintf("%d outbox messages", n)
-}

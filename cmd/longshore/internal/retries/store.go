@@ -156,7 +156,7 @@ func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result
 		switch {
 		case err != nil:
 			return r, err
-		case stored.FromEntry(&e).InUse:
+		case stored.InUse(&e):
 			r.Publishing++
 		default:
 			r.Changed++
