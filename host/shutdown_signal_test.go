@@ -89,7 +89,7 @@ func TestHangupShutsDownGracefullyUnlessIgnored(t *testing.T) {
 			send(t, sig)
 		}
 		if err := s.Result(t); err != nil || len(s.Log.Lines("shutting down", "signal="+want.String())) != 1 {
-			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.Log.Text())
+			t.Errorf("got %v, want a clean shutdown on %v:\n%s", err, want, s.Log.String())
 		}
 	}
 	signal.Ignore(syscall.SIGHUP)
