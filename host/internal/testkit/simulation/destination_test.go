@@ -117,12 +117,15 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 	}
 }
 
-// timeInQueue returns when a message could be redelivered. A message that the host discards for lack
-// of a handler has no events, so the broker's last verdict ends that period.
+// timeInQueue returns when a message could be redelivered. The broker's last verdict ends that period
+// where the events cannot. A message that the host discards for lack of a handler has none, and one
+// that commits in a part of an inbox batch is acked only with the rest.
 func (w *world) timeInQueue(x *excuses, m memory.Message) span {
 	name := nameIn(m.Payload)
 	during := x.lives[name].whole()
-	if w.byName[name].hasHandler() || w.deadLettersUndecodable() {
+	discarded := !w.byName[name].hasHandler() && !w.deadLettersUndecodable()
+	inInboxBatch := w.Inbox && w.Batch > 0
+	if !discarded && !inInboxBatch {
 		return during
 	}
 	for _, v := range w.broker.Verdicts(inputQueue) {
