@@ -128,9 +128,7 @@ func (d *Dispatcher) Enter(p settlement.Phase) {
 		return
 	}
 	d.executor.Enter(p)
-	if p == settlement.Draining {
-		d.markRescues()
-	}
+	d.markRescues()
 	if p >= settlement.Cancelled {
 		d.cancel()
 		d.executor.Source.ExpireUnwatched()

@@ -2,7 +2,10 @@
 
 package dispatch
 
-import "github.com/longshore-go/longshore/host/internal/pluginio/stream"
+import (
+	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
 
 // This file finds a better place for deliveries that this replica will not start soon.
 
@@ -46,6 +49,9 @@ func (d *Dispatcher) ReturnUnstarted() {
 // markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
 // limit, and the earlier ones of their keys.
 func (d *Dispatcher) markRescues() {
+	if d.executor.Phase() != settlement.Draining {
+		return
+	}
 	each := func(visit func(job)) {
 		d.queue.each(visit)
 		for z := range d.snoozed {
@@ -54,7 +60,7 @@ func (d *Dispatcher) markRescues() {
 	}
 	newest := make(map[*key]uint64)
 	each(func(j job) {
-		j.item.Rescued = d.executor.NeedsRescue(j.item)
+		j.item.Rescued = j.item.Rescued || d.executor.NeedsRescue(j.item)
 		if j.item.Rescued && j.key != nil {
 			newest[j.key] = max(newest[j.key], j.item.ID)
 		}

@@ -140,6 +140,26 @@ func (w *world) useUpDeliveries() {
 	}
 }
 
+func TestShutdownStoresMessagesThatWereOnTheirWayFromThePlugin(t *testing.T) {
+	simulate(t, limited, func(w *world) {
+		w.journal = memjournal.New()
+		w.byKey = host.ByKeyFunc(func(core.Message) string {
+			time.Sleep(time.Second) // shutdown begins before the message is queued
+			return "k"
+		})
+		w.publish("k", 2)
+		w.useUpDeliveries()
+		r := w.add("a")
+		r.stop()
+		if w.count(anyMessage) != 0 || w.stored() != 2 {
+			w.t.Errorf("the broker has %d messages and the journal %d, want both in the journal", w.count(anyMessage), w.stored())
+		}
+		r.start()
+		w.drain()
+		w.wantRuns("k", "1 2")
+	})
+}
+
 func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		w.journal, w.workers = memjournal.New(), 16

@@ -29,6 +29,7 @@ type world struct {
 	// Set these before a replica starts.
 	workers int
 	batches bool
+	byKey   host.Rule
 	// work is the body of the handler. A success is recorded as a run.
 	work func(ctx context.Context, r *replica, m string) error
 
@@ -48,7 +49,7 @@ type run struct {
 // simulate calls test under fake time, and then stops the replicas.
 func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, broker: &broker{caps: caps, versions: make(map[string]int)}, workers: 4, work: takes(0)}
+		w := &world{t: t, broker: &broker{caps: caps, versions: make(map[string]int)}, workers: 4, byKey: host.ByKey(), work: takes(0)}
 		defer func() {
 			for _, r := range w.replicas {
 				r.stop()
@@ -97,7 +98,7 @@ func (r *replica) start() {
 	if w.batches {
 		host.HandleBatch(r.sub, 4, time.Millisecond, r.handleBatch, host.LocalRetries())
 	} else {
-		host.Handle(r.sub, r.handle, host.ByKey(), host.KeepOrder(), host.Workers(w.workers))
+		host.Handle(r.sub, r.handle, w.byKey, host.KeepOrder(), host.Workers(w.workers))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
