@@ -4,9 +4,9 @@
 // only to write a journal or a tool. Packages host and journal have aliases with the same names.
 //
 // A host uses a [Journal] or a [BatchJournal], which stores each outgoing message as a [Copy]. Tools
-// use an [Inspector], which lists an [Entry] or a [DeadLetter] for each stored message, and a [Problem]
-// for each cause that a running host reports. Packages dlq and localretry define the optional
-// interfaces of a BatchJournal.
+// use an [Inspector], which lists an [Entry] or a [DeadLetter] for each stored message. Packages dlq
+// and localretry define the optional interfaces of a BatchJournal. A built-in journal also passes each
+// [Problem] of a running host to the tools.
 package journaltype
 
 import (

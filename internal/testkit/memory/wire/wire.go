@@ -44,7 +44,7 @@ const (
 	Reply                     // Req: the request that it answers; Fault, Items
 	Results                   // Sub, Items
 	Receipts                  // Items
-	Command                   // Text: the command; Num, Num2, Name, Data: arguments; answered by CommandDone
+	Command                   // Text: the command; Num, Name, Data: arguments; answered by CommandDone
 	Revoke                    // Sub; Num: the session; Items: scopes; answered by HandOver
 	Expired                   // Sub; the member has lost all its partitions
 )
