@@ -23,6 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -191,6 +192,10 @@ func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 	r := startReplicas(t, settings.TypeFailover, "", host.KeepOrder())
 	second := r.subscribe("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"})
 	r.Eventually("handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
+	// Pulsar 4.0 overlooks a consumer that leaves while it is announced, and then delivers to nobody.
+	if _, err := second.receive(waittest.Timeout); err != nil {
+		t.Fatal(err)
+	}
 	if err := second.close(); err != nil {
 		t.Fatal(err)
 	}
