@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -183,8 +182,7 @@ func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string)
 // NewService returns a host that logs to a servicetest.Log.
 func NewService(opts ...host.Option) *Service {
 	s := &Service{Log: &servicetest.Log{}, Done: make(chan error, 1)}
-	logger := slog.New(slog.NewTextHandler(s.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s.Host = host.New(append([]host.Option{host.WithLogger(logger)}, opts...)...)
+	s.Host = host.New(append([]host.Option{host.WithLogger(s.Log.Logger())}, opts...)...)
 	return s
 }
 
