@@ -12,7 +12,8 @@ import (
 
 // Capabilities returns the sorted names of a plugin's capabilities. The list includes
 // every weaker mode that a capability implies, so an upgraded plugin does not appear to
-// lose one. The names are part of the file format.
+// lose one. The names are part of the file format. Do not add one: an earlier release would
+// take it for a capability that the plugin has lost, and refuse to start.
 func Capabilities(d *transportpb.DescribeResponse) []string {
 	names := []string{}
 	add := func(name string, has bool) {
@@ -34,7 +35,6 @@ func Capabilities(d *transportpb.DescribeResponse) []string {
 		add("reject", c.Reject != core.RejectNone)
 		add("reject-dead-letters", c.Reject == core.RejectDeadLetters)
 		add("delivery-count", c.Counts != core.CountNone)
-		add("delivery-refund", c.Refunds)
 		add("own-address", c.Address != "")
 		add("redelivery", c.Unsettled != core.UnsettledLost)
 		add("durable", c.Durable)

@@ -24,10 +24,10 @@ func TestFormat1KeepsItsFieldsAndCapabilityNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	strongest := Capabilities(&transportpb.DescribeResponse{
-		Requests: true, Seeks: true, LinkStates: true,
+		Requests: true, Seeks: true, LinkStates: true, ListsQueues: true, ChangesQueues: true,
 		Ceilings: convert.FromProfiles([]core.Capabilities{{}, {
 			Ack: core.AckSingle, Requeue: core.RequeueDelayed, Extend: true, Reject: core.RejectDeadLetters, Counts: core.CountNative,
-			Address: "any", Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal,
+			Address: "any", Unsettled: core.UnsettledOnTimeout, Durable: true, Order: core.OrderTotal, Refunds: true,
 		}}),
 		Publishing: convert.FromPublishing(core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxDelay: time.Hour, Dedups: true, Headers: core.HeadersEnveloped,
