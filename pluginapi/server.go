@@ -247,7 +247,7 @@ func (s *server) Connect(ctx context.Context, r *transportpb.ConnectRequest) (*t
 	_, aborts := conn.(PublishAborter)
 	return &transportpb.ConnectResponse{
 		Resume: s.supervision.takeResumeState(), Addresses: s.addresses(conn), FindsDestinations: finds, AbortsPublishes: aborts,
-		FindsSchemas: findsSchemas, FindsSources: findsSources,
+		FindsSchemas: findsSchemas, FindsSources: findsSources, QueueStore: s.queueStore(conn),
 	}, nil
 }
 

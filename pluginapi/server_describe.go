@@ -64,6 +64,8 @@ func (d *description) toProto() *transportpb.DescribeResponse {
 		Env:                d.spec.Env,
 		CloudEventsPrefix:  d.spec.CloudEventsPrefix,
 		Tools:              d.spec.Tools.toProto(),
+		ListsQueues:        d.spec.ListsQueues,
+		ChangesQueues:      d.spec.ListsQueues && d.spec.ChangesQueues,
 	}
 	if d.spec.NeverRestart {
 		m.Restart = transportpb.RestartMode_RESTART_MODE_NEVER

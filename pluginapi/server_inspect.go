@@ -165,6 +165,7 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 			Shares:   call.toHostIDs(r.Shares),
 			Findings: findingsToProto(r.Findings),
 			Risks:    risksToProto(r.Findings),
+			Group:    convert.ValidUTF8(r.Group),
 		}
 		for _, id := range r.Queues {
 			m.Registrations[i].Queues = append(m.Registrations[i].Queues, convert.ValidUTF8(id))

@@ -91,6 +91,8 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	if stats.HasBacklog {
 		m.Backlog = new(uint64(max(stats.Backlog, 0)))
 		m.BacklogUnacked = min(uint64(max(stats.BacklogUnacked, 0)), m.GetBacklog())
+		m.BacklogRetries = min(uint64(max(stats.BacklogRetries, 0)), m.GetBacklogUnacked())
+		m.Delayed = uint64(max(stats.Delayed, 0))
 	}
 	s.stats[h.id] = m
 	s.signal()

@@ -168,6 +168,9 @@ type Spec struct {
 	Seeks      bool // Subscription is a Seeker
 	LinkStates bool // Conn is a LinkReporter
 
+	ListsQueues   bool // Conn is a QueueLister
+	ChangesQueues bool // Conn is also a QueueChanger
+
 	// OriginFormat, if set, lets stored dead letters show where their message was, as in
 	// "partition {uint:4}, offset {uint:8}". Each placeholder reads the next bytes of the
 	// delivery's Position, or of its Identity if it has no position:
@@ -251,6 +254,9 @@ type RegistrationReport struct {
 	Queues []string
 	// ProfileNames optionally labels the Profiles in "longshore explain", as in "QoS 0".
 	ProfileNames []string
+	// Group is the consumer group, if there is one. The journal records it, and with the
+	// registration's name it names a [Queue].
+	Group string
 }
 
 // TargetReport gives the capabilities of one destination.

@@ -188,6 +188,11 @@ type Stats struct {
 	// BacklogUnacked is the part of Backlog that the broker has delivered to the group, including
 	// messages that wait for a delayed redelivery. Without it, a long backoff looks like a stuck backlog.
 	BacklogUnacked int
+	// BacklogRetries is the part of BacklogUnacked that waits for a delayed redelivery.
+	BacklogRetries int
+	// Delayed counts the messages that were published with a delay which has not ended. They are not
+	// part of Backlog. It is valid only if HasBacklog is set.
+	Delayed int
 	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
 	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.
 	BacklogIndirect bool

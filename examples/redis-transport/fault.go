@@ -40,6 +40,8 @@ func (s *session) classify(err error) error {
 		f.Code = core.FaultNotFound
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		f.Code = core.FaultDenied
+	case "SHARED": // from queue.lua
+		f.Code, f.Transient = core.FaultUnsupported, false
 	case "WRONGTYPE":
 		f.Code, f.Transient = core.FaultConflict, false
 	}

@@ -22,10 +22,13 @@ var (
 	settleSource string
 	//go:embed leave.lua
 	leaveSource string
+	//go:embed queue.lua
+	queueSource string
 
 	takeScript   = redis.NewScript(takeSource)
 	settleScript = redis.NewScript(settleSource)
 	leaveScript  = redis.NewScript(leaveSource)
+	queueScript  = redis.NewScript(queueSource)
 )
 
 // maxTake limits the entries per call, because a script blocks the server.

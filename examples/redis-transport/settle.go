@@ -34,7 +34,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 				step = (c.hold - v.Delay - v.Hold).Milliseconds()
 			}
 			h := v.Handle.(handle)
-			args = append(args, h.consumer.name, h.id, h.count, step)
+			args = append(args, h.consumer.name, h.id, h.count, step, v.Kind == core.VerdictRequeue)
 		}
 		found, err := settleScript.Run(ctx, s.client, []string{c.stream}, args...).Int64Slice()
 		if err == nil && len(found) != len(part) {

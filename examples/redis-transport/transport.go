@@ -59,6 +59,8 @@ var transport = driver.Driver[settings]{
 		Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: maxMessage,
 		Headers: core.HeadersNativeBytes, Repeats: true, HeaderOrder: true,
 	},
+	ListsQueues:         true,
+	ChangesQueues:       true,
 	SubscriptionOptions: pluginapi.SchemaOf[options](),
 	CheckSettings:       checkSettings,
 	CheckSource:         checkSource,

@@ -164,37 +164,34 @@ func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if _, err := c.catalog.destination(to.Name); err != nil {
 		return err
 	}
-	return find(ctx, c.link, "destinations", func(ctx context.Context, f pluginapi.DestinationFinder) error { return f.FindDestination(ctx, to) })
+	return ask(ctx, c.link, "look for destinations", func(ctx context.Context, f pluginapi.DestinationFinder) error { return f.FindDestination(ctx, to) })
 }
 
 func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) error {
-	return find(ctx, c.link, "sources", func(ctx context.Context, f pluginapi.SourceFinder) error { return f.FindSource(ctx, source) })
+	return ask(ctx, c.link, "look for sources", func(ctx context.Context, f pluginapi.SourceFinder) error { return f.FindSource(ctx, source) })
 }
 
-// find calls ask with the current session, if that is a Finder. It never fails the session, because
-// the check is only advice.
-func find[Finder any](ctx context.Context, l *link, what string, ask func(context.Context, Finder) error) error {
+// ask calls f with the current session, if that implements Optional. It never fails the session,
+// because a check or an operator's request must not disturb the service.
+func ask[Optional any](ctx context.Context, l *link, what string, f func(context.Context, Optional) error) error {
 	s, err := l.acquire()
 	if err != nil {
 		return toFault(errors.New(err.Error())) // a NotFound fault from Dial is not about this name
 	}
 	defer s.release()
-	finder, ok := s.Session.(Finder)
+	optional, ok := s.Session.(Optional)
 	if !ok {
-		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot look for " + what}
+		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot " + what}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	return ask(ctx, finder)
+	return f(ctx, optional)
 }
 
 // AbortPublishes also reaches a session that has failed, because it may not have closed yet.
 func (c *conn) AbortPublishes(ctx context.Context) error {
-	c.link.mu.Lock()
-	s := c.link.latest
-	c.link.mu.Unlock()
-	aborter, ok := s.Session.(pluginapi.PublishAborter)
+	aborter, ok := c.link.latestSession().(pluginapi.PublishAborter)
 	if !ok {
 		return &core.Fault{Code: core.FaultUnsupported, Message: "the transport cannot abort publishes"}
 	}

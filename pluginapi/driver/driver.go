@@ -32,6 +32,9 @@ type Driver[S any] struct {
 	Seeks    bool // set it if Read calls Subscription.OnSeek
 	Requests bool // set it if the Session implements pluginapi.Requester
 
+	ListsQueues   bool // set it if the Session implements pluginapi.QueueLister
+	ChangesQueues bool // set it if the Session also implements pluginapi.QueueChanger
+
 	// These optional fields are explained in [pluginapi.Spec].
 	OriginFormat      string             // lets stored dead letters show where their message was
 	Env               []string           // environment variables to ask the user for

@@ -149,6 +149,13 @@ func (l *link) set(s *session, cause error) {
 	l.health.set(cause)
 }
 
+// latestSession returns the current session, or the one that failed last.
+func (l *link) latestSession() Session {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.latest.Session
+}
+
 // acquire returns the current session, which the caller must release, or a transient fault.
 func (l *link) acquire() (*session, error) {
 	l.mu.Lock()

@@ -49,7 +49,8 @@ func (s *stream) Stats() pluginapi.Stats {
 	if sub := s.current.Load(); sub != nil {
 		stats.Warning, _ = sub.warning.Load().(string)
 		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
-			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.unread+b.unacked, b.unacked, true
+			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.stats.Backlog, b.stats.BacklogUnacked, true
+			stats.BacklogRetries, stats.Delayed = b.stats.BacklogRetries, b.stats.Delayed
 		}
 	}
 	return stats

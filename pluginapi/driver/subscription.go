@@ -59,7 +59,7 @@ type Subscription struct {
 	onDemand func(wanted bool) error
 	wanted   bool // the last argument of onDemand
 
-	countBacklog func(context.Context) (unread, unacked int, err error)
+	countBacklog func(context.Context) (pluginapi.Stats, error)
 	backlog      atomic.Pointer[backlog] // nil while unknown
 }
 
@@ -67,8 +67,8 @@ type fetchFunc = func(context.Context, pluginapi.Room) error
 
 // backlog is a result of the OnBacklog function.
 type backlog struct {
-	unread, unacked int
-	countedAt       time.Time
+	stats     pluginapi.Stats
+	countedAt time.Time
 }
 
 // Poll tells the host that the subscription is open, and then calls fetch whenever the host
@@ -306,6 +306,19 @@ func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
 // OnSplitBacklog is like [Subscription.OnBacklog], for a broker that counts undelivered and unacked
 // messages separately. See [pluginapi.Stats.BacklogUnacked].
 func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, unacked int, err error)) {
+	if count == nil {
+		s.countBacklog = nil
+		return
+	}
+	s.OnBacklogStats(func(ctx context.Context) (pluginapi.Stats, error) {
+		unread, unacked, err := count(ctx)
+		return pluginapi.Stats{Backlog: unread + unacked, BacklogUnacked: unacked}, err
+	})
+}
+
+// OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
+// messages. count sets Backlog, BacklogUnacked, BacklogRetries and Delayed.
+func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }
 
@@ -316,7 +329,7 @@ func (s *Subscription) watchBacklog() {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
 		var b backlog
 		err := callDriver(log, "OnBacklog", func() (err error) {
-			b.unread, b.unacked, err = s.countBacklog(ctx)
+			b.stats, err = s.countBacklog(ctx)
 			return err
 		})
 		cancel()

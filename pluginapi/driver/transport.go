@@ -29,6 +29,7 @@ func (t transport[S]) Describe() pluginapi.Spec {
 		Ceilings: ceilings, Publishing: d.Publishing,
 		Requests: d.Requests, Seeks: d.Seeks, LinkStates: true, OriginFormat: d.OriginFormat,
 		Env: d.Env, CloudEventsPrefix: d.CloudEventsPrefix, Tools: d.Tools, Typical: d.Typical,
+		ListsQueues: d.ListsQueues, ChangesQueues: d.ChangesQueues,
 	}
 }
 
@@ -80,7 +81,7 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
-		report.Queues = sources[i].Queues
+		report.Queues, report.Group = sources[i].Queues, sources[i].Group
 		for _, f := range sources[i].Risks {
 			f.Risk = true
 			report.Findings = append(report.Findings, f)

@@ -84,6 +84,7 @@ func (e *endpoint) inspectRegistration(r *pluginapi.Registration, usedPositions 
 			"give one of them another group, or handle its messages in one subscription")
 	default:
 		usedPositions[position] = true
+		report.Group = opts.Group
 		if dir, err := filepath.Abs(cmp.Or(e.settings.Groups, e.settings.Path+groupsSuffix)); err == nil {
 			report.Queues = []string{dir + "/" + position}
 		}

@@ -44,7 +44,7 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	}
 	return pluginapi.RegistrationReport{
 		Profiles: r.profiles(e.ackMode(), *r.options.QoS, e.persistent()), ProfileNames: names,
-		Findings: e.risks(&r), Queues: e.queueIDs(&r),
+		Findings: e.risks(&r), Queues: e.queueIDs(&r), Group: r.options.Group,
 	}
 }
 

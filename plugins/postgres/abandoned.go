@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/pluginapi"
@@ -18,9 +19,17 @@ const abandonedQuery = `SELECT ARRAY(
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
 // FindDestination warns of a sequence that hides messages, of the topic's abandoned groups, which
-// keep every message, and of a missing migration. Every topic exists.
+// keep every message, and of a missing migration. Every topic exists, so the only sign of a mistyped
+// one is that it has no group. For dead letters, that is usual.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
-	return s.checkTopic(ctx, to.Name)
+	if err := s.checkTopic(ctx, to.Name); err != nil || to.Subscribed || to.Purpose == pluginapi.PurposeDeadLetter {
+		return err
+	}
+	queues, err := s.Queues(ctx)
+	if err != nil || slices.ContainsFunc(queues, func(q pluginapi.Queue) bool { return q.Name == to.Name && q.Group != "" }) {
+		return err
+	}
+	return &pluginapi.Finding{Warning: true, Message: "the topic has no readers, so its messages pile up", Fix: "correct its name, or start its consumer"}
 }
 
 // FindSource is like FindDestination.

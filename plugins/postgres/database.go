@@ -153,6 +153,19 @@ func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error 
 	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error { return conn.SendBatch(ctx, batch).Close() })
 }
 
+// transactOnIndexes is like transact, with the search path and the planner settings of the schema's
+// own functions.
+func (db *database) transactOnIndexes(ctx context.Context, queue func(*pgx.Batch)) error {
+	return db.transact(ctx, func(b *pgx.Batch) {
+		for _, setting := range []string{
+			"search_path = longshore_queue, pg_temp", "enable_seqscan = off", "enable_bitmapscan = off", "jit = off", "max_parallel_workers_per_gather = 0",
+		} {
+			b.Queue("SET LOCAL " + setting)
+		}
+		queue(b)
+	})
+}
+
 func queueRow(b *pgx.Batch, query string, args []any, results ...any) {
 	b.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
 }

@@ -59,7 +59,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 		}
 	})
 	sub.NeverAckUnseen() // see settleQuery
-	sub.OnSplitBacklog(r.backlog)
+	sub.OnBacklogStats(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error {
 		if g.temporary {
 			return s.db.call(ctx, "SELECT longshore_queue.remove_group($1, $2)", []any{g.topic, g.name}, nil)

@@ -178,7 +178,7 @@ func TestAbandonedGroupsAreReportedUntilTheyAreRemovedOrRead(t *testing.T) {
 	}
 	expectWarning(findDestination("unread"), `the topic "unread" has had messages but no group since 2020-01-02`)
 	expectWarning(conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}), `the group "gone" of the topic "t" has had no replica since 2020-01-02`)
-	check(t, findDestination("other"))
+	expectWarning(findDestination("other"), "no readers, so its messages pile up")
 
 	f.db.expectRows("SELECT remove_group(topic, group_name) FROM abandoned", "(1) (1)")
 	f.db.expectRows(statusQuery, "(t,back,1)")

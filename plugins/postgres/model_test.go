@@ -6,13 +6,16 @@ package postgres_test
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
@@ -54,6 +57,7 @@ type model struct {
 	queue
 	ordered    *rapid.Generator[bool]
 	publishers []*modelPublisher
+	operator   pluginapi.QueueChanger
 
 	now        time.Duration
 	events     int
@@ -78,10 +82,11 @@ func TestQueueFollowsItsModel(t *testing.T) {
 	f := emptyFixture(t)
 	f.db.exec(smallMigration(t))
 	clients := []client{f.newClient(), f.newClient()}
+	operator := f.connect().(pluginapi.QueueChanger)
 	runs := 0
 	rapid.Check(t, func(t *rapid.T) {
 		runs++
-		m := &model{queue: newQueue(client{t, f.db.conn}, fmt.Sprint("t", runs))}
+		m := &model{queue: newQueue(client{t, f.db.conn}, fmt.Sprint("t", runs)), operator: operator}
 		m.ordered = rapid.SampledFrom(rapid.SampledFrom([][]bool{{true}, {true, false}, {false}}).Draw(t, "modes"))
 		m.exec("SELECT setseed($1)", rapid.Float64Range(0, 1).Draw(t, "seed of the markers"))
 		for _, c := range clients {
@@ -92,6 +97,7 @@ func TestQueueFollowsItsModel(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"publish": m.publishSome, "publish and commit": m.publishAndCommit, "end a transaction": m.endTransaction,
 			"claim": m.claimOnce, "claim all": m.claimAll, "settle": m.settleSome, "wait": m.wait, "": m.checkKeyHolders,
+			"delete or run now": m.changeSome,
 		})
 		m.finish(t)
 	})
@@ -268,6 +274,60 @@ func (m *model) checkSettle(verdicts []verdict) {
 			m.unacked = slices.DeleteFunc(m.unacked, func(other *modelMessage) bool { return other == msg })
 		case "u":
 			msg.attempt--
+		}
+	}
+}
+
+// listAll checks the list of the queue, and returns the ID of each message by its number.
+func (m *model) listAll(t *rapid.T) map[int]string {
+	ids := make(map[int]string)
+	q := pluginapi.QueueQuery{Queue: pluginapi.Queue{Name: m.topic, Group: "g"}, Limit: 20, MaxBytes: 1 << 20}
+	for more := true; more; more = q.Before != "" {
+		page, err := m.operator.ListQueued(t.Context(), q)
+		check(t, err)
+		for _, listed := range page.Messages {
+			number, _ := strconv.Atoi(string(listed.Message.Payload))
+			msg := m.find(number)
+			if msg == nil || ids[number] != "" || int(listed.Attempts) != msg.attempt || (listed.State == pluginapi.QueuedLeased) != m.isLeased(msg) ||
+				listed.Due.After(time.Now()) != (msg.due > m.now) {
+				m.Fatalf("at %v, listed %+v, but the model has %+v", m.now, listed, msg)
+			}
+			ids[number] = listed.ID
+		}
+		q.Before = page.Next
+	}
+	if len(ids) != len(m.unacked) {
+		m.Fatalf("listed %d of %d messages", len(ids), len(m.unacked))
+	}
+	return ids
+}
+
+func (m *model) isLeased(msg *modelMessage) bool { return msg.token != 0 && msg.due > m.now }
+
+// changeSome acts as an operator. Later claims check that no key is stuck or out of order.
+func (m *model) changeSome(t *rapid.T) {
+	if len(m.unacked) == 0 {
+		t.Skip()
+	}
+	listed := m.listAll(t)
+	chosen := make(map[string]*modelMessage)
+	for _, i := range rapid.SliceOfN(rapid.IntRange(0, len(m.unacked)-1), 1, 3).Draw(t, "messages") {
+		chosen[listed[m.unacked[i].number]] = m.unacked[i]
+	}
+	change, deletes := m.operator.RunQueued, rapid.Bool().Draw(t, "deletes")
+	if deletes {
+		change = m.operator.DeleteQueued
+	}
+	changed, err := change(t.Context(), pluginapi.Queue{Name: m.topic, Group: "g"}, slices.Sorted(maps.Keys(chosen)))
+	check(t, err)
+	for id, msg := range chosen {
+		switch isChanged := slices.Contains(changed, id); {
+		case isChanged == m.isLeased(msg) && (deletes || msg.due > m.now):
+			m.Fatalf("at %v, changed %+v: %t", m.now, msg, isChanged)
+		case isChanged && deletes:
+			m.unacked = slices.DeleteFunc(m.unacked, func(other *modelMessage) bool { return other == msg })
+		case isChanged:
+			msg.due = m.now
 		}
 	}
 }

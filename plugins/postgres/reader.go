@@ -187,9 +187,29 @@ func (r *reader) handBack(ctx context.Context, handles []any) error {
 	return err
 }
 
-func (r *reader) backlog(ctx context.Context) (unread, unacked int, err error) {
-	err = r.db.call(ctx, "SELECT * FROM longshore_queue.backlog($1)", []any{r.group}, &unread, &unacked)
-	return unread, unacked, err
+// backlogQuery adds the group's retries and delayed messages to its backlog. The limits keep it short,
+// and the messages beyond them count as ordinary ones.
+const backlogQuery = `SELECT b.unread, b.admitted, waiting.retries, waiting.delayed, ahead.delayed
+FROM groups g, cursor_of(g.id) c, backlog(g.id) b, LATERAL (
+	SELECT count(*) FILTER (WHERE attempt > 0) AS retries, count(*) FILTER (WHERE attempt = 0) AS delayed FROM (
+		SELECT attempt, lease, message_id FROM deliveries WHERE group_id = g.id AND due > now() ORDER BY due DESC LIMIT 100000
+	) d WHERE lease IS NULL AND message_id > 0
+) waiting, LATERAL (
+	SELECT count(*) AS delayed FROM (
+		SELECT id, not_before FROM messages WHERE topic = g.topic AND slot = g.slot AND id > c.last_id ORDER BY id LIMIT 10000
+	) m WHERE not_before > now() AND (SELECT true FROM deliveries WHERE message_id = m.id) IS NULL
+) ahead
+WHERE g.id = $1`
+
+func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
+	var unread, admitted, retries, delayed, delayedUnread int
+	err := r.db.transactOnIndexes(ctx, func(b *pgx.Batch) {
+		queueRow(b, backlogQuery, []any{r.group}, &unread, &admitted, &retries, &delayed, &delayedUnread)
+	})
+	unacked := admitted - delayed
+	return pluginapi.Stats{
+		Backlog: unread - delayedUnread + unacked, BacklogUnacked: unacked, BacklogRetries: retries, Delayed: delayed + delayedUnread,
+	}, err
 }
 
 func pairHeaders(flat [][]byte) (headers core.Headers) {

@@ -63,7 +63,7 @@ func TestMigrationKeepsTheCallersSearchPath(t *testing.T) {
 func TestSchemaIsCreatedAtFirstUseAndNotByADial(t *testing.T) {
 	f := emptyFixture(t)
 	conn := f.connect()
-	check(t, conn.(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: "t"}))
+	check(t, conn.(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: "t", Subscribed: true}))
 	check(t, conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"}))
 	f.db.expectRows("SELECT to_regnamespace('longshore_queue') IS NULL", "(t)")
 	f.publish(conn, message("1"))

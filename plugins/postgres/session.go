@@ -15,6 +15,7 @@ import (
 // session implements driver.Session for one database.
 type session struct {
 	*publisher
+	*inspector
 
 	db         *database
 	schema     *schema
@@ -41,6 +42,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		return nil, err
 	}
 	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, log: e.Logger, instanceID: e.InstanceID}
+	s.inspector = newInspector(ctx, db, schema)
 	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))
 	s.listener = &listener{db: db, poller: s.poller, log: e.Logger, needed: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))

@@ -3,7 +3,6 @@
 package postgres
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/url"
 	"strings"
@@ -46,6 +45,8 @@ func New() pluginapi.Transport {
 		},
 		Tools:               &pluginapi.Tools{Watches: []pluginapi.Watch{{Options: `{"temporary": true}`}}, Groups: []string{"group"}},
 		Env:                 connectionVariables(),
+		ListsQueues:         true,
+		ChangesQueues:       true,
 		RetriesReads:        true,
 		SubscriptionOptions: pluginapi.SchemaOf[settings.SubscribeOptions](),
 		CheckSettings:       checkSettings,
@@ -88,7 +89,7 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	case o.Temporary && o.Group != "":
 		return invalid("group", "conflicts with temporary", "remove one of them")
 	case o.Temporary:
-		source.Group, source.Capabilities.Durable = rand.Text(), false
+		source.Group, source.Capabilities.Durable = fmt.Sprint("temporary ", r.ID), false
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}

@@ -46,7 +46,7 @@ func (e *endpoint) inspectRegistration(g *pluginapi.Registration) pluginapi.Regi
 	if !r.nonPersistent() {
 		profile = pluginapi.HeldCapabilities(profile)
 	}
-	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}, Findings: r.risks(), Queues: e.queueIDs(&r)}
+	return pluginapi.RegistrationReport{Profiles: []core.Capabilities{profile}, Findings: r.risks(), Queues: e.queueIDs(&r), Group: r.subscription}
 }
 
 // queueIDs identifies r's subscription on each of its topics, or on its pattern.

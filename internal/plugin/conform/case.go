@@ -41,7 +41,7 @@ func Cases() []Case {
 	for _, area := range [][]Case{
 		lifecycleCases(), settingsCases(), processCases(), creditCases(), settleCases(), unsupportedCases(),
 		publishFailureCases(), missingDestinationCases(), publishCases(), roundTripCases(),
-		orderCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
+		orderCases(), queueCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
 	} {
 		all = append(all, area...)
 	}

@@ -22,6 +22,7 @@ var risks = map[string]string{
 	"copy":      "A republished retry may be lost, or exceed its attempt limit.",
 	"request":   "A request may hang, or get another request's reply.",
 	"seek":      "A seek may skip or repeat messages.",
+	"queue":     "find and erase may miss waiting messages, and an operator's change may lose or reorder others.",
 	"unsettled": "Unacked messages may be lost or handled twice after a failure.",
 	"stop":      "A shutdown may hang or lose messages.",
 	"kill":      "A crash may lose messages, or leave the plugin running.",

@@ -20,6 +20,7 @@ const (
 	sectionHandover     = "4. Subscriptions, Handover"
 	sectionOwnership    = "4. Subscriptions, Ownership"
 	sectionSeek         = "4. Subscriptions, Seek"
+	sectionQueues       = "4. Subscriptions, Queues"
 	sectionPublishing   = "5. Publishing"
 	sectionSupervision  = "6. Supervision"
 	sectionLimits       = "7. Limits"

@@ -79,6 +79,11 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 		{id: "order/restart", defect: "keeps-leases", lease: "3s", want: conform.NotRun, text: "hand them back"},
 		{id: "order/second-consumer", want: conform.NotApplicable},
 		{id: "order/second-consumer", defect: "claims-key-order", want: conform.Failed, text: "before its oldest"},
+		{id: "queue/list", want: conform.Passed},
+		{id: "queue/list", defect: "listing-leases", want: conform.Failed, text: "has only been listed"},
+		{id: "queue/list", defect: "ignores-before", want: conform.Failed, text: "from its end"},
+		{id: "queue/delete", want: conform.Passed},
+		{id: "queue/delete", defect: "deletes-leased", want: conform.Failed, text: "while it was leased"},
 	} {
 		runs.Go(func() {
 			t.Run(tt.id+"/"+cmp.Or(tt.defect, "correct"), func(t *testing.T) {

@@ -60,6 +60,18 @@ func (c *client) FindSchema(ctx context.Context, r *transportpb.FindSchemaReques
 	return call[transportpb.FindSchemaResponse](ctx, c, "FindSchema", r)
 }
 
+func (c *client) ListQueues(ctx context.Context, r *transportpb.ListQueuesRequest) (*transportpb.ListQueuesResponse, error) {
+	return call[transportpb.ListQueuesResponse](ctx, c, "ListQueues", r)
+}
+
+func (c *client) ListQueued(ctx context.Context, r *transportpb.ListQueuedRequest) (*transportpb.ListQueuedResponse, error) {
+	return call[transportpb.ListQueuedResponse](ctx, c, "ListQueued", r)
+}
+
+func (c *client) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRequest) (*transportpb.ChangeQueuedResponse, error) {
+	return call[transportpb.ChangeQueuedResponse](ctx, c, "ChangeQueued", r)
+}
+
 func (c *client) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	return call[transportpb.AbortPublishesResponse](ctx, c, "AbortPublishes", r)
 }

@@ -32,6 +32,9 @@ func serviceDesc() *grpc.ServiceDesc {
 			unaryMethod("Request", Server.Request),
 			unaryMethod("FindDestination", Server.FindDestination),
 			unaryMethod("FindSchema", Server.FindSchema),
+			unaryMethod("ListQueues", Server.ListQueues),
+			unaryMethod("ListQueued", Server.ListQueued),
+			unaryMethod("ChangeQueued", Server.ChangeQueued),
 			unaryMethod("AbortPublishes", Server.AbortPublishes),
 			unaryMethod("Close", Server.Close),
 		},
@@ -99,13 +102,15 @@ func checkSize(m proto.Message) error { return checkLimit(m, frame.MaxWireSize) 
 
 func checkResponse(m proto.Message) error { return checkLimit(m, responseLimit(m)) }
 
-// responseLimit returns the size limit for a plugin's response. RequestResponse has a
-// higher limit because it carries a message payload.
+// responseLimit returns the size limit for a plugin's response. Those that carry payloads have a
+// higher one.
 func responseLimit(m any) int {
-	if _, ok := m.(*transportpb.RequestResponse); ok {
+	switch m.(type) {
+	case *transportpb.RequestResponse, *transportpb.ListQueuedResponse:
 		return frame.MaxWireSize
+	default:
+		return frame.MaxControl
 	}
-	return frame.MaxControl
 }
 
 func checkLimit(m proto.Message, limit int) error {

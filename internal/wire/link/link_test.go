@@ -66,6 +66,18 @@ func (s *server) FindSchema(context.Context, *pb.FindSchemaRequest) (*pb.FindSch
 	return nil, errUnsupported
 }
 
+func (s *server) ListQueues(context.Context, *pb.ListQueuesRequest) (*pb.ListQueuesResponse, error) {
+	return nil, errUnsupported
+}
+
+func (s *server) ListQueued(context.Context, *pb.ListQueuedRequest) (*pb.ListQueuedResponse, error) {
+	return nil, errUnsupported
+}
+
+func (s *server) ChangeQueued(context.Context, *pb.ChangeQueuedRequest) (*pb.ChangeQueuedResponse, error) {
+	return nil, errUnsupported
+}
+
 func (s *server) AbortPublishes(context.Context, *pb.AbortPublishesRequest) (*pb.AbortPublishesResponse, error) {
 	return nil, errUnsupported
 }

@@ -152,6 +152,21 @@ func (l *LocalLink) FindSchema(ctx context.Context, r *transportpb.FindSchemaReq
 	return localCall(ctx, l, r, l.server.FindSchema)
 }
 
+// ListQueues implements [Link].
+func (l *LocalLink) ListQueues(ctx context.Context, r *transportpb.ListQueuesRequest) (*transportpb.ListQueuesResponse, error) {
+	return localCall(ctx, l, r, l.server.ListQueues)
+}
+
+// ListQueued implements [Link].
+func (l *LocalLink) ListQueued(ctx context.Context, r *transportpb.ListQueuedRequest) (*transportpb.ListQueuedResponse, error) {
+	return localCall(ctx, l, r, l.server.ListQueued)
+}
+
+// ChangeQueued implements [Link].
+func (l *LocalLink) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRequest) (*transportpb.ChangeQueuedResponse, error) {
+	return localCall(ctx, l, r, l.server.ChangeQueued)
+}
+
 // AbortPublishes implements [Link].
 func (l *LocalLink) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	return localCall(ctx, l, r, l.server.AbortPublishes)

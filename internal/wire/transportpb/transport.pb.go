@@ -12,11 +12,12 @@
 package transportpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -963,6 +964,124 @@ func (ReceiptStatus) EnumDescriptor() ([]byte, []int) {
 	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{15}
 }
 
+// QueuedState says what a queued message waits for.
+type QueuedState int32
+
+const (
+	// In a request: any state.
+	QueuedState_QUEUED_STATE_UNSPECIFIED QueuedState = 0
+	// A consumer with room.
+	QueuedState_QUEUED_STATE_READY QueuedState = 1
+	// The end of the delay with which it was published.
+	QueuedState_QUEUED_STATE_DELAYED QueuedState = 2
+	// Its redelivery.
+	QueuedState_QUEUED_STATE_RETRYING QueuedState = 3
+	// An earlier message of its key.
+	QueuedState_QUEUED_STATE_HELD QueuedState = 4
+	// The verdict of the consumer that has it.
+	QueuedState_QUEUED_STATE_LEASED QueuedState = 5
+)
+
+// Enum value maps for QueuedState.
+var (
+	QueuedState_name = map[int32]string{
+		0: "QUEUED_STATE_UNSPECIFIED",
+		1: "QUEUED_STATE_READY",
+		2: "QUEUED_STATE_DELAYED",
+		3: "QUEUED_STATE_RETRYING",
+		4: "QUEUED_STATE_HELD",
+		5: "QUEUED_STATE_LEASED",
+	}
+	QueuedState_value = map[string]int32{
+		"QUEUED_STATE_UNSPECIFIED": 0,
+		"QUEUED_STATE_READY":       1,
+		"QUEUED_STATE_DELAYED":     2,
+		"QUEUED_STATE_RETRYING":    3,
+		"QUEUED_STATE_HELD":        4,
+		"QUEUED_STATE_LEASED":      5,
+	}
+)
+
+func (x QueuedState) Enum() *QueuedState {
+	p := new(QueuedState)
+	*p = x
+	return p
+}
+
+func (x QueuedState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (QueuedState) Descriptor() protoreflect.EnumDescriptor {
+	return file_longshore_transport_v1_transport_proto_enumTypes[16].Descriptor()
+}
+
+func (QueuedState) Type() protoreflect.EnumType {
+	return &file_longshore_transport_v1_transport_proto_enumTypes[16]
+}
+
+func (x QueuedState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use QueuedState.Descriptor instead.
+func (QueuedState) EnumDescriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{16}
+}
+
+// QueuedAction is a change of a queued message.
+type QueuedAction int32
+
+const (
+	// Invalid.
+	QueuedAction_QUEUED_ACTION_UNSPECIFIED QueuedAction = 0
+	// Deletes it from this queue alone, and releases its key as an ack does.
+	QueuedAction_QUEUED_ACTION_DELETE QueuedAction = 1
+	// Makes a delayed or retrying message due. It never overtakes its key's first.
+	QueuedAction_QUEUED_ACTION_RUN_NOW QueuedAction = 2
+)
+
+// Enum value maps for QueuedAction.
+var (
+	QueuedAction_name = map[int32]string{
+		0: "QUEUED_ACTION_UNSPECIFIED",
+		1: "QUEUED_ACTION_DELETE",
+		2: "QUEUED_ACTION_RUN_NOW",
+	}
+	QueuedAction_value = map[string]int32{
+		"QUEUED_ACTION_UNSPECIFIED": 0,
+		"QUEUED_ACTION_DELETE":      1,
+		"QUEUED_ACTION_RUN_NOW":     2,
+	}
+)
+
+func (x QueuedAction) Enum() *QueuedAction {
+	p := new(QueuedAction)
+	*p = x
+	return p
+}
+
+func (x QueuedAction) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (QueuedAction) Descriptor() protoreflect.EnumDescriptor {
+	return file_longshore_transport_v1_transport_proto_enumTypes[17].Descriptor()
+}
+
+func (QueuedAction) Type() protoreflect.EnumType {
+	return &file_longshore_transport_v1_transport_proto_enumTypes[17]
+}
+
+func (x QueuedAction) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use QueuedAction.Descriptor instead.
+func (QueuedAction) EnumDescriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{17}
+}
+
 // Header is a message header. Its case and bytes are preserved. The header
 // "partition-key" holds the message's key.
 type Header struct {
@@ -1701,7 +1820,11 @@ type DescribeResponse struct {
 	// does not know the prefix.
 	CloudEventsPrefix *string `protobuf:"bytes,15,opt,name=cloud_events_prefix,json=cloudEventsPrefix,proto3,oneof" json:"cloud_events_prefix,omitempty"`
 	// How the command line uses an endpoint; optional.
-	Tools         *Tools `protobuf:"bytes,16,opt,name=tools,proto3" json:"tools,omitempty"`
+	Tools *Tools `protobuf:"bytes,16,opt,name=tools,proto3" json:"tools,omitempty"`
+	// ListQueues and ListQueued are supported.
+	ListsQueues bool `protobuf:"varint,17,opt,name=lists_queues,json=listsQueues,proto3" json:"lists_queues,omitempty"`
+	// ChangeQueued is supported too.
+	ChangesQueues bool `protobuf:"varint,18,opt,name=changes_queues,json=changesQueues,proto3" json:"changes_queues,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1846,6 +1969,20 @@ func (x *DescribeResponse) GetTools() *Tools {
 		return x.Tools
 	}
 	return nil
+}
+
+func (x *DescribeResponse) GetListsQueues() bool {
+	if x != nil {
+		return x.ListsQueues
+	}
+	return false
+}
+
+func (x *DescribeResponse) GetChangesQueues() bool {
+	if x != nil {
+		return x.ChangesQueues
+	}
+	return false
 }
 
 // Tools tells "longshore doctor", "pub", "sub" and "request" how to use an endpoint
@@ -2524,7 +2661,9 @@ type RegistrationReport struct {
 	// common compete for messages, even on different endpoints of the transport.
 	Queues []string `protobuf:"bytes,5,rep,name=queues,proto3" json:"queues,omitempty"`
 	// Optional labels of the profiles, by index, for "longshore explain".
-	ProfileNames  []string `protobuf:"bytes,6,rep,name=profile_names,json=profileNames,proto3" json:"profile_names,omitempty"`
+	ProfileNames []string `protobuf:"bytes,6,rep,name=profile_names,json=profileNames,proto3" json:"profile_names,omitempty"`
+	// The consumer group, if it has one. With the registration's name, it names a Queue.
+	Group         string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2599,6 +2738,13 @@ func (x *RegistrationReport) GetProfileNames() []string {
 		return x.ProfileNames
 	}
 	return nil
+}
+
+func (x *RegistrationReport) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
 }
 
 // TargetReport says what one destination can do.
@@ -2818,7 +2964,10 @@ type ConnectResponse struct {
 	// The plugin answers FindSchema.
 	FindsSchemas bool `protobuf:"varint,5,opt,name=finds_schemas,json=findsSchemas,proto3" json:"finds_schemas,omitempty"`
 	// The plugin also answers a FindDestination that names a source.
-	FindsSources  bool `protobuf:"varint,6,opt,name=finds_sources,json=findsSources,proto3" json:"finds_sources,omitempty"`
+	FindsSources bool `protobuf:"varint,6,opt,name=finds_sources,json=findsSources,proto3" json:"finds_sources,omitempty"`
+	// With lists_queues: identifies the place that stores the queues, without credentials.
+	// It must not depend on the address by which the plugin reached it. Empty if unknown.
+	QueueStore    string `protobuf:"bytes,7,opt,name=queue_store,json=queueStore,proto3" json:"queue_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2893,6 +3042,13 @@ func (x *ConnectResponse) GetFindsSources() bool {
 		return x.FindsSources
 	}
 	return false
+}
+
+func (x *ConnectResponse) GetQueueStore() string {
+	if x != nil {
+		return x.QueueStore
+	}
+	return ""
 }
 
 // SubscribeRequest is a host message on a subscription's stream.
@@ -5118,6 +5274,501 @@ func (x *FindSchemaResponse) GetFault() *Fault {
 	return nil
 }
 
+// Queue is the messages that one consumer group has not finished.
+type Queue struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The topic, stream or queue, as a Registration names it.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// As in RegistrationReport. If a broker has groups, an empty one stands for the
+	// messages that wait for a first group.
+	Group         string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Queue) Reset() {
+	*x = Queue{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Queue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Queue) ProtoMessage() {}
+
+func (x *Queue) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Queue.ProtoReflect.Descriptor instead.
+func (*Queue) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *Queue) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Queue) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+// QueuedMessage is a message in a Queue.
+type QueuedMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unique in its queue, and the same for as long as the message is there.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The message, as a delivery would have it.
+	Message *Message `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// What it waits for.
+	State QueuedState `protobuf:"varint,3,opt,name=state,proto3,enum=longshore.transport.v1.QueuedState" json:"state,omitempty"`
+	// Its deliveries so far.
+	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// When it was published, Unix nanoseconds; 0 = unknown.
+	PublishedAt int64 `protobuf:"varint,5,opt,name=published_at,json=publishedAt,proto3" json:"published_at,omitempty"`
+	// When its delay or lease ends, Unix nanoseconds; 0 = it has none.
+	Due           int64 `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QueuedMessage) Reset() {
+	*x = QueuedMessage{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QueuedMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QueuedMessage) ProtoMessage() {}
+
+func (x *QueuedMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QueuedMessage.ProtoReflect.Descriptor instead.
+func (*QueuedMessage) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *QueuedMessage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *QueuedMessage) GetMessage() *Message {
+	if x != nil {
+		return x.Message
+	}
+	return nil
+}
+
+func (x *QueuedMessage) GetState() QueuedState {
+	if x != nil {
+		return x.State
+	}
+	return QueuedState_QUEUED_STATE_UNSPECIFIED
+}
+
+func (x *QueuedMessage) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *QueuedMessage) GetPublishedAt() int64 {
+	if x != nil {
+		return x.PublishedAt
+	}
+	return 0
+}
+
+func (x *QueuedMessage) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+// ListQueuesRequest asks for the broker's queues.
+type ListQueuesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesRequest) Reset() {
+	*x = ListQueuesRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesRequest) ProtoMessage() {}
+
+func (x *ListQueuesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesRequest.ProtoReflect.Descriptor instead.
+func (*ListQueuesRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{54}
+}
+
+// ListQueuesResponse answers ListQueues.
+type ListQueuesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All queues, including those that the endpoint does not read.
+	Queues        []*Queue `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuesResponse) Reset() {
+	*x = ListQueuesResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuesResponse) ProtoMessage() {}
+
+func (x *ListQueuesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuesResponse.ProtoReflect.Descriptor instead.
+func (*ListQueuesResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ListQueuesResponse) GetQueues() []*Queue {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+// ListQueuedRequest selects a page of a queue.
+type ListQueuedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The queue. One that does not exist is empty.
+	Queue *Queue `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// Only messages older than the one with this ID, which may have left the queue.
+	Before string `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	// The most messages to return, from 1 to 1,000.
+	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
+	// If not empty, only the messages with these IDs. At most 1,000.
+	Ids []string `protobuf:"bytes,4,rep,name=ids,proto3" json:"ids,omitempty"`
+	// If set, only the messages in this state.
+	State QueuedState `protobuf:"varint,5,opt,name=state,proto3,enum=longshore.transport.v1.QueuedState" json:"state,omitempty"`
+	// If not empty, only the messages whose header "partition-key" has exactly this value.
+	Key           []byte `protobuf:"bytes,6,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuedRequest) Reset() {
+	*x = ListQueuedRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuedRequest) ProtoMessage() {}
+
+func (x *ListQueuedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuedRequest.ProtoReflect.Descriptor instead.
+func (*ListQueuedRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ListQueuedRequest) GetQueue() *Queue {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+func (x *ListQueuedRequest) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *ListQueuedRequest) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListQueuedRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *ListQueuedRequest) GetState() QueuedState {
+	if x != nil {
+		return x.State
+	}
+	return QueuedState_QUEUED_STATE_UNSPECIFIED
+}
+
+func (x *ListQueuedRequest) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+// ListQueuedResponse answers ListQueued. It may exceed 4 MiB only if it has one message.
+type ListQueuedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The matches, newest first. A page may be empty although more follow.
+	Messages []*QueuedMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	// The value of before for the next page; empty at the end.
+	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
+	// How many messages the filters have left out of this page, for progress reports.
+	Skipped       uint32 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListQueuedResponse) Reset() {
+	*x = ListQueuedResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListQueuedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListQueuedResponse) ProtoMessage() {}
+
+func (x *ListQueuedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListQueuedResponse.ProtoReflect.Descriptor instead.
+func (*ListQueuedResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *ListQueuedResponse) GetMessages() []*QueuedMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+func (x *ListQueuedResponse) GetNext() string {
+	if x != nil {
+		return x.Next
+	}
+	return ""
+}
+
+func (x *ListQueuedResponse) GetSkipped() uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+// ChangeQueuedRequest changes messages of one queue.
+type ChangeQueuedRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The queue.
+	Queue *Queue `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
+	// The change.
+	Action QueuedAction `protobuf:"varint,2,opt,name=action,proto3,enum=longshore.transport.v1.QueuedAction" json:"action,omitempty"`
+	// The messages. At most 1,000.
+	Ids           []string `protobuf:"bytes,3,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeQueuedRequest) Reset() {
+	*x = ChangeQueuedRequest{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeQueuedRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeQueuedRequest) ProtoMessage() {}
+
+func (x *ChangeQueuedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeQueuedRequest.ProtoReflect.Descriptor instead.
+func (*ChangeQueuedRequest) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ChangeQueuedRequest) GetQueue() *Queue {
+	if x != nil {
+		return x.Queue
+	}
+	return nil
+}
+
+func (x *ChangeQueuedRequest) GetAction() QueuedAction {
+	if x != nil {
+		return x.Action
+	}
+	return QueuedAction_QUEUED_ACTION_UNSPECIFIED
+}
+
+func (x *ChangeQueuedRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// ChangeQueuedResponse answers ChangeQueued.
+type ChangeQueuedResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The messages that were changed.
+	Ids           []string `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeQueuedResponse) Reset() {
+	*x = ChangeQueuedResponse{}
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeQueuedResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeQueuedResponse) ProtoMessage() {}
+
+func (x *ChangeQueuedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeQueuedResponse.ProtoReflect.Descriptor instead.
+func (*ChangeQueuedResponse) Descriptor() ([]byte, []int) {
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *ChangeQueuedResponse) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
 // AbortPublishesRequest aborts the publishes so far.
 type AbortPublishesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5130,7 +5781,7 @@ type AbortPublishesRequest struct {
 
 func (x *AbortPublishesRequest) Reset() {
 	*x = AbortPublishesRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5142,7 +5793,7 @@ func (x *AbortPublishesRequest) String() string {
 func (*AbortPublishesRequest) ProtoMessage() {}
 
 func (x *AbortPublishesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[52]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5155,7 +5806,7 @@ func (x *AbortPublishesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPublishesRequest.ProtoReflect.Descriptor instead.
 func (*AbortPublishesRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{52}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AbortPublishesRequest) GetLastId() uint64 {
@@ -5174,7 +5825,7 @@ type AbortPublishesResponse struct {
 
 func (x *AbortPublishesResponse) Reset() {
 	*x = AbortPublishesResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5186,7 +5837,7 @@ func (x *AbortPublishesResponse) String() string {
 func (*AbortPublishesResponse) ProtoMessage() {}
 
 func (x *AbortPublishesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[53]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5199,7 +5850,7 @@ func (x *AbortPublishesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortPublishesResponse.ProtoReflect.Descriptor instead.
 func (*AbortPublishesResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{53}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{61}
 }
 
 // CloseRequest ends the endpoint.
@@ -5213,7 +5864,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5225,7 +5876,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[54]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5238,7 +5889,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{54}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *CloseRequest) GetLimit() int64 {
@@ -5261,7 +5912,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5273,7 +5924,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[55]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5286,7 +5937,7 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{55}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CloseResponse) GetResume() []byte {
@@ -5319,7 +5970,7 @@ type SuperviseRequest struct {
 
 func (x *SuperviseRequest) Reset() {
 	*x = SuperviseRequest{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5331,7 +5982,7 @@ func (x *SuperviseRequest) String() string {
 func (*SuperviseRequest) ProtoMessage() {}
 
 func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[56]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5344,7 +5995,7 @@ func (x *SuperviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseRequest.ProtoReflect.Descriptor instead.
 func (*SuperviseRequest) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{56}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SuperviseRequest) GetPart() isSuperviseRequest_Part {
@@ -5403,7 +6054,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5415,7 +6066,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[57]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5428,7 +6079,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{57}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *LinkState) GetUp() bool {
@@ -5464,7 +6115,7 @@ type SuperviseResponse struct {
 
 func (x *SuperviseResponse) Reset() {
 	*x = SuperviseResponse{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5476,7 +6127,7 @@ func (x *SuperviseResponse) String() string {
 func (*SuperviseResponse) ProtoMessage() {}
 
 func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[58]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5489,7 +6140,7 @@ func (x *SuperviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuperviseResponse.ProtoReflect.Descriptor instead.
 func (*SuperviseResponse) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{58}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SuperviseResponse) GetPart() isSuperviseResponse_Part {
@@ -5609,14 +6260,19 @@ type SubscriptionStats struct {
 	BacklogUnacked uint64 `protobuf:"varint,7,opt,name=backlog_unacked,json=backlogUnacked,proto3" json:"backlog_unacked,omitempty"`
 	// What is wrong with the source although messages arrive, in one line that ends
 	// with the fix. The host lists it among its problems, and stays ready.
-	Warning       string `protobuf:"bytes,8,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,8,opt,name=warning,proto3" json:"warning,omitempty"`
+	// The part of backlog_unacked that waits for a delayed redelivery. 0 if unknown.
+	BacklogRetries uint64 `protobuf:"varint,9,opt,name=backlog_retries,json=backlogRetries,proto3" json:"backlog_retries,omitempty"`
+	// Messages that were published with a delay which has not ended. They are not part
+	// of the backlog. 0 if unknown.
+	Delayed       uint64 `protobuf:"varint,10,opt,name=delayed,proto3" json:"delayed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
 	*x = SubscriptionStats{}
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5628,7 +6284,7 @@ func (x *SubscriptionStats) String() string {
 func (*SubscriptionStats) ProtoMessage() {}
 
 func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
-	mi := &file_longshore_transport_v1_transport_proto_msgTypes[59]
+	mi := &file_longshore_transport_v1_transport_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5641,7 +6297,7 @@ func (x *SubscriptionStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SubscriptionStats.ProtoReflect.Descriptor instead.
 func (*SubscriptionStats) Descriptor() ([]byte, []int) {
-	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{59}
+	return file_longshore_transport_v1_transport_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SubscriptionStats) GetRegistration() uint32 {
@@ -5698,6 +6354,20 @@ func (x *SubscriptionStats) GetWarning() string {
 		return x.Warning
 	}
 	return ""
+}
+
+func (x *SubscriptionStats) GetBacklogRetries() uint64 {
+	if x != nil {
+		return x.BacklogRetries
+	}
+	return 0
+}
+
+func (x *SubscriptionStats) GetDelayed() uint64 {
+	if x != nil {
+		return x.Delayed
+	}
+	return 0
 }
 
 var File_longshore_transport_v1_transport_proto protoreflect.FileDescriptor
@@ -5769,7 +6439,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"retryAfter\x12D\n" +
 	"\vdiagnostics\x18\x05 \x03(\v2\".longshore.transport.v1.DiagnosticR\vdiagnostics\"%\n" +
 	"\x0fDescribeRequest\x12\x12\n" +
-	"\x04host\x18\x01 \x01(\tR\x04host\"\xb3\x05\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\"\xfd\x05\n" +
 	"\x10DescribeResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12=\n" +
@@ -5791,7 +6461,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\rorigin_format\x18\r \x01(\tR\foriginFormat\x12\x10\n" +
 	"\x03env\x18\x0e \x03(\tR\x03env\x123\n" +
 	"\x13cloud_events_prefix\x18\x0f \x01(\tH\x00R\x11cloudEventsPrefix\x88\x01\x01\x123\n" +
-	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05toolsB\x16\n" +
+	"\x05tools\x18\x10 \x01(\v2\x1d.longshore.transport.v1.ToolsR\x05tools\x12!\n" +
+	"\flists_queues\x18\x11 \x01(\bR\vlistsQueues\x12%\n" +
+	"\x0echanges_queues\x18\x12 \x01(\bR\rchangesQueuesB\x16\n" +
 	"\x14_cloud_events_prefix\"\x8d\x02\n" +
 	"\x05Tools\x12\x1a\n" +
 	"\bidentity\x18\x01 \x03(\tR\bidentity\x12\x18\n" +
@@ -5846,14 +6518,15 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\x9f\x02\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xb5\x02\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\x12\x16\n" +
 	"\x06queues\x18\x05 \x03(\tR\x06queues\x12#\n" +
-	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\"\xff\x01\n" +
+	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\x12\x14\n" +
+	"\x05group\x18\a \x01(\tR\x05group\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
@@ -5869,14 +6542,16 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\"(\n" +
 	"\x0eConnectRequest\x12\x16\n" +
-	"\x06resume\x18\x01 \x01(\fR\x06resume\"\xeb\x01\n" +
+	"\x06resume\x18\x01 \x01(\fR\x06resume\"\x8c\x02\n" +
 	"\x0fConnectResponse\x12\x16\n" +
 	"\x06resume\x18\x01 \x01(\fR\x06resume\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12-\n" +
 	"\x12finds_destinations\x18\x03 \x01(\bR\x11findsDestinations\x12)\n" +
 	"\x10aborts_publishes\x18\x04 \x01(\bR\x0fabortsPublishes\x12#\n" +
 	"\rfinds_schemas\x18\x05 \x01(\bR\ffindsSchemas\x12#\n" +
-	"\rfinds_sources\x18\x06 \x01(\bR\ffindsSources\"\x98\x03\n" +
+	"\rfinds_sources\x18\x06 \x01(\bR\ffindsSources\x12\x1f\n" +
+	"\vqueue_store\x18\a \x01(\tR\n" +
+	"queueStore\"\x98\x03\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x05start\x18\x01 \x01(\v2&.longshore.transport.v1.SubscribeStartH\x00R\x05start\x128\n" +
 	"\x06credit\x18\x02 \x01(\v2\x1e.longshore.transport.v1.CreditH\x00R\x06credit\x128\n" +
@@ -6024,7 +6699,37 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\n" +
 	"definition\x18\x02 \x01(\tR\n" +
 	"definition\x123\n" +
-	"\x05fault\x18\x03 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"0\n" +
+	"\x05fault\x18\x03 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"1\n" +
+	"\x05Queue\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\"\xe6\x01\n" +
+	"\rQueuedMessage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
+	"\amessage\x18\x02 \x01(\v2\x1f.longshore.transport.v1.MessageR\amessage\x129\n" +
+	"\x05state\x18\x03 \x01(\x0e2#.longshore.transport.v1.QueuedStateR\x05state\x12\x1a\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\x12!\n" +
+	"\fpublished_at\x18\x05 \x01(\x03R\vpublishedAt\x12\x10\n" +
+	"\x03due\x18\x06 \x01(\x03R\x03due\"\x13\n" +
+	"\x11ListQueuesRequest\"K\n" +
+	"\x12ListQueuesResponse\x125\n" +
+	"\x06queues\x18\x01 \x03(\v2\x1d.longshore.transport.v1.QueueR\x06queues\"\xd5\x01\n" +
+	"\x11ListQueuedRequest\x123\n" +
+	"\x05queue\x18\x01 \x01(\v2\x1d.longshore.transport.v1.QueueR\x05queue\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x10\n" +
+	"\x03ids\x18\x04 \x03(\tR\x03ids\x129\n" +
+	"\x05state\x18\x05 \x01(\x0e2#.longshore.transport.v1.QueuedStateR\x05state\x12\x10\n" +
+	"\x03key\x18\x06 \x01(\fR\x03key\"\x85\x01\n" +
+	"\x12ListQueuedResponse\x12A\n" +
+	"\bmessages\x18\x01 \x03(\v2%.longshore.transport.v1.QueuedMessageR\bmessages\x12\x12\n" +
+	"\x04next\x18\x02 \x01(\tR\x04next\x12\x18\n" +
+	"\askipped\x18\x03 \x01(\rR\askipped\"\x9a\x01\n" +
+	"\x13ChangeQueuedRequest\x123\n" +
+	"\x05queue\x18\x01 \x01(\v2\x1d.longshore.transport.v1.QueueR\x05queue\x12<\n" +
+	"\x06action\x18\x02 \x01(\x0e2$.longshore.transport.v1.QueuedActionR\x06action\x12\x10\n" +
+	"\x03ids\x18\x03 \x03(\tR\x03ids\"(\n" +
+	"\x14ChangeQueuedResponse\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\"0\n" +
 	"\x15AbortPublishesRequest\x12\x17\n" +
 	"\alast_id\x18\x01 \x01(\x04R\x06lastId\"\x18\n" +
 	"\x16AbortPublishesResponse\"$\n" +
@@ -6046,7 +6751,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\xa2\x02\n" +
+	"\x04part\"\xe5\x02\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
@@ -6055,7 +6760,10 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05stall\x18\x05 \x01(\tR\x05stall\x12)\n" +
 	"\x10backlog_indirect\x18\x06 \x01(\bR\x0fbacklogIndirect\x12'\n" +
 	"\x0fbacklog_unacked\x18\a \x01(\x04R\x0ebacklogUnacked\x12\x18\n" +
-	"\awarning\x18\b \x01(\tR\awarningB\n" +
+	"\awarning\x18\b \x01(\tR\awarning\x12'\n" +
+	"\x0fbacklog_retries\x18\t \x01(\x04R\x0ebacklogRetries\x12\x18\n" +
+	"\adelayed\x18\n" +
+	" \x01(\x04R\adelayedB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +
@@ -6146,7 +6854,18 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x1aRECEIPT_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18RECEIPT_STATUS_CONFIRMED\x10\x01\x12\x1a\n" +
 	"\x16RECEIPT_STATUS_REFUSED\x10\x02\x12\x1a\n" +
-	"\x16RECEIPT_STATUS_UNKNOWN\x10\x032\xb3\t\n" +
+	"\x16RECEIPT_STATUS_UNKNOWN\x10\x03*\xa8\x01\n" +
+	"\vQueuedState\x12\x1c\n" +
+	"\x18QUEUED_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12QUEUED_STATE_READY\x10\x01\x12\x18\n" +
+	"\x14QUEUED_STATE_DELAYED\x10\x02\x12\x19\n" +
+	"\x15QUEUED_STATE_RETRYING\x10\x03\x12\x15\n" +
+	"\x11QUEUED_STATE_HELD\x10\x04\x12\x17\n" +
+	"\x13QUEUED_STATE_LEASED\x10\x05*b\n" +
+	"\fQueuedAction\x12\x1d\n" +
+	"\x19QUEUED_ACTION_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14QUEUED_ACTION_DELETE\x10\x01\x12\x19\n" +
+	"\x15QUEUED_ACTION_RUN_NOW\x10\x022\xe8\v\n" +
 	"\x10TransportService\x12]\n" +
 	"\bDescribe\x12'.longshore.transport.v1.DescribeRequest\x1a(.longshore.transport.v1.DescribeResponse\x12`\n" +
 	"\tConfigure\x12(.longshore.transport.v1.ConfigureRequest\x1a).longshore.transport.v1.ConfigureResponse\x12Z\n" +
@@ -6157,7 +6876,12 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aRequest\x12&.longshore.transport.v1.RequestRequest\x1a'.longshore.transport.v1.RequestResponse\x12r\n" +
 	"\x0fFindDestination\x12..longshore.transport.v1.FindDestinationRequest\x1a/.longshore.transport.v1.FindDestinationResponse\x12c\n" +
 	"\n" +
-	"FindSchema\x12).longshore.transport.v1.FindSchemaRequest\x1a*.longshore.transport.v1.FindSchemaResponse\x12o\n" +
+	"FindSchema\x12).longshore.transport.v1.FindSchemaRequest\x1a*.longshore.transport.v1.FindSchemaResponse\x12c\n" +
+	"\n" +
+	"ListQueues\x12).longshore.transport.v1.ListQueuesRequest\x1a*.longshore.transport.v1.ListQueuesResponse\x12c\n" +
+	"\n" +
+	"ListQueued\x12).longshore.transport.v1.ListQueuedRequest\x1a*.longshore.transport.v1.ListQueuedResponse\x12i\n" +
+	"\fChangeQueued\x12+.longshore.transport.v1.ChangeQueuedRequest\x1a,.longshore.transport.v1.ChangeQueuedResponse\x12o\n" +
 	"\x0eAbortPublishes\x12-.longshore.transport.v1.AbortPublishesRequest\x1a..longshore.transport.v1.AbortPublishesResponse\x12T\n" +
 	"\x05Close\x12$.longshore.transport.v1.CloseRequest\x1a%.longshore.transport.v1.CloseResponse\x12d\n" +
 	"\tSupervise\x12(.longshore.transport.v1.SuperviseRequest\x1a).longshore.transport.v1.SuperviseResponse(\x010\x01BIZGgithub.com/longshore-go/longshore/internal/wire/transportpb;transportpbb\x06proto3"
@@ -6174,8 +6898,8 @@ func file_longshore_transport_v1_transport_proto_rawDescGZIP() []byte {
 	return file_longshore_transport_v1_transport_proto_rawDescData
 }
 
-var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 16)
-var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
+var file_longshore_transport_v1_transport_proto_enumTypes = make([]protoimpl.EnumInfo, 18)
+var file_longshore_transport_v1_transport_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(AckMode)(0),                    // 0: longshore.transport.v1.AckMode
 	(RequeueMode)(0),                // 1: longshore.transport.v1.RequeueMode
@@ -6193,175 +6917,199 @@ var file_longshore_transport_v1_transport_proto_goTypes = []any{
 	(PositionKind)(0),               // 13: longshore.transport.v1.PositionKind
 	(SettleStatus)(0),               // 14: longshore.transport.v1.SettleStatus
 	(ReceiptStatus)(0),              // 15: longshore.transport.v1.ReceiptStatus
-	(*Header)(nil),                  // 16: longshore.transport.v1.Header
-	(*Message)(nil),                 // 17: longshore.transport.v1.Message
-	(*Capabilities)(nil),            // 18: longshore.transport.v1.Capabilities
-	(*Publishing)(nil),              // 19: longshore.transport.v1.Publishing
-	(*Diagnostic)(nil),              // 20: longshore.transport.v1.Diagnostic
-	(*Fault)(nil),                   // 21: longshore.transport.v1.Fault
-	(*DescribeRequest)(nil),         // 22: longshore.transport.v1.DescribeRequest
-	(*DescribeResponse)(nil),        // 23: longshore.transport.v1.DescribeResponse
-	(*Tools)(nil),                   // 24: longshore.transport.v1.Tools
-	(*Watch)(nil),                   // 25: longshore.transport.v1.Watch
-	(*ConfigureRequest)(nil),        // 26: longshore.transport.v1.ConfigureRequest
-	(*ConfigureResponse)(nil),       // 27: longshore.transport.v1.ConfigureResponse
-	(*Finding)(nil),                 // 28: longshore.transport.v1.Finding
-	(*Registration)(nil),            // 29: longshore.transport.v1.Registration
-	(*Target)(nil),                  // 30: longshore.transport.v1.Target
-	(*InspectRequest)(nil),          // 31: longshore.transport.v1.InspectRequest
-	(*RegistrationReport)(nil),      // 32: longshore.transport.v1.RegistrationReport
-	(*TargetReport)(nil),            // 33: longshore.transport.v1.TargetReport
-	(*InspectResponse)(nil),         // 34: longshore.transport.v1.InspectResponse
-	(*ConnectRequest)(nil),          // 35: longshore.transport.v1.ConnectRequest
-	(*ConnectResponse)(nil),         // 36: longshore.transport.v1.ConnectResponse
-	(*SubscribeRequest)(nil),        // 37: longshore.transport.v1.SubscribeRequest
-	(*SubscribeStart)(nil),          // 38: longshore.transport.v1.SubscribeStart
-	(*Credit)(nil),                  // 39: longshore.transport.v1.Credit
-	(*VerdictRun)(nil),              // 40: longshore.transport.v1.VerdictRun
-	(*Settle)(nil),                  // 41: longshore.transport.v1.Settle
-	(*Seek)(nil),                    // 42: longshore.transport.v1.Seek
-	(*SubscribeStop)(nil),           // 43: longshore.transport.v1.SubscribeStop
-	(*ConfirmOwnership)(nil),        // 44: longshore.transport.v1.ConfirmOwnership
-	(*SubscribeResponse)(nil),       // 45: longshore.transport.v1.SubscribeResponse
-	(*Started)(nil),                 // 46: longshore.transport.v1.Started
-	(*Delivery)(nil),                // 47: longshore.transport.v1.Delivery
-	(*Deliveries)(nil),              // 48: longshore.transport.v1.Deliveries
-	(*SettleResult)(nil),            // 49: longshore.transport.v1.SettleResult
-	(*Settled)(nil),                 // 50: longshore.transport.v1.Settled
-	(*Void)(nil),                    // 51: longshore.transport.v1.Void
-	(*Handover)(nil),                // 52: longshore.transport.v1.Handover
-	(*Ownership)(nil),               // 53: longshore.transport.v1.Ownership
-	(*Sought)(nil),                  // 54: longshore.transport.v1.Sought
-	(*CaughtUp)(nil),                // 55: longshore.transport.v1.CaughtUp
-	(*Report)(nil),                  // 56: longshore.transport.v1.Report
-	(*Ended)(nil),                   // 57: longshore.transport.v1.Ended
-	(*Outgoing)(nil),                // 58: longshore.transport.v1.Outgoing
-	(*PublishRequest)(nil),          // 59: longshore.transport.v1.PublishRequest
-	(*Receipt)(nil),                 // 60: longshore.transport.v1.Receipt
-	(*PublishResponse)(nil),         // 61: longshore.transport.v1.PublishResponse
-	(*RequestRequest)(nil),          // 62: longshore.transport.v1.RequestRequest
-	(*RequestResponse)(nil),         // 63: longshore.transport.v1.RequestResponse
-	(*FindDestinationRequest)(nil),  // 64: longshore.transport.v1.FindDestinationRequest
-	(*FindDestinationResponse)(nil), // 65: longshore.transport.v1.FindDestinationResponse
-	(*FindSchemaRequest)(nil),       // 66: longshore.transport.v1.FindSchemaRequest
-	(*FindSchemaResponse)(nil),      // 67: longshore.transport.v1.FindSchemaResponse
-	(*AbortPublishesRequest)(nil),   // 68: longshore.transport.v1.AbortPublishesRequest
-	(*AbortPublishesResponse)(nil),  // 69: longshore.transport.v1.AbortPublishesResponse
-	(*CloseRequest)(nil),            // 70: longshore.transport.v1.CloseRequest
-	(*CloseResponse)(nil),           // 71: longshore.transport.v1.CloseResponse
-	(*SuperviseRequest)(nil),        // 72: longshore.transport.v1.SuperviseRequest
-	(*LinkState)(nil),               // 73: longshore.transport.v1.LinkState
-	(*SuperviseResponse)(nil),       // 74: longshore.transport.v1.SuperviseResponse
-	(*SubscriptionStats)(nil),       // 75: longshore.transport.v1.SubscriptionStats
+	(QueuedState)(0),                // 16: longshore.transport.v1.QueuedState
+	(QueuedAction)(0),               // 17: longshore.transport.v1.QueuedAction
+	(*Header)(nil),                  // 18: longshore.transport.v1.Header
+	(*Message)(nil),                 // 19: longshore.transport.v1.Message
+	(*Capabilities)(nil),            // 20: longshore.transport.v1.Capabilities
+	(*Publishing)(nil),              // 21: longshore.transport.v1.Publishing
+	(*Diagnostic)(nil),              // 22: longshore.transport.v1.Diagnostic
+	(*Fault)(nil),                   // 23: longshore.transport.v1.Fault
+	(*DescribeRequest)(nil),         // 24: longshore.transport.v1.DescribeRequest
+	(*DescribeResponse)(nil),        // 25: longshore.transport.v1.DescribeResponse
+	(*Tools)(nil),                   // 26: longshore.transport.v1.Tools
+	(*Watch)(nil),                   // 27: longshore.transport.v1.Watch
+	(*ConfigureRequest)(nil),        // 28: longshore.transport.v1.ConfigureRequest
+	(*ConfigureResponse)(nil),       // 29: longshore.transport.v1.ConfigureResponse
+	(*Finding)(nil),                 // 30: longshore.transport.v1.Finding
+	(*Registration)(nil),            // 31: longshore.transport.v1.Registration
+	(*Target)(nil),                  // 32: longshore.transport.v1.Target
+	(*InspectRequest)(nil),          // 33: longshore.transport.v1.InspectRequest
+	(*RegistrationReport)(nil),      // 34: longshore.transport.v1.RegistrationReport
+	(*TargetReport)(nil),            // 35: longshore.transport.v1.TargetReport
+	(*InspectResponse)(nil),         // 36: longshore.transport.v1.InspectResponse
+	(*ConnectRequest)(nil),          // 37: longshore.transport.v1.ConnectRequest
+	(*ConnectResponse)(nil),         // 38: longshore.transport.v1.ConnectResponse
+	(*SubscribeRequest)(nil),        // 39: longshore.transport.v1.SubscribeRequest
+	(*SubscribeStart)(nil),          // 40: longshore.transport.v1.SubscribeStart
+	(*Credit)(nil),                  // 41: longshore.transport.v1.Credit
+	(*VerdictRun)(nil),              // 42: longshore.transport.v1.VerdictRun
+	(*Settle)(nil),                  // 43: longshore.transport.v1.Settle
+	(*Seek)(nil),                    // 44: longshore.transport.v1.Seek
+	(*SubscribeStop)(nil),           // 45: longshore.transport.v1.SubscribeStop
+	(*ConfirmOwnership)(nil),        // 46: longshore.transport.v1.ConfirmOwnership
+	(*SubscribeResponse)(nil),       // 47: longshore.transport.v1.SubscribeResponse
+	(*Started)(nil),                 // 48: longshore.transport.v1.Started
+	(*Delivery)(nil),                // 49: longshore.transport.v1.Delivery
+	(*Deliveries)(nil),              // 50: longshore.transport.v1.Deliveries
+	(*SettleResult)(nil),            // 51: longshore.transport.v1.SettleResult
+	(*Settled)(nil),                 // 52: longshore.transport.v1.Settled
+	(*Void)(nil),                    // 53: longshore.transport.v1.Void
+	(*Handover)(nil),                // 54: longshore.transport.v1.Handover
+	(*Ownership)(nil),               // 55: longshore.transport.v1.Ownership
+	(*Sought)(nil),                  // 56: longshore.transport.v1.Sought
+	(*CaughtUp)(nil),                // 57: longshore.transport.v1.CaughtUp
+	(*Report)(nil),                  // 58: longshore.transport.v1.Report
+	(*Ended)(nil),                   // 59: longshore.transport.v1.Ended
+	(*Outgoing)(nil),                // 60: longshore.transport.v1.Outgoing
+	(*PublishRequest)(nil),          // 61: longshore.transport.v1.PublishRequest
+	(*Receipt)(nil),                 // 62: longshore.transport.v1.Receipt
+	(*PublishResponse)(nil),         // 63: longshore.transport.v1.PublishResponse
+	(*RequestRequest)(nil),          // 64: longshore.transport.v1.RequestRequest
+	(*RequestResponse)(nil),         // 65: longshore.transport.v1.RequestResponse
+	(*FindDestinationRequest)(nil),  // 66: longshore.transport.v1.FindDestinationRequest
+	(*FindDestinationResponse)(nil), // 67: longshore.transport.v1.FindDestinationResponse
+	(*FindSchemaRequest)(nil),       // 68: longshore.transport.v1.FindSchemaRequest
+	(*FindSchemaResponse)(nil),      // 69: longshore.transport.v1.FindSchemaResponse
+	(*Queue)(nil),                   // 70: longshore.transport.v1.Queue
+	(*QueuedMessage)(nil),           // 71: longshore.transport.v1.QueuedMessage
+	(*ListQueuesRequest)(nil),       // 72: longshore.transport.v1.ListQueuesRequest
+	(*ListQueuesResponse)(nil),      // 73: longshore.transport.v1.ListQueuesResponse
+	(*ListQueuedRequest)(nil),       // 74: longshore.transport.v1.ListQueuedRequest
+	(*ListQueuedResponse)(nil),      // 75: longshore.transport.v1.ListQueuedResponse
+	(*ChangeQueuedRequest)(nil),     // 76: longshore.transport.v1.ChangeQueuedRequest
+	(*ChangeQueuedResponse)(nil),    // 77: longshore.transport.v1.ChangeQueuedResponse
+	(*AbortPublishesRequest)(nil),   // 78: longshore.transport.v1.AbortPublishesRequest
+	(*AbortPublishesResponse)(nil),  // 79: longshore.transport.v1.AbortPublishesResponse
+	(*CloseRequest)(nil),            // 80: longshore.transport.v1.CloseRequest
+	(*CloseResponse)(nil),           // 81: longshore.transport.v1.CloseResponse
+	(*SuperviseRequest)(nil),        // 82: longshore.transport.v1.SuperviseRequest
+	(*LinkState)(nil),               // 83: longshore.transport.v1.LinkState
+	(*SuperviseResponse)(nil),       // 84: longshore.transport.v1.SuperviseResponse
+	(*SubscriptionStats)(nil),       // 85: longshore.transport.v1.SubscriptionStats
 }
 var file_longshore_transport_v1_transport_proto_depIdxs = []int32{
-	16, // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
-	0,  // 1: longshore.transport.v1.Capabilities.ack:type_name -> longshore.transport.v1.AckMode
-	1,  // 2: longshore.transport.v1.Capabilities.requeue:type_name -> longshore.transport.v1.RequeueMode
-	2,  // 3: longshore.transport.v1.Capabilities.reject:type_name -> longshore.transport.v1.RejectMode
-	3,  // 4: longshore.transport.v1.Capabilities.counts:type_name -> longshore.transport.v1.CountMode
-	4,  // 5: longshore.transport.v1.Capabilities.unsettled:type_name -> longshore.transport.v1.Unsettled
-	5,  // 6: longshore.transport.v1.Capabilities.order:type_name -> longshore.transport.v1.OrderMode
-	6,  // 7: longshore.transport.v1.Publishing.confirms:type_name -> longshore.transport.v1.Confirm
-	7,  // 8: longshore.transport.v1.Publishing.retains:type_name -> longshore.transport.v1.Retention
-	8,  // 9: longshore.transport.v1.Publishing.headers:type_name -> longshore.transport.v1.HeaderMode
-	9,  // 10: longshore.transport.v1.Fault.code:type_name -> longshore.transport.v1.FaultCode
-	20, // 11: longshore.transport.v1.Fault.diagnostics:type_name -> longshore.transport.v1.Diagnostic
-	10, // 12: longshore.transport.v1.DescribeResponse.restart:type_name -> longshore.transport.v1.RestartMode
-	18, // 13: longshore.transport.v1.DescribeResponse.ceilings:type_name -> longshore.transport.v1.Capabilities
-	19, // 14: longshore.transport.v1.DescribeResponse.publishing:type_name -> longshore.transport.v1.Publishing
-	24, // 15: longshore.transport.v1.DescribeResponse.tools:type_name -> longshore.transport.v1.Tools
-	25, // 16: longshore.transport.v1.Tools.watches:type_name -> longshore.transport.v1.Watch
-	21, // 17: longshore.transport.v1.ConfigureResponse.fault:type_name -> longshore.transport.v1.Fault
-	11, // 18: longshore.transport.v1.Target.purpose:type_name -> longshore.transport.v1.Purpose
-	29, // 19: longshore.transport.v1.InspectRequest.registrations:type_name -> longshore.transport.v1.Registration
-	30, // 20: longshore.transport.v1.InspectRequest.destinations:type_name -> longshore.transport.v1.Target
-	18, // 21: longshore.transport.v1.RegistrationReport.profiles:type_name -> longshore.transport.v1.Capabilities
-	28, // 22: longshore.transport.v1.RegistrationReport.findings:type_name -> longshore.transport.v1.Finding
-	28, // 23: longshore.transport.v1.RegistrationReport.risks:type_name -> longshore.transport.v1.Finding
-	19, // 24: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
-	28, // 25: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
-	28, // 26: longshore.transport.v1.TargetReport.risks:type_name -> longshore.transport.v1.Finding
-	32, // 27: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
-	33, // 28: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
-	28, // 29: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
-	28, // 30: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
-	38, // 31: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
-	39, // 32: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
-	41, // 33: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
-	42, // 34: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
-	43, // 35: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
-	44, // 36: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
-	29, // 37: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
-	12, // 38: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
-	40, // 39: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
-	13, // 40: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
-	46, // 41: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
-	48, // 42: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
-	50, // 43: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
-	51, // 44: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
-	54, // 45: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
-	55, // 46: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
-	56, // 47: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
-	57, // 48: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
-	52, // 49: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
-	53, // 50: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
-	18, // 51: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
-	16, // 52: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
-	21, // 53: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
-	47, // 54: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
-	14, // 55: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
-	21, // 56: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
-	49, // 57: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
-	21, // 58: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
-	21, // 59: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
-	21, // 60: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
-	21, // 61: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
-	16, // 62: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
-	11, // 63: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
-	58, // 64: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
-	15, // 65: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
-	21, // 66: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
-	60, // 67: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
-	58, // 68: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
-	17, // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
-	30, // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
-	29, // 71: longshore.transport.v1.FindDestinationRequest.source:type_name -> longshore.transport.v1.Registration
-	21, // 72: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
-	28, // 73: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
-	28, // 74: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
-	21, // 75: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
-	73, // 76: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
-	75, // 77: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
-	22, // 78: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
-	26, // 79: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
-	31, // 80: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
-	35, // 81: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
-	37, // 82: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
-	59, // 83: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
-	62, // 84: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
-	64, // 85: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
-	66, // 86: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
-	68, // 87: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
-	70, // 88: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
-	72, // 89: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
-	23, // 90: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
-	27, // 91: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
-	34, // 92: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
-	36, // 93: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
-	45, // 94: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
-	61, // 95: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
-	63, // 96: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
-	65, // 97: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
-	67, // 98: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
-	69, // 99: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
-	71, // 100: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
-	74, // 101: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
-	90, // [90:102] is the sub-list for method output_type
-	78, // [78:90] is the sub-list for method input_type
-	78, // [78:78] is the sub-list for extension type_name
-	78, // [78:78] is the sub-list for extension extendee
-	0,  // [0:78] is the sub-list for field type_name
+	18,  // 0: longshore.transport.v1.Message.headers:type_name -> longshore.transport.v1.Header
+	0,   // 1: longshore.transport.v1.Capabilities.ack:type_name -> longshore.transport.v1.AckMode
+	1,   // 2: longshore.transport.v1.Capabilities.requeue:type_name -> longshore.transport.v1.RequeueMode
+	2,   // 3: longshore.transport.v1.Capabilities.reject:type_name -> longshore.transport.v1.RejectMode
+	3,   // 4: longshore.transport.v1.Capabilities.counts:type_name -> longshore.transport.v1.CountMode
+	4,   // 5: longshore.transport.v1.Capabilities.unsettled:type_name -> longshore.transport.v1.Unsettled
+	5,   // 6: longshore.transport.v1.Capabilities.order:type_name -> longshore.transport.v1.OrderMode
+	6,   // 7: longshore.transport.v1.Publishing.confirms:type_name -> longshore.transport.v1.Confirm
+	7,   // 8: longshore.transport.v1.Publishing.retains:type_name -> longshore.transport.v1.Retention
+	8,   // 9: longshore.transport.v1.Publishing.headers:type_name -> longshore.transport.v1.HeaderMode
+	9,   // 10: longshore.transport.v1.Fault.code:type_name -> longshore.transport.v1.FaultCode
+	22,  // 11: longshore.transport.v1.Fault.diagnostics:type_name -> longshore.transport.v1.Diagnostic
+	10,  // 12: longshore.transport.v1.DescribeResponse.restart:type_name -> longshore.transport.v1.RestartMode
+	20,  // 13: longshore.transport.v1.DescribeResponse.ceilings:type_name -> longshore.transport.v1.Capabilities
+	21,  // 14: longshore.transport.v1.DescribeResponse.publishing:type_name -> longshore.transport.v1.Publishing
+	26,  // 15: longshore.transport.v1.DescribeResponse.tools:type_name -> longshore.transport.v1.Tools
+	27,  // 16: longshore.transport.v1.Tools.watches:type_name -> longshore.transport.v1.Watch
+	23,  // 17: longshore.transport.v1.ConfigureResponse.fault:type_name -> longshore.transport.v1.Fault
+	11,  // 18: longshore.transport.v1.Target.purpose:type_name -> longshore.transport.v1.Purpose
+	31,  // 19: longshore.transport.v1.InspectRequest.registrations:type_name -> longshore.transport.v1.Registration
+	32,  // 20: longshore.transport.v1.InspectRequest.destinations:type_name -> longshore.transport.v1.Target
+	20,  // 21: longshore.transport.v1.RegistrationReport.profiles:type_name -> longshore.transport.v1.Capabilities
+	30,  // 22: longshore.transport.v1.RegistrationReport.findings:type_name -> longshore.transport.v1.Finding
+	30,  // 23: longshore.transport.v1.RegistrationReport.risks:type_name -> longshore.transport.v1.Finding
+	21,  // 24: longshore.transport.v1.TargetReport.publishing:type_name -> longshore.transport.v1.Publishing
+	30,  // 25: longshore.transport.v1.TargetReport.findings:type_name -> longshore.transport.v1.Finding
+	30,  // 26: longshore.transport.v1.TargetReport.risks:type_name -> longshore.transport.v1.Finding
+	34,  // 27: longshore.transport.v1.InspectResponse.registrations:type_name -> longshore.transport.v1.RegistrationReport
+	35,  // 28: longshore.transport.v1.InspectResponse.destinations:type_name -> longshore.transport.v1.TargetReport
+	30,  // 29: longshore.transport.v1.InspectResponse.findings:type_name -> longshore.transport.v1.Finding
+	30,  // 30: longshore.transport.v1.InspectResponse.risks:type_name -> longshore.transport.v1.Finding
+	40,  // 31: longshore.transport.v1.SubscribeRequest.start:type_name -> longshore.transport.v1.SubscribeStart
+	41,  // 32: longshore.transport.v1.SubscribeRequest.credit:type_name -> longshore.transport.v1.Credit
+	43,  // 33: longshore.transport.v1.SubscribeRequest.settle:type_name -> longshore.transport.v1.Settle
+	44,  // 34: longshore.transport.v1.SubscribeRequest.seek:type_name -> longshore.transport.v1.Seek
+	45,  // 35: longshore.transport.v1.SubscribeRequest.stop:type_name -> longshore.transport.v1.SubscribeStop
+	46,  // 36: longshore.transport.v1.SubscribeRequest.confirm_ownership:type_name -> longshore.transport.v1.ConfirmOwnership
+	31,  // 37: longshore.transport.v1.SubscribeStart.registration:type_name -> longshore.transport.v1.Registration
+	12,  // 38: longshore.transport.v1.VerdictRun.kind:type_name -> longshore.transport.v1.VerdictKind
+	42,  // 39: longshore.transport.v1.Settle.runs:type_name -> longshore.transport.v1.VerdictRun
+	13,  // 40: longshore.transport.v1.Seek.kind:type_name -> longshore.transport.v1.PositionKind
+	48,  // 41: longshore.transport.v1.SubscribeResponse.started:type_name -> longshore.transport.v1.Started
+	50,  // 42: longshore.transport.v1.SubscribeResponse.deliveries:type_name -> longshore.transport.v1.Deliveries
+	52,  // 43: longshore.transport.v1.SubscribeResponse.settled:type_name -> longshore.transport.v1.Settled
+	53,  // 44: longshore.transport.v1.SubscribeResponse.void:type_name -> longshore.transport.v1.Void
+	56,  // 45: longshore.transport.v1.SubscribeResponse.sought:type_name -> longshore.transport.v1.Sought
+	57,  // 46: longshore.transport.v1.SubscribeResponse.caught_up:type_name -> longshore.transport.v1.CaughtUp
+	58,  // 47: longshore.transport.v1.SubscribeResponse.report:type_name -> longshore.transport.v1.Report
+	59,  // 48: longshore.transport.v1.SubscribeResponse.ended:type_name -> longshore.transport.v1.Ended
+	54,  // 49: longshore.transport.v1.SubscribeResponse.handover:type_name -> longshore.transport.v1.Handover
+	55,  // 50: longshore.transport.v1.SubscribeResponse.ownership:type_name -> longshore.transport.v1.Ownership
+	20,  // 51: longshore.transport.v1.Started.profiles:type_name -> longshore.transport.v1.Capabilities
+	18,  // 52: longshore.transport.v1.Delivery.headers:type_name -> longshore.transport.v1.Header
+	23,  // 53: longshore.transport.v1.Delivery.undecodable:type_name -> longshore.transport.v1.Fault
+	49,  // 54: longshore.transport.v1.Deliveries.items:type_name -> longshore.transport.v1.Delivery
+	14,  // 55: longshore.transport.v1.SettleResult.status:type_name -> longshore.transport.v1.SettleStatus
+	23,  // 56: longshore.transport.v1.SettleResult.fault:type_name -> longshore.transport.v1.Fault
+	51,  // 57: longshore.transport.v1.Settled.results:type_name -> longshore.transport.v1.SettleResult
+	23,  // 58: longshore.transport.v1.Ownership.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 59: longshore.transport.v1.Sought.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 60: longshore.transport.v1.Report.fault:type_name -> longshore.transport.v1.Fault
+	23,  // 61: longshore.transport.v1.Ended.fault:type_name -> longshore.transport.v1.Fault
+	18,  // 62: longshore.transport.v1.Outgoing.headers:type_name -> longshore.transport.v1.Header
+	11,  // 63: longshore.transport.v1.Outgoing.purpose:type_name -> longshore.transport.v1.Purpose
+	60,  // 64: longshore.transport.v1.PublishRequest.items:type_name -> longshore.transport.v1.Outgoing
+	15,  // 65: longshore.transport.v1.Receipt.status:type_name -> longshore.transport.v1.ReceiptStatus
+	23,  // 66: longshore.transport.v1.Receipt.fault:type_name -> longshore.transport.v1.Fault
+	62,  // 67: longshore.transport.v1.PublishResponse.receipts:type_name -> longshore.transport.v1.Receipt
+	60,  // 68: longshore.transport.v1.RequestRequest.outgoing:type_name -> longshore.transport.v1.Outgoing
+	19,  // 69: longshore.transport.v1.RequestResponse.reply:type_name -> longshore.transport.v1.Message
+	32,  // 70: longshore.transport.v1.FindDestinationRequest.destination:type_name -> longshore.transport.v1.Target
+	31,  // 71: longshore.transport.v1.FindDestinationRequest.source:type_name -> longshore.transport.v1.Registration
+	23,  // 72: longshore.transport.v1.FindDestinationResponse.fault:type_name -> longshore.transport.v1.Fault
+	30,  // 73: longshore.transport.v1.FindDestinationResponse.risk:type_name -> longshore.transport.v1.Finding
+	30,  // 74: longshore.transport.v1.FindDestinationResponse.warning:type_name -> longshore.transport.v1.Finding
+	23,  // 75: longshore.transport.v1.FindSchemaResponse.fault:type_name -> longshore.transport.v1.Fault
+	19,  // 76: longshore.transport.v1.QueuedMessage.message:type_name -> longshore.transport.v1.Message
+	16,  // 77: longshore.transport.v1.QueuedMessage.state:type_name -> longshore.transport.v1.QueuedState
+	70,  // 78: longshore.transport.v1.ListQueuesResponse.queues:type_name -> longshore.transport.v1.Queue
+	70,  // 79: longshore.transport.v1.ListQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
+	16,  // 80: longshore.transport.v1.ListQueuedRequest.state:type_name -> longshore.transport.v1.QueuedState
+	71,  // 81: longshore.transport.v1.ListQueuedResponse.messages:type_name -> longshore.transport.v1.QueuedMessage
+	70,  // 82: longshore.transport.v1.ChangeQueuedRequest.queue:type_name -> longshore.transport.v1.Queue
+	17,  // 83: longshore.transport.v1.ChangeQueuedRequest.action:type_name -> longshore.transport.v1.QueuedAction
+	83,  // 84: longshore.transport.v1.SuperviseResponse.link:type_name -> longshore.transport.v1.LinkState
+	85,  // 85: longshore.transport.v1.SuperviseResponse.stats:type_name -> longshore.transport.v1.SubscriptionStats
+	24,  // 86: longshore.transport.v1.TransportService.Describe:input_type -> longshore.transport.v1.DescribeRequest
+	28,  // 87: longshore.transport.v1.TransportService.Configure:input_type -> longshore.transport.v1.ConfigureRequest
+	33,  // 88: longshore.transport.v1.TransportService.Inspect:input_type -> longshore.transport.v1.InspectRequest
+	37,  // 89: longshore.transport.v1.TransportService.Connect:input_type -> longshore.transport.v1.ConnectRequest
+	39,  // 90: longshore.transport.v1.TransportService.Subscribe:input_type -> longshore.transport.v1.SubscribeRequest
+	61,  // 91: longshore.transport.v1.TransportService.Publish:input_type -> longshore.transport.v1.PublishRequest
+	64,  // 92: longshore.transport.v1.TransportService.Request:input_type -> longshore.transport.v1.RequestRequest
+	66,  // 93: longshore.transport.v1.TransportService.FindDestination:input_type -> longshore.transport.v1.FindDestinationRequest
+	68,  // 94: longshore.transport.v1.TransportService.FindSchema:input_type -> longshore.transport.v1.FindSchemaRequest
+	72,  // 95: longshore.transport.v1.TransportService.ListQueues:input_type -> longshore.transport.v1.ListQueuesRequest
+	74,  // 96: longshore.transport.v1.TransportService.ListQueued:input_type -> longshore.transport.v1.ListQueuedRequest
+	76,  // 97: longshore.transport.v1.TransportService.ChangeQueued:input_type -> longshore.transport.v1.ChangeQueuedRequest
+	78,  // 98: longshore.transport.v1.TransportService.AbortPublishes:input_type -> longshore.transport.v1.AbortPublishesRequest
+	80,  // 99: longshore.transport.v1.TransportService.Close:input_type -> longshore.transport.v1.CloseRequest
+	82,  // 100: longshore.transport.v1.TransportService.Supervise:input_type -> longshore.transport.v1.SuperviseRequest
+	25,  // 101: longshore.transport.v1.TransportService.Describe:output_type -> longshore.transport.v1.DescribeResponse
+	29,  // 102: longshore.transport.v1.TransportService.Configure:output_type -> longshore.transport.v1.ConfigureResponse
+	36,  // 103: longshore.transport.v1.TransportService.Inspect:output_type -> longshore.transport.v1.InspectResponse
+	38,  // 104: longshore.transport.v1.TransportService.Connect:output_type -> longshore.transport.v1.ConnectResponse
+	47,  // 105: longshore.transport.v1.TransportService.Subscribe:output_type -> longshore.transport.v1.SubscribeResponse
+	63,  // 106: longshore.transport.v1.TransportService.Publish:output_type -> longshore.transport.v1.PublishResponse
+	65,  // 107: longshore.transport.v1.TransportService.Request:output_type -> longshore.transport.v1.RequestResponse
+	67,  // 108: longshore.transport.v1.TransportService.FindDestination:output_type -> longshore.transport.v1.FindDestinationResponse
+	69,  // 109: longshore.transport.v1.TransportService.FindSchema:output_type -> longshore.transport.v1.FindSchemaResponse
+	73,  // 110: longshore.transport.v1.TransportService.ListQueues:output_type -> longshore.transport.v1.ListQueuesResponse
+	75,  // 111: longshore.transport.v1.TransportService.ListQueued:output_type -> longshore.transport.v1.ListQueuedResponse
+	77,  // 112: longshore.transport.v1.TransportService.ChangeQueued:output_type -> longshore.transport.v1.ChangeQueuedResponse
+	79,  // 113: longshore.transport.v1.TransportService.AbortPublishes:output_type -> longshore.transport.v1.AbortPublishesResponse
+	81,  // 114: longshore.transport.v1.TransportService.Close:output_type -> longshore.transport.v1.CloseResponse
+	84,  // 115: longshore.transport.v1.TransportService.Supervise:output_type -> longshore.transport.v1.SuperviseResponse
+	101, // [101:116] is the sub-list for method output_type
+	86,  // [86:101] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_longshore_transport_v1_transport_proto_init() }
@@ -6390,25 +7138,25 @@ func file_longshore_transport_v1_transport_proto_init() {
 		(*SubscribeResponse_Handover)(nil),
 		(*SubscribeResponse_Ownership)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[56].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[64].OneofWrappers = []any{
 		(*SuperviseRequest_Beat)(nil),
 		(*SuperviseRequest_LogLevel)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[58].OneofWrappers = []any{
+	file_longshore_transport_v1_transport_proto_msgTypes[66].OneofWrappers = []any{
 		(*SuperviseResponse_Beat)(nil),
 		(*SuperviseResponse_Link)(nil),
 		(*SuperviseResponse_Resume)(nil),
 		(*SuperviseResponse_Lost)(nil),
 		(*SuperviseResponse_Stats)(nil),
 	}
-	file_longshore_transport_v1_transport_proto_msgTypes[59].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[67].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_longshore_transport_v1_transport_proto_rawDesc), len(file_longshore_transport_v1_transport_proto_rawDesc)),
-			NumEnums:      16,
-			NumMessages:   60,
+			NumEnums:      18,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

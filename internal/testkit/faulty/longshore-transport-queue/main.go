@@ -43,7 +43,8 @@ func main() {
 		Name: "queue", Version: "0.1.0",
 		Capabilities: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour, OrdersKeys: true},
 		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport},
-		Dial:         dial,
+		ListsQueues:  true, ChangesQueues: true,
+		Dial: dial,
 		CheckSource: func(s *settings, r pluginapi.Registration, source *driver.Source) error {
 			source.Capabilities.MaxHold = time.Duration(s.Lease)
 			source.Capabilities.OrdersKeys = r.KeepOrder && s.Defect == "claims-key-order"

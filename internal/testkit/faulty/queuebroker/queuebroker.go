@@ -5,7 +5,9 @@
 package queuebroker
 
 import (
+	"maps"
 	"net/rpc"
+	"slices"
 	"sync"
 	"time"
 )
@@ -28,6 +30,7 @@ type queue struct {
 type Message struct {
 	ID      int // its index in the queue
 	Payload []byte
+	Leased  bool // from List
 
 	leasedUntil time.Time
 	deleted     bool
@@ -43,8 +46,9 @@ type Request struct {
 
 // Reply is the result of every call.
 type Reply struct {
+	Queues   []string  // from Queues
 	Failed   []int     // from Send: the indexes of the payloads that were too large
-	Messages []Message // from Receive
+	Messages []Message // from Receive and List
 }
 
 // Create creates an empty queue. A maxSize of 0 allows any payload.
@@ -84,6 +88,26 @@ func (b *Broker) Receive(r Request, reply *Reply) error {
 			}
 		}
 	})
+}
+
+// List returns the unacked messages, newest first.
+func (b *Broker) List(r Request, reply *Reply) error {
+	return b.with(r.Queue, func(q *queue) {
+		for _, m := range slices.Backward(q.messages) {
+			if !m.deleted {
+				m.Leased = time.Now().Before(m.leasedUntil)
+				reply.Messages = append(reply.Messages, m)
+			}
+		}
+	})
+}
+
+// Queues returns the names of the queues.
+func (b *Broker) Queues(_ Request, reply *Reply) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	reply.Queues = slices.Collect(maps.Keys(b.queues))
+	return nil
 }
 
 // Delete acks messages.

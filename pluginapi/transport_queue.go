@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pluginapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// QueueLister is a [Conn] that can show the messages that wait at its broker. "longshore find",
+// "retries", "erase" and the console then reach them. Declare it with [Spec.ListsQueues].
+//
+// Its methods must not lease a message, use an attempt or create anything. They run beside the
+// service's traffic, so each call must be short. Calls may overlap, and must return when ctx is done.
+type QueueLister interface {
+	// QueueStore identifies the place that stores the queues, or returns "" if that is unknown. The
+	// journal records it, so it must hold no credentials. It must be the same under any address of
+	// the broker, and must not do I/O.
+	QueueStore() string
+	// Queues returns all queues, including those that the endpoint does not read.
+	Queues(ctx context.Context) ([]Queue, error)
+	// ListQueued returns a page of a queue, newest first. A queue that does not exist is empty.
+	ListQueued(ctx context.Context, q QueueQuery) (QueuePage, error)
+}
+
+// QueueChanger is a [QueueLister] that can also change queued messages. Declare it with
+// [Spec.ChangesQueues]. Both methods get up to 1,000 IDs, and return those that they have changed.
+// They skip leased messages and unknown IDs, and must not affect another queue. If the broker cannot
+// make the change, return a [*Fault] with [core.FaultUnsupported].
+type QueueChanger interface {
+	QueueLister
+	// DeleteQueued deletes messages, and releases their keys as an ack does.
+	DeleteQueued(ctx context.Context, q Queue, ids []string) ([]string, error)
+	// RunQueued makes delayed and retrying messages due. They must not overtake their key's first.
+	RunQueued(ctx context.Context, q Queue, ids []string) ([]string, error)
+}
+
+// Queue is the messages that one consumer group has not finished.
+type Queue struct {
+	Name string // as in [Registration]
+	// Group is as in [RegistrationReport]. If a broker has groups, an empty one stands for the
+	// messages that wait for a first group.
+	Group string
+}
+
+// QueueQuery selects a page of a queue.
+type QueueQuery struct {
+	Queue Queue
+	// Before, if set, selects the messages older than the one with this ID, which may have left.
+	Before string
+	// A page should end at Limit messages, or once it has reached MaxBytes. The SDK cuts a longer one.
+	Limit    int
+	MaxBytes int
+
+	// The other fields are filters. The SDK applies them to the page, so a transport uses them only
+	// to be faster. It may compare a hash of Key, for example.
+	IDs   []string
+	State QueuedState
+	Key   string // the value of the partition-key header
+}
+
+// QueuePage is a part of a queue.
+type QueuePage struct {
+	Messages []QueuedMessage // may be empty although more follow
+	Next     string          // the Before of the next page; empty at the end
+	Skipped  int             // the messages that the filters have left out, for progress reports
+}
+
+// QueuedMessage is a message in a [Queue].
+type QueuedMessage struct {
+	ID          string // UTF-8 text that is unique in the queue, and never changes
+	Message     core.Message
+	State       QueuedState
+	Attempts    uint32    // its deliveries so far
+	PublishedAt time.Time // zero if unknown
+	Due         time.Time // when its delay or lease ends; zero if it has none
+}
+
+// QueuedState says what a [QueuedMessage] waits for.
+type QueuedState int32
+
+// The states of a queued message.
+const (
+	QueuedReady    QueuedState = iota + 1 // a consumer with room
+	QueuedDelayed                         // the end of the delay with which it was published
+	QueuedRetrying                        // its redelivery
+	QueuedHeld                            // an earlier message of its key
+	QueuedLeased                          // the verdict of the consumer that has it
+)

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"encoding/hex"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// maxScanned is how many rows a page with a filter examines. It keeps the query to a few milliseconds.
+const maxScanned = 4000
+
+// inspector implements pluginapi.QueueChanger. Its SQL works with every version of the schema.
+type inspector struct {
+	db     *database
+	schema *schema
+	store  string
+}
+
+// storeIdentityQuery has the same result through any host name or pooler, and on a promoted standby.
+// The command line reads the schema's name from its start.
+const storeIdentityQuery = `SELECT format('longshore_queue@%s/%s', system_identifier, oid)
+FROM pg_control_system(), pg_database WHERE datname = current_database()`
+
+func newInspector(ctx context.Context, db *database, schema *schema) *inspector {
+	i := &inspector{db: db, schema: schema}
+	_ = db.call(ctx, storeIdentityQuery, nil, &i.store) // if the role may not read it, the identity is unknown
+	return i
+}
+
+func (i *inspector) QueueStore() string { return i.store }
+
+// transact runs statements, unless nobody has created the schema yet.
+func (i *inspector) transact(ctx context.Context, queue func(*pgx.Batch)) error {
+	if exists := i.schema.exists(); !exists {
+		err := i.db.call(ctx, "SELECT to_regclass('longshore_queue.messages') IS NOT NULL", nil, &exists)
+		if err != nil || !exists {
+			return err
+		}
+	}
+	return i.db.transactOnIndexes(ctx, queue)
+}
+
+func (i *inspector) Queues(ctx context.Context) (queues []pluginapi.Queue, err error) {
+	err = i.transact(ctx, func(b *pgx.Batch) {
+		b.Queue("SELECT topic, name FROM groups UNION ALL SELECT topic, '' FROM unread_slots WHERE slot = 0").Query(func(rows pgx.Rows) error {
+			queues, err = pgx.CollectRows(rows, pgx.RowToStructByPos[pluginapi.Queue])
+			return err
+		})
+	})
+	return queues, err
+}
+
+// withGroup defines g as the group $2 of the topic $1. An empty name stands for the messages that
+// wait for the topic's first group.
+const withGroup = `WITH g AS MATERIALIZED (
+	SELECT id, topic, slot FROM groups WHERE topic = $1 AND name = $2
+	UNION ALL
+	SELECT NULL, $1, 0 WHERE $2 = '' AND NOT EXISTS (SELECT FROM groups WHERE topic = $1 AND slot = 0)
+)`
+
+// withQueued also defines queued as the group's messages with the IDs $3, in that order. It is the one
+// place that decides their state. Each OFFSET keeps the planner to a lookup by ID.
+const withQueued = withGroup + `, queued AS (
+	SELECT m.*, u.position, coalesce(d.attempt, 0) AS attempt, d.message_id IS NOT NULL AS admitted, wait.due, CASE
+		WHEN wait.due > now() AND d.lease IS NOT NULL THEN 'leased'
+		WHEN wait.due > now() AND d.attempt > 0 THEN 'retrying'
+		WHEN wait.due > now() THEN 'delayed'
+		WHEN d.message_id IS NOT NULL AND d.due IS NULL THEN 'held'
+		WHEN d.attempt > 0 THEN 'retrying'
+		WHEN d.message_id IS NULL AND (SELECT message_id > 0 FROM deliveries WHERE group_id = g.id AND key = m.key ORDER BY place DESC LIMIT 1) THEN 'held'
+		ELSE 'ready'
+	END AS state
+	FROM g CROSS JOIN unnest($3::bigint[]) WITH ORDINALITY u (id, position)
+	CROSS JOIN LATERAL (SELECT ctid AS location, * FROM messages WHERE topic = g.topic AND slot = g.slot AND id = u.id OFFSET 0) m
+	LEFT JOIN LATERAL (SELECT * FROM deliveries WHERE message_id = m.id OFFSET 0) d ON true
+	CROSS JOIN LATERAL (SELECT CASE WHEN d.message_id IS NULL THEN m.not_before ELSE d.due END AS due) wait
+)`
+
+// stateNames has the names of withQueued, by pluginapi.QueuedState.
+var stateNames = []string{
+	pluginapi.QueuedReady: "ready", pluginapi.QueuedDelayed: "delayed", pluginapi.QueuedRetrying: "retrying",
+	pluginapi.QueuedHeld: "held", pluginapi.QueuedLeased: "leased",
+}
+
+// Both scans examine the $4 rows before the ID $3. They return the IDs that may match, the number of
+// rows, and the last row's ID. Scanning the deliveries passes over a backlog that no replica has reached.
+const (
+	scanMessages = withGroup + `
+	SELECT array_agg(m.id) FILTER (WHERE ($5 = '' OR key = hashtextextended($5, 0))
+		AND (NOT $6::bool OR not_before > now() OR (SELECT due > now() FROM deliveries WHERE message_id = m.id))), count(*), coalesce(min(m.id), 0)
+	FROM g, LATERAL (SELECT id, key, not_before FROM messages WHERE topic = g.topic AND slot = g.slot AND id < $3 ORDER BY id DESC LIMIT $4) m`
+
+	scanDeliveries = withGroup + `
+	SELECT array_agg(message_id) FILTER (WHERE group_id = g.id AND attempt > 0), count(*), coalesce(min(message_id), 0)
+	FROM g, (SELECT * FROM deliveries WHERE message_id > 0 AND message_id < $3 ORDER BY message_id DESC LIMIT $4) d`
+)
+
+// pageQuery returns the first $5 messages in the state $4, until their size has reached $6.
+const pageQuery = withQueued + `
+SELECT id, state, attempt, published_at, due, headers, payload, total >= $6 FROM (
+	SELECT *, sum(size) OVER (ORDER BY position) AS total
+	FROM queued, LATERAL (SELECT octet_length(payload) + pg_column_size(headers) AS size) sized
+	WHERE $4 IN ('', state) ORDER BY position LIMIT $5
+) page WHERE total - size < $6`
+
+// ListQueued finds the IDs of a page, and then reads their messages. It takes no lock.
+func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (pluginapi.QueuePage, error) {
+	if q.State < 0 || int(q.State) >= len(stateNames) {
+		return pluginapi.QueuePage{}, nil
+	}
+	ids, page, err := i.scan(ctx, q)
+	if err != nil || len(ids) == 0 {
+		return page, err
+	}
+	slices.Sort(ids)
+	slices.Reverse(ids)
+	var isFull bool
+	err = i.transact(ctx, func(b *pgx.Batch) {
+		b.Queue(pageQuery, q.Queue.Name, q.Queue.Group, slices.Compact(ids), stateNames[q.State], q.Limit, q.MaxBytes).Query(func(rows pgx.Rows) error {
+			page.Messages, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (pluginapi.QueuedMessage, error) {
+				return scanQueued(row, q.Queue.Name, &isFull)
+			})
+			return err
+		})
+	})
+	if n := len(page.Messages); n > 0 && n < len(ids) && (isFull || n == q.Limit) {
+		page.Next, page.Skipped = page.Messages[n-1].ID, 0
+	}
+	return page, err
+}
+
+// scan returns the IDs that may belong to a page, and the page without its messages.
+func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery) (ids []int64, page pluginapi.QueuePage, err error) {
+	before := int64(math.MaxInt64)
+	if q.Before != "" {
+		before, err = strconv.ParseInt(q.Before, 10, 64)
+		if err != nil {
+			return nil, page, invalid("before", "is not the ID of a message", "continue with the value from the previous page")
+		}
+	}
+	if len(q.IDs) > 0 {
+		return slices.DeleteFunc(parseIDs(q.IDs), func(id int64) bool { return id >= before }), page, nil
+	}
+	limit := q.Limit
+	if q.State != 0 || q.Key != "" {
+		limit = maxScanned
+	}
+	query, args := scanDeliveries, []any{q.Queue.Name, q.Queue.Group, before, limit}
+	if q.State != pluginapi.QueuedRetrying && q.State != pluginapi.QueuedLeased {
+		query, args = scanMessages, append(args, hex.EncodeToString([]byte(q.Key)), q.State == pluginapi.QueuedDelayed)
+	}
+	var scanned int
+	var last int64
+	err = i.transact(ctx, func(b *pgx.Batch) { queueRow(b, query, args, &ids, &scanned, &last) })
+	page.Skipped = scanned - len(ids)
+	if scanned == limit {
+		page.Next = strconv.FormatInt(last, 10)
+	}
+	return ids, page, err
+}
+
+// scanQueued reads a row of pageQuery.
+func scanQueued(row pgx.Row, topic string, isFull *bool) (pluginapi.QueuedMessage, error) {
+	var (
+		state   string
+		due     pgtype.Timestamptz
+		headers pgtype.FlatArray[[]byte]
+	)
+	m := pluginapi.QueuedMessage{Message: core.Message{Name: topic}}
+	err := row.Scan(&m.ID, &state, &m.Attempts, &m.PublishedAt, &due, &headers, &m.Message.Payload, isFull)
+	m.State = pluginapi.QueuedState(slices.Index(stateNames, state)) //nolint:gosec // one of five
+	m.Message.Headers, m.Due = pairHeaders(headers), due.Time
+	return m, err
+}
+
+// parseIDs leaves out the strings that are not IDs.
+func parseIDs(texts []string) (ids []int64) {
+	for _, text := range texts {
+		if id, err := strconv.ParseInt(text, 10, 64); err == nil && strconv.FormatInt(id, 10) == text {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
