@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
 	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 	"github.com/longshore-go/longshore/internal/base/guard"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 // Codec encodes and decodes payloads of certain content types. It must be safe for

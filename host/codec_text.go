@@ -9,7 +9,7 @@ import (
 	"reflect"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 // isText reports whether a value of type t is read and written as text/*. t may be nil.

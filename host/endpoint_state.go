@@ -60,6 +60,7 @@ type servedSubscription struct {
 	profiles        []core.Capabilities
 	profileNames    []string // the transport's labels for the profiles, if any
 	queues          []string // the transport's IDs of the queues that it reads
+	group           string   // its consumer group, if the transport reports one
 	policy          core.Policy
 	declared        core.Declared
 	retryRoute      core.Route

@@ -220,6 +220,10 @@ type SubscriptionHealth struct {
 	// BacklogUnacked is the part of Backlog that the broker has delivered, if the transport reports
 	// it. It includes retries that wait at the broker.
 	BacklogUnacked int `json:"backlog_unacked,omitempty"`
+	// QueuedRetries counts those retries, if the transport reports them. QueuedDelayed counts the
+	// messages that the broker holds until their time, which are not part of Backlog.
+	QueuedRetries int `json:"queued_retries,omitempty"`
+	QueuedDelayed int `json:"queued_delayed,omitempty"`
 	// RateLimited means that messages are waiting for the [RateLimit].
 	RateLimited bool `json:"rate_limited,omitempty"`
 	// OldestHandler is when the oldest running handler started, up to 5 s late. It is zero if

@@ -52,7 +52,7 @@ func (w *problemWatch) latest() (samples stall.History, causes []diagnosis.Findi
 	return w.memory.Samples, w.causes
 }
 
-// shareProblems passes this replica's problems to the journal after each sample, until the run ends.
+// shareProblems passes this replica's problems and sources to the journal after each sample, until the run ends.
 // It has its own goroutine, so that a disk that hangs cannot stop the sampling.
 func (r *run) shareProblems() {
 	for {
@@ -60,6 +60,7 @@ func (r *run) shareProblems() {
 		case <-r.problems.sampled:
 			_, causes := r.problems.latest()
 			r.durable.ShareProblems(diagnosis.Encode(causes))
+			r.recordSources(r.lifetime) // an endpoint may have connected since
 		case <-r.lifetime.Done():
 			return
 		}

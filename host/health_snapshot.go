@@ -172,6 +172,8 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date
 			out.Backlog = new(clampInt(stats.GetBacklog()))
 			out.BacklogUnacked = clampInt(min(stats.GetBacklogUnacked(), stats.GetBacklog()))
+			out.QueuedRetries = min(clampInt(stats.GetBacklogRetries()), out.BacklogUnacked)
+			out.QueuedDelayed = clampInt(stats.GetDelayed())
 		}
 	}
 	if s.hooks != nil {

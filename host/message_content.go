@@ -6,9 +6,9 @@ import (
 	"cmp"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
 	"github.com/longshore-go/longshore/host/internal/codec/cloudevent"
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
+	"github.com/longshore-go/longshore/internal/text/charset"
 	"github.com/longshore-go/longshore/internal/text/framed"
 )
 

@@ -306,7 +306,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 		fallback.CompleteReport(a.initialPlugin.Description(), s.options, r)
 		s.profiles = convert.ToProfiles(r.GetProfiles())
 		s.profileNames = r.GetProfileNames()
-		s.queues = r.GetQueues()
+		s.queues, s.group = r.GetQueues(), r.GetGroup()
 		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
 		}

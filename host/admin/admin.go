@@ -114,8 +114,10 @@ func register(api router, h *host.Host, o Options, hidden redaction) {
 		s.tick()
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
+	j := operator.Of(o.Inspector)
+	j.Connect, j.Confined = operator.Through(h), true // a token for this service must not open the others' topics
+	findAPI{j, hidden, audit}.register(api)
 	if o.Inspector != nil {
-		j := operator.Of(o.Inspector)
 		retryAPI{j, audit}.register(api)
 		scheduledAPI{j, audit}.register(api)
 		deadLetterAPI{j, h, audit}.register(api)

@@ -268,7 +268,7 @@ func TestReadTokenOnlyReads(t *testing.T) {
 	f.store(time.Now(), "x")
 	f.wait("y")
 	f.schedule("z")
-	hosttest.Start(t, f.host)
+	f.startWith(&fixedQueue{length: 1})
 	var routes patterns
 	register(&routes, f.host, f.options, 0)
 	as := func(token, line string) *http.Request {
@@ -281,8 +281,13 @@ func TestReadTokenOnlyReads(t *testing.T) {
 		if !ok {
 			path = route
 		}
-		if path == "/scheduled/show" {
+		switch path {
+		case "/scheduled/show":
 			path += "?id=name:z"
+		case "/find":
+			path += "?q=x"
+		case "/queued/1":
+			path = "/queued/" + queuedID
 		}
 		if method == http.MethodGet {
 			f.expect(as(readToken, "GET /api/v1"+path), 200, "")
@@ -335,7 +340,11 @@ func TestEachChangeIsLoggedOnce(t *testing.T) {
 	check("/retries/{id}/park", "", "park-outbox id=2 retry=3")
 	check("/scheduled/send-now", `{"id":"name:a\nb"}`, `send-now id="name:a\nb"`)
 	check("/scheduled/cancel", `{"id":"name:a\nb"}`, `cancel-scheduled id="name:a\nb"`)
-	hosttest.Start(t, f.host)
+	f.startWith(&fixedQueue{length: 1})
+	id = queuedID
+	check("/queued/{id}/run-now", "", "run-now id="+id)
+	check("/queued/{id}/cancel", "", "cancel-queued id="+id)
+	check("/queued/purge", `{"endpoint":"db","topic":"a/b ~","confirm":true}`, `purge endpoint=db topic="a/b ~" group="" count=1`)
 	const orders = `{"endpoint":"broker","subscription":"orders"}`
 	check("/subscriptions/pause", orders, "pause endpoint=broker subscription=orders")
 	check("/subscriptions/resume", orders, "resume endpoint=broker subscription=orders")

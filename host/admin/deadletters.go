@@ -50,6 +50,8 @@ func summarize(l journal.DeadLetter) deadLetter {
 	d.History, d.Stack = nil, ""
 	if key, ok := l.Message.Headers.Get(letterfile.KeyHeader); ok {
 		d.Key = newExcerpt(key, headerBytes)
+	} else if len(l.OrderKey) > 0 {
+		d.Key = newExcerpt(l.OrderKey, headerBytes)
 	}
 	if l.HeldKey != "" {
 		d.HeldKey, d.Held = newExcerpt([]byte(l.HeldKey), headerBytes), l.Held

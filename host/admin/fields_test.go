@@ -37,7 +37,7 @@ var storedFields = map[string]string{
 	"Message.Payload": private, "Header.Value": private, "Copy.Carry": private, "Copy.DedupID": private, "Copy.Options": private,
 	"JournalEntry.Key": private, "JournalEntry.Reason": private, "Entry.OrderKey": private, "Entry.HostData": private,
 	"Attempt.Error": private, "Letter.Error": private, "Letter.Key": private, "Letter.Carry": private, "DeadLetter.HeldKey": private,
-	"Details.Stack": private, "Details.Identity": private, "Details.Type": private,
+	"Details.Stack": private, "Details.Identity": private, "Details.Type": private, "Details.OrderKey": private,
 	"HostData.Identity": private, "HostData.Position": private, "HostData.Carry": private, "HostData.Scope": private,
 	"HostData.Span": private, "Fault.Message": private,
 }

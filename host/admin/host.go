@@ -45,19 +45,21 @@ func (a hostAPI) status(r *http.Request) (any, error) {
 
 func (a hostAPI) endpoints(*http.Request) (any, error) {
 	all := []endpoint{}
-	for _, d := range a.host.Describe() {
+	described := a.host.Describe()
+	brokers := a.host.Brokers() // in the same order
+	for i, d := range described {
 		if a.reword != nil {
 			d.Tables = a.reword(d.Tables)
 		}
 		all = append(all, endpoint{
-			Name: d.Name, Version: d.Version, Capabilities: capabilities(d), Tables: append([]core.Table{}, d.Tables...),
+			Name: d.Name, Version: d.Version, Capabilities: capabilities(d, brokers[i].Searchable), Tables: append([]core.Table{}, d.Tables...),
 		})
 	}
 	return all, nil
 }
 
 // capabilities reports what a plugin can do with suitable settings.
-func capabilities(d host.EndpointDescription) map[string]bool {
+func capabilities(d host.EndpointDescription, searchable bool) map[string]bool {
 	some := func(has func(core.Capabilities) bool) bool { return slices.ContainsFunc(d.Capabilities, has) }
 	return map[string]bool{
 		"acks":            some(func(c core.Capabilities) bool { return c.Ack != core.AckNone }),
@@ -69,6 +71,7 @@ func capabilities(d host.EndpointDescription) map[string]bool {
 		"delayed_publish": d.Publishing.MaxDelay > 0,
 		"deduplication":   d.Publishing.Dedups,
 		"requests":        d.Requests,
+		"queue_search":    searchable,
 		"seek":            d.Seeks,
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 )
 
 const (
@@ -87,6 +88,8 @@ func statusCode(err error) int {
 		return http.StatusNotFound
 	case errors.Is(err, operator.ErrInUse):
 		return http.StatusConflict
+	case errors.Is(err, queue.ErrUnreachable):
+		return http.StatusServiceUnavailable
 	default:
 		return http.StatusInternalServerError
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -18,8 +19,9 @@ const (
 )
 
 type page[T any] struct {
-	Items     []T    `json:"items"`
-	NextAfter string `json:"next_after,omitempty"` // set if there are more items
+	Items     []T           `json:"items"`
+	NextAfter string        `json:"next_after,omitempty"` // set if there are more items
+	LeftOut   []queue.Place `json:"left_out,omitempty"`   // where else such items can wait
 }
 
 // listQuery is the query string of a list request.
@@ -40,6 +42,18 @@ func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 
 // parseEntryQuery is like parseListQuery, but after may also be the ID of a named message.
 func parseEntryQuery(r *http.Request, filters ...string) (listQuery, error) {
+	q, err := parseCursorQuery(r, filters...)
+	if text := q.Get("after"); err == nil && text != "" && stored.TableOf(text) != stored.Named {
+		q.after, err = strconv.Atoi(text)
+		if err != nil || q.after < 1 || text != strconv.Itoa(q.after) {
+			return q, invalidAfter(text)
+		}
+	}
+	return q, err
+}
+
+// parseCursorQuery is like parseListQuery, but after may be any string.
+func parseCursorQuery(r *http.Request, filters ...string) (listQuery, error) {
 	values, err := url.ParseQuery(r.URL.RawQuery)
 	q := listQuery{Values: values, limit: defaultPageSize}
 	if err != nil {
@@ -54,11 +68,6 @@ func parseEntryQuery(r *http.Request, filters ...string) (listQuery, error) {
 	if text := q.Get("limit"); text != "" {
 		if q.limit, err = strconv.Atoi(text); err != nil || q.limit < 1 || q.limit > maxPageSize {
 			return q, errorf(http.StatusBadRequest, "limit cannot be %q: use 1 to %d", text, maxPageSize)
-		}
-	}
-	if text := q.Get("after"); text != "" && stored.TableOf(text) != stored.Named {
-		if q.after, err = strconv.Atoi(text); err != nil || q.after < 1 || text != strconv.Itoa(q.after) {
-			return q, invalidAfter(text)
 		}
 	}
 	return q, nil

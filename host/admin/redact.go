@@ -137,6 +137,10 @@ func (r redaction) redactField(object map[string]any, name string) {
 	switch name {
 	case "payload":
 		replace(hidePayloads, excerpt{Encoding: redactedEncoding})
+	case "preview":
+		if r.has(hidePayloads) {
+			object[name] = redactedText // even if it is empty
+		}
 	case "frame":
 		remove(hidePayloads)
 	case "value":
@@ -145,7 +149,7 @@ func (r redaction) redactField(object map[string]any, name string) {
 		replace(hideContent, excerpt{Encoding: redactedEncoding})
 	case "type":
 		replace(hideContent, redactedText)
-	case "identity":
+	case "identity", "order_key":
 		remove(hideContent)
 	case "error", "reason", "stack", "pattern", "example", "panic":
 		replace(hideErrors, redactedText)

@@ -51,6 +51,15 @@ func (o withOutbox) ListOutbox(context.Context, operator.OutboxFilter, int) ([]j
 	return []journal.Entry{o.entry}, nil
 }
 
+var _ operator.Replicated = withOutbox{}
+
+func (withOutbox) HasMark(context.Context, []byte) (bool, error)         { return false, nil }
+func (withOutbox) Forget(context.Context, core.Destination) (int, error) { return 0, nil }
+
+func (withOutbox) CountOutbox(context.Context, operator.OutboxFilter) (int, int64, error) {
+	return 0, 0, nil
+}
+
 func (withOutbox) MarkRate(context.Context, time.Duration) (float64, error) { return 0, nil }
 func (withOutbox) ParkOutbox(context.Context, string) (string, error)       { return "9", nil }
 
@@ -63,6 +72,7 @@ func newCanaryFixture(t *testing.T) *fixture {
 	to := core.Destination{Endpoint: "broker", Name: "orders"}
 	scheduletest.Add(t, f.journal, to, map[string]string{"z": payloadCanary})
 	m := core.Message{Payload: []byte("\x00\x00\x00\x00\x07" + payloadCanary), Headers: core.Headers{
+		{Name: core.IDHeader, Value: []byte("m-1")},
 		{Name: "note", Value: []byte(headerCanary)},
 		{Name: "partition-key", Value: []byte(headerCanary)},
 		{Name: strings.ToUpper(core.ReasonHeader), Value: []byte(errorCanary)},
@@ -70,7 +80,7 @@ func newCanaryFixture(t *testing.T) *fixture {
 	}}
 	later, history := time.Now().Add(time.Hour), []dlq.Attempt{{Number: 1, Error: errorCanary}}
 	letter := dlq.Letter{
-		Endpoint: "broker", Subscription: "orders", Message: m, Time: time.Now(), Error: errorCanary,
+		Endpoint: "broker", Subscription: "orders", MessageID: m.ID(), Message: m, Time: time.Now(), Error: errorCanary,
 		Details: dlq.Details{Stack: errorCanary, History: history, Type: keyCanary, Identity: []byte(keyCanary)},
 	}
 	must(t, f.journal.WriteLocal(ctx, localretry.Batch{
@@ -107,10 +117,13 @@ func (f *fixture) callEveryRoute() string {
 				continue
 			}
 			arguments := ` {"all":true}`
-			if pattern == "/scheduled/show" {
+			switch pattern {
+			case "/scheduled/show":
 				arguments = "?id=name:z"
+			case "/find":
+				arguments = "?q=m-1"
 			}
-			for _, id := range []string{"1", "2", "outbox-1"} {
+			for _, id := range []string{"1", "2", "outbox-1", queuedID} {
 				all.WriteString(f.serve(request(method + " /api/v1" + strings.ReplaceAll(pattern, "{id}", id) + arguments)).Body.String())
 			}
 		}
@@ -132,6 +145,7 @@ func TestNoRouteShowsARedactedPart(t *testing.T) {
 	} {
 		t.Run(part, func(t *testing.T) {
 			f := newCanaryFixture(t)
+			f.startWith(&fixedQueue{length: 1})
 			f.redact(part)
 			responses := f.callEveryRoute()
 			shown := slices.DeleteFunc([]string{payloadCanary, headerCanary, errorCanary, keyCanary}, func(c string) bool { return !shows(responses, c) })
@@ -177,7 +191,7 @@ func TestRedactedPartsAreMarked(t *testing.T) {
 	f.decode("GET /api/v1/dead-letters/1", &l)
 	hidden := excerpt{Encoding: "redacted"}
 	equal(t, []excerpt{l.Payload, l.Key, l.HeldKey}, []excerpt{hidden, hidden, hidden})
-	equal(t, l.Headers[0], header{Name: "note", Value: hidden})
+	equal(t, l.Headers[1], header{Name: "note", Value: hidden})
 	equal(t, []string{l.Error, l.Type, l.History[0].Error}, []string{"[redacted]", "[redacted]", "[redacted]"})
 	f.expect(request("GET /api/v1/dead-letters/9"), 404, "9")
 }
@@ -190,6 +204,9 @@ func TestSearchesOfARedactedPartAreRefusedWithoutReadingTheJournal(t *testing.T)
 		"dead-letters?text=&t%65xt=a": "payloads headers errors",
 		"dead-letters?error=a":        "errors",
 		"dead-letters?message_id=a":   "",
+		"find?text=a":                 "payloads headers errors",
+		"find?key=a":                  "payloads headers",
+		"queued?key=a":                "payloads headers",
 		"retries?key=a":               "payloads headers",
 		"retries?key=":                "",
 		"held-keys?key=a":             "payloads headers",
@@ -211,7 +228,7 @@ func TestRedactionRefusesTheActionsThatCouldRevealAMessage(t *testing.T) {
 	f.redact("headers")
 	var routes patterns
 	register(&routes, f.host, f.options, 0)
-	harmless := []string{"pause", "resume", "run-now", "send-now", "cancel", "park", "delete", "replays"}
+	harmless := []string{"pause", "resume", "run-now", "send-now", "cancel", "park", "delete", "purge", "replays"}
 	for _, route := range routes {
 		pattern, isAction := strings.CutPrefix(route, "POST ")
 		if isAction && !slices.Contains(harmless, path.Base(pattern)) {

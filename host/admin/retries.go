@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -20,7 +21,7 @@ type retryAPI struct {
 	audit   auditLog
 }
 
-// retry is a retry, an outbox message or a scheduled message.
+// retry is a retry, or a scheduled, queued or outbox message.
 type retry struct {
 	ID           string        `json:"id"`
 	State        journal.State `json:"state"`
@@ -121,11 +122,17 @@ func (a retryAPI) list(r *http.Request) (any, error) {
 	return listEntries(r.Context(), a.journal, q, filter)
 }
 
-func listEntries(ctx context.Context, j journal.Inspector, q listQuery, filter journal.Filter) (page[retry], error) {
-	return readPage(q, func(after string, limit int) ([]retry, error) {
+func listEntries(ctx context.Context, j *operator.Journal, q listQuery, filter journal.Filter) (page[retry], error) {
+	brokers, err := j.Brokers(ctx)
+	if err != nil {
+		return page[retry]{}, err
+	}
+	p, err := readPage(q, func(after string, limit int) ([]retry, error) {
 		entries, err := j.List(ctx, filter, after, limit)
 		return mapSlice(entries, newRetry), err
 	}, func(r retry) string { return r.ID })
+	p.LeftOut = mapSlice(brokers, func(b queue.Broker) queue.Place { return b.LeftOut("see /api/v1/queued") })
+	return p, err
 }
 
 // heldKeys serves only the keys with the most held messages, because there can be millions.
@@ -165,5 +172,5 @@ func changeRetry(r *http.Request, change func(context.Context, journal.Filter) (
 }
 
 func notStored(id string) error {
-	return errorf(http.StatusNotFound, "no retry or outbox message %q: it may have been retried, published, parked or cancelled", id)
+	return errorf(http.StatusNotFound, "no retry or other waiting message %q: it may have been retried, published, parked or cancelled", id)
 }

@@ -66,7 +66,7 @@ func changeScheduled(change func(context.Context, journal.Filter) (journal.Resul
 		case result.Changed == 0:
 			err = errorf(http.StatusNotFound, "no scheduled message %q: it may have been sent or cancelled", body.ID)
 		}
-		return map[string]int{"changed": result.Changed}, []any{"id", body.ID}, err
+		return map[string]int{"changed": result.Changed}, []any{"id", body.ID}, asBadRequest(err)
 	}
 }
 

@@ -50,6 +50,9 @@ type Details struct {
 	// Origin tells people where the broker had the message, such as "partition 3, offset 42".
 	// It is empty if that is unknown.
 	Origin string `json:"origin,omitempty"`
+	// OrderKey is the message's key from host.ByKeyFunc, by which the tools find the letter. A long
+	// one is shortened.
+	OrderKey []byte `json:"order_key,omitempty"`
 }
 
 // Attempt is one failed handler call.

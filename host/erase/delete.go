@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -32,7 +33,11 @@ func (j *job) deleteListed(ctx context.Context, r *Report) error {
 			if i > 0 && len(batch) < batchSize && size < stored.PageBytes {
 				continue
 			}
-			if err := j.deleteBatch(ctx, r, table, batch); err != nil {
+			switch err := j.deleteBatch(ctx, r, table, batch); {
+			case err == nil:
+			case table == stored.Queued && ctx.Err() == nil: // a broker must not keep the journal from being erased
+				r.addUnreachable("could not delete queued messages: " + err.Error())
+			default:
 				return err
 			}
 			batch, size = nil, 0
@@ -51,7 +56,7 @@ func (j *job) deleteBatch(ctx context.Context, r *Report, t stored.Table, ids []
 		}
 		present[m.ID] = true
 		switch {
-		case find(j.matcher, m).field == "":
+		case search.In(m, j.matcher).Field == "":
 		case m.InUse:
 			j.skip(r, inUse(m), m)
 		default:
@@ -113,14 +118,14 @@ func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (del
 // retry, or become copies if its own message matches.
 func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []journaltype.JournalEntry) {
 	own := &m.Contents[0]
-	ownMatches := j.matcher.match(own).field != ""
+	ownMatches := j.matcher.Match(own).Field != ""
 	for _, c := range m.Contents {
-		if c.Role != stored.Published || j.matcher.match(&c).field != "" {
+		if c.Role != stored.Published || j.matcher.Match(&c).Field != "" {
 			continue
 		}
 		if !ownMatches {
 			rest = append(rest, *c.Publish)
-		} else if key := stored.KeyOf(c.Message); key != "" && keyMatcher(key).match(own).field == "" {
+		} else if key := stored.KeyOf(c.Message); key != "" && search.ByKey(key).Match(own).Field == "" {
 			copies = append(copies, journaltype.JournalEntry{Copy: c.Publish.Copy, Due: cmp.Or(c.Publish.Due, time.Now())})
 		}
 	}
@@ -162,9 +167,9 @@ func (j *job) clean(ctx context.Context, r *Report) error {
 	if err := j.journal.Builtin.Erasure().ClearTraces(ctx, erasure.Traces{
 		Mark: func(key string) bool {
 			id, ok := crash.MessageID(key)
-			return ok && (j.erasedMessages[id] || j.matcher.mentions(id))
+			return ok && (j.erasedMessages[id] || j.matcher.Mentions(id))
 		},
-		Replay: func(id, text string) bool { return j.erasedReplays[id] || j.matcher.mentions(text) },
+		Replay: func(id, text string) bool { return j.erasedReplays[id] || j.matcher.Mentions(text) },
 	}); err != nil {
 		return err
 	}

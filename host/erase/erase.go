@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package erase deletes one person's messages from a journal: dead letters, retries, scheduled
-// messages and the outbox. The service may be running.
+// messages and the outbox. With [Queues], it also reaches the brokers that can be searched. The service
+// may be running.
 //
 // On SQLite it also removes all deleted data from the journal's files. PostgreSQL keeps deleted
 // rows until it reuses their space, and in its write-ahead log.
@@ -13,7 +14,7 @@
 //
 // # Caveats
 //
-// Brokers, logs, traces, exports and backups keep their own copies. A message that the service
+// Other brokers, logs, traces, exports and backups keep their own copies. A message that the service
 // receives later can be stored again. For some minutes, a running service keeps its latest handler
 // error in memory, and in SQLite's lock file or PostgreSQL's replicas table.
 //
@@ -29,12 +30,15 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -44,25 +48,29 @@ const maxListed = 100_000
 // ErrIncomplete means that [Run] has done what it could, and that its report has gaps.
 var ErrIncomplete = errors.New("the erasure is incomplete: see what it could not reach")
 
-// Query selects the messages of a person. Set exactly one field.
+// Query selects the messages of a person. Set either Key or Text. If it starts or ends with a space,
+// the messages that match only without that space are reported, but not deleted.
 type Query struct {
-	// Key is the exact value of the partition-key header, or the key of host.KeepOrder. A dead
-	// letter records a key from host.ByKeyFunc only under host.HoldOnDeadLetter.
+	// Key is the exact value of the partition-key header, or the key of host.KeepOrder. A queue
+	// does not store a key from host.ByKeyFunc.
 	Key string
 	// Text is a substring of a payload, header, key, topic, schedule name, error or stack trace,
-	// in any letter case. It also matches the original of an edited dead letter, and headers that
-	// hold credentials. It is found behind JSON escapes, percent-encoding and base64, and in
-	// payloads in UTF-16 or with a declared ISO-8859-1 or Windows-1252 charset. It is not found
-	// behind HTML entities, in another Unicode normal form, or in an encrypted field.
+	// in any letter case and Unicode spelling. It also matches the original of an edited dead letter,
+	// and headers that hold credentials. It is found behind JSON escapes, URL and form encoding, HTML
+	// entities, quoted-printable and base64, and in payloads in UTF-16 or with a declared ISO-8859-1 or
+	// Windows-1252 charset. It is not found in an encrypted field.
 	Text string
+	// Queues reaches the messages that wait at the service's brokers. If it is nil although the journal
+	// has recorded a broker that can be searched, the erasure is incomplete.
+	Queues *Queues
 }
 
-// Validate returns an error that matches [fs.ErrInvalid] unless q has one field that is not blank.
+// Validate returns an error that matches [fs.ErrInvalid] unless q has either a key or a text.
 func (q Query) Validate() error {
 	switch {
 	case q.Key != "" && q.Text != "":
 		return stored.Invalid("both a key and a text are given: erase by one at a time")
-	case strings.TrimSpace(q.Key+q.Text) == "":
+	case search.Trim(q.Key+q.Text) == "":
 		return stored.Invalid("the key or text to erase is missing or blank: give one that identifies the person")
 	case strings.ContainsRune(q.Text, utf8.RuneError):
 		return stored.Invalid("the text to erase is not valid UTF-8: convert it")
@@ -92,11 +100,15 @@ func Run(ctx context.Context, j journal.Inspector, q Query, confirm func(Report)
 // job is one call of Run.
 type job struct {
 	journal *operator.Journal
-	matcher matcher
-	limit   int // of the list
+	query   Query
+	queues  Queues
+	matcher search.Matcher
+	trimmed search.Matcher // for the query without surrounding spaces; nil if it has none
+	limit   int            // of the list
 
-	listed map[ref]*listing
-	order  [stored.Letters + 1][]string // the listed IDs of each table, in the order of the list
+	scanned *queue.Set // the queues of the latest scan
+	listed  map[ref]*listing
+	order   [stored.Letters + 1][]string // the listed IDs of each table, the entries oldest first
 	// The message IDs of the deleted messages, and the IDs of the replays in which they failed.
 	erasedMessages, erasedReplays map[string]bool
 }
@@ -106,7 +118,8 @@ type listing struct {
 	kind        stored.Kind
 	fingerprint uint64
 	size        int
-	reported    bool // it is in a gap
+	reported    bool   // it is in a gap
+	kept        string // the reason why it must not be deleted, if there is one
 }
 
 // ref identifies a stored message. Each table has its own IDs.
@@ -133,17 +146,29 @@ func fingerprint(m *stored.Message) uint64 {
 	return maphash.Bytes(fingerprintSeed, b)
 }
 
-func newJob(j journal.Inspector, q Query, limit int) *job {
-	return &job{
-		journal: operator.Of(j), matcher: newMatcher(q), limit: limit,
+func newJob(i journal.Inspector, q Query, limit int) *job {
+	j := &job{
+		journal: operator.Of(i), query: q, queues: *cmp.Or(q.Queues, new(Queues)), limit: limit,
 		listed: make(map[ref]*listing), erasedMessages: make(map[string]bool), erasedReplays: make(map[string]bool),
 	}
+	if j.queues.Host != nil {
+		j.journal.Connect = operator.Through(j.queues.Host)
+	}
+	term, by := q.Text, search.ByText
+	if q.Key != "" {
+		term, by = q.Key, search.ByKey
+	}
+	j.matcher = by(term)
+	if trimmed := search.Trim(term); trimmed != term {
+		j.trimmed = by(trimmed)
+	}
+	return j
 }
 
 func (j *job) run(ctx context.Context, confirm func(Report) error) (Report, error) {
 	list, err := j.list(ctx)
 	if err != nil {
-		return j.newReport(), fmt.Errorf("search the journal: %w", err)
+		return j.newReport(), fmt.Errorf("search for messages: %w", err)
 	}
 	if err := confirm(list); err != nil {
 		return list, err
@@ -157,7 +182,7 @@ func (j *job) run(ctx context.Context, confirm func(Report) error) (Report, erro
 		return r, fmt.Errorf("remove the traces of deleted messages: %w", err)
 	}
 	if err := j.reportRest(ctx, &r); err != nil {
-		return r, fmt.Errorf("search the journal again: %w", err)
+		return r, fmt.Errorf("search again: %w", err)
 	}
 	if len(r.Gaps) > 0 {
 		return r, ErrIncomplete
@@ -166,7 +191,7 @@ func (j *job) run(ctx context.Context, confirm func(Report) error) (Report, erro
 }
 
 func (j *job) newReport() Report {
-	r := Report{Listed: []Message{}, Gaps: []Gap{}}
+	r := Report{Listed: []Message{}, Gaps: []Gap{}, Searched: []string{}}
 	if j.journal.Builtin == nil {
 		r.Gaps = append(r.Gaps, Gap{Reason: unsupported, Advice: advice[unsupported]})
 	}
@@ -175,44 +200,77 @@ func (j *job) newReport() Report {
 
 // list finds the messages to delete, and predicts the gaps.
 func (j *job) list(ctx context.Context) (Report, error) {
-	r := j.newReport()
-	err := j.search(ctx, &r, func(m *stored.Message, found match) {
+	r, kept := j.newReport(), 0
+	err := j.scan(ctx, &r, func(m *stored.Message, found search.Hit) {
 		switch {
 		case j.listed[refOf(m)] != nil: // a scheduled message was parked during the search
+		case kept == j.limit/2 && j.whyKept(m) != "": // leave room for those that can be deleted
+			r.addGap(j.whyKept(m), m.Kind, m.ID)
 		case len(r.Listed) == j.limit:
 			r.addGap(unlisted, m.Kind, m.ID)
 		default:
-			j.listed[refOf(m)] = &listing{kind: m.Kind, fingerprint: fingerprint(m), size: m.Size()}
+			l := &listing{kind: m.Kind, fingerprint: fingerprint(m), size: m.Size(), kept: j.whyKept(m)}
+			j.listed[refOf(m)] = l
+			r.Listed = append(r.Listed, Message{
+				Kind: string(m.Kind), ID: m.ID, Endpoint: m.At.Endpoint, Name: m.At.Name, Field: found.Field, Excerpt: found.Excerpt, Kept: l.kept != "",
+			})
+			if l.kept != "" {
+				r.addGap(l.kept, m.Kind, m.ID)
+				kept++
+				return
+			}
 			j.order[m.Table] = append(j.order[m.Table], m.ID)
-			r.Listed = append(r.Listed, Message{Kind: string(m.Kind), ID: m.ID, Endpoint: m.At.Endpoint, Name: m.At.Name, Field: found.field, Excerpt: found.excerpt})
 			if m.InUse {
 				r.addGap(inUse(m), m.Kind, m.ID)
 			}
 		}
 	})
+	slices.Reverse(j.order[stored.Queued]) // a queue lists its newest first
 	return r, err
 }
 
-// reportRest adds the matches that remain to the gaps of r.
+// reportRest adds the matches that remain to the gaps of r, and the kept ones that have been handled.
 func (j *job) reportRest(ctx context.Context, r *Report) error {
-	return j.search(ctx, r, func(m *stored.Message, _ match) {
-		if l := j.listed[refOf(m)]; l == nil || !l.reported {
-			r.addGap(unlisted, m.Kind, m.ID)
+	if err := j.scan(ctx, r, func(m *stored.Message, _ search.Hit) {
+		l := cmp.Or(j.listed[refOf(m)], new(listing))
+		if !l.reported {
+			l.reported = true
+			r.addGap(cmp.Or(j.whyKept(m), unlisted), m.Kind, m.ID)
 		}
-	})
+	}); err != nil {
+		return err
+	}
+	for at, l := range j.listed {
+		if l.kept != "" && !l.reported {
+			r.addGap(gone, l.kind, at.id)
+		}
+	}
+	return nil
 }
 
-// search calls visit for each match. It adds the messages that it cannot read to the gaps of r.
-func (j *job) search(ctx context.Context, r *Report, visit func(*stored.Message, match)) error {
-	return j.journal.Scan(ctx, func(m *stored.Message) {
-		found := find(j.matcher, m)
-		switch {
-		case found.field != "":
+// scan calls visit for each match. It adds the messages that it cannot judge, and the places, to r.
+func (j *job) scan(ctx context.Context, r *Report, visit func(*stored.Message, search.Hit)) error {
+	scanner, err := j.journal.Scan(ctx, operator.Scope{}, "")
+	if err != nil {
+		return err
+	}
+	j.scanned = scanner.Queues
+	if err := scanner.All(ctx, func(m *stored.Message) {
+		switch found := search.In(m, j.matcher); {
+		case found.Field != "":
 			visit(m, found)
+		case j.trimmed != nil && search.In(m, j.trimmed).Field != "":
+			r.addGap(untrimmed, m.Kind, m.ID)
 		case m.Damaged:
 			r.addGap(damaged, m.Kind, m.ID)
-		case found.binary:
+		case found.Binary:
 			r.addGap(unsearchable, m.Kind, m.ID)
+		case j.query.Key != "" && j.hasUnknownKey(m):
+			r.addGap(unkeyed, m.Kind, m.ID)
 		}
-	})
+	}); err != nil {
+		return err
+	}
+	r.addPlaces(scanner.Places())
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const person = "alice@example.com"
@@ -90,7 +92,7 @@ func TestInvalidInputIsRefused(t *testing.T) {
 	f := newFixture(t)
 	for _, q := range []Query{{}, {Key: " "}, {Text: "\t\u00a0\n"}, {Key: "a", Text: "b"}, {Text: "\xff"}} {
 		if _, err := Run(t.Context(), f.admin, q, agree); !errors.Is(err, fs.ErrInvalid) {
-			t.Errorf("%q: got %v, want fs.ErrInvalid", q, err)
+			t.Errorf("%+v: got %v, want fs.ErrInvalid", q, err)
 		}
 	}
 	if _, err := Run(t.Context(), f.admin, byPerson, nil); !errors.Is(err, fs.ErrInvalid) {
@@ -106,6 +108,27 @@ func TestNothingIsDeletedUnlessConfirmed(t *testing.T) {
 	}
 	r, err := Run(t.Context(), f.admin, byPerson, agree)
 	expect(t, r, err, "1 deleted")
+}
+
+func TestAMatchThatOnlyTrimmingFindsIsReportedButNotDeleted(t *testing.T) {
+	f := newFixture(t)
+	f.addLetters(1, `"c-17"`)
+	f.addLetters(1, "c-1 has moved")
+	r, err := Run(t.Context(), f.admin, Query{Text: "c-1 "}, agree)
+	expect(t, r, err, "1 deleted, untrimmed: 1 with 1 IDs")
+}
+
+func TestOnlyABrokerThatCanBeSearchedMakesAnErasureIncomplete(t *testing.T) {
+	f := newFixture(t)
+	check(t, f.Sources().Record(t.Context(), []stored.Source{{Endpoint: "a", Transport: "redis", Searchable: true}}))
+	r, err := Run(t.Context(), f.admin, byPerson, agree)
+	expect(t, r, err, "0 deleted, unreachable: 0 with 0 IDs")
+	check(t, f.Sources().Record(t.Context(), []stored.Source{{Endpoint: "b", Transport: "kafka"}}))
+	r, err = Run(t.Context(), f.admin, byPerson, agree)
+	expect(t, r, err, "0 deleted")
+	if len(r.Elsewhere) != 1 || !strings.HasPrefix(r.Elsewhere[0], "endpoint b (kafka)") {
+		t.Errorf("got the other places %q, want Kafka", r.Elsewhere)
+	}
 }
 
 func TestListAndGapsAreBounded(t *testing.T) {

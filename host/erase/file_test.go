@@ -22,6 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -86,8 +87,10 @@ func (f fixture) live() {
 // others returns a hash of the messages that are not the person's.
 func (f fixture) others() string {
 	sum := sha256.New()
-	check(f.t, operator.Of(f.admin).Scan(f.t.Context(), func(m *stored.Message) {
-		if m.At.Endpoint == "a" && find(newMatcher(byPerson), m).field == "" {
+	scanner, err := operator.Of(f.admin).Scan(f.t.Context(), operator.Scope{}, "")
+	check(f.t, err)
+	check(f.t, scanner.All(f.t.Context(), func(m *stored.Message) {
+		if m.At.Endpoint == "a" && search.In(m, search.ByText(person)).Field == "" {
 			fmt.Fprintln(sum, m.ID, m.Damaged, fingerprint(m))
 		}
 	}))

@@ -5,6 +5,7 @@ package erase
 import (
 	"slices"
 
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -13,11 +14,15 @@ type Report struct {
 	Listed  []Message `json:"listed"`
 	Deleted int       `json:"deleted"`
 	Gaps    []Gap     `json:"gaps"`
+	// Searched names the places where Run has looked. Elsewhere names those that no tool can search, such
+	// as a Kafka topic, and says what may remain there. They do not make an erasure incomplete.
+	Searched  []string `json:"searched"`
+	Elsewhere []string `json:"elsewhere,omitempty"`
 }
 
 // Message is a stored message that matches a [Query].
 type Message struct {
-	Kind     string `json:"kind"` // "outbox", "scheduled", "retry" or "dead_letter"
+	Kind     string `json:"kind"` // "outbox", "scheduled", "queued", "retry" or "dead_letter"
 	ID       string `json:"id"`   // as the journal lists it
 	Endpoint string `json:"endpoint"`
 	Name     string `json:"name"`  // of the subscription, or else of the destination
@@ -25,6 +30,8 @@ type Message struct {
 	// Excerpt is the text with a little of what surrounds it, in lower case. It is empty for a key,
 	// and for a part that may hold credentials.
 	Excerpt string `json:"excerpt,omitempty"`
+	// Kept means that the message is queued, and [Queues] does not allow deleting it.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // Gap is something that [Run] could not reach.
@@ -37,6 +44,11 @@ type Gap struct {
 	//   - "relayed": the outbox messages were deleted, but the service may have read them before.
 	//   - "unlisted": the messages arrived, moved or changed after the list was made, or did not fit in it.
 	//   - "unsearchable": the payloads are binary, and the text is not in their bytes.
+	//   - "untrimmed": the messages match only without the spaces around the key or text.
+	//   - "queued": the messages wait at a broker, and Queues.Delete is not set.
+	//   - "foreign": the messages wait in another group, which Queues.Groups does not name.
+	//   - "unkeyed": the queued messages get their key from host.ByKeyFunc, so it is unknown.
+	//   - "unreachable": a queue that can be searched was not, or could not be changed.
 	//   - "damaged": the messages cannot be read.
 	//   - "files": deleted data may remain in the SQLite files.
 	//   - "unsupported": the journal is not a built-in one.
@@ -56,6 +68,11 @@ const (
 	relayed      = "relayed"
 	unlisted     = "unlisted"
 	unsearchable = "unsearchable"
+	untrimmed    = "untrimmed"
+	queued       = "queued"
+	foreign      = "foreign"
+	unkeyed      = "unkeyed"
+	unreachable  = "unreachable"
 	damaged      = "damaged"
 	files        = "files"
 	unsupported  = "unsupported"
@@ -69,6 +86,10 @@ var advice = map[string]string{
 	relayed:      "deleted, but the running service may have read and published the message: check the destination, and erase again",
 	unlisted:     "arrived, moved or changed after the list was made, or did not fit in it: erase again",
 	unsearchable: "the payload is compressed, encrypted or otherwise binary, so it may hide the text: erase by key, or inspect it",
+	untrimmed:    "found only without the spaces around the key or text: remove them if they are a mistake, and check the list",
+	queued:       "waiting in a queue, and will be handled: to delete such unhandled work, add --queued or set Queues.Delete",
+	foreign:      "waiting in a group that this service does not read: erase in its service, or add --queued and name it in --group or Queues.Groups",
+	unkeyed:      "the queue does not store a key from ByKeyFunc: erase by text too",
 	damaged:      "damaged, and cannot be searched: delete it by its ID",
 	unsupported:  "this kind of journal offers only its retries and dead letters: check its database for other tables and deleted data",
 }
@@ -95,5 +116,25 @@ func (r *Report) addGap(reason string, kind stored.Kind, id string) {
 	g.Count++
 	if len(g.IDs) < maxGapIDs {
 		g.IDs = append(g.IDs, id)
+	}
+}
+
+// addPlaces reports where a search has looked, and where it could not.
+func (r *Report) addPlaces(places []queue.Place) {
+	for _, p := range places {
+		switch p.Status {
+		case queue.Searched:
+			r.Searched = append(r.Searched, p.Name)
+		case queue.Unsupported:
+			r.Elsewhere = append(r.Elsewhere, p.String())
+		default:
+			r.addUnreachable("could not search the " + p.String())
+		}
+	}
+}
+
+func (r *Report) addUnreachable(advice string) {
+	if !slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Advice == advice }) {
+		r.Gaps = append(r.Gaps, Gap{Reason: unreachable, Advice: advice})
 	}
 }

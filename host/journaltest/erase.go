@@ -12,7 +12,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/erase"
-	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
@@ -113,8 +112,8 @@ func checkEraseByKey(s *suite) {
 	for _, k := range []string{key, key + "2", strings.ToUpper(key)} {
 		s.changeNamed(scheduleCopy(fmt.Sprint(len(k), k[:1]), copyWith(keyed(k)), 0))
 		s.addLetters(letterWith(keyed(k)))
-		s.addHoldingLetter(core.Destination{Endpoint: "a", Name: "s"}, local.StoredKey(k))
-		s.addLocal(localWith(messageWith(key), local.StoredKey(k)))
+		s.addHoldingLetter(core.Destination{Endpoint: "a", Name: "s"}, stored.OrderKey(k))
+		s.addLocal(localWith(messageWith(key), stored.OrderKey(k)))
 	}
 	s.expectErasure(erase.Query{Key: key}, nil, "scheduled key, retry key, dead_letter key, dead_letter key", "4 deleted")
 	equal(s, "other people's messages", s.countStored(), 8)

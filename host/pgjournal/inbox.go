@@ -161,6 +161,14 @@ const firstTxSetting = "longshore.inbox"
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"
 
+// HasMark implements operator.Replicated.
+func (a admin) HasMark(ctx context.Context, mark []byte) (found bool, err error) {
+	err = a.read(ctx, func() error {
+		return a.d.eachRow(ctx, selectMark, []any{a.d.inboxMark(mark)}, []any{new([]byte)}, func() { found = true })
+	})
+	return found, err
+}
+
 // markBytes is the length of the hash that is stored as an inbox mark. It makes
 // collisions impossible in practice, and keeps the index small.
 const markBytes = 20

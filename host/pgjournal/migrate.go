@@ -37,6 +37,8 @@ var (
 	outboxPositionSchema string
 	//go:embed schema/4_scheduled.sql
 	scheduledSchema string
+	//go:embed schema/5_sources.sql
+	sourcesSchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -51,7 +53,7 @@ type migration struct {
 // migrations[n] upgrades version n to n+1.
 var migrations = []migration{
 	{replicasSchema + messagesSchema, 1}, {editsSchema, 1}, {primaryKeySchema, 1},
-	{locksSchema + outboxPositionSchema + scheduledSchema, 1},
+	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1},
 }
 
 // minSchema is the oldest schema that this program works with. It can do without the later steps,

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 // maxJSONSchemaDepth limits the schemas that are compiled, which takes seconds at 1,000 levels.

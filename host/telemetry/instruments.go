@@ -51,6 +51,8 @@ var (
 	uncommitted       = instrument{"longshore.uncommitted.messages", unitMessage, "Messages read beyond the last cumulative commit, which a crash would repeat."}
 	backlog           = instrument{"longshore.backlog.messages", unitMessage, "Messages that the consumer group has not finished, as the broker reports it."}
 	backlogUnacked    = instrument{"longshore.backlog.unacked.messages", unitMessage, "The delivered part of the backlog, including retries that wait at the broker."}
+	queuedRetries     = instrument{"longshore.queued.retries", unitMessage, "Retries that wait at the broker, if the transport counts them."}
+	queuedDelayed     = instrument{"longshore.queued.delayed.messages", unitMessage, "Messages that the broker holds until their time, if the transport counts them."}
 	rateLimited       = instrument{"longshore.rate_limited", "", "1 if messages wait for the rate limit, else 0."}
 	handlerAge        = instrument{"longshore.handler.oldest_age", unitSecond, "How long the oldest running handler has run, or 0."}
 	queueTime         = instrument{"longshore.message.queue_time", unitSecond, "Time from a message's publish to the start of its handler."}
@@ -154,6 +156,8 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	if s.Backlog != nil {
 		c.gauge(backlog, *s.Backlog, endpoint, subscription)
 		c.gauge(backlogUnacked, s.BacklogUnacked, endpoint, subscription)
+		c.gauge(queuedRetries, s.QueuedRetries, endpoint, subscription)
+		c.gauge(queuedDelayed, s.QueuedDelayed, endpoint, subscription)
 	}
 	c.maxGauge(rateLimited, oneIf(s.RateLimited), endpoint, subscription)
 	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)

@@ -45,13 +45,14 @@ export function button(label, action, style = "") {
  * @param {Child} content
  * @param {Element} submit the button that confirms
  * @param {(form: FormData) => Promise<string>} action
+ * @param {string} dismiss the label of the other button
  * @returns {Promise<string | undefined>} the action's message, or undefined if the user cancels
  */
-export function ask(title, content, submit, action) {
+export function ask(title, content, submit, action, dismiss = "Go back") {
   const dialog = document.createElement("dialog");
   const form = document.createElement("form");
   const problem = h("p.bad", { role: "alert" });
-  const cancel = h("button", { type: "button" }, "Cancel");
+  const cancel = h("button", { type: "button" }, dismiss);
   const actions = h("fieldset.actions", {}, cancel, submit);
   cancel.onclick = () => dialog.close();
   form.onsubmit = async (event) => {
@@ -78,4 +79,9 @@ export function ask(title, content, submit, action) {
       dialog.remove();
     };
   });
+}
+
+/** @param {string} title @param {Child} warning @param {() => Promise<string>} action */
+export function askToDiscard(title, warning, action) {
+  return ask(title, warning, h("button.danger", {}, "Discard message"), action, "Keep message");
 }

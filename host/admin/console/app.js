@@ -8,6 +8,7 @@ import { errorText, number } from "./format.js";
 import { outboxMessageView, outboxView } from "./outbox.js";
 import { pluginsView } from "./plugins.js";
 import { healthBadges, problemsPointer, problemsSection } from "./problems.js";
+import { queuedCount, queuedMessageView, queueView } from "./queue.js";
 import { record } from "./rates.js";
 import { retriesView, retryView } from "./retries.js";
 import { scheduledMessageView, scheduledView } from "./scheduled.js";
@@ -36,6 +37,8 @@ const views = new Map([
   ["retries/outbox/show", outboxMessageView],
   ["scheduled", scheduledView],
   ["scheduled/show", scheduledMessageView],
+  ["queue", queueView],
+  ["queue/show", queuedMessageView],
   ["search", searchView],
   ["dead-letters", groupsView],
   ["dead-letters/group", groupView],
@@ -69,8 +72,8 @@ function signInForm() {
 function showTabs(route, status) {
   /** @type {Record<string, number | undefined>} */
   const counts = {
-    retries: status && status.waiting + (status.parked ?? 0),
-    scheduled: status?.scheduled,
+    retries: status && status.waiting + (status.parked ?? 0) + queuedCount(status, "queued_retries"),
+    scheduled: status && (status.scheduled ?? 0) + queuedCount(status, "queued_delayed"),
     "dead-letters": status?.dead_letters,
   };
   const tabs = Object.entries(sections).map(([section, title]) => {
@@ -89,14 +92,15 @@ function showTabs(route, status) {
 /** Shows everything above the page's own content. @param {string} route @param {Status} status */
 function showStatus(route, status) {
   const name = status.name ?? "longshore";
-  const [, title = "Search"] = Object.entries(sections).find(([section]) => route.startsWith(section)) ?? [];
+  const [, title = "Search"] =
+    Object.entries({ ...sections, queue: "Queue" }).find(([section]) => route.startsWith(section)) ?? [];
   document.title = `${title} · ${name}`;
   document.body.classList.toggle("read-only", Boolean(status.read_only));
   document.body.classList.toggle("redacted", Boolean(status.redacted));
   render(byId("name"), name);
   render(byId("user"), status.user);
   showTabs(route, status);
-  byId("search").hidden = !status.journal;
+  byId("search").hidden = false;
   byId("query").setAttribute("placeholder", searchHint(status));
   // Screen readers announce changes of the badges, but not of the list, whose figures keep changing.
   render(byId("state"), [status.read_only && badge("read-only"), healthBadges(status)]);

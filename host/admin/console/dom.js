@@ -70,10 +70,11 @@ function key(node) {
 
 /** @param {Element} old @param {Element} next */
 function update(old, next) {
-  if (old instanceof HTMLDetailsElement && old.open) {
+  if (old instanceof HTMLDetailsElement) {
     const selection = getSelection();
-    if (selection?.type === "Range" && selection.containsNode(old, true)) return; // new text would end the selection
-    next.toggleAttribute("open", true);
+    if (old.open && selection?.type === "Range" && selection.containsNode(old, true)) return; // new text would end the selection
+    // The page opens an element once, by adding data-opened. From then on, the user decides.
+    next.toggleAttribute("open", old.open || (next.hasAttribute("data-opened") && !old.hasAttribute("data-opened")));
   }
   for (const name of old.getAttributeNames()) {
     if (!next.hasAttribute(name)) old.removeAttribute(name);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** @import { Retry, Status, View } from "./types.js" */
-import { ask, button } from "./actions.js";
+import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
@@ -74,10 +74,9 @@ export function parkButton(id) {
 /** @param {Retry} message */
 function outboxButtons({ id }) {
   const cancel = () =>
-    ask(
-      `Cancel ${id}?`,
+    askToDiscard(
+      `Discard ${id}?`,
       h("p", {}, "The message is discarded, although its transaction has committed. This cannot be undone."),
-      h("button.danger", {}, "Discard message"),
       () => post(`retries/${id}/cancel`).then(() => "The outbox message was cancelled."),
     );
   return [parkButton(id), button("Cancel", cancel, "bad")];

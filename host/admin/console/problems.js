@@ -29,7 +29,7 @@ export function healthBadges({ ready, problems }) {
 
 /** @param {Status} status @param {Problem[]} problems */
 export function problemList(status, problems) {
-  const cards = problems.map((p) => problemCard(status, p));
+  const cards = problems.map((p, i) => problemCard(status, p, i === 0));
   return cards.length > 0 && h("section", { "aria-label": "Problems" }, cards);
 }
 
@@ -38,12 +38,13 @@ function tone({ critical }) {
   return critical ? "bad" : "warn";
 }
 
-/** @param {Status} status @param {Problem} p */
-function problemCard(status, p) {
+/** Returns one line that opens. @param {Status} status @param {Problem} p @param {boolean} isWorst */
+function problemCard(status, p, isWorst) {
+  const key = { "data-key": JSON.stringify([p.kind, p.endpoint, p.subscription, p.destination]) };
   return h(
-    `article.card.problem.${tone(p)}`,
-    { "data-key": JSON.stringify([p.kind, p.endpoint, p.subscription, p.destination]) },
-    h("h2", {}, p.headline),
+    `details.card.problem.${tone(p)}`,
+    isWorst ? { ...key, open: "", "data-opened": "" } : key,
+    h("summary", {}, h("h2", {}, p.headline)),
     h("p.muted", {}, p.critical ? "Critical" : "Warning", " · started ", time(p.since)),
     h("p", {}, p.impact),
     h("p", {}, h("strong", {}, "What to do: "), p.advice),

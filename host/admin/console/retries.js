@@ -2,13 +2,14 @@
 
 /** @import { Child, HeldKey, Page, Retry, Status, Subscription, View } from "./types.js" */
 /** @import { Source } from "./rates.js" */
-import { ask, button } from "./actions.js";
+import { askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { inline, number, stored } from "./format.js";
 import { historyCard, messageCard, payloadCell } from "./message.js";
 import { outboxLink, parkButton } from "./outbox.js";
 import { problemList } from "./problems.js";
+import { queuedCard } from "./queue.js";
 import { subscriptionsOf } from "./rates.js";
 import { scheduledMessageView } from "./scheduled.js";
 import { badge, card, empty, facts, heading, link, messageLink, pager, source, table, time } from "./widgets.js";
@@ -34,22 +35,25 @@ export async function retriesView(status, params) {
     ? "Counts unknown"
     : `${number(status.waiting)} waiting${orHeld}, ${number(status.parked ?? 0)} parked`;
   const above = [unlistedRetries(status, filters.subscription), localCard(status, subscriptionsOf(status))];
+  const { subscription: topic = "", endpoint = "", key = "" } = filters;
+  const queued = () =>
+    !state && queuedCard("Retries in queues", { endpoint, topic, key, state: "waiting", own: "true" });
   if (!status.journal) {
     const hint = "Add a journal to list retries and held keys, and keep them after a crash.";
-    return [title, h("div", {}, above), card(counts, "", empty("No journal", hint))];
+    return [title, h("div", {}, above), card(counts, "", empty("No journal", hint)), await queued()];
   }
   const [page, keys] = await Promise.all([
     get("retries", params),
     get("held-keys", { ...filters, limit: String(shownKeys) }),
   ]);
-  const none = empty("No retries in the journal", "Retries that the transport redelivers itself are not listed.");
+  const none = empty("No retries in the journal", "Retries that the transport redelivers itself are not stored there.");
   const retries = card(
     scope.some(Boolean) ? "Matching retries" : counts,
     pager(page, "retries", params),
     page.items.length ? retriesTable(page.items) : none,
   );
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
-  return [title, h("div", {}, above, heldKeysCard(keys)), retries];
+  return [title, h("div", {}, above, heldKeysCard(keys)), retries, await queued()];
 }
 
 /** Shows the failing handlers whose retries are not in the list. @param {Status} status @param {string} [subscription] */
@@ -61,7 +65,7 @@ function unlistedRetries(status, subscription) {
 }
 
 /** @param {Retry[]} retries */
-export function retriesTable(retries) {
+function retriesTable(retries) {
   return table(retries, [
     ["ID", (r) => link(`#${r.id}`, "retries/show", { id: r.id })],
     ["Subscription", (r) => r.subscription || h("span.muted", {}, "publish")],
@@ -111,7 +115,7 @@ function due(r) {
 function retryButtons({ id, state, publishes }) {
   const warning = h("p", {}, "The message is discarded, and does not become a dead letter. This cannot be undone.");
   const cancel = () =>
-    ask(`Cancel retry #${id}?`, warning, h("button.danger", {}, "Discard message"), async () => {
+    askToDiscard(`Discard retry #${id}?`, warning, async () => {
       await post(`retries/${id}/cancel`);
       return "The retry was cancelled.";
     });

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 /** @import { Scheduled, View } from "./types.js" */
-import { ask, button } from "./actions.js";
+import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { plural } from "./format.js";
 import { messageCard, payloadCell } from "./message.js";
+import { queuedCard } from "./queue.js";
 import { card, empty, facts, heading, link, messageLink, pager, table, time } from "./widgets.js";
 
 const showAll = () => link("Show all scheduled messages", "scheduled");
@@ -15,13 +16,18 @@ export async function scheduledView(status, params) {
   const { name, endpoint = "", after = "" } = params;
   const subtitle = "Messages that the application has published for a later time.";
   const title = heading("Scheduled", subtitle, status.journal && findForm(name));
+  const queued = () => !name && queuedCard("Delayed messages in queues", { endpoint, state: "scheduled" });
   if (!status.journal) {
-    return [title, h("section.card", {}, empty("No journal", "Add a journal to list scheduled messages."))];
+    return [
+      title,
+      h("section.card", {}, empty("No journal", "Add a journal to list scheduled messages.")),
+      await queued(),
+    ];
   }
   const page = await get("scheduled", name ? { id: `name:${name}` } : { endpoint, after });
   const none = name
     ? empty("No message has this name", "Enter the whole name. The message may have been sent or cancelled.")
-    : empty("No scheduled messages in the journal", "Messages that the broker delays itself are not listed.");
+    : empty("No scheduled messages in the journal", "Messages that the broker delays itself are not stored there.");
   const count = status.counts_stale ? "Count unknown" : plural(status.scheduled ?? 0, "scheduled message");
   const scope = endpoint ? `Messages for ${endpoint}` : count;
   return [
@@ -31,11 +37,12 @@ export async function scheduledView(status, params) {
       name ? showAll() : pager(page, "scheduled", params),
       page.items.length ? scheduledTable(page.items) : none,
     ),
+    await queued(),
   ];
 }
 
 /** @param {Scheduled[]} messages */
-export function scheduledTable(messages) {
+function scheduledTable(messages) {
   return table(messages, [
     ["Name", (m) => link(label(m), "scheduled/show", { id: m.id }), "name"],
     ["Destination", (m) => m.destination],
@@ -92,10 +99,9 @@ function scheduledButtons(m) {
       change("send-now", "The message is due now."),
     );
   const cancel = () =>
-    ask(
-      "Cancel this scheduled message?",
+    askToDiscard(
+      "Discard this scheduled message?",
       details("It is never sent."),
-      h("button.danger", {}, "Discard message"),
       change("cancel", "The scheduled message was cancelled."),
     );
   return [button("Send now", send), button("Cancel", cancel, "bad")];

@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Letter, Page, Retry, Status, View } from "./types.js" */
+/** @import { Child, Found, Status, View } from "./types.js" */
 import { refreshNow } from "./actions.js";
 import { get } from "./api.js";
 import { h } from "./dom.js";
-import { errorText } from "./format.js";
-import { retriesTable } from "./retries.js";
-import { scheduledTable } from "./scheduled.js";
-import { lettersCard } from "./selection.js";
-import { card, empty, heading, link, pager } from "./widgets.js";
+import { errorText, number, plural } from "./format.js";
+import { matchesTable, placesList } from "./matches.js";
+import { selectionToolbar } from "./selection.js";
+import { card, empty, heading, link, pager, source } from "./widgets.js";
+
+const pageSize = 50;
 
 /**
- * A search runs once, beside the page's refreshes, because it may scan the whole journal.
+ * A search runs once, beside the page's refreshes, because it may scan every queue.
  * @typedef {object} Search
  * @property {AbortController} controller
- * @property {boolean} byID
- * @property {Page<Letter>} [letters]
- * @property {Page<Retry>} [retries] includes scheduled messages
+ * @property {Found} found the responses so far
  * @property {boolean} [done]
  * @property {string} [problem]
  */
@@ -37,27 +36,40 @@ function parseQuery(query) {
   return { term: id ? unquoted.replace(/\\(["\\])/g, "$1") : unquoted, isID: Boolean(id) };
 }
 
-/** A service that redacts anything refuses to search for text. @param {Status} status */
+/** A service that redacts anything does not search for text. @param {Status} status */
 export function searchHint({ redacted }) {
-  return redacted ? "Message ID (text search is off)" : "Message ID or text";
+  return redacted ? "Message ID (text search is off)" : "Key, message ID or text";
 }
 
-/** @param {Status} status @param {Record<string, string>} params */
-function start({ redacted }, { q = "", text, after = "" }) {
-  const { term, isID } = parseQuery(q);
+/** @param {Found} found @param {Found} next @returns {Found} */
+function append(found, next) {
+  const finished = found.places.filter((p) => p.status !== "pending" && !next.places.some((n) => n.name === p.name));
+  return {
+    ...next,
+    items: [...found.items, ...next.items],
+    places: [...finished, ...next.places],
+    examined: found.examined + next.examined,
+    opaque: (found.opaque ?? 0) + (next.opaque ?? 0),
+  };
+}
+
+/**
+ * Returns the page's search, and starts it at the first call.
+ * @param {"find" | "queued"} path
+ * @param {Record<string, string>} params
+ */
+export function search(path, params) {
+  if (current) return current;
   /** @type {Search} */
-  const s = { controller: new AbortController(), byID: !text };
+  const s = { controller: new AbortController(), found: { items: [], places: [], examined: 0 } };
   const { signal } = s.controller;
-  const findLetters = async () => {
-    const exact = s.byID && (await get("dead-letters", { message_id: term, after }, signal));
-    s.byID = exact && (isID || Boolean(redacted) || exact.items.length > 0);
-    s.letters = exact && s.byID ? exact : await get("dead-letters", { text: text ?? term, after }, signal);
-    refreshNow();
+  const readPages = async () => {
+    do {
+      const page = { after: s.found.next_after ?? params.after ?? "", limit: String(pageSize - s.found.items.length) };
+      s.found = append(s.found, await get(path, { ...params, ...page }, signal));
+    } while (s.found.next_after && s.found.items.length < pageSize);
   };
-  const findRetries = async () => {
-    if (!text && !after) s.retries = await get("retries", { message_id: term }, signal);
-  };
-  Promise.all([findLetters(), findRetries()])
+  readPages()
     .catch((error) => {
       s.problem = signal.aborted ? "The search was cancelled." : errorText(error);
     })
@@ -65,53 +77,53 @@ function start({ redacted }, { q = "", text, after = "" }) {
       s.done = true;
       refreshNow();
     });
+  current = s;
   return s;
 }
 
-/** @param {{id: string}[]} [items] */
-function idsOf(items) {
-  return items?.map((item) => item.id).join(",");
-}
+/**
+ * Shows a search's progress, its matches and its places.
+ * @param {Search} s
+ * @param {string} route
+ * @param {Record<string, string>} params
+ * @returns {Promise<Child>}
+ */
+export async function results({ controller, found, done, problem }, route, params) {
+  // Dead letters can be deleted from this list, so they are read again.
+  const ids = found.items.flatMap((m) => (m.kind === "dead_letter" ? [m.id] : []));
+  const letters = ids.length ? (await get("dead-letters", { ids: ids.join(",") })).items : [];
+  const matches = found.items.filter((m) => m.kind !== "dead_letter" || letters.some((l) => l.id === m.id));
 
-/** Reads the matches again, and separates the scheduled messages from the retries. @param {Retry[]} found */
-async function readAgain(found) {
-  const params = found.map((m) => ["id", m.id]);
-  const scheduled = found.length ? (await get("scheduled", params)).items : [];
-  const ids = idsOf(found.filter((m) => !m.name && !scheduled.some((s) => s.id === m.id)));
-  return { scheduled, retries: ids ? (await get("retries", { ids })).items : [] };
+  const cancel = h("button", { type: "button" }, "Cancel search");
+  cancel.onclick = () => controller.abort();
+  const progress = `${done ? "Found" : "Searching… found"} ${number(matches.length)} among ${plural(found.examined, "message")}`;
+  const none = done && !problem && empty("No waiting messages found", "Handled messages are not stored.");
+  const notices = [
+    problem && h("p.notice.warn", {}, problem),
+    found.inbox?.map((a) => h("p.notice", {}, "Inbox of ", source(a), `, for this message ID: ${a.answer}`)),
+  ];
+  return [
+    h("div", {}, notices),
+    card(
+      progress,
+      done ? pager(found, route, params) : cancel,
+      letters.length > 0 && selectionToolbar(letters),
+      matches.length ? matchesTable(matches) : none,
+      placesList(found),
+    ),
+  ];
 }
 
 /** @type {View} */
 export async function searchView(status, params) {
-  const term = params.text ?? parseQuery(params.q ?? "").term;
+  const { term, isID } = params.key ? { term: params.key, isID: false } : parseQuery(params.q ?? params.text ?? "");
   if (!term) return empty("Nothing to search for", searchHint(status));
-  current ??= start(status, params);
-  const { controller, byID, done, problem, ...found } = current;
-  // Reading the matches again by ID is cheap, and shows what has become of them.
-  const letterIDs = idsOf(found.letters?.items);
-  const letters = letterIDs ? (await get("dead-letters", { ids: letterIDs })).items.reverse() : [];
-  const { retries, scheduled } = await readAgain(found.retries?.items ?? []);
-
-  const cancel = h("button", { type: "button" }, "Cancel search");
-  cancel.onclick = () => controller.abort();
-  const pages = found.letters && pager(found.letters, "search", params);
-  const gone = letterIDs ? "The matches are no longer stored" : "No dead letters found";
-  const none = found.letters ? empty(gone, "Searches are case-sensitive.") : !done && empty("Searching…", "");
+  const exact = params.key ? "key" : isID && "message_id";
+  const by = exact || "q";
+  const subtitle = { key: "the key", message_id: "the ID", q: "the key, ID or text" }[by];
+  const narrower = !exact && !status.redacted && link("Search by key only", "search", { key: term });
   return [
-    heading(
-      "Search",
-      [byID ? "Messages with the ID " : "Errors, headers and payloads that contain ", h("code", {}, term)],
-      done ? byID && !status.redacted && link("Search for this text instead", "search", { text: term }) : cancel,
-    ),
-    h(
-      "div",
-      {},
-      problem && h("p.notice.warn", {}, problem),
-      retries.length > 0 && card("Waiting retries", "", retriesTable(retries)),
-      scheduled.length > 0 && card("Scheduled messages", "", scheduledTable(scheduled)),
-    ),
-    letters.length
-      ? lettersCard("Dead letters, newest first", pages, letters)
-      : none && card("Dead letters", pages, none),
+    heading("Search", [`Messages with ${subtitle} `, h("code", {}, term)], narrower),
+    await results(search("find", { [by]: term, after: params.after ?? "" }), "search", params),
   ];
 }

@@ -10,19 +10,23 @@ import { badge, card, link, source, table, time } from "./widgets.js";
 /** The IDs of the ticked dead letters. @type {Set<string>} */
 export const selected = new Set();
 
-/** Lists dead letters, with buttons for the ticked ones. @param {string} title @param {Child} pages @param {Letter[]} letters */
-export function lettersCard(title, pages, letters) {
+/** Returns the buttons for the ticked dead letters. @param {Letter[]} letters */
+export function selectionToolbar(letters) {
   const ticked = () => letters.filter((l) => selected.has(l.id));
   const buttons = letterButtons(() => {
     const all = ticked();
     return { selection: { ids: all.map((l) => l.id) }, count: all.length, sources: all };
   });
-  const toolbar = h(
+  return h(
     "div.toolbar.change",
     {},
     h("label", {}, checkbox(letters, "Select all"), ` ${ticked().length} selected`),
     h("fieldset.actions", ticked().length ? {} : { disabled: "" }, buttons),
   );
+}
+
+/** Lists dead letters, which can be ticked. @param {string} title @param {Child} pages @param {Letter[]} letters */
+export function lettersCard(title, pages, letters) {
   const list = table(letters, [
     ["ID", (l) => [checkbox([l], `Select #${l.id}`), link(`#${l.id}`, "dead-letters/show", { id: l.id })]],
     ["Subscription", (l) => [source(l), " ", l.replay && badge("replaying")]],
@@ -31,7 +35,7 @@ export function lettersCard(title, pages, letters) {
     ["Error", (l) => l.error, "clip"],
     ["Payload", payload, "clip"],
   ]);
-  return card(title, pages, toolbar, list);
+  return card(title, pages, selectionToolbar(letters), list);
 }
 
 /** @param {Letter} letter */
@@ -44,8 +48,8 @@ function payload(letter) {
   ];
 }
 
-/** @param {Letter[]} letters @param {string} label */
-function checkbox(letters, label) {
+/** @param {{id: string}[]} letters @param {string} label */
+export function checkbox(letters, label) {
   const box = /** @type {HTMLInputElement} */ (h("input.change", { type: "checkbox", "aria-label": label }));
   box.checked = letters.every((l) => selected.has(l.id));
   box.onclick = ({ target }) => {

@@ -13,8 +13,13 @@ import { badge, card, empty, facts, heading, link, source, table, time } from ".
 
 const replicaNote = "The counters are this replica's. Pause and Resume apply to all replicas.";
 
-/** @type {[string, (s: {backlog?: number}) => string, "right"]} */
-const backlogColumn = ["Backlog", (s) => (s.backlog === undefined ? "unknown" : number(s.backlog)), "right"];
+/** @type {[string, (s: Subscription) => string, "right"]} */
+const backlogColumn = ["Backlog", (s) => backlog(s) ?? "unknown", "right"];
+
+/** Retries that the broker counts are shown as retries instead. @param {Subscription} s */
+function backlog(s) {
+  return s.backlog === undefined ? undefined : number(s.backlog - (s.queued_retries ?? 0));
+}
 
 /** @type {View} */
 export async function subscriptionsView(status) {
@@ -49,12 +54,15 @@ export async function subscriptionsView(status) {
 export async function subscriptionView(status, { endpoint, subscription }) {
   const [s] = subscriptionsOf(status, { endpoint, subscription });
   if (!s) return empty("No such subscription", link("Show all subscriptions", "subscriptions"));
-  const tables = (await get("endpoints")).find((e) => e.name === endpoint)?.explain;
-  const explained = tables?.find((t) => t.subscription === subscription);
+  const described = (await get("endpoints")).find((e) => e.name === endpoint);
+  const queue =
+    described?.capabilities.queue_search &&
+    link("Show the queue", "queue", { endpoint, topic: subscription, own: "true" });
+  const explained = described?.explain.find((t) => t.subscription === subscription);
   const deadLetters = status.journal && link("Show dead letters", "dead-letters", { endpoint, subscription });
   const subtitle = [`Subscription on ${endpoint} `, state(s), status.replicas && ` ${replicaNote}`];
   return [
-    heading(subscription, subtitle, [deadLetters, pauseButton(status, s)]),
+    heading(subscription, subtitle, [queue, deadLetters, pauseButton(status, s)]),
     traffic(status, s),
     localCard(status, [s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
@@ -68,7 +76,7 @@ function state({ state, problem }) {
   return badge(problem === "handlers_failing" ? "failing" : "blocked");
 }
 
-/** @param {Status} status @param {Source & {backlog?: number, dead_letters?: number, oldest_handler?: string}} [only] */
+/** @param {Status} status @param {Source & Subscription} [only] */
 function traffic(status, only) {
   const duplicates = subscriptionsOf(status, only).reduce((sum, s) => sum + (s.duplicates ?? 0), 0);
   const totals = {
@@ -80,7 +88,7 @@ function traffic(status, only) {
     "Stored dead letters": status.journal && stored(status, (only ?? status).dead_letters),
     Dropped: number(total(status, "dropped", only)),
     "In flight": number(total(status, "in_work", only)),
-    Backlog: only?.backlog === undefined ? undefined : number(only.backlog),
+    Backlog: only && backlog(only),
     "Oldest handler started": only?.oldest_handler && time(only.oldest_handler),
   };
   return [facts(totals, "tiles"), card("Messages per second", legend(only), chart(only))];

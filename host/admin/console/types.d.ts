@@ -66,6 +66,8 @@ export interface Subscription {
   held_keys?: number;
   held?: number;
   backlog?: number;
+  queued_retries?: number;
+  queued_delayed?: number;
   oldest_handler?: string;
   dead_letters?: number;
   duplicates?: number;
@@ -218,7 +220,33 @@ export interface Replay extends Sourced {
   to_subscription?: string;
 }
 
+export interface Match {
+  id: string;
+  kind: "outbox" | "scheduled" | "queued" | "retry" | "dead_letter";
+  state?: string;
+  endpoint: string;
+  name: string;
+  group?: string;
+  foreign?: boolean;
+  where: string;
+  why: string;
+  since?: string;
+  next: string;
+  due?: string;
+  attempts: number;
+  error?: string;
+  preview: string;
+}
+
+export interface Found extends Page<Match> {
+  inbox?: { endpoint: string; subscription: string; answer: string }[];
+  places: { name: string; status: string; note?: string; error?: string }[];
+  examined: number;
+  opaque?: number;
+}
+
 export interface Details {
+  queued: Retry;
   "dead-letters": Letter;
   retries: Retry;
   scheduled: Scheduled;
@@ -226,6 +254,8 @@ export interface Details {
 
 export interface Routes {
   counters: Page<Sample>;
+  find: Found;
+  queued: Found;
   status: Status;
   endpoints: Endpoint[];
   retries: Page<Retry>;

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
@@ -22,6 +23,7 @@ const (
 type destinations struct {
 	fixed   []probe.Fixed
 	results []probe.Result // nil if the plugin was not asked
+	unread  []string       // the other topics that have messages but no group
 
 	connected probe.Endpoint // as the host of the latest probe saw it
 }
@@ -35,6 +37,20 @@ func (d *destinations) find(ctx context.Context, timeout time.Duration) {
 	defer cancel()
 	asked := slices.DeleteFunc(slices.Clone(d.fixed), func(f probe.Fixed) bool { return f.Source != nil && !d.connected.FindsSources })
 	d.results = probe.Find(ctx, d.connected.Finder, asked)
+}
+
+// findUnread looks for topics that nobody reads. A publisher may have computed their names, or used SQL.
+func (d *destinations) findUnread(ctx context.Context, h *host.Host, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if len(d.connected.Description.GetTools().GetGroups()) == 0 { // no queue has a group
+		return
+	}
+	for _, q := range queue.Open(ctx, h.Brokers()).Queues {
+		if q.Group == "" && !slices.ContainsFunc(d.fixed, func(f probe.Fixed) bool { return f.To.Name == q.Topic }) {
+			d.unread = append(d.unread, q.Topic)
+		}
+	}
 }
 
 // addDestinations records a check for each source and destination. A missing one is a risk.

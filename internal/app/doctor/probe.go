@@ -72,6 +72,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if connected {
 		e.destinations.connected = view[e.name]
 		e.destinations.find(ctx, s.Timeout)
+		e.destinations.findUnread(ctx, h, s.Timeout)
 	}
 	// After a failure Run returns by itself, and stopping it early would hide its error.
 	defer context.AfterFunc(connecting, stop)()

@@ -78,6 +78,10 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		})
 		r.Add("endpoint "+e.name, detail, err)
 		r.addDestinations(e.destinations.results, s.Format)
+		if unread := e.destinations.unread; len(unread) > 0 {
+			r.Warn("endpoint "+e.name, fmt.Sprintf("messages pile up in topics without readers: %q; "+
+				`start their consumers, or correct the publisher and run "longshore queue purge"`, unread))
+		}
 	}
 }
 

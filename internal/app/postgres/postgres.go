@@ -90,13 +90,17 @@ func Services(ctx context.Context, c storage.Config) (names, others []string, er
 }
 
 func listServices(ctx context.Context, pool *pgxpool.Pool) (names, others []string, err error) {
-	var hasScheduled bool // schemas before version 4 lack the table
-	if err := pool.QueryRow(ctx, "SELECT to_regclass('longshore.scheduled') IS NOT NULL").Scan(&hasScheduled); err != nil {
+	var hasScheduled, hasSources bool // older schemas lack the tables
+	const hasTables = "SELECT to_regclass('longshore.scheduled') IS NOT NULL, to_regclass('longshore.sources') IS NOT NULL"
+	if err := pool.QueryRow(ctx, hasTables).Scan(&hasScheduled, &hasSources); err != nil {
 		return nil, nil, err
 	}
 	senders := "SELECT service FROM longshore.relays UNION " + servicesIn("longshore.outbox")
 	if hasScheduled {
 		senders += " UNION " + servicesIn("longshore.scheduled")
+	}
+	if hasSources { // all of a stopped service's messages may be in its queues
+		senders += " UNION SELECT service FROM longshore.sources"
 	}
 	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
 		SELECT ARRAY(SELECT service FROM known ORDER BY 1), ARRAY(` + senders + ` EXCEPT SELECT service FROM known ORDER BY 1)`

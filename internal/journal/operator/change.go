@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -43,16 +44,25 @@ func checkOutboxIDs(ids []string) error {
 	return nil
 }
 
-// RunNow is like the Inspector's, but refuses the ID of an outbox message.
+// RunNow is like the Inspector's, but also takes the IDs of queued messages, and refuses those of
+// outbox messages.
 func (j *Journal) RunNow(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
+	return j.changeQueued(ctx, queue.RunNow, f, j.runStored)
+}
+
+func (j *Journal) runStored(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
 	if len(j.outboxIDs(f)) > 0 {
 		return journaltype.Result{}, stored.Invalid("an outbox message is published as soon as its destination accepts it: park, move or cancel it instead")
 	}
 	return j.Inspector.RunNow(ctx, f)
 }
 
-// Cancel is like the Inspector's, but also takes the IDs of outbox messages.
-func (j *Journal) Cancel(ctx context.Context, f journaltype.Filter) (r journaltype.Result, err error) {
+// Cancel is like the Inspector's, but also takes the IDs of queued and outbox messages.
+func (j *Journal) Cancel(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
+	return j.changeQueued(ctx, queue.Delete, f, j.cancelStored)
+}
+
+func (j *Journal) cancelStored(ctx context.Context, f journaltype.Filter) (r journaltype.Result, err error) {
 	ids := j.outboxIDs(f)
 	if len(ids) == 0 || len(ids) < len(f.IDs) {
 		r, err = j.Inspector.Cancel(ctx, f)
@@ -138,6 +148,14 @@ func (j *Journal) Split(ctx context.Context, m *stored.Message, rest []stored.Ou
 // Delete deletes messages of one table in the given order, and returns their IDs. It skips those
 // that are in use. A built-in journal also skips those that have changed since they were read.
 func (j *Journal) Delete(ctx context.Context, messages []*stored.Message) (deleted []string, err error) {
+	if len(messages) > 0 && messages[0].Table == stored.Queued {
+		err = j.eachQueue(ctx, stored.IDs(messages), func(q *queue.Queue, ids []string) error {
+			changed, err := q.Change(ctx, queue.Delete, ids)
+			deleted = append(deleted, changed...)
+			return err
+		})
+		return deleted, err
+	}
 	if j.Builtin != nil && len(messages) > 0 {
 		rows := make([]erasure.Row, len(messages))
 		for i, m := range messages {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package operator finds, cancels, parks and moves stored messages of any kind, in any journal. The
+// Package operator finds, cancels, parks and moves stored messages of any kind, in any journal or queue. The
 // CLI, the admin API, doctor and package erase go through it, so none of them needs to know which
 // table has a message.
 package operator
@@ -25,6 +25,7 @@ type Builtin interface {
 	Mover
 	Problems(ctx context.Context) ([]host.Problem, error)
 	Erasure() erasure.Store
+	Sources() stored.Sources
 }
 
 // Mover is the optional method of an Inspector that journal.Admin.Move documents.
@@ -39,6 +40,10 @@ type Replicated interface {
 	// MarkRate estimates how many inbox marks with the given retention the service has written per
 	// second in the last minutes. Its cost does not depend on the inbox's size.
 	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
+	// HasMark reports whether the inbox has a mark.
+	HasMark(ctx context.Context, mark []byte) (bool, error)
+	// Forget deletes the recorded sources of a subscription, or of an endpoint if at has no Name, and counts them.
+	Forget(ctx context.Context, at core.Destination) (int, error)
 }
 
 // Journal is a journal as the tools see it. The parts that it lacks are nil.
@@ -48,10 +53,19 @@ type Journal struct {
 	Mover      Mover
 	Builtin    Builtin
 	Replicated Replicated
+
+	// Connect reaches the queues. Without it, they are reported as unreachable.
+	Connect Connector
+	// Confined keeps the tool to the service's own topics, and its changes to the service's own groups.
+	Confined bool
 }
 
-// Of finds out what a built-in or a third party's Inspector can do.
+// Of finds out what a built-in or a third party's Inspector can do. If i is nil, only the queues
+// can be used. If i is a Journal, Of returns a copy.
 func Of(i journaltype.Inspector) *Journal {
+	if j, ok := i.(*Journal); ok {
+		return new(*j)
+	}
 	j := &Journal{Inspector: i}
 	j.Editor, _ = i.(journaltype.Editor)
 	j.Mover, _ = i.(Mover)
@@ -68,10 +82,12 @@ func (j *Journal) Outbox() (Outbox, error) {
 	return j.Replicated, nil
 }
 
-// Get returns a retry, a scheduled message or an outbox message. Its error can match
+// Get returns a retry, or a scheduled, queued or outbox message. Its error can match
 // stored.ErrNotFound.
 func (j *Journal) Get(ctx context.Context, id string) (journaltype.Entry, error) {
 	switch stored.TableOf(id) {
+	case stored.Queued:
+		return j.getQueued(ctx, id, "")
 	case stored.Named:
 		return j.GetScheduled(ctx, id)
 	case stored.Outbox:
@@ -88,6 +104,9 @@ func (j *Journal) Get(ctx context.Context, id string) (journaltype.Entry, error)
 
 // GetScheduled is like Get, but finds only a scheduled message.
 func (j *Journal) GetScheduled(ctx context.Context, id string) (journaltype.Entry, error) {
+	if stored.TableOf(id) == stored.Queued {
+		return j.getQueued(ctx, id, journaltype.StateScheduled)
+	}
 	page, err := j.List(ctx, journaltype.Filter{IDs: []string{id}, State: journaltype.StateScheduled}, "", 1)
 	return stored.First(page, err, fmt.Errorf("%w %q among the scheduled messages: it may have been sent or cancelled", stored.ErrNotFound, id))
 }

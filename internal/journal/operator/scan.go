@@ -3,133 +3,185 @@
 package operator
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
+	"net/url"
+	"slices"
 	"time"
 
-	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-const (
-	// pageSize keeps each read to a few milliseconds.
-	pageSize = 250
-	// maxPause bounds the pause after a page, which leaves the database and a processor to the service.
-	maxPause = 20 * time.Millisecond
-)
+// maxPause bounds the pause after a page, which leaves the database and a processor to the service.
+const maxPause = 100 * time.Millisecond
 
-// pager returns the page of messages that follows an ID. Only an empty page marks the end.
-type pager func(after string) ([]*stored.Message, error)
-
-// Scan visits every stored message. It reads the tables in the direction in which messages move, so
-// it can see one twice but cannot miss one. It leaves out what arrives in a table while it reads
-// that table, because a busy service would keep it from ending.
-func (j *Journal) Scan(ctx context.Context, visit func(*stored.Message)) error {
-	if err := j.scanOutbox(ctx, visit); err != nil {
-		return err
-	}
-	if err := j.scanNamed(ctx, visit); err != nil {
-		return err
-	}
-	// A scheduled message becomes a retry if its publish fails.
-	for _, f := range []journaltype.Filter{{State: journaltype.StateScheduled}, {}} {
-		if err := j.scanEntries(ctx, f, visit); err != nil {
-			return err
-		}
-	}
-	return each(j.letters(ctx, journaltype.DeadLetterFilter{}), "", nil, visit)
+// Scope says what a Scanner reads. The zero value is everything.
+type Scope struct {
+	QueuesOnly bool
+	Queued     queue.Filter
+	// LetterID puts the dead letters with this message ID first, because an index finds them at once.
+	// OnlyLetterID leaves out the other dead letters.
+	LetterID     string
+	OnlyLetterID bool
 }
 
-func (j *Journal) scanOutbox(ctx context.Context, visit func(*stored.Message)) error {
-	if j.Replicated == nil {
-		return nil
-	}
-	_, last, err := j.Replicated.CountOutbox(ctx, OutboxFilter{})
-	if err != nil || last == 0 {
-		return err
-	}
-	return each(j.outboxMessages(ctx, OutboxFilter{LastID: last}), "", nil, visit)
+// Scanner reads every place where a message can wait, one page at a time. It takes the places in the
+// direction in which most messages move, so it can see one twice. It leaves out what arrives in a place
+// while it reads that place, because a busy service would keep it from ending.
+type Scanner struct {
+	Queues   *queue.Set
+	Examined int // the messages read so far, including those that a filter has left out
+
+	stages []stage // those that are left
+	at     position
+	places []queue.Place // those that are finished
+	others []queue.Place // those that have no stage
+	pause  time.Duration
+
+	newestLetter string // the ID of the first dead letter that was read for Scope.LetterID
 }
 
-func (j *Journal) scanNamed(ctx context.Context, visit func(*stored.Message)) error {
-	if j.Builtin == nil {
-		return nil
-	}
-	_, last, err := j.Builtin.Erasure().Last(ctx)
+// stage is one table or queue.
+type stage struct {
+	key    string // puts the stages in order
+	place  string // what has been searched once it ends; may be empty
+	queued bool
+	// last, if not nil, returns the ID at which the stage ends.
+	last func(ctx context.Context) (string, error)
+	read func(ctx context.Context, at position) (queue.Page, error)
+}
+
+// position is where a stage continues. Its fields are IDs.
+type position struct{ after, last string }
+
+// Scan returns a scanner that starts at the result of Scanner.Cursor, or at the beginning if that is empty.
+func (j *Journal) Scan(ctx context.Context, scope Scope, cursor string) (*Scanner, error) {
+	set, err := j.Queues(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	isNew := func(m *stored.Message) bool { return m.Entry.Name > last }
-	return each(j.entries(ctx, journaltype.Filter{State: journaltype.StateScheduled}), stored.NamedID(""), isNew, visit)
-}
-
-func (j *Journal) scanEntries(ctx context.Context, f journaltype.Filter, visit func(*stored.Message)) error {
-	if j.Builtin == nil {
-		return each(j.entries(ctx, f), "", nil, visit)
+	s := &Scanner{Queues: set}
+	queues, others := set.Select(scope.Queued)
+	for _, q := range queues {
+		s.stages = append(s.stages, queueStage(q, scope.Queued))
 	}
-	last, _, err := j.Builtin.Erasure().Last(ctx)
-	if err != nil {
-		return err
-	}
-	isPastEnd := func(m *stored.Message) bool { return m.Table == stored.Named || stored.ParseID(m.ID) > last }
-	return each(j.entries(ctx, f), "", isPastEnd, visit)
-}
-
-// Reread visits the messages of a table that have one of the IDs.
-func (j *Journal) Reread(ctx context.Context, t stored.Table, ids []string, visit func(*stored.Message)) error {
-	switch t {
-	case stored.Outbox:
-		return each(j.outboxMessages(ctx, OutboxFilter{IDs: ids}), "", nil, visit)
-	case stored.Letters:
-		return each(j.letters(ctx, journaltype.DeadLetterFilter{IDs: ids}), "", nil, visit)
+	s.others = others
+	switch {
+	case scope.QueuesOnly:
+	case j.Inspector == nil:
+		s.others = append(s.others, queue.Place{Name: "the service's memory", Status: queue.Unsupported, Note: "add a journal to find its retries and timers"})
 	default:
-		return each(j.entries(ctx, journaltype.Filter{IDs: ids}), "", nil, visit)
+		s.stages = append(s.stages, j.tableStages()...)
+		s.stages = append(s.stages, j.letterStages(scope, &s.newestLetter)...)
 	}
+	slices.SortFunc(s.stages, func(a, b stage) int { return cmp.Compare(a.key, b.key) })
+	return s, s.seek(cursor)
 }
 
-// each visits the messages that follow an ID, up to the first for which stop is true. stop may be nil.
-func each(next pager, after string, stop func(*stored.Message) bool, visit func(*stored.Message)) error {
-	for {
-		start := time.Now()
-		page, err := next(after)
-		if err != nil || len(page) == 0 {
+// Cursor returns the position of the scanner, or "" at the end.
+func (s *Scanner) Cursor() string {
+	if s.Done() {
+		return ""
+	}
+	fields := url.Values{"s": {s.stages[0].key}, "a": {s.at.after}, "l": {s.at.last}, "n": {s.newestLetter}}
+	return base64.RawURLEncoding.EncodeToString([]byte(fields.Encode()))
+}
+
+func (s *Scanner) seek(cursor string) error {
+	if cursor == "" {
+		return nil
+	}
+	decoded, decodeErr := base64.RawURLEncoding.DecodeString(cursor)
+	fields, parseErr := url.ParseQuery(string(decoded))
+	key := fields.Get("s")
+	if decodeErr != nil || parseErr != nil || key == "" {
+		return stored.Invalid("cannot continue after %.40q: use the value from the previous page", cursor)
+	}
+	s.newestLetter = fields.Get("n")
+	s.stages = slices.DeleteFunc(s.stages, func(st stage) bool { return st.key < key })
+	if !s.Done() && s.stages[0].key == key {
+		s.at = position{fields.Get("a"), fields.Get("l")}
+	}
+	return nil
+}
+
+// Done reports whether the scanner has reached the end.
+func (s *Scanner) Done() bool { return len(s.stages) == 0 }
+
+// Places returns where this scanner has looked, has yet to look and cannot look.
+func (s *Scanner) Places() []queue.Place {
+	places := append([]queue.Place{}, s.places...)
+	for _, st := range s.stages {
+		if st.place != "" {
+			places = append(places, queue.Place{Name: st.place, Status: queue.Pending})
+		}
+	}
+	return append(places, s.others...)
+}
+
+// All visits the remaining messages.
+func (s *Scanner) All(ctx context.Context, visit func(*stored.Message)) error {
+	for !s.Done() {
+		if err := s.Step(ctx, func(m *stored.Message) bool {
+			visit(m)
+			return true
+		}); err != nil {
 			return err
 		}
-		for _, m := range page {
-			if stop != nil && stop(m) {
-				return nil
-			}
-			visit(m)
-			after = m.ID
+	}
+	return nil
+}
+
+// Step visits the messages of the next page. If visit returns false, the scanner stays before that
+// message. A queue that fails is no error, but an unreachable place.
+func (s *Scanner) Step(ctx context.Context, visit func(*stored.Message) bool) error {
+	if s.pause > 0 && !backoff.Sleep(ctx, s.pause) {
+		return ctx.Err()
+	}
+	start := time.Now()
+	page, err := s.read(ctx)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && s.stages[0].queued:
+		s.endStage(queue.Place{Status: queue.Unreachable, Error: err.Error()})
+		return nil
+	case err != nil:
+		return err
+	}
+	for _, m := range page.Messages {
+		if !visit(m) {
+			return nil
 		}
-		time.Sleep(min(time.Since(start)/2, maxPause))
+		s.at.after = m.ID
+		s.Examined++
 	}
-}
-
-func (j *Journal) outboxMessages(ctx context.Context, f OutboxFilter) pager {
-	return func(after string) ([]*stored.Message, error) {
-		f.After = after
-		return messagesOf(j.Replicated.ListOutbox(ctx, f, pageSize))
+	s.Examined += page.Skipped
+	s.at.after, s.pause = page.Next, min(time.Since(start)/2, maxPause)
+	if page.Next == "" {
+		s.endStage(queue.Place{Status: queue.Searched})
 	}
+	return nil
 }
 
-func (j *Journal) entries(ctx context.Context, f journaltype.Filter) pager {
-	return func(after string) ([]*stored.Message, error) { return messagesOf(j.List(ctx, f, after, pageSize)) }
-}
-
-func messagesOf(entries []journaltype.Entry, err error) (page []*stored.Message, _ error) {
-	for i := range entries {
-		page = append(page, stored.FromEntry(&entries[i]))
-	}
-	return page, err
-}
-
-// letters reads the newest first, so that new letters cannot keep it from ending.
-func (j *Journal) letters(ctx context.Context, f journaltype.DeadLetterFilter) pager {
-	return func(after string) (page []*stored.Message, err error) {
-		letters, err := j.DeadLetters(ctx, f, journaltype.Page{After: after, Limit: pageSize, NewestFirst: true})
-		for i := range letters {
-			page = append(page, stored.FromLetter(&letters[i]))
+func (s *Scanner) read(ctx context.Context) (page queue.Page, err error) {
+	st := &s.stages[0]
+	if st.last != nil && s.at.last == "" {
+		s.at.last, err = st.last(ctx)
+		if err != nil {
+			return page, err
 		}
-		return page, err
 	}
+	return st.read(ctx, s.at)
+}
+
+func (s *Scanner) endStage(result queue.Place) {
+	result.Name = s.stages[0].place
+	if result.Name != "" {
+		s.places = append(s.places, result)
+	}
+	s.stages, s.at, s.pause = s.stages[1:], position{}, 0
 }

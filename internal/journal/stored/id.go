@@ -8,13 +8,15 @@ import (
 	"time"
 )
 
-// Table is a part of a journal, with IDs of its own. A message only ever moves to a later table.
+// Table is a part of a journal, or the queues at the brokers. Each has IDs of its own. Within the
+// journal, a message only ever moves to a later table.
 type Table int
 
-// The tables of a journal.
+// The tables.
 const (
 	Outbox  Table = iota
 	Named         // scheduled messages with a name
+	Queued        // messages at a broker
 	Entries       // retries, and scheduled messages without a name
 	Letters
 )
@@ -24,6 +26,7 @@ const (
 	// separately, so a bare number could select the wrong one.
 	OutboxPrefix = "outbox-"
 	namedPrefix  = "name:"
+	queuedPrefix = "queue:"
 )
 
 // TableOf returns the table that an entry's ID is meant for.
@@ -33,6 +36,8 @@ func TableOf(id string) Table {
 		return Outbox
 	case strings.HasPrefix(id, namedPrefix):
 		return Named
+	case strings.HasPrefix(id, queuedPrefix):
+		return Queued
 	default:
 		return Entries
 	}

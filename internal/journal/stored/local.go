@@ -3,7 +3,10 @@
 package stored
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -72,3 +75,16 @@ func LocalBody(e *journaltype.Entry, hostData []byte) []byte {
 
 // EntrySize returns what an entry counts towards the size of a page.
 func EntrySize(e *journaltype.Entry) int { return e.Copy.Message.Size() + len(e.HostData) }
+
+// maxOrderKey is the longest ordering key, in bytes, that is stored unchanged. The journal
+// indexes the keys, so they must be short.
+const maxOrderKey = 256
+
+// OrderKey returns an ordering key as the journal stores it. A long key is shortened and gets a
+// hash of the whole.
+func OrderKey(key string) string {
+	if len(key) <= maxOrderKey {
+		return key
+	}
+	return fmt.Sprintf("%s...%x", strings.ToValidUTF8(key[:maxOrderKey/2], ""), sha256.Sum256([]byte(key)))
+}

@@ -18,13 +18,14 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// Kind says why a message is in the journal. Its values are part of the JSON output.
+// Kind says where a message waits. Its values are part of the JSON output.
 type Kind string
 
 // The kinds.
 const (
 	KindOutbox     Kind = "outbox"
 	KindScheduled  Kind = "scheduled"
+	KindQueued     Kind = "queued"
 	KindRetry      Kind = "retry"
 	KindDeadLetter Kind = "dead_letter"
 )
@@ -70,7 +71,7 @@ type Content struct {
 // Text is a named part of a Content.
 type Text struct{ Name, Value string }
 
-// FromEntry returns the message of a retry, a scheduled message or an outbox message.
+// FromEntry returns the message of a retry, or of a scheduled, queued or outbox message.
 func FromEntry(e *journaltype.Entry) *Message {
 	c := &e.Copy
 	m := &Message{
@@ -80,6 +81,8 @@ func FromEntry(e *journaltype.Entry) *Message {
 	switch {
 	case m.Table == Outbox:
 		m.Kind = KindOutbox
+	case m.Table == Queued:
+		m.Kind = KindQueued
 	case !e.Local && IsScheduled(&e.JournalEntry):
 		m.Kind = KindScheduled
 	}
@@ -122,7 +125,7 @@ func FromLetter(l *journaltype.DeadLetter) *Message {
 	}
 	texts := []Text{{"error", l.Error}, {"stack", l.Stack}, {"message ID", l.MessageID}, {"type", l.Type}, {"origin", l.Origin}}
 	m.Contents = []Content{{
-		Message: &l.Message, OrderKey: l.HeldKey,
+		Message: &l.Message, OrderKey: cmp.Or(l.HeldKey, string(l.OrderKey)),
 		Texts: append(texts, historyTexts(l.History)...), Opaque: [][]byte{l.Carry, l.Identity, []byte(l.Key)},
 	}}
 	if l.Original != nil {
@@ -146,6 +149,15 @@ func (m *Message) Publishes() (all []Outgoing) {
 		}
 	}
 	return all
+}
+
+// IDs returns the IDs of messages.
+func IDs(messages []*Message) []string {
+	ids := make([]string, len(messages))
+	for i, m := range messages {
+		ids[i] = m.ID
+	}
+	return ids
 }
 
 // Size returns what the message counts towards the size of a page.

@@ -38,6 +38,11 @@ type Replicated interface {
 	Shared() shared.Store
 }
 
+// Recorder is a built-in journal that the tools can open.
+type Recorder interface {
+	Sources() stored.Sources
+}
+
 // Parts are the abilities of any journal. Those that it lacks are nil.
 type Parts struct {
 	Plain   journaltype.Journal
@@ -50,6 +55,7 @@ type Parts struct {
 	Named        schedule.Store
 	Shared       shared.Store
 	PostProblems func(encoded []byte) error
+	Recorder     Recorder
 }
 
 // PartsOf finds out what a built-in or a third party's journal can do.
@@ -59,6 +65,7 @@ func PartsOf(j journaltype.Journal) Parts {
 	p.Letters, _ = j.(dlq.Store)
 	p.Counter, _ = j.(dlq.Counter)
 	p.Local, _ = j.(localretry.Store)
+	p.Recorder, _ = j.(Recorder)
 	switch j := j.(type) {
 	case Replicated:
 		p.Named, p.Shared = j.Schedule(), j.Shared()

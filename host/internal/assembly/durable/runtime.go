@@ -93,6 +93,7 @@ type Runtime struct {
 	member   *membership
 
 	problems sharedProblems
+	sources  sourceRecord
 }
 
 // New returns a runtime that has not started.

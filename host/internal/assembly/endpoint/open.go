@@ -86,7 +86,17 @@ func (s *Supervisor) connect(ctx context.Context, g *Generation) error {
 	g.FindsSources = r.GetFindsSources()
 	g.FindsSchemas = r.GetFindsSchemas()
 	g.abortsPublishes = r.GetAbortsPublishes()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queueStore = r.GetQueueStore()
 	return nil
+}
+
+// QueueStore returns the identity of the broker that the latest plugin has connected to, if it has one.
+func (s *Supervisor) QueueStore() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.queueStore
 }
 
 func (s *Supervisor) setAddresses(g *Generation, all []string) {

@@ -87,6 +87,7 @@ type Supervisor struct {
 	live        *Generation // nil while the endpoint is down
 	opening     *Generation // the generation that is connected but still opening its streams
 	resumeState []byte
+	queueStore  string
 	linkDown    bool
 	lost        bool  // the endpoint is optional and has failed permanently
 	killReason  error // why the host killed the last generation, if it did

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 const headerContentType = "content-type"

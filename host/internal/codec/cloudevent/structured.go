@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 const (

@@ -23,6 +23,8 @@ const overcountAllowance = 20
 // whether its handler may run. It knows nothing of plans and waits.
 type attempt struct {
 	Delivery Delivery
+	// Key is the delivery's ordering key.
+	Key string
 	// SnoozeTime is the total length of Delivery.Snoozes.
 	SnoozeTime time.Duration
 

@@ -13,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -92,6 +93,9 @@ func (p planner) noteFailure() []dlq.Attempt {
 // newLetterRecord completes l with the message. The result shares no memory with the delivery.
 func (p planner) newLetterRecord(l *dlq.Letter) *copies.Record {
 	l.Message, l.Carry, l.Unreadable = p.Delivery.Message.Clone(), bytes.Clone(p.item.Delivery().Carry), p.Delivery.Undecodable != nil
+	if p.Key != "" && p.Key != stored.KeyOf(&l.Message) {
+		l.OrderKey = []byte(stored.OrderKey(p.Key))
+	}
 	if p.e.o.Inbox {
 		l.Identity = bytes.Clone(p.Delivery.Identity)
 	}

@@ -23,9 +23,8 @@ type Settlement struct {
 	attempt
 	// Probe, if not 0, is passed to Executor.OnResult.
 	Probe uint64
-	// Key is the delivery's ordering key. If OwnsKey is set, the settlement passes it to
-	// Dispatcher.ReleaseKey once the next delivery of that key may start.
-	Key     string
+	// If OwnsKey is set, the settlement passes Key to Dispatcher.ReleaseKey once the next delivery
+	// of that key may start.
 	OwnsKey bool
 
 	index    int // in Executor.active

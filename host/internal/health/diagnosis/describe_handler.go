@@ -14,7 +14,7 @@ const (
 )
 
 var retriesWait = map[string]string{
-	AtBroker:  "The retries wait at the broker, so the journal does not list them.",
+	AtBroker:  "The retries wait at the broker, not in the journal.",
 	InJournal: "The retries wait in the journal.",
 	InMemory:  "The retries wait in the service's memory, so the journal does not list them.",
 	"":        "The failed messages are not retried.",

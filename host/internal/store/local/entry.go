@@ -3,10 +3,7 @@
 package local
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -16,25 +13,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// maxOrderKey is the longest ordering key, in bytes, that is stored unchanged. The journal
-// indexes the keys, so they must be short.
-const maxOrderKey = 256
-
-// StoredKey returns an ordering key as the journal stores it. A long key is shortened and gets a
-// hash of the whole.
-func StoredKey(key string) string {
-	if len(key) <= maxOrderKey {
-		return key
-	}
-	return fmt.Sprintf("%s...%x", strings.ToValidUTF8(key[:maxOrderKey/2], ""), sha256.Sum256([]byte(key)))
-}
-
 // NewEntry returns the journal entry for a delivery. The entry shares no memory with d. key is
 // the delivery's ordering key, or "" if order is not kept.
 func NewEntry(d *frame.Delivery, past *stream.Past, key string, delay time.Duration) localretry.Entry {
 	m := d.Message
 	m.Headers = m.Headers.Without(core.JournalHeader)
-	e := localretry.Entry{Message: m.Clone(), OrderKey: StoredKey(key), Due: time.Now().Add(delay)}
+	e := localretry.Entry{Message: m.Clone(), OrderKey: stored.OrderKey(key), Due: time.Now().Add(delay)}
 	setPast(&e, d, past)
 	return e
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Queue stores and feeds the local retries of one subscription. Its methods do not block, so
@@ -70,7 +71,7 @@ func (q *Queue) Add(e localretry.Entry, canWait bool, check *OwnerCheck, done fu
 
 // AddDeadLetter is like Add, for a dead letter that reserves an ordering key.
 func (q *Queue) AddDeadLetter(l dlq.Letter, key string, check *OwnerCheck, done func(error)) {
-	key, l.Key = StoredKey(key), q.f.keyOr(l.Key)
+	key, l.Key = stored.OrderKey(key), q.f.keyOr(l.Key)
 	q.add(write{op: opDeadLetter, letter: &localretry.DeadLetter{Letter: l, HoldKey: key}, blocks: key, check: check, done: done})
 }
 
@@ -93,9 +94,9 @@ func (q *Queue) Blocked(key string, l *Lookup) bool {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	if l != nil {
-		return !q.f.leased(l.lease) || q.lookups.blocked(l, StoredKey(key))
+		return !q.f.leased(l.lease) || q.lookups.blocked(l, stored.OrderKey(key))
 	}
-	return len(q.keys.buckets) > 0 && q.keys.has(StoredKey(key))
+	return len(q.keys.buckets) > 0 && q.keys.has(stored.OrderKey(key))
 }
 
 // Stats returns the journal's latest counts. They are zero if q is nil.

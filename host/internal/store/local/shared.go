@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Lookup asks a shared journal which of the ordering keys of new messages are blocked. A replica
@@ -67,7 +68,7 @@ func (q *Queue) Ask(key string) *Lookup {
 		s.open = &Lookup{queue: q, round: s.round, asked: time.Now(), keys: make(map[string]bool)}
 		q.f.writer.WakeToRead()
 	}
-	s.open.keys[StoredKey(key)] = false
+	s.open.keys[stored.OrderKey(key)] = false
 	return s.open
 }
 

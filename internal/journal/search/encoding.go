@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package erase
+package search
 
 import (
 	"bytes"
-	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"iter"
+	"html"
+	"mime"
 	"slices"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/codec/charset"
+	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
 // frameBytes is the length of the zero byte and the schema ID that start a payload from a schema registry.
@@ -50,6 +53,18 @@ func isText(data []byte) bool {
 	return utf8.Valid(data) && !slices.ContainsFunc(data, func(c byte) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' })
 }
 
+// fold returns text in a form that is the same for all letter cases and Unicode spellings.
+func fold(text []byte) []byte {
+	lower := bytes.ToLower(text)
+	if !slices.ContainsFunc(lower, func(c byte) bool { return c >= utf8.RuneSelf }) {
+		return lower
+	}
+	return norm.NFC.Bytes(cases.Fold().Bytes(bytes.ToLower(norm.NFKC.Bytes(text))))
+}
+
+// escapings undo the encodings that leave most text as it is. Each returns its argument if it finds nothing.
+var escapings = []func([]byte) []byte{unescapeJSON, unescapePercent, unescapeForm, unescapeHTML, unescapeQuotedPrintable, decodeMailWords}
+
 // unescapeJSON replaces the escapes of JSON strings wherever they are, so data need not be valid JSON.
 func unescapeJSON(data []byte) []byte {
 	return unescape(data, '\\', func(plain, rest []byte) ([]byte, int) {
@@ -79,7 +94,7 @@ func codeUnit(data []byte) (rune, bool) {
 	return rune(unit[0])<<8 | rune(unit[1]), err == nil
 }
 
-// unescapePercent replaces the escapes of URLs and forms. It leaves stray percent signs as they are.
+// unescapePercent replaces the escapes of URLs. It leaves stray percent signs as they are.
 func unescapePercent(data []byte) []byte {
 	return unescape(data, '%', func(plain, rest []byte) ([]byte, int) {
 		decoded, err := hex.AppendDecode(plain, rest[1:min(3, len(rest))])
@@ -88,6 +103,50 @@ func unescapePercent(data []byte) []byte {
 		}
 		return decoded, 3
 	})
+}
+
+// unescapeForm is like unescapePercent, for a form with plus signs in place of spaces.
+func unescapeForm(data []byte) []byte {
+	if bytes.IndexByte(data, '+') < 0 {
+		return data
+	}
+	return unescapePercent(bytes.ReplaceAll(data, []byte("+"), []byte(" ")))
+}
+
+func unescapeHTML(data []byte) []byte {
+	if bytes.IndexByte(data, '&') < 0 {
+		return data
+	}
+	return []byte(html.UnescapeString(string(data)))
+}
+
+// unescapeQuotedPrintable leaves the codes of letters and digits as they are. No encoder writes them,
+// and total=411234 would otherwise match the customer A1234.
+func unescapeQuotedPrintable(data []byte) []byte {
+	return unescape(data, '=', func(plain, rest []byte) ([]byte, int) {
+		for _, softBreak := range []string{"=\n", "=\r\n"} {
+			if bytes.HasPrefix(rest, []byte(softBreak)) {
+				return plain, len(softBreak)
+			}
+		}
+		decoded, err := hex.AppendDecode(plain, rest[1:min(3, len(rest))])
+		if err != nil || isAlphanumeric(decoded[len(plain)]) {
+			return plain, 0
+		}
+		return decoded, 3
+	})
+}
+
+// decodeMailWords decodes the words of mail headers, such as =?utf-8?Q?Alice_Smith?=.
+func decodeMailWords(data []byte) []byte {
+	if !bytes.Contains(data, []byte("=?")) {
+		return data
+	}
+	plain, err := new(mime.WordDecoder).DecodeHeader(string(data))
+	if err != nil {
+		return data
+	}
+	return []byte(plain)
 }
 
 // unescape replaces the escapes that start with a marker. decode gets at least two bytes. It appends
@@ -108,33 +167,4 @@ func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte,
 		data = data[n:]
 	}
 	return plain
-}
-
-// base64Runs decodes each run of base64 characters that stands for at least size bytes.
-func base64Runs(data []byte, size int) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		start := 0
-		for end := 0; end <= len(data); end++ {
-			if end < len(data) && isBase64(data[end]) {
-				continue
-			}
-			run := data[start:end]
-			start = end + 1
-			if base64.RawStdEncoding.DecodedLen(len(run)) < size {
-				continue
-			}
-			encoding := base64.RawStdEncoding
-			if bytes.ContainsAny(run, "-_") {
-				encoding = base64.RawURLEncoding
-			}
-			plain, _ := encoding.AppendDecode(nil, run) // the part before an error is worth searching too
-			if !yield(plain) {
-				return
-			}
-		}
-	}
-}
-
-func isBase64(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '+' || c == '/' || c == '-' || c == '_'
 }

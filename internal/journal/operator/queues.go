@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package operator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// Connector returns a service's brokers with the connections that a tool can make. It gets those
+// that the journal has recorded.
+type Connector func(ctx context.Context, recorded []queue.Broker) []queue.Broker
+
+// Through returns the Connector that uses the plugins of a running host.
+func Through(h *host.Host) Connector {
+	return func(_ context.Context, recorded []queue.Broker) []queue.Broker {
+		return queue.Merge(h.Brokers(), recorded)
+	}
+}
+
+// Recorded returns the brokers that the journal has recorded, without connections.
+func (j *Journal) Recorded(ctx context.Context) ([]queue.Broker, error) {
+	if j.Builtin == nil {
+		return nil, nil
+	}
+	sources, err := j.Builtin.Sources().List(ctx)
+	return queue.Recorded(sources), err
+}
+
+// Forget removes a subscription from the journal's record, or an endpoint if at has no Name.
+func (j *Journal) Forget(ctx context.Context, at core.Destination) error {
+	if j.Replicated == nil {
+		return stored.Invalid("a SQLite journal records only its latest host: start the service without the endpoint instead")
+	}
+	switch served, err := j.Replicated.Serves(ctx, at); {
+	case err != nil:
+		return err
+	case served:
+		return stored.Invalid("a running replica still uses it: deploy the service without it first")
+	}
+	n, err := j.Replicated.Forget(ctx, at)
+	if err == nil && n == 0 {
+		return stored.Invalid("the journal has no record of it: check its name")
+	}
+	return err
+}
+
+// Brokers returns the service's brokers, connected where that is possible.
+func (j *Journal) Brokers(ctx context.Context) ([]queue.Broker, error) {
+	brokers, err := j.Recorded(ctx)
+	if err != nil || j.Connect == nil {
+		return brokers, err
+	}
+	return j.Connect(ctx, brokers), nil
+}
+
+// Queues returns the queues that the tool may look into.
+func (j *Journal) Queues(ctx context.Context) (*queue.Set, error) {
+	brokers, err := j.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	set := queue.Open(ctx, brokers)
+	isForeign := func(q *queue.Queue) bool { return !q.OwnTopic }
+	if j.Confined && slices.ContainsFunc(set.Queues, isForeign) {
+		set.Queues = slices.DeleteFunc(set.Queues, isForeign)
+		set.Missed = append(set.Missed, queue.Place{
+			Name: "topics that the service has not declared", Status: queue.Skipped, Note: `run "longshore find" on the journal to search them`,
+		})
+	}
+	return set, nil
+}
+
+// checkChange refuses a confined tool's change of another service's messages.
+func (j *Journal) checkChange(q *queue.Queue) error {
+	if j.Confined && !q.Own {
+		return stored.Invalid("this service does not read the queue %q: change it with the longshore command", q.QueueName)
+	}
+	return nil
+}
+
+// Purge calls queue.Queue.Purge.
+func (j *Journal) Purge(ctx context.Context, name stored.QueueName, newest string) (journaltype.Result, error) {
+	set, err := j.Queues(ctx)
+	if err != nil {
+		return journaltype.Result{}, err
+	}
+	q, err := set.Find(name)
+	if err == nil {
+		err = j.checkChange(q)
+	}
+	if err != nil {
+		return journaltype.Result{}, err
+	}
+	return q.Purge(ctx, newest)
+}
+
+// eachQueue calls f for each queue that has some of the IDs. It skips those that no longer exist.
+func (j *Journal) eachQueue(ctx context.Context, ids []string, f func(q *queue.Queue, ids []string) error) error {
+	byQueue := make(map[stored.QueueName][]string)
+	for _, id := range ids {
+		if name, brokerID := stored.ParseQueuedID(id); brokerID != "" {
+			byQueue[name] = append(byQueue[name], id)
+		}
+	}
+	if len(byQueue) == 0 {
+		return nil
+	}
+	set, err := j.Queues(ctx)
+	if err != nil {
+		return err
+	}
+	for name, ids := range byQueue {
+		q, err := set.Find(name)
+		if err == nil {
+			err = f(q, ids)
+		}
+		if err != nil && !errors.Is(err, stored.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (j *Journal) getQueued(ctx context.Context, id string, state journaltype.State) (journaltype.Entry, error) {
+	var found []journaltype.Entry
+	err := j.Reread(ctx, stored.Queued, []string{id}, func(m *stored.Message) {
+		if state == "" || m.Entry.State == state {
+			found = append(found, *m.Entry)
+		}
+	})
+	return stored.First(found, err, fmt.Errorf("%w %q: it may have become due, or been handled or cancelled", stored.ErrNotFound, id))
+}
+
+// changeQueued applies an action to the queued messages among the IDs of f, and journal to the others.
+// The queue comes first, because its messages are the later ones of their keys.
+func (j *Journal) changeQueued(
+	ctx context.Context, action queue.Action, f journaltype.Filter, journal func(context.Context, journaltype.Filter) (journaltype.Result, error),
+) (total journaltype.Result, err error) {
+	err = j.eachQueue(ctx, f.IDs, func(q *queue.Queue, ids []string) error {
+		if err := j.checkChange(q); err != nil {
+			return err
+		}
+		var selected []string
+		if err := q.Reread(ctx, ids, func(m *stored.Message) {
+			switch {
+			case m.InUse:
+				total.Publishing++
+			case f.State == "" || m.Entry.State == f.State:
+				selected = append(selected, m.ID)
+			}
+		}); err != nil {
+			return err
+		}
+		return q.Apply(ctx, action, selected, &total)
+	})
+	inJournal := func(id string) bool { return stored.TableOf(id) != stored.Queued }
+	if err != nil || j.Inspector == nil || len(f.IDs) > 0 && !slices.ContainsFunc(f.IDs, inJournal) {
+		return total, err
+	}
+	r, err := journal(ctx, f)
+	return journaltype.Result{Changed: total.Changed + r.Changed, Publishing: total.Publishing + r.Publishing}, err
+}

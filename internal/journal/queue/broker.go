@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package queue lists and changes the messages that wait at a service's brokers, and names the places
+// that it cannot reach. It presents each message as a journal's entry, so that the tools treat both alike.
+package queue
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/link"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Broker is an endpoint of a service, as a tool sees it. The zero value stands for unknown endpoints.
+type Broker struct {
+	stored.Source
+	Subscriptions []stored.Source
+	Destinations  []string  // those that the service has declared, if a host has described the endpoint
+	Unknown       bool      // Err has kept the tool from learning whether it is Searchable
+	Changeable    bool      // the transport can change queued messages
+	Link          link.Link // nil without a connection
+	Err           error     // why there is none; it ends with the fix
+}
+
+// ErrNoConnection is the Err of a broker that only the journal knows.
+var ErrNoConnection = errors.New("this program has no connection to it: use the admin API of a replica that has it, or erase.Queues with its host")
+
+// Recorded returns the brokers of a journal's record, without connections.
+func Recorded(sources []stored.Source) (all []Broker) {
+	for _, s := range sources {
+		if len(all) == 0 || all[len(all)-1].Endpoint != s.Endpoint {
+			all = append(all, Broker{Source: s, Err: ErrNoConnection})
+		}
+		if b := &all[len(all)-1]; s.Subscription != "" && s.Transport == b.Transport {
+			b.Subscriptions = append(b.Subscriptions, s)
+		}
+	}
+	return all
+}
+
+// Merge returns a host's brokers, with the endpoints and subscriptions that only the record has.
+func Merge(live, recorded []Broker) []Broker {
+	for _, r := range recorded {
+		i := slices.IndexFunc(live, func(b Broker) bool { return b.Endpoint == r.Endpoint && b.sameAs(&r) })
+		if i < 0 {
+			live = append(live, r)
+			continue
+		}
+		for _, s := range r.Subscriptions {
+			if live[i].subscription(s.Subscription) == nil {
+				live[i].Subscriptions = append(live[i].Subscriptions, s)
+			}
+		}
+	}
+	return live
+}
+
+// sameAs reports whether b and other may be the same broker. An unknown identity does not tell them apart.
+func (b *Broker) sameAs(other *Broker) bool {
+	return b.Transport == other.Transport && (b.Store == other.Store || b.Store == "" || other.Store == "")
+}
+
+func (b *Broker) subscription(name string) *stored.Source {
+	if i := slices.IndexFunc(b.Subscriptions, func(s stored.Source) bool { return s.Subscription == name }); i >= 0 {
+		return &b.Subscriptions[i]
+	}
+	return nil
+}
+
+// Status says how far a tool has looked into a Place. Its values are part of the JSON output.
+type Status string
+
+// The statuses.
+const (
+	Searched    Status = "searched"
+	Pending     Status = "pending"     // a later page covers it
+	Skipped     Status = "skipped"     // the request leaves it out
+	Unreachable Status = "unreachable" // it can be searched, but that has failed
+	Unsupported Status = "unsupported" // no tool can search it
+)
+
+// Place is somewhere that a message can wait.
+type Place struct {
+	Name   string `json:"name"`
+	Status Status `json:"status"`
+	Note   string `json:"note,omitempty"`
+	Error  string `json:"error,omitempty"`
+
+	endpoint string // set if the place is a whole endpoint
+}
+
+// String returns the name, followed by the note or the error.
+func (p Place) String() string {
+	if detail := cmp.Or(p.Error, p.Note); detail != "" {
+		return p.Name + ": " + detail
+	}
+	return p.Name
+}
+
+// LeftOut returns b as a place where a tool does not look. advice says how to look there, if that is possible.
+func (b *Broker) LeftOut(advice string) Place {
+	p := Place{Name: "endpoint " + b.Endpoint + " (" + b.Transport + ")", Status: Skipped, Note: advice, endpoint: b.Endpoint}
+	switch {
+	case b.Endpoint == "":
+		p.Name, p.Status, p.Note = "the service's brokers", Unsupported, "the journal has no record of them until the service starts with this release"
+	case b.Searchable:
+	case b.Unknown:
+		p.Status, p.Error = Unsupported, b.Err.Error()
+	default:
+		p.Status, p.Note = Unsupported, "the transport cannot show the messages that it has yet to deliver, or still retains"
+	}
+	return p
+}
+
+// Set is the queues of a service's brokers.
+type Set struct {
+	Queues []*Queue // sorted by SortKey
+	Missed []Place  // the brokers whose queues are unknown
+
+	brokers []Broker
+}
+
+// Open asks each broker for its queues.
+func Open(ctx context.Context, brokers []Broker) *Set {
+	if len(brokers) == 0 {
+		brokers = []Broker{{}}
+	}
+	s := &Set{brokers: brokers}
+	for i := range brokers {
+		b := &brokers[i]
+		if !b.Searchable {
+			s.Missed = append(s.Missed, b.LeftOut(""))
+		} else if err := s.addQueues(ctx, b); err != nil {
+			s.Missed = append(s.Missed, Place{Name: b.LeftOut("").Name, Status: Unreachable, Error: err.Error(), endpoint: b.Endpoint})
+		}
+	}
+	slices.SortFunc(s.Queues, func(a, b *Queue) int { return cmp.Compare(a.SortKey(), b.SortKey()) })
+	return s
+}
+
+func (s *Set) addQueues(ctx context.Context, b *Broker) error {
+	if b.Link == nil {
+		return b.Err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	r, err := b.Link.ListQueues(ctx, new(transportpb.ListQueuesRequest))
+	earlier := len(s.Queues)
+	for _, listed := range r.GetQueues() {
+		q := newQueue(b, listed)
+		// Two endpoints can share a broker. A queue then belongs to the one that reads it.
+		switch i := slices.IndexFunc(s.Queues[:earlier], q.sameAs); {
+		case i < 0:
+			s.Queues = append(s.Queues, q)
+		case q.Own || q.OwnTopic && !s.Queues[i].OwnTopic:
+			s.Queues[i] = q
+		}
+	}
+	return err
+}
+
+// Lacks reports whether the service is known to lack an endpoint, or its subscription unless that is empty.
+func (s *Set) Lacks(endpoint, subscription string) bool {
+	return !slices.ContainsFunc(s.brokers, func(b Broker) bool {
+		// An endpoint from a service file has no subscriptions if the journal has no record.
+		return b.Endpoint == "" || b.Endpoint == endpoint && (subscription == "" || len(b.Subscriptions) == 0 || b.subscription(subscription) != nil)
+	})
+}
+
+// Find returns a queue by its name. Its error matches stored.ErrNotFound if there is certainly none.
+func (s *Set) Find(name stored.QueueName) (*Queue, error) {
+	if i := slices.IndexFunc(s.Queues, func(q *Queue) bool { return q.QueueName == name }); i >= 0 {
+		return s.Queues[i], nil
+	}
+	_, missed := s.Select(Filter{QueueName: name})
+	return nil, cmp.Or(Failure(missed), fmt.Errorf(`%w: there is no queue %q: see "longshore queue list"`, stored.ErrNotFound, name))
+}
+
+// ErrUnreachable means that a queue which can be searched was not.
+var ErrUnreachable = errors.New("a queue could not be reached")
+
+// Failure returns an error for the first unreachable place, or nil. It leaves out the broker's own
+// error, which the admin API may have to redact.
+func Failure(places []Place) error {
+	for _, p := range places {
+		if p.Status == Unreachable {
+			return fmt.Errorf(`%w: %q: see "longshore queue list" for the cause`, ErrUnreachable, p.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package search
+
+import (
+	"bytes"
+	"compress/zlib"
+	"encoding/base64"
+	"io"
+	"iter"
+	"slices"
+	"unicode/utf8"
+)
+
+// base64Runs decodes each run of base64 characters that stands for at least size bytes.
+//
+// A run continues over line breaks. A slash, a hyphen or a line break may also be where the data
+// starts, as in a URL's path. A run is therefore decoded from each alignment that they offer, and its
+// lines and segments are decoded alone too.
+func base64Runs(data []byte, size int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		var r base64Run
+		for len(data) > 0 {
+			data = r.read(data)
+			for digits := range r.candidates {
+				if base64.RawStdEncoding.DecodedLen(len(digits)) < size {
+					continue
+				}
+				plain, _ := base64.RawStdEncoding.AppendDecode(nil, digits) // the part before an error is worth searching too
+				if !yield(plain) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// base64Run is a run of base64 characters.
+type base64Run struct {
+	digits   []byte   // in the standard alphabet, without line breaks
+	starts   []int    // the first possible start of each alignment
+	segments [][2]int // the ranges between slashes and line breaks
+}
+
+// read takes the run at the start of data, which may be empty. It returns what follows the next byte.
+func (r *base64Run) read(data []byte) (rest []byte) {
+	r.digits, r.starts, r.segments = r.digits[:0], append(r.starts[:0], 0), append(r.segments[:0], [2]int{})
+	for len(data) > 0 {
+		c := data[0]
+		data = data[1:]
+		switch {
+		case isAlphanumeric(c), c == '+':
+			r.add(c)
+			continue
+		case c == '-':
+			r.add('+')
+		case c == '_':
+			r.add('/')
+		case c == '/':
+			r.digits = append(r.digits, c)
+			r.beginSegment()
+		case c == '\r', c == '\n':
+			data = bytes.TrimLeft(data, "\r\n\t ")
+			r.beginSegment()
+		default:
+			return data
+		}
+		if n := len(r.digits); !slices.ContainsFunc(r.starts, func(start int) bool { return (n-start)%4 == 0 }) {
+			r.starts = append(r.starts, n)
+		}
+	}
+	return nil
+}
+
+func (r *base64Run) add(digit byte) {
+	r.digits = append(r.digits, digit)
+	r.segments[len(r.segments)-1][1] = len(r.digits)
+}
+
+func (r *base64Run) beginSegment() {
+	r.segments = append(r.segments, [2]int{len(r.digits), len(r.digits)})
+}
+
+func (r *base64Run) candidates(yield func([]byte) bool) {
+	for _, start := range r.starts {
+		if !yield(r.digits[start:]) {
+			return
+		}
+	}
+	for _, s := range r.segments {
+		if len(r.segments) == 1 || !yield(r.digits[s[0]:s[1]]) {
+			return
+		}
+	}
+}
+
+func isAlphanumeric(c byte) bool {
+	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
+}
+
+// textRuns yields the runs of valid UTF-8 that have at least size bytes. Most of what looks like base64
+// is not, and decodes to noise that would be slow to search.
+func textRuns(data []byte, size int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for run := range bytes.FieldsFuncSeq(data, func(r rune) bool { return r == utf8.RuneError }) {
+			if len(run) >= size && !yield(run) {
+				return
+			}
+		}
+	}
+}
+
+// signatures start data in the formats zstd, zip, bzip2, xz, LZ4 and Snappy.
+var signatures = []string{"\x28\xb5\x2f\xfd", "PK\x03\x04", "BZh91AY", "\xfd7zXZ", "\x04\x22\x4d\x18", "\xff\x06\x00\x00sNaPpY"}
+
+// maxInflated is how much of a zlib stream must be valid.
+const maxInflated = 64 << 10
+
+// isCompressed reports whether data starts like compressed data. The signatures of gzip and zlib are
+// so short that they occur by chance, so it checks more of those.
+func isCompressed(data []byte) bool {
+	switch {
+	case bytes.HasPrefix(data, []byte("\x1f\x8b\x08")):
+		return len(data) > 3 && data[3] < 0x20 // the other flags are reserved
+	case bytes.HasPrefix(data, []byte("\x78")):
+		r, err := zlib.NewReader(bytes.NewReader(data))
+		if err == nil {
+			_, err = io.Copy(io.Discard, io.LimitReader(r, maxInflated))
+		}
+		return err == nil
+	}
+	return slices.ContainsFunc(signatures, func(s string) bool { return bytes.HasPrefix(data, []byte(s)) })
+}

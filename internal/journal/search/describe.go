@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package search
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+const previewBytes = 120
+
+// Match describes a waiting message. The admin API redacts its fields by their JSON names, so Where,
+// Why and Next must quote neither the message nor an error.
+type Match struct {
+	ID        string            `json:"id"` // unique within its kind
+	Kind      stored.Kind       `json:"kind"`
+	State     journaltype.State `json:"state,omitempty"`
+	Endpoint  string            `json:"endpoint"`
+	Name      string            `json:"name"` // of the subscription, or else of the destination
+	Group     string            `json:"group,omitempty"`
+	Foreign   bool              `json:"foreign,omitempty"` // it is in a queue that the service does not read
+	MessageID string            `json:"message_id,omitempty"`
+	Field     string            `json:"field,omitempty"` // the first part that matches
+
+	Where string    `json:"where"`
+	Why   string    `json:"why"`
+	Since time.Time `json:"since,omitzero"` // zero if that is not stored
+	Next  string    `json:"next"`
+	Due   time.Time `json:"due,omitzero"` // of Next
+
+	Attempts uint64        `json:"attempts"`
+	Error    string        `json:"error,omitempty"`
+	History  []dlq.Attempt `json:"history,omitempty"`
+	Preview  string        `json:"preview"`
+}
+
+func describe(m *stored.Message, field string, queues *queue.Set) Match {
+	d := Match{
+		ID: m.ID, Kind: m.Kind, Endpoint: m.At.Endpoint, Name: m.At.Name, MessageID: m.MessageID(), Field: field,
+		Error: m.LatestError(), History: m.History, Preview: preview(m.Contents[0].Message),
+	}
+	if e := m.Entry; e != nil {
+		d.State, d.Attempts, d.Due, d.Since = e.State, e.Attempt, e.Due.UTC(), waitingSince(e).UTC()
+	}
+	switch m.Kind {
+	case stored.KindOutbox:
+		d.Where = "the outbox for " + m.At.String()
+		d.explain("its transaction has committed, and it is not yet published", "a replica publishes it once the destination accepts it")
+		if !d.Due.After(time.Now()) {
+			d.Due = time.Time{}
+		}
+	case stored.KindScheduled:
+		d.Where = "the journal, scheduled for " + m.At.String()
+		d.explain("it was published for a later time", "it is sent")
+	case stored.KindQueued:
+		d.explainQueued(queues)
+	case stored.KindRetry:
+		d.explainRetry(m)
+	case stored.KindDeadLetter:
+		d.explainLetter(m)
+	}
+	if missing := missingName(m, queues); missing != "" {
+		d.explainUntimed(d.Why, "nothing, until the service has "+missing+", or you move or cancel the message")
+	}
+	if m.Damaged {
+		d.explainUntimed("it is damaged", "nothing, until you delete it")
+	}
+	return d
+}
+
+func (d *Match) explain(why, next string) { d.Why, d.Next = why, next }
+
+// explainUntimed is like explain, for a next step that has no due time.
+func (d *Match) explainUntimed(why, next string) { d.Why, d.Next, d.Due = why, next, time.Time{} }
+
+func (d *Match) explainHeld() {
+	d.explainUntimed("an earlier message of its key is unfinished", "it runs after that message")
+}
+
+func (d *Match) explainQueued(queues *queue.Set) {
+	name, _ := stored.ParseQueuedID(d.ID)
+	q, err := queues.Find(name)
+	d.Where, d.Group, d.Foreign = "the queue "+name.String(), name.Group, err != nil || !q.Own
+	switch {
+	case d.State == journaltype.StateScheduled:
+		d.explain("it was published with a delay, or snoozed", "it is delivered")
+	case d.State == journaltype.StateWaiting:
+		d.explain(fmt.Sprintf("attempt %d did not succeed; the queue does not store errors", d.Attempts), "it runs again")
+	case d.State == journaltype.StateHeld:
+		d.explainHeld()
+	case d.State == journaltype.StateRunning:
+		d.explainUntimed("a replica has leased it", "it is handled, or returns when the lease ends")
+	case d.Foreign && d.Group == "":
+		d.explainUntimed("its topic has no consumer group", "it goes to the first group that subscribes")
+	default:
+		d.explainUntimed("no replica has fetched it yet", "it runs when a replica of its group has room")
+	}
+}
+
+func (d *Match) explainRetry(m *stored.Message) {
+	d.Where = "the journal, as a publish to " + m.At.String()
+	if c := &m.Entry.Copy; c.Subscription != "" {
+		d.Where = "the journal, as a retry of " + core.Destination{Endpoint: c.Endpoint, Name: c.Subscription}.String()
+	}
+	switch publishes := m.Publishes(); {
+	case d.State == journaltype.StateHeld:
+		d.explainHeld()
+	case len(publishes) > 0:
+		d.explain("it is handled, but its publish to "+publishes[0].Copy.To.String()+" is not yet accepted", "the publish is tried again")
+	case m.InUse:
+		d.explainUntimed("a replica is working on it", "it is removed if that succeeds")
+	case d.State == journaltype.StateParked:
+		d.explain("it could not be published", "the publish is tried again")
+	case !m.Entry.Local:
+		d.explain("its handler did not succeed", "it is published to "+m.Entry.Copy.To.String())
+	case d.Attempts == 0:
+		d.explain("it was snoozed or set aside before its first attempt", "it runs")
+	default:
+		d.explain(fmt.Sprintf("attempt %d has failed", d.Attempts), "it runs again")
+	}
+}
+
+func (d *Match) explainLetter(m *stored.Message) {
+	l := m.Letter
+	d.Where, d.Since, d.Attempts = "the dead letters of "+m.At.String(), l.Time.UTC(), l.Attempts
+	d.explain("it has failed permanently", "nothing, until you replay or delete it, or its retention ends")
+	if l.HeldKey != "" {
+		d.Why += ", and holds up its key"
+	}
+	if l.Replay != "" {
+		d.Next = "it runs again in replay " + l.Replay
+	}
+}
+
+// missingName returns the endpoint or subscription that an entry needs, if the service is known to lack it.
+func missingName(m *stored.Message, queues *queue.Set) string {
+	switch {
+	case m.Entry == nil || m.Table == stored.Queued || m.InUse:
+	case queues.Lacks(m.At.Endpoint, ""):
+		return m.At.Endpoint
+	case m.Entry.Local && queues.Lacks(m.At.Endpoint, m.At.Name):
+		return m.At.String()
+	}
+	return ""
+}
+
+// waitingSince returns the time of an entry's first failure, or else of its publish.
+func waitingSince(e *journaltype.Entry) time.Time {
+	data := stored.DecodeHostData(e.HostData)
+	switch {
+	case len(e.History) > 0:
+		return e.History[0].Time
+	case data.PublishedAt != 0:
+		return time.Unix(0, data.PublishedAt)
+	default:
+		return data.FirstFailure
+	}
+}
+
+func preview(m *core.Message) string {
+	text, binary := payloadText(m)
+	switch {
+	case binary:
+		return fmt.Sprintf("(%d bytes of binary data)", len(m.Payload))
+	case len(text) > previewBytes:
+		return strings.ToValidUTF8(string(text[:previewBytes]), "") + "…"
+	default:
+		return string(text)
+	}
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package search
+
+import (
+	"compress/gzip"
+	"compress/zlib"
+	"encoding/base64"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+func letterOf(m core.Message) *stored.Message {
+	return stored.FromLetter(&journal.DeadLetter{Letter: dlq.Letter{Message: m}})
+}
+
+func matchIn(by Matcher, m core.Message) Hit { return In(letterOf(m), by) }
+
+func compressed[W io.WriteCloser](compress func(io.Writer) W, text string) string {
+	var b strings.Builder
+	w := compress(&b)
+	io.WriteString(w, text)
+	w.Close()
+	return b.String()
+}
+
+func TestTextIsFoundInOtherSpellings(t *testing.T) {
+	long := base64.StdEncoding.EncodeToString([]byte(strings.Repeat("x", 52) + "Alice Smith???"))
+	for _, c := range []struct {
+		text, payload string
+		want          bool
+	}{
+		{"Alice Smith", "name=Alice+Smith", true},
+		{"a+b c@d", "to=a%2Bb+c%40d", true},
+		{"Alice Smith", "Alice&nbsp;Smith", true},
+		{"Alice Smith", "Subject: =?utf-8?Q?Alice_Smith?=", true},
+		{"Alice Smith", "body\r\nx\r\n" + long[:76] + "\r\n" + long[76:], true},
+		{"Alice Smith", `{"file":"` + long[:76] + `\n` + long[76:] + `"}`, true},
+		{"Alice Smith", "file: |\n  " + long[:76] + "\n  " + long[76:], true},
+		{"Alice Smith", "https://example.com/un-subscribe/" + strings.ReplaceAll(long, "/", "_") + "/now", true},
+		{"c-17", "https://example.com/u/Yy0xNw/now", true},
+		{"Strauß", "STRAUSS", true},
+		{"STRAUSS", "Strauß", true},
+		{"Zoe\u0308", "ZOË", true},
+		{"Zoë", "Zoe\u0308", true},
+		{"istanbul", "İSTANBUL", true},
+		{"Zoe", "Zoë", false},
+		{"A1234", "total=411234", false},
+		{"c-1 ", "c-17", false},
+	} {
+		if got := matchIn(ByText(c.text), core.Message{Payload: []byte(c.payload)}); (got.Field != "") != c.want {
+			t.Errorf("%q in %q: got %+v, want a match: %t", c.text, c.payload, got, c.want)
+		}
+	}
+}
+
+func TestFindNeverMatchesAHiddenPart(t *testing.T) {
+	secret := core.Headers{{Name: "Authorization", Value: []byte("hunter2")}}
+	m := letterOf(core.Message{Headers: append(secret, core.Header{Name: core.EncodedHeader, Value: []byte(secret.Encode())})})
+	m.Contents[0].Opaque = [][]byte{[]byte("hunter2")}
+	if hit, found := new(Anything("hunter2")).matcher()(m); found {
+		t.Errorf("got a match in the %s", hit.Field)
+	}
+}
+
+func TestTextIsFoundInItsEncodingsOrThePayloadIsReported(t *testing.T) {
+	const text, found, absent, binary = "Jürg&Co@example.com", "found", "absent", "binary"
+	encode := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
+	var utf16 string
+	for _, r := range `"` + text + `"` {
+		utf16 += string([]byte{byte(r), 0})
+	}
+	for _, c := range []struct{ name, payload, contentType, want string }{
+		{"upper case", "JÜRG&CO@EXAMPLE.COM", "", found},
+		{"Go's JSON", `"Jürg\u0026Co@example.com"`, "", found},
+		{"Python's JSON", `"J\u00fcrg&Co@example.com"`, "", found},
+		{"JSON in JSON", `"\"J\\u00FCrg&Co@example.com\""`, "", found},
+		{"a form", "100%&to=J%C3%BCrg%26Co%40example.com", "", found},
+		{"a CloudEvent", `{"data_base64":"` + encode(`{"to":"j\u00fcrg&co@example.com"}`) + `"}`, "", found},
+		{"HTML", "<b>J&uuml;rg&amp;Co&#64;example.com</b>", "", found},
+		{"quoted-printable", "a=b J=C3=BCrg&Co@exa=\r\nmple.com", "", found},
+		{"gzip in base64", `{"file":"` + encode(compressed(gzip.NewWriter, strings.Repeat(text, 99))) + `"}`, "", binary},
+		{"zlib in base64", `{"file":"` + encode(compressed(zlib.NewWriter, strings.Repeat(text, 99))) + `"}`, "", binary},
+		{"a random token", `{"token":"eJwq3Zr8Kp1mXv7TnB4sLd9YhG2fWc6A"}`, "", absent},
+		{"Latin-1", "J\xfcrg&Co@example.com", "text/plain; charset=iso-8859-1", found},
+		{"UTF-16", utf16, "", found},
+		{"protobuf", "\x0a\x14" + text + "\x10\xff\x01", "", found},
+		{"another person", `{"to":"bob@example.com\u12"}\`, "", absent},
+		{"JSON from a schema registry", "\x00\x00\x00\x00\x07{}", "", absent},
+		{"no payload", "", "", absent},
+		{"gzip", "\x1f\x8b\x08\x00", "", binary},
+		{"a CloudEvent with gzip", `{"data_base64":"` + encode("\x1f\x8b\x08\x00") + `"}`, "", binary},
+		{"undeclared Latin-1", "J\xfcrg&Co@example.com", "", binary},
+		{"Shift JIS", "\x83\x65", "text/plain; charset=shift_jis", binary},
+	} {
+		m := matchIn(ByText(text), core.Message{Payload: []byte(c.payload), Headers: core.Headers{{Name: "content-type", Value: []byte(c.contentType)}}})
+		got := absent
+		if m.Field != "" {
+			got = found
+		} else if m.Binary {
+			got = binary
+		}
+		if got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
+	}
+}
+
+func TestHeadersMatchWithoutRevealingCredentials(t *testing.T) {
+	encoded := core.Headers{{Name: "partition-key", Value: []byte("alice-17")}}.Encode()
+	for _, c := range []struct {
+		query       Matcher
+		name, value string
+		want        Hit
+	}{
+		{ByText("alice"), "to", "Malice", Hit{Field: "header", Excerpt: "malice"}},
+		{ByText("alice"), "authorization", "alice:secret", Hit{Field: "header"}},
+		{ByText("alice-17"), core.EncodedHeader, encoded, Hit{Field: "header"}},
+		{ByKey("alice-17"), core.EncodedHeader, encoded, Hit{Field: "key"}},
+	} {
+		if got := matchIn(c.query, core.Message{Headers: core.Headers{{Name: c.name, Value: []byte(c.value)}}}); got != c.want {
+			t.Errorf("%+v in %s: got %+v, want %+v", c.query, c.name, got, c.want)
+		}
+	}
+}
+
+func FuzzTextIsFoundInAnyPayload(f *testing.F) {
+	f.Add([]byte(`\ud83d\ude00 \u12 %4 QUJDREVGR0hJSktM \`))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		q := ByText("alice")
+		matchIn(q, core.Message{Payload: data})
+		if got := matchIn(q, core.Message{Payload: append([]byte("to Alice "), data...)}); got.Field != "payload" {
+			t.Errorf("got %+v, want a match in the payload", got)
+		}
+	})
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package search answers where a message waits, for "longshore find" and the console. Its matchers
+// also decide what package erase deletes.
+package search
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// A page ends after this much work, even without a match. The caller can then show progress, or cancel.
+const (
+	pageMessages = 10_000
+	pageTime     = 2 * time.Second
+)
+
+// Query selects the messages in its scope that have its key, its message ID or its text. If all three
+// are empty, it selects every message.
+type Query struct {
+	operator.Scope
+	Key, MessageID, Text string
+}
+
+// Anything returns the query for a term that may be a key, a message ID or text.
+func Anything(term string) Query { return Query{Key: term, MessageID: term, Text: term} }
+
+// Trim removes the spaces and invisible characters that pasting adds around a term.
+func Trim(term string) string {
+	return strings.TrimFunc(term, func(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) })
+}
+
+// Queued returns the query for the queued messages that match f.
+func Queued(f queue.Filter) Query { return Query{Scope: operator.Scope{QueuesOnly: true, Queued: f}} }
+
+// Page is a part of the answer to a Query.
+type Page struct {
+	Items     []Match       `json:"items"`
+	Inbox     []InboxAnswer `json:"inbox,omitempty"` // on the last page, if the query has a message ID
+	Places    []queue.Place `json:"places"`          // without those that earlier pages have finished
+	Examined  int           `json:"examined"`
+	Opaque    int           `json:"opaque,omitempty"` // the examined messages that could match unnoticed
+	NextAfter string        `json:"next_after,omitempty"`
+}
+
+// InboxAnswer says whether a subscription's inbox has a message ID.
+type InboxAnswer struct {
+	Endpoint     string `json:"endpoint"`
+	Subscription string `json:"subscription"`
+	Answer       string `json:"answer"` // "handled" or "no record"
+}
+
+// Append adds the next page to p.
+func (p *Page) Append(next Page) {
+	p.Items = append(p.Items, next.Items...)
+	p.Places = slices.DeleteFunc(p.Places, func(old queue.Place) bool { return old.Status == queue.Pending || slices.Contains(next.Places, old) })
+	p.Places = append(p.Places, next.Places...)
+	p.Examined += next.Examined
+	p.Opaque += next.Opaque
+	p.Inbox, p.NextAfter = next.Inbox, next.NextAfter
+}
+
+// Find returns up to limit matches that follow the NextAfter of an earlier page. A page can be empty
+// although more follow.
+func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit int) (Page, error) {
+	if strings.ContainsRune(q.Text, utf8.RuneError) {
+		return Page{}, stored.Invalid("the text to find is not valid UTF-8: convert it")
+	}
+	scanner, err := j.Scan(ctx, q.narrowed(), after)
+	if err != nil {
+		return Page{}, err
+	}
+	p, match, isFull := Page{Items: []Match{}}, q.matcher(), false
+	for start := time.Now(); !scanner.Done() && !isFull && scanner.Examined < pageMessages && time.Since(start) < pageTime; {
+		if err := scanner.Step(ctx, func(m *stored.Message) bool {
+			switch hit, matches := match(m); {
+			case matches && len(p.Items) == limit:
+				isFull = true
+			case matches:
+				p.Items = append(p.Items, describe(m, hit.Field, scanner.Queues))
+			case hit.Binary || m.Damaged:
+				p.Opaque++
+			}
+			return !isFull
+		}); err != nil {
+			return Page{}, err
+		}
+	}
+	p.Places, p.Examined, p.NextAfter = scanner.Places(), scanner.Examined, scanner.Cursor()
+	if q.Key+q.Queued.Key != "" {
+		p.Places = append(p.Places, computedKeys(scanner.Queues)...)
+	}
+	// The inbox comes last, so that it has a message which was handled during the search.
+	if scanner.Done() && q.MessageID != "" && !q.QueuesOnly {
+		p.Inbox, err = askInbox(ctx, j, q.MessageID)
+	}
+	return p, err
+}
+
+// narrowed returns the scope, with what lets a broker or an index skip messages.
+func (q *Query) narrowed() operator.Scope {
+	s := q.Scope
+	s.LetterID, s.OnlyLetterID = q.MessageID, q.Key+q.Text == ""
+	if q.Key != "" && q.MessageID+q.Text == "" {
+		s.Queued.Key = q.Key
+	}
+	return s
+}
+
+func (q *Query) matcher() func(*stored.Message) (hit Hit, matches bool) {
+	var matchers []Matcher
+	if q.Key != "" {
+		matchers = append(matchers, ByKey(q.Key))
+	}
+	if q.Text != "" {
+		matchers = append(matchers, newTextMatcher(q.Text, true))
+	}
+	return func(m *stored.Message) (hit Hit, _ bool) {
+		if q.MessageID != "" && hasID(m, q.MessageID) {
+			return Hit{Field: "message ID"}, true
+		}
+		for _, by := range matchers {
+			hit = In(m, by)
+			if hit.Field != "" {
+				return hit, true
+			}
+		}
+		return hit, len(matchers) == 0 && q.MessageID == ""
+	}
+}
+
+func hasID(m *stored.Message, id string) bool {
+	return m.MessageID() == id || slices.ContainsFunc(m.Publishes(), func(p stored.Outgoing) bool { return p.Copy.Message.ID() == id })
+}
+
+// computedKeys names the queues where a search by key sees only the header.
+func computedKeys(set *queue.Set) (places []queue.Place) {
+	for _, q := range set.Queues {
+		if q.KeyFunc {
+			places = append(places, queue.Place{
+				Name: "the ByKeyFunc keys of queue " + q.String(), Status: queue.Unsupported, Note: "the queue does not store them, so search by text",
+			})
+		}
+	}
+	return places
+}
+
+func askInbox(ctx context.Context, j *operator.Journal, id string) (answers []InboxAnswer, _ error) {
+	if j.Replicated == nil {
+		return nil, nil
+	}
+	brokers, err := j.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range brokers {
+		for _, s := range b.Subscriptions {
+			if !s.Inbox {
+				continue
+			}
+			a := InboxAnswer{s.Endpoint, s.Subscription, "no record"}
+			switch handled, err := j.Replicated.HasMark(ctx, stored.IDMark(s.Endpoint, s.Subscription, id)); {
+			case err != nil:
+				return nil, err
+			case handled:
+				a.Answer = "handled"
+			}
+			answers = append(answers, a)
+		}
+	}
+	return answers, nil
+}
