@@ -35,7 +35,12 @@ func TestService(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", "service.yaml")
+	text, _ := os.ReadFile("service.yaml")
+	file := filepath.Join(bin, "service.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(text, "journal: {path: %q}\n", filepath.Join(bin, "journal.db")), 0o600); err != nil { // for erase
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
 	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR="+bin, "REDIS_ADDRESS="+s.address())
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
@@ -57,6 +62,13 @@ func TestService(t *testing.T) {
 	}
 	if dead["p"] != "no bread" || dead["h:shop"] != "north" {
 		t.Errorf("orders.dead has %v", dead)
+	}
+
+	// The tools reach the streams through the service file.
+	erase := exec.CommandContext(ctx, cmd.Path, "erase", file, "--text", "no bread", "--yes", "--queued", "--group=")
+	erase.Env = cmd.Env
+	if out, err := erase.CombinedOutput(); err != nil || s.client.XLen(ctx, "orders.dead").Val() != 0 {
+		t.Errorf("erase has left the dead letter: %v\n%s", err, out)
 	}
 }
 

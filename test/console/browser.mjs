@@ -3,54 +3,15 @@
 // Usage: node browser.mjs CONSOLE-LINK CHROMIUM READ-TOKEN LOG-LINE PROXY-URL. console_test.go prepares the service.
 
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
-import { after, afterEach, test } from "node:test";
+import { test } from "node:test";
+import { args, base, browser, click, dialog, follow, link, open, page, row, search, see, token } from "./page.mjs";
 
-/** Unlike import, require searches NODE_PATH. @type {typeof import("playwright-core")} */
-const { chromium } = createRequire(import.meta.url)("playwright-core");
-
-const [link, executablePath, readToken, logLine, proxyURL] = process.argv.slice(2);
-const [base, token] = link.split("#token=");
+const [readToken, logLine, proxyURL] = args;
 const markup = "<img src=x onerror=alert()>";
 const scheduleName = `${markup}/../a,b?&#%2F${"x".repeat(200)}`;
 
-const browser = await chromium.launch({
-  executablePath,
-  args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
-});
-const page = await browser.newPage();
-page.setDefaultTimeout(120_000);
-after(() => browser.close());
-
-/** Script errors and violations of the content security policy. @type {string[]} */
-const errors = [];
-page.on("pageerror", (error) => errors.push(error.message));
-page.on("console", (message) => {
-  if (message.type() === "error" && !message.text().startsWith("Failed to load resource")) errors.push(message.text());
-});
-afterEach(() => assert.deepEqual(errors.splice(0), []));
-
-/** Returns once the console has cleared the previous page. @param {string} route */
-const open = async (route) => {
-  await page.goto(`${base}#/${route}`);
-  await page.evaluate(() => dispatchEvent(new HashChangeEvent("hashchange")));
-};
-/** @param {string | RegExp} text */
-const see = (text) => page.getByText(text, { exact: true }).first().waitFor();
-/** @param {string} name */
-const follow = (name) => page.locator("nav, main").getByRole("link", { name }).click();
 /** @param {string} name */
 const followProblem = (name) => page.locator("#problems").getByRole("link", { name }).click();
-/** @param {string} name @param {import("playwright-core").Locator} within */
-const click = (name, within = page.locator("body")) => within.getByRole("button", { name }).click();
-/** @param {string} hasText */
-const row = (hasText) => page.locator("tr", { hasText });
-const dialog = page.getByRole("dialog");
-/** @param {string} text */
-const search = async (text) => {
-  await page.getByRole("searchbox").fill(text);
-  await page.keyboard.press("Enter");
-};
 const groupCounts = () => page.locator("td strong").allTextContents();
 const getStatus = async () => (await fetch(`${base}api/v1/status`, { headers: { "Longshore-Token": token } })).json();
 /** Replaces fields of the status until the routes are removed. @param {object} fields may be changed later */
@@ -117,7 +78,7 @@ test("finds a dead letter by the ID in the log, edits it and replays it", async 
     await open("plugins");
     await see("up");
     await search(text);
-    await see(`Messages with the ID ${id}`);
+    await see(new RegExp(`^Messages with the (ID|key, ID or text) ${id}$`));
     await row('"invoice":7').waitFor();
   }
   await follow("#10002");
@@ -137,7 +98,7 @@ test("fits every page on a phone", async () => {
   await page.setViewportSize({ width: 360, height: 740 });
   const pages = ["subscriptions", "subscriptions/show?endpoint=in&subscription=orders", "plugins", "retries"];
   pages.push("retries/show?id=4", "dead-letters", "dead-letters/group?group=1", "dead-letters/show?id=2");
-  pages.push("scheduled", `scheduled/show?${new URLSearchParams({ id: `name:${scheduleName}` })}`);
+  pages.push("search?q=payment", "scheduled", `scheduled/show?${new URLSearchParams({ id: `name:${scheduleName}` })}`);
   for (const route of pages) {
     await open(route);
     await page.locator("main section").first().waitFor();
@@ -174,7 +135,7 @@ test("finds a waiting retry by its message ID, and shows its history", async () 
   await open("retries/show?id=4");
   await row("bank is busy").getByText("1", { exact: true }).waitFor();
   await page.locator("dd a").click();
-  await see("Waiting retries");
+  await see("because attempt 1 has failed");
   await see("#4");
 });
 
@@ -210,8 +171,7 @@ test("cancels one waiting retry and runs another now", async () => {
 
 test("finds scheduled messages by message ID and by name, sends one now and cancels another", async () => {
   await search('message_id="timer"');
-  await page.locator("section", { hasText: "Scheduled messages" }).getByText(scheduleName).waitFor();
-  assert.equal(await page.getByText("Waiting retries").count(), 0);
+  await row("scheduled for shipped").getByText(scheduleName).waitFor();
   await follow("Scheduled 2");
   await see("2 scheduled messages");
   await page.getByLabel("Name").fill(scheduleName);
@@ -298,16 +258,18 @@ test("sends only what was edited, with its line endings and frame, and keeps the
 
 test("scans once for a search, however often the page refreshes, and can cancel it", async () => {
   let scans = 0;
-  page.on("request", (request) => request.url().includes("text=") && scans++);
-  await page.route(/text=/, () => {}, { times: 1 }); // the first scan never ends
-  await Promise.all([page.waitForRequest(/text=/), search(markup)]);
+  page.on("request", (request) => request.url().includes("v1/find") && scans++);
+  await page.route(/v1\/find/, () => {}, { times: 1 }); // the first scan never ends
+  await Promise.all([page.waitForRequest(/v1\/find/), search(markup)]);
   await Promise.all([page.waitForEvent("requestfailed"), click("Cancel search")]);
   await see("The search was cancelled.");
   await search(markup);
   await see("#9993");
+  await see(/^Found 50 among/);
+  const scansOfThePage = scans;
   await page.waitForResponse(/ids=/);
   await page.waitForResponse(/ids=/);
-  assert.equal(scans, 2);
+  assert.equal(scans, scansOfThePage);
   assert.equal(await page.locator("main img").count(), 0);
   await follow("Next page");
   await see("First page");
@@ -342,7 +304,7 @@ test("replays one group", async () => {
 test("deletes a group only after confirmation", async () => {
   await click("Delete", row("unknown address"));
   await see("Delete 5,000 dead letters?");
-  await page.keyboard.press("Enter"); // the focus starts on Cancel
+  await page.keyboard.press("Enter"); // the focus starts on Go back
   await click("Delete", row("cannot parse"));
   await click("Delete", dialog);
   await see("5,000 dead letters");
@@ -395,6 +357,21 @@ test("lists problems as text, and keeps an error open and selected while they ch
   await page.unrouteAll({ behavior: "wait" });
 });
 
+test("shows each problem on one line, and opens the worst until the user closes it", async () => {
+  const status = { problems: ["a", "b", "c", "d", "e", "f"].map((kind) => problem(kind)) };
+  await mockStatus(status);
+  await open("subscriptions");
+  await see("6 problems");
+  const opened = page.locator(".problem[open] h2");
+  assert.deepEqual(await opened.allTextContents(), [`a ${markup}`]);
+  assert.ok((await page.locator("#problems").evaluate((list) => list.clientHeight)) < 450);
+  await opened.click();
+  status.problems.pop();
+  await see("5 problems");
+  assert.equal(await opened.count(), 0);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("links each problem to a list that accepts its filters", async () => {
   const where = { endpoint: "in", subscription: "orders", destination: "shipped" };
   const lists = {
@@ -406,10 +383,9 @@ test("links each problem to a list that accepts its filters", async () => {
   await mockStatus({ problems: Object.keys(lists).map((messages) => problem(messages, { ...where, messages })) });
   for (const [messages, text] of Object.entries(lists)) {
     await open("subscriptions");
-    await page
-      .locator("article", { hasText: `${messages} <` })
-      .getByRole("link")
-      .click();
+    const card = page.locator(".problem", { hasText: `${messages} <` });
+    if (messages !== "retries") await card.getByRole("heading").click();
+    await card.getByRole("link").click();
     await see(text);
   }
   await page.unrouteAll({ behavior: "wait" });
@@ -438,6 +414,7 @@ test("opens, parks and cancels the outbox messages of a problem", async () => {
   await open("subscriptions");
   await followProblem("Show the outbox messages");
   await click("Cancel", row("outbox-2"));
+  assert.deepEqual(await dialog.getByRole("button").allTextContents(), ["Keep message", "Discard message"]);
   await click("Discard message", dialog);
   await see("The outbox message was cancelled.");
   await follow("outbox-1");
@@ -457,8 +434,7 @@ test("names the user, and offers nothing that a redacting service refuses", asyn
   await open("dead-letters/show?id=7");
   await see("Dead letter #7");
   assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["Replay", "Delete"]);
-  await search("unknown address");
-  await see("No dead letters found");
+  await page.getByPlaceholder("text search is off").waitFor();
   await page.unrouteAll({ behavior: "wait" });
 });
 

@@ -68,22 +68,13 @@ func TestConsoleInABrowser(t *testing.T) {
 	dir := t.TempDir()
 	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
-	install := exec.Command("../../tools/web.sh")
-	install.Stderr = t.Output()
-	modules, err := install.Output()
-	must(t, err)
 	want := seed(t, filepath.Join(dir, "journal.db"))
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	link, logLine, stop := startService(ctx, t, dir)
 	defer stop()
-	_, err = os.Stat("browser.mjs") // so that an edit invalidates the test cache
-	must(t, err)
-	browser := exec.CommandContext(ctx, "node", "browser.mjs", link, findChromium(t), readToken, logLine, startProxy(t, link))
-	browser.Env = append(os.Environ(), "NODE_PATH="+strings.TrimSpace(string(modules)))
-	browser.Stdout, browser.Stderr = t.Output(), t.Output()
-	must(t, browser.Run())
+	runBrowser(ctx, t, "browser.mjs", link, readToken, logLine, startProxy(t, link))
 
 	want = append(want, `{"invoice":7,"currency":"EUR"}`)
 	got := regexp.MustCompile(`\{.*\}`).FindAllString(decodeEnvelopes(stop()), -1)
@@ -92,6 +83,22 @@ func TestConsoleInABrowser(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("published messages (-want +got):\n%s", diff)
 	}
+}
+
+// runBrowser runs the tests of a script against the console at link.
+func runBrowser(ctx context.Context, t *testing.T, script, link string, args ...string) {
+	install := exec.Command("../../tools/web.sh")
+	install.Stderr = t.Output()
+	modules, err := install.Output()
+	must(t, err)
+	for _, file := range []string{script, "page.mjs"} {
+		_, err = os.Stat(file) // so that an edit invalidates the test cache
+		must(t, err)
+	}
+	browser := exec.CommandContext(ctx, "node", append([]string{script, link, findChromium(t)}, args...)...)
+	browser.Env = append(os.Environ(), "NODE_PATH="+strings.TrimSpace(string(modules)))
+	browser.Stdout, browser.Stderr = t.Output(), t.Output()
+	must(t, browser.Run())
 }
 
 // decodeEnvelopes makes the messages with headers readable, which the pipe transport prints as base64.

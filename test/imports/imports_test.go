@@ -84,9 +84,11 @@ func TestWhatAServiceLinks(t *testing.T) {
 }
 
 // Package service links pgx for its journal, and the Kafka plugin links the AWS SDK for its IAM login.
+// The CLI links the PostgreSQL transport, to reach the queues in a journal's database.
 func TestOnlyItsPluginLinksATransport(t *testing.T) {
 	for banned, folders := range map[string][]string{
-		"plugins/(postgres|sqs)$": {"cmd/longshore", "host/...", "plugins/postgres/settings", "plugins/sqs/settings"},
+		"plugins/sqs$":            {"cmd/longshore"},
+		"plugins/(postgres|sqs)$": {"host/...", "plugins/postgres/settings", "plugins/sqs/settings"},
 		"pgx":                     {"plugins/postgres/settings"},
 		"github.com/aws/":         {"cmd/longshore", "host/...", "pluginapi/...", "plugins/sqs/settings"},
 		"service/(sqs|sns)$":      {"plugins/kafka/..."},

@@ -32,7 +32,7 @@ const (
 	ExitNotPlugin       = 8   // the executable under test is not a plugin
 	ExitSettings        = 9   // the plugin rejected its settings, subscription or destination
 	ExitConnect         = 10  // the plugin could not connect
-	ExitIncomplete      = 11  // erase could not reach everything
+	ExitIncomplete      = 11  // a search or an erasure could not reach everything
 	maxCustomStatus     = 125 // shells reserve higher statuses
 	exitSignalBase      = 128
 )
@@ -46,7 +46,7 @@ const exitStatusHelp = `Exit status:
   5    shutdown timed out (longshore run --drain-limit)
   6    a message had the outcome fail_fast, which stops the service
   7    a conformance case failed; for 7 to 10 see longshore conform --help
-  11   longshore erase could not reach everything
+  11   find, queue list or erase could not reach everything
   130  aborted by a second SIGINT (143: SIGTERM)`
 
 type usageError struct {

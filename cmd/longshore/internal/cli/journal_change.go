@@ -12,6 +12,8 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // This file holds the changes that the retries and scheduled commands share.
@@ -28,26 +30,61 @@ func (f *cancelFlags) add(cmd *cobra.Command, noun retries.Noun) {
 	outputFlag(cmd, &f.output, "text", "json")
 }
 
-// prepareChange fails on an unknown ID, and reports the scheduled messages that f leaves out.
-// It returns the word for the selected entries.
-func (a *App) prepareChange(ctx context.Context, s *retries.Store, f journal.Filter) (retries.Noun, error) {
-	if err := s.CheckIDs(ctx, f); err != nil {
-		return "", err
-	}
-	note, err := s.LeftOutNote(ctx, f)
-	if err != nil {
-		return "", err
-	}
-	a.note(note)
-	return s.Noun(ctx, f)
+func addQueuedFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("queued", false, "also select the matches in the service's own groups at its brokers")
 }
 
-func (a *App) runNow(ctx context.Context, s *retries.Store, f journal.Filter, output string) error {
-	noun, err := a.prepareChange(ctx, s, f)
-	if err != nil {
-		return err
+// change is the messages that a command's arguments select.
+type change struct {
+	journal.Filter
+	queued []string // the IDs that --queued adds, newest first
+	noun   retries.Noun
+}
+
+// apply calls f for the queued messages, which are the later ones of their keys, and then for the others.
+func (c change) apply(ctx context.Context, f func(context.Context, journal.Filter) (journal.Result, error)) (total journal.Result, _ error) {
+	var filters []journal.Filter
+	for ids := range slices.Chunk(c.queued, stored.PageEntries) {
+		filters = append(filters, journal.Filter{IDs: ids})
 	}
-	held, err := s.AnyHeld(ctx, f)
+	for _, filter := range append(filters, c.Filter) {
+		r, err := f(ctx, filter)
+		total.Changed += r.Changed
+		total.Publishing += r.Publishing
+		if err != nil {
+			return total, err
+		}
+	}
+	return total, nil
+}
+
+// prepareChange fails on an unknown ID, and reports the messages and places that f leaves out.
+func (a *App) prepareChange(cmd *cobra.Command, s *retries.Store, f journal.Filter) (change, error) {
+	ctx, c := cmd.Context(), change{Filter: f}
+	if err := s.CheckIDs(ctx, f); err != nil {
+		return c, err
+	}
+	note, err := s.LeftOutNote(ctx, f)
+	var places []queue.Place
+	switch {
+	case err != nil || len(f.IDs) > 0 || queue.CheckState(f.State) != nil:
+	case flagValue(cmd, "queued") == "true":
+		c.queued, places, err = s.QueuedIDs(ctx, f)
+	default:
+		places, err = s.QueuesLeftOut(ctx, f.Endpoint)
+	}
+	a.note(note + retries.PlacesText(places))
+	if err == nil {
+		c.noun, err = s.Noun(ctx, f)
+	}
+	return c, err
+}
+
+func (a *App) runNow(ctx context.Context, s *retries.Store, c change, output string) error {
+	held, err := s.AnyHeld(ctx, c.Filter)
+	if err == nil {
+		err = s.Reread(ctx, stored.Queued, slices.Concat(c.IDs, c.queued), func(m *stored.Message) { held = held || m.Entry.State == journal.StateHeld })
+	}
 	if err != nil {
 		return err
 	}
@@ -55,53 +92,56 @@ func (a *App) runNow(ctx context.Context, s *retries.Store, f journal.Filter, ou
 	if held {
 		format += "Held messages still wait for the retry or dead letter that holds their key.\n"
 	}
-	_, err = a.applyChange(ctx, output, format, noun, func(ctx context.Context) (journal.Result, error) { return s.RunNow(ctx, f) })
+	_, err = a.applyChange(ctx, output, format, c.noun, func(ctx context.Context) (journal.Result, error) { return c.apply(ctx, s.RunNow) })
 	return err
 }
 
 func (a *App) cancel(cmd *cobra.Command, s *retries.Store, f journal.Filter, flags cancelFlags) error {
-	noun, err := a.prepareChange(cmd.Context(), s, f)
+	c, err := a.prepareChange(cmd, s, f)
 	if err != nil {
 		return err
 	}
 	if flags.dryRun {
-		r, err := s.Preview(cmd.Context(), f)
+		r, err := c.apply(cmd.Context(), s.Preview)
 		if err != nil {
 			return err
 		}
-		return a.print(flags.output, retries.Change(r), changeText("Would cancel %s.\n", "Would skip", noun, r))
+		return a.print(flags.output, retries.Change(r), changeText("Would cancel %s.\n", "Would skip", c.noun, r))
 	}
 	ids := slices.Compact(slices.Sorted(slices.Values(f.IDs)))
-	cancel := func(ctx context.Context) (journal.Result, error) { return s.Cancel(ctx, f) }
+	cancel := func(ctx context.Context) (journal.Result, error) { return c.apply(ctx, s.Cancel) }
 	if len(ids) == 0 && !flags.yes {
-		if ids, err = a.confirmCancel(cmd, s, f, noun); err != nil {
+		if ids, err = a.confirmCancel(cmd, s, c); err != nil {
 			return err
 		}
 		cancel = func(ctx context.Context) (journal.Result, error) { return s.CancelIDs(ctx, ids) }
 	}
-	r, err := a.applyChange(cmd.Context(), flags.output, "Cancelled %s.\n", noun, cancel)
+	r, err := a.applyChange(cmd.Context(), flags.output, "Cancelled %s.\n", c.noun, cancel)
 	switch {
 	case err != nil:
 		return err
 	case r.Publishing > 0:
-		return fmt.Errorf("could not cancel %s: try again later, or stop the service first", noun.Count(r.Publishing))
-	case noun == retries.Scheduled && r.Changed < len(ids):
-		return fmt.Errorf("could not cancel %s that no longer waited: assume that the service has sent them", noun.Count(len(ids)-r.Changed))
+		return fmt.Errorf("could not cancel %s: try again later, or stop the service first", c.noun.Count(r.Publishing))
+	case c.noun == retries.Scheduled && r.Changed < len(ids):
+		return fmt.Errorf("could not cancel %s that no longer waited: assume that the service has sent them", c.noun.Count(len(ids)-r.Changed))
 	}
 	return nil
 }
 
-// confirmCancel returns the IDs that the user agreed to cancel. They exclude entries
+// confirmCancel returns the IDs that the user agreed to cancel, oldest first. They exclude entries
 // that are stored while the prompt is waiting.
-func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, f journal.Filter, noun retries.Noun) ([]string, error) {
-	if err := a.requireTerminal(cmd, fmt.Sprintf("delete the %s permanently", noun)); err != nil {
+func (a *App) confirmCancel(cmd *cobra.Command, s *retries.Store, c change) ([]string, error) {
+	if err := a.requireTerminal(cmd, fmt.Sprintf("delete the %s permanently", c.noun)); err != nil {
 		return nil, err
 	}
-	ids, err := s.IDs(cmd.Context(), f)
+	ids, err := s.IDs(cmd.Context(), c.Filter)
+	for _, id := range slices.Backward(c.queued) {
+		ids = append(ids, id)
+	}
 	if err != nil || len(ids) == 0 {
 		return nil, err
 	}
-	return ids, a.confirm("Permanently delete "+noun.Count(len(ids)), "nothing was cancelled")
+	return ids, a.confirm("Permanently delete "+c.noun.Count(len(ids)), "nothing was cancelled")
 }
 
 // applyChange applies a change and prints its counts, even if an error or a signal cut it short.

@@ -32,14 +32,24 @@ func addPageFlags(cmd *cobra.Command, items string, after *string, limit *int) {
 	cmd.Flags().IntVar(limit, "limit", defaultListLimit, "maximum number of "+items+" to list")
 	cmd.Flags().StringVar(after, "after", "", "start after this `ID`")
 	cmd.Args = cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error {
-		if *limit < 1 || *limit > maxListLimit {
-			return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", *limit, maxListLimit)
+		if err := checkLimit(*limit); err != nil {
+			return err
+		}
+		if stored.TableOf(*after) == stored.Queued {
+			return errors.New("--after cannot be a queued message: use longshore queue list")
 		}
 		if *after != "" {
 			return checkID(cmd, *after)
 		}
 		return nil
 	})
+}
+
+func checkLimit(limit int) error {
+	if limit < 1 || limit > maxListLimit {
+		return fmt.Errorf("--limit cannot be %d: use 1 to %d, and --after for the next page", limit, maxListLimit)
+	}
+	return nil
 }
 
 func fileAndID(id *string) cobra.PositionalArgs {
@@ -80,14 +90,15 @@ func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]st
 // takesOutboxID is the annotation of a command whose ID may also be that of an outbox message.
 const takesOutboxID = "takes-outbox-id"
 
-// takesNamedID is the annotation of a command whose subcommands take IDs such as name:reminder-17.
+// takesNamedID is the annotation of a command whose subcommands take IDs such as name:reminder-17,
+// and those of queued messages.
 const takesNamedID = "takes-named-id"
 
 func checkID(cmd *cobra.Command, id string) error {
-	switch {
+	switch table := stored.TableOf(id); {
 	case flagValue(cmd, "outbox") == "true":
 		return checkOutboxIDs(id)
-	case stored.TableOf(id) == stored.Named && cmd.Parent().Annotations[takesNamedID] != "":
+	case (table == stored.Named || table == stored.Queued) && cmd.Parent().Annotations[takesNamedID] != "":
 		return nil
 	case isOutboxID(id) && cmd.Annotations[takesOutboxID] != "":
 		return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
+	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/internal/app/postgres"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
@@ -20,9 +21,9 @@ import (
 
 const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put
 the URL's password in PGPASSWORD, where other users cannot see it, and add
---service if the database holds several services. These commands need no plugins
-or brokers. If a service file gives a relative path, run them in the service's
-working directory.`
+--service if the database holds several services. The URL also reaches a PostgreSQL
+queue in the same database, and other queues need the service file. If that gives a
+relative path, run the command in the service's working directory.`
 
 func addServiceFlag(cmd *cobra.Command) {
 	cmd.PersistentFlags().Var(new(nameValue), "service", "with a PostgreSQL URL, the service's `NAME`; set the password in PGPASSWORD")
@@ -32,7 +33,9 @@ func addServiceFlag(cmd *cobra.Command) {
 // names, and closes it afterwards.
 func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		s, err := a.openStore(cmd, args[0])
+		brokers := &shell.Brokers{Lookup: a.Lookup}
+		defer brokers.Close()
+		s, err := a.openStore(cmd, args[0], brokers)
 		if err != nil {
 			return err
 		}
@@ -46,7 +49,7 @@ func (a *App) withJournalStore(run func(*cobra.Command, *retries.Store) error) f
 	}
 }
 
-func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, error) {
+func (a *App) openStore(cmd *cobra.Command, location string, brokers *shell.Brokers) (*retries.Store, error) {
 	c, f, err := a.locateJournal(cmd, location)
 	if err == nil && f == nil && c.Postgres != "" {
 		c.Service, err = a.chooseService(cmd, c)
@@ -61,6 +64,8 @@ func (a *App) openStore(cmd *cobra.Command, location string) (*retries.Store, er
 	if err != nil {
 		return nil, openError(f, err)
 	}
+	brokers.File, brokers.Database = f, c.Postgres
+	s.Connect = brokers.Connect
 	return s, nil
 }
 

@@ -17,7 +17,7 @@ import (
 func (a *App) retriesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "retries",
-		Short: "List, run, move or cancel the retries in a service's journal",
+		Short: "List, run, move or cancel a service's retries",
 		Long: `List, run, move or cancel the retries in a service's journal, whether or not the
 service is running. A retry is in one of these states:
 
@@ -31,6 +31,8 @@ Scheduled messages are not retries; see longshore scheduled. list, run-now and
 cancel leave them out, unless you give an ID, --message-id or --state scheduled.
 
 Outbox messages have IDs such as outbox-17, which show, park, move and cancel take.
+Retries at a broker have IDs that start with queue:. Filters and --all change them
+only with --queued.
 
 In JSON, run-now and cancel print the counts changed and publishing (skipped).
 move prints retries, scheduled, dead_letters and outbox. park prints changed, and
@@ -63,7 +65,8 @@ func (a *App) retriesListCommand() *cobra.Command {
 		Short: "List stored retries, oldest first, the keys they block, and the outbox",
 		Long: `List stored retries, oldest first, the keys they block, and the outbox.
 If a handler of the running service is failing, the output starts with its latest
-error and says where its retries wait. The list lacks those that wait at a broker.
+error and says where its retries wait. The first page ends with the retries in the
+service's queues, and names the brokers that cannot show theirs.
 
 Filters can be combined. --message-id scans the whole journal. A retry that will
 be republished matches --endpoint by its destination, and gets a new ID each time
@@ -75,7 +78,8 @@ because their configuration may differ from the file.
 
 JSON output has retries, held_keys, totals (of retries to republish) and
 local_totals. It adds outbox and the count scheduled if there are such messages,
-failing if a handler is failing, and next_after if there is another page.
+failing if a handler is failing, and next_after if there is another page. queued
+has the form of longshore find.
 
 With --outbox, list the outbox's messages instead, oldest first. JSON output then
 has messages and next_after.`,
@@ -88,6 +92,9 @@ has messages and next_after.`,
 				return a.print(output, page, page.Text())
 			}
 			page, err := s.Page(cmd.Context(), sel.Filter, after, limit)
+			if err == nil {
+				page.Queued, err = a.listQueued(cmd.Context(), s, sel.Filter, after, limit)
+			}
 			if err != nil {
 				return err
 			}

@@ -23,7 +23,11 @@ A running service notices within a second. A stopped one runs them when it
 starts. Orphaned retries, whose endpoint or subscription was removed, stay stored.
 Held messages still wait for earlier messages with the same key.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			return a.runNow(cmd.Context(), s, sel.Filter, output)
+			c, err := a.prepareChange(cmd, s, sel.Filter)
+			if err != nil {
+				return err
+			}
+			return a.runNow(cmd.Context(), s, c, output)
 		}),
 	}
 	sel.requireArgs(cmd)

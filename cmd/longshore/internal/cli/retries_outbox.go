@@ -17,7 +17,7 @@ import (
 )
 
 // retryFilters are the flags that select retries and have no meaning for the outbox.
-var retryFilters = []string{"all", "subscription", "message-id", "key", "state"}
+var retryFilters = []string{"all", "subscription", "message-id", "key", "state", "queued"}
 
 // outboxSelection is the arguments with which a command selects outbox messages instead of retries.
 type outboxSelection struct {

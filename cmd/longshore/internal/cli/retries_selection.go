@@ -32,6 +32,7 @@ func (s *retrySelection) addFilterFlags(cmd *cobra.Command) {
 // requireArgs makes cmd take a journal and exactly one of IDs, filters and --all.
 func (s *retrySelection) requireArgs(cmd *cobra.Command) {
 	s.addFilterFlags(cmd)
+	addQueuedFlag(cmd)
 	requireSelection(cmd, "retries", "--state parked", &s.IDs, func() bool {
 		return cmp.Or(s.Endpoint, s.Subscription, string(s.State), s.OrderKey, s.MessageID) != ""
 	})

@@ -17,7 +17,7 @@ import (
 func (a *App) scheduledCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scheduled",
-		Short: "List, send or cancel the scheduled messages in a service's journal",
+		Short: "List, send or cancel a service's scheduled messages",
 		Long: `List, send or cancel the messages that an application has scheduled for later,
 whether or not the service is running.
 
@@ -54,12 +54,16 @@ func (a *App) scheduledListCommand() *cobra.Command {
 		Use:   "list JOURNAL",
 		Short: "List scheduled messages",
 		Long: `List scheduled messages: first those without a name, oldest first, and then the
-others by name. A page has at most 10,000.
+others by name. A page has at most 10,000. The first page ends with the delayed
+messages in queues, which JSON output has as queued.
 
 JSON output has messages and totals, and next_after if there is another page. In
 a message, name is the destination, and schedule_name is the message's own name.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			page, err := s.ScheduledPage(cmd.Context(), filter, after, limit)
+			if err == nil {
+				page.Queued, err = a.listQueued(cmd.Context(), s, filter, after, limit)
+			}
 			if err != nil {
 				return err
 			}
@@ -97,12 +101,14 @@ func (a *App) scheduledSendNowCommand() *cobra.Command {
 A running service notices within a second. A stopped one sends them when it
 starts. Until then, the application can still replace or cancel a named message.`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			if len(filter.IDs) == 0 && !yes {
-				if err := a.confirmSendNow(cmd, s, filter); err != nil {
-					return err
-				}
+			c, err := a.prepareChange(cmd, s, filter)
+			if err == nil && len(filter.IDs) == 0 && !yes {
+				err = a.confirmSendNow(cmd, s, c)
 			}
-			return a.runNow(cmd.Context(), s, filter, output)
+			if err != nil {
+				return err
+			}
+			return a.runNow(cmd.Context(), s, c, output)
 		}),
 	}
 	requireScheduledSelection(cmd, &filter)
@@ -112,11 +118,11 @@ starts. Until then, the application can still replace or cancel a named message.
 }
 
 // confirmSendNow asks first, because a timeout that is sent early cannot be taken back.
-func (a *App) confirmSendNow(cmd *cobra.Command, s *retries.Store, f journal.Filter) error {
+func (a *App) confirmSendNow(cmd *cobra.Command, s *retries.Store, c change) error {
 	if err := a.requireTerminal(cmd, "send the scheduled messages before their time"); err != nil {
 		return err
 	}
-	r, err := s.Preview(cmd.Context(), f)
+	r, err := c.apply(cmd.Context(), s.Preview)
 	if err != nil || r.Changed == 0 {
 		return err
 	}
@@ -151,6 +157,7 @@ func requireScheduledSelection(cmd *cobra.Command, f *journal.Filter) {
 	addScheduledEndpointFlag(cmd, f)
 	requireSelection(cmd, string(retries.Scheduled), "--name", &f.IDs, func() bool { return f.Endpoint != "" })
 	acceptNamesAsIDs(cmd)
+	addQueuedFlag(cmd)
 }
 
 func addScheduledEndpointFlag(cmd *cobra.Command, f *journal.Filter) {

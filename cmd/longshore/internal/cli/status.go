@@ -5,12 +5,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -72,7 +69,8 @@ for a health check that restarts the service.`,
 				route = base.JoinPath("readyz")
 				route.RawQuery = "verbose"
 			}
-			s, body, err := fetchStatus(ctx, route, token)
+			var s admin.Status // the probes return a subset of its fields
+			body, err := fetchAdmin(ctx, route, token, &s, func() bool { return s.State != "" })
 			if err != nil {
 				return fmt.Errorf("get the status of %s: %w", base.Host, err)
 			}
@@ -97,62 +95,6 @@ for a health check that restarts the service.`,
 	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
 	durationFlag(cmd, &timeout, "timeout", 10*time.Second, "how long to wait for the answer")
 	return cmd
-}
-
-// parseAdminAddress splits a host:port or a console link into a base URL and a token.
-// Its error does not quote the address, which may hold the token.
-func parseAdminAddress(address string) (base *url.URL, token string, err error) {
-	address, token, _ = strings.Cut(address, "#token=")
-	if !strings.Contains(address, "://") && strings.Contains(address, ":") {
-		address = "http://" + address
-	}
-	base, err = url.Parse(address)
-	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
-		return nil, "", errors.New("invalid ADDRESS: use the value of --admin, such as 127.0.0.1:9090, or the console link")
-	}
-	return base, token, nil
-}
-
-// fetchStatus requests route and decodes the response. It works for the status API and
-// for /readyz and /livez, which return a subset of the same fields.
-func fetchStatus(ctx context.Context, route *url.URL, token string) (admin.Status, json.RawMessage, error) {
-	header := http.Header{}
-	switch {
-	case token == "":
-	case route.User != nil: // the client sends a proxy's user and password as Authorization
-		header.Set("Longshore-Token", token)
-	default: // services of earlier releases read only this header
-		header.Set("Authorization", "Bearer "+token)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, route.String(), nil)
-	if err != nil {
-		return admin.Status{}, nil, err
-	}
-	request.Header, request.Close = header, true
-	// Do not follow redirects, which could send the token to another port.
-	client := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	response, err := client.Do(request)
-	if err != nil {
-		return admin.Status{}, nil, fmt.Errorf("%w; check that the service is running with --admin", cmp.Or(errors.Unwrap(err), err))
-	}
-	defer func() { _ = response.Body.Close() }()
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxStatusBytes))
-	if err != nil {
-		return admin.Status{}, nil, err
-	}
-	var answer struct {
-		admin.Status
-		Error string `json:"error"`
-	}
-	switch err := json.Unmarshal(body, &answer); {
-	case answer.Error != "":
-		return admin.Status{}, nil, errors.New(escapeStatusText(answer.Error))
-	case response.StatusCode == http.StatusUnauthorized:
-		return admin.Status{}, nil, errors.New("a proxy refused the login (HTTP 401); use an address such as https://USER:PASSWORD@HOST")
-	case err != nil || answer.State == "":
-		return admin.Status{}, nil, fmt.Errorf("the response (HTTP %d) is not from longshore; use the address passed to --admin", response.StatusCode)
-	}
-	return answer.Status, body, nil
 }
 
 func (a *App) printStatus(s admin.Status, detailed bool) error {
@@ -216,11 +158,18 @@ func writeLocalRetries(text *strings.Builder, s admin.Status) {
 	}
 }
 
-// writeStored writes what the service has read from its journal.
+// writeStored writes what the service has read from its journal and its queues.
 func writeStored(text *strings.Builder, s admin.Status) {
-	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked\n", s.Waiting, s.Parked)
-	if s.Scheduled > 0 {
-		fmt.Fprintf(text, "Scheduled messages: %d\n", s.Scheduled)
+	waiting, scheduled := s.Waiting, s.Scheduled
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			waiting += sub.QueuedRetries
+			scheduled += sub.QueuedDelayed
+		}
+	}
+	fmt.Fprintf(text, "\nRetries: %d waiting, %d parked\n", waiting, s.Parked)
+	if scheduled > 0 {
+		fmt.Fprintf(text, "Scheduled messages: %d\n", scheduled)
 	}
 	if s.Orphaned > 0 {
 		fmt.Fprintf(text, "Orphaned messages: %d\n", s.Orphaned)
@@ -257,7 +206,7 @@ func writeBacklogs(text *strings.Builder, s admin.Status) {
 		for _, sub := range e.Subscriptions {
 			backlog, handler := "unknown", "-"
 			if sub.Backlog != nil {
-				backlog, needed = strconv.Itoa(*sub.Backlog), true
+				backlog, needed = strconv.Itoa(*sub.Backlog-sub.QueuedRetries), true
 			}
 			if !sub.OldestHandler.IsZero() {
 				handler, needed = age(sub.OldestHandler).String(), true

@@ -16,17 +16,19 @@ import (
 
 // Plugin is a plugin's description of itself.
 type Plugin struct {
-	Name       string      `json:"name"`
-	Version    string      `json:"version"`
-	Restarts   bool        `json:"restarts"`    // the plugin can be restarted after a crash
-	WantsStdio bool        `json:"wants_stdio"` // it needs the standard input and output of its host
-	Requests   bool        `json:"requests"`
-	Seeks      bool        `json:"seeks"`
-	LinkStates bool        `json:"link_states"`
-	Sources    []Source    `json:"sources"`    // best-case subscription capabilities
-	Publishing Destination `json:"publishing"` // best-case publishing capabilities
-	Schemas    Schemas     `json:"schemas"`
-	Env        []string    `json:"env,omitempty"` // environment variables that it asks for
+	Name          string      `json:"name"`
+	Version       string      `json:"version"`
+	Restarts      bool        `json:"restarts"`    // the plugin can be restarted after a crash
+	WantsStdio    bool        `json:"wants_stdio"` // it needs the standard input and output of its host
+	Requests      bool        `json:"requests"`
+	Seeks         bool        `json:"seeks"`
+	ListsQueues   bool        `json:"lists_queues,omitempty"`
+	ChangesQueues bool        `json:"changes_queues,omitempty"`
+	LinkStates    bool        `json:"link_states"`
+	Sources       []Source    `json:"sources"`    // best-case subscription capabilities
+	Publishing    Destination `json:"publishing"` // best-case publishing capabilities
+	Schemas       Schemas     `json:"schemas"`
+	Env           []string    `json:"env,omitempty"` // environment variables that it asks for
 }
 
 // Schemas holds the JSON Schemas of a plugin's settings and options. A missing schema
@@ -74,16 +76,18 @@ type Destination struct {
 // From converts the response of the Describe RPC.
 func From(d *transportpb.DescribeResponse) Plugin {
 	p := Plugin{
-		Name:       d.GetName(),
-		Version:    d.GetVersion(),
-		Restarts:   d.GetRestart() != transportpb.RestartMode_RESTART_MODE_NEVER,
-		WantsStdio: d.GetWantsStdio(),
-		Requests:   d.GetRequests(),
-		Seeks:      d.GetSeeks(),
-		LinkStates: d.GetLinkStates(),
-		Env:        d.GetEnv(),
-		Sources:    []Source{},
-		Publishing: destination(convert.ToPublishing(d.GetPublishing())),
+		Name:          d.GetName(),
+		Version:       d.GetVersion(),
+		Restarts:      d.GetRestart() != transportpb.RestartMode_RESTART_MODE_NEVER,
+		WantsStdio:    d.GetWantsStdio(),
+		Requests:      d.GetRequests(),
+		Seeks:         d.GetSeeks(),
+		ListsQueues:   d.GetListsQueues(),
+		ChangesQueues: d.GetChangesQueues(),
+		LinkStates:    d.GetLinkStates(),
+		Env:           d.GetEnv(),
+		Sources:       []Source{},
+		Publishing:    destination(convert.ToPublishing(d.GetPublishing())),
 		Schemas: Schemas{
 			Settings:     validJSON(d.GetSettingsSchema()),
 			Subscription: validJSON(d.GetSubscriptionSchema()),

@@ -50,6 +50,12 @@ func (p Plugin) features() []string {
 	if p.Seeks {
 		lines = append(lines, "supports seeking")
 	}
+	if p.ListsQueues {
+		lines = append(lines, "lets find and erase search its queues")
+	}
+	if p.ChangesQueues {
+		lines = append(lines, "lets operators run and delete queued messages")
+	}
 	if p.LinkStates {
 		lines = append(lines, "reports its connection state")
 	}

@@ -35,11 +35,30 @@ func EraseList(r erase.Report) string {
 }
 
 // ErasePreview formats what an erasure would delete, and what it would not reach.
-func ErasePreview(r erase.Report) string { return EraseList(r) + gapsText(r.Gaps) }
+func ErasePreview(r erase.Report) string { return EraseList(r) + reachText(r) }
+
+// Erasable counts the listed messages that an erasure would delete.
+func Erasable(r erase.Report) (n int) {
+	for _, m := range r.Listed {
+		if !m.Kept {
+			n++
+		}
+	}
+	return n
+}
+
+func reachText(r erase.Report) string {
+	var b strings.Builder
+	b.WriteString(gapsText(r.Gaps) + listLine("Looked in", r.Searched...))
+	for _, place := range r.Elsewhere {
+		b.WriteString(listLine("Messages may remain in", place))
+	}
+	return b.String()
+}
 
 // EraseResult formats what an erasure has done.
 func (s *Store) EraseResult(r erase.Report) string {
-	text := "Deleted " + Messages.Count(r.Deleted) + ".\n" + gapsText(r.Gaps)
+	text := "Deleted " + Messages.Count(r.Deleted) + ".\n" + reachText(r)
 	if s.Replicated != nil {
 		text += "PostgreSQL keeps deleted rows in its files until it reuses their space, and in its WAL.\n"
 	}
@@ -57,7 +76,7 @@ func gapsText(gaps []erase.Gap) string {
 		if g.Count > 0 {
 			b.WriteString(gapMessages(g) + ": ")
 		}
-		b.WriteString(g.Advice + ".\n")
+		b.WriteString(term.Escape(g.Advice, valueLimit) + ".\n")
 	}
 	return b.String()
 }
@@ -65,6 +84,7 @@ func gapsText(gaps []erase.Gap) string {
 // erasedNouns has the word for each kind of message.
 var erasedNouns = map[stored.Kind]Noun{
 	stored.KindOutbox: "outbox messages", stored.KindScheduled: Scheduled, stored.KindRetry: Retries, stored.KindDeadLetter: "dead letters",
+	stored.KindQueued: QueuedMessages,
 }
 
 // gapMessages returns a phrase such as "2 retries (17, 18)".

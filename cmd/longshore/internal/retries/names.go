@@ -48,7 +48,11 @@ func (s *Store) UnknownNames(ctx context.Context, endpoint, subscription string)
 	for _, t := range outbox {
 		add(t.Endpoint, "")
 	}
-	err = cmp.Or(groupsErr, localErr, copiesErr, outboxErr)
+	sources, sourcesErr := s.Builtin.Sources().List(ctx)
+	for _, source := range sources {
+		add(source.Endpoint, source.Subscription)
+	}
+	err = cmp.Or(groupsErr, localErr, copiesErr, outboxErr, sourcesErr)
 	// Copies are not counted by subscription, so look for this one, and then sample the others.
 	for _, f := range []journal.Filter{{Subscription: subscription}, {}} {
 		if err == nil && len(copies) > 0 && subscription != "" && !subscriptions[subscription] {

@@ -5,9 +5,11 @@ package retries
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Noun is what the output calls the selected entries, in the plural.
@@ -20,6 +22,7 @@ const (
 	Messages  Noun = "messages" // may be of either kind
 
 	OutboxMessages Noun = "outbox messages"
+	QueuedMessages Noun = "queued messages"
 	DeadLetters    Noun = "dead letters"
 )
 
@@ -39,6 +42,9 @@ func (noun Noun) Skipped(n int) string {
 	if noun == Retries {
 		return noun.Count(n) + " that the service is running or publishing"
 	}
+	if noun == QueuedMessages {
+		return noun.Count(n) + " that a replica has leased"
+	}
 	return noun.Count(n) + " that the service is working on, or that a transaction has locked"
 }
 
@@ -49,6 +55,9 @@ func (s *Store) Noun(ctx context.Context, f journal.Filter) (Noun, error) {
 	}
 	if f.State != "" || !namesMessages(f) {
 		return Retries, nil
+	}
+	if slices.ContainsFunc(f.IDs, func(id string) bool { return stored.TableOf(id) == stored.Queued }) {
+		return Messages, nil
 	}
 	f.State = journal.StateScheduled
 	found, err := s.List(ctx, f, "", 1)

@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -27,6 +28,8 @@ type Page struct {
 	Scheduled int `json:"scheduled,omitempty"` // counts the journal's scheduled messages, ignoring the filter
 
 	Failing []host.Problem `json:"failing,omitempty"` // the running service's failing handlers, ignoring the filter
+
+	Queued *search.Page `json:"queued,omitempty"` // the matches at the brokers; only on the first page
 
 	leftOut int // the scheduled messages that the filter would match if they were retries
 	noun    Noun
@@ -108,7 +111,7 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 	switch {
 	case e.Err != nil:
 		s.Kind = kindDamaged
-	case m.Kind == stored.KindOutbox:
+	case m.Kind == stored.KindOutbox, m.Kind == stored.KindQueued:
 		s.Kind = string(m.Kind)
 	case e.Local:
 		s.Kind = "local"

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -18,6 +19,7 @@ type ScheduledPage struct {
 	Messages  []Summary        `json:"messages"`
 	NextAfter string           `json:"next_after,omitempty"` // the --after value for the next page, if there is one
 	Totals    []ScheduledTotal `json:"totals"`               // counts for the whole journal, ignoring the filter
+	Queued    *search.Page     `json:"queued,omitempty"`     // the delayed messages at the brokers; only on the first page
 }
 
 // ScheduledTotal counts the scheduled messages for one endpoint.
@@ -43,14 +45,18 @@ func (s *Store) ScheduledPage(ctx context.Context, f journal.Filter, afterID str
 	return p, err
 }
 
-// Text formats the page as a table, followed by the journal's totals.
+// Text formats the page as a table, followed by the journal's totals and the queues.
 func (p ScheduledPage) Text(now time.Time) string {
+	return p.storedText(now) + queuedSection(p.Queued, now)
+}
+
+func (p ScheduledPage) storedText(now time.Time) string {
 	if len(p.Messages) == 0 && len(p.Totals) == 0 {
-		return "No messages are scheduled.\n"
+		return "No messages are scheduled in the journal.\n"
 	}
 	var b strings.Builder
 	if len(p.Messages) == 0 {
-		b.WriteString("No scheduled messages match.\n")
+		b.WriteString("No scheduled messages match in the journal.\n")
 	} else {
 		b.WriteString("ID\tDUE\tENDPOINT\tDESTINATION\tPAYLOAD\n")
 	}

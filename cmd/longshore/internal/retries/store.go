@@ -153,16 +153,22 @@ func (s *Store) IDs(ctx context.Context, f journal.Filter) ([]string, error) {
 // Preview returns what Cancel would report now.
 func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result, err error) {
 	for e, err := range s.entries(ctx, f, "", batchSize) {
-		switch {
-		case err != nil:
+		if err != nil {
 			return r, err
-		case stored.InUse(&e):
-			r.Publishing++
-		default:
-			r.Changed++
 		}
+		count(&r, &e)
 	}
-	return r, nil
+	err = s.Reread(ctx, stored.Queued, f.IDs, func(m *stored.Message) { count(&r, m.Entry) })
+	return r, err
+}
+
+// count adds an entry to the result that a change would have.
+func count(r *journal.Result, e *journal.Entry) {
+	if stored.InUse(e) {
+		r.Publishing++
+	} else {
+		r.Changed++
+	}
 }
 
 // CancelIDs cancels the given entries in batches. ids must be in the order in which

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -37,13 +38,15 @@ func nextPageText(noun Noun, after string) string {
 }
 
 // Text formats the failing handlers, then the page as a table, followed by the held keys, the
-// journal's totals and the outbox.
-func (p Page) Text(now time.Time) string { return failingText(p.Failing) + p.storedText(now) }
+// journal's totals, the outbox and the queues.
+func (p Page) Text(now time.Time) string {
+	return failingText(p.Failing) + p.storedText(now) + queuedSection(p.Queued, now)
+}
 
 func (p Page) storedText(now time.Time) string {
 	if len(p.Totals) == 0 && len(p.LocalTotals) == 0 && len(p.Retries) == 0 {
 		if len(p.Outbox) > 0 || p.Scheduled > 0 {
-			return "No retries are stored.\n" + leftOutText(p.leftOut) + align(outboxText(p.Outbox))
+			return "No retries are stored in the journal.\n" + leftOutText(p.leftOut) + align(outboxText(p.Outbox))
 		}
 		return "The journal is empty.\n"
 	}
@@ -53,7 +56,7 @@ func (p Page) storedText(now time.Time) string {
 		keyTitle = "KEY\t"
 	}
 	if len(p.Retries) == 0 {
-		fmt.Fprintf(&b, "No %s match.\n", p.noun)
+		fmt.Fprintf(&b, "No %s match in the journal.\n", p.noun)
 	} else {
 		b.WriteString("ID\tSTATE\tKIND\tDUE\tATTEMPT\tENDPOINT\tNAME\t" + keyTitle + "PAYLOAD\n")
 	}
@@ -93,9 +96,13 @@ func (d Detail) Text(now time.Time) string {
 	} else {
 		b.add("Due", d.dueAt(now))
 	}
-	if d.local {
+	switch queue, id := stored.ParseQueuedID(d.ID); {
+	case id != "":
+		b.add("Queue", queue)
+		b.add("Attempts", d.Attempt)
+	case d.local:
 		d.addLocal(&b)
-	} else {
+	default:
 		d.addCopy(&b)
 	}
 	b.addHistory(d.History)

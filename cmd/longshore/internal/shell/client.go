@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 const (
@@ -41,6 +42,9 @@ type Client struct {
 	tools    *transportpb.Tools
 	log      *slog.Logger
 	startErr error // why the plugin could not describe itself
+
+	listsQueues bool
+	inProcess   pluginapi.Transport // in place of the endpoint's plugin
 }
 
 // New returns a client. It fails if using t could disturb a running service.
@@ -56,6 +60,7 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 		return nil, err
 	}
 	c.endpoint.Settings, c.tools = settings, d.GetTools()
+	c.listsQueues = d.GetListsQueues()
 	if len(options) > 0 {
 		c.options = settingvalue.Object(options)
 	}
@@ -189,7 +194,8 @@ func (c *Client) newHost(log *slog.Logger) (*host.Host, *host.Endpoint) {
 		opts = append(opts, service.LockOption(c.target.File))
 	}
 	h, e := host.New(opts...), c.endpoint
-	return h, h.Endpoint(c.target.Endpoint, host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env}, settingvalue.Object(e.Settings))
+	plugin := host.Plugin{Name: e.Transport, Path: e.Path, Checksum: e.Checksum, Env: e.Env, InProcess: c.inProcess}
+	return h, h.Endpoint(c.target.Endpoint, plugin, settingvalue.Object(e.Settings))
 }
 
 func (c *Client) sendOptions() []host.SendOption {

@@ -5,7 +5,7 @@
 //
 // A [Target] selects the endpoint and removes the service's identity from its settings.
 // A [Client] runs a short-lived host on that endpoint, and a [Printer] formats the
-// messages.
+// messages. [Brokers] uses clients to reach a service's queues.
 package shell
 
 import (

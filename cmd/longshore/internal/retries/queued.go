@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/search"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// QueuedQuery returns the query for the messages in the service's groups that f would match in the journal.
+func QueuedQuery(f journal.Filter) search.Query {
+	q := search.Queued(queue.Filter{
+		QueueName: stored.QueueName{Endpoint: f.Endpoint, Topic: f.Subscription},
+		Own:       true, State: cmp.Or(f.State, journal.StateWaiting), Key: f.OrderKey,
+	})
+	q.MessageID = f.MessageID
+	return q
+}
+
+// QueuedIDs returns the IDs that QueuedQuery selects, newest first, and where it has looked.
+func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, _ []queue.Place, _ error) {
+	scanner, err := s.Scan(ctx, QueuedQuery(f).Scope, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	err = scanner.All(ctx, func(m *stored.Message) {
+		if f.MessageID == "" || m.MessageID() == f.MessageID {
+			ids = append(ids, m.ID)
+		}
+	})
+	return ids, scanner.Places(), cmp.Or(err, queue.Failure(scanner.Places()))
+}
+
+// QueuesLeftOut returns the brokers that a change of the journal alone does not reach. It connects to none.
+func (s *Store) QueuesLeftOut(ctx context.Context, endpoint string) (places []queue.Place, _ error) {
+	brokers, err := s.Recorded(ctx)
+	for _, b := range brokers {
+		if endpoint == "" || endpoint == b.Endpoint {
+			places = append(places, b.LeftOut("add --queued to include the messages in its queues"))
+		}
+	}
+	return places, err
+}
+
+// Purgeable is the messages that one queue has now.
+type Purgeable struct {
+	Queue  stored.QueueName
+	Newest string // the ID of the newest message
+	journal.Result
+}
+
+// Purgeable counts the messages of a group. name needs an endpoint only if several have that group.
+func (s *Store) Purgeable(ctx context.Context, name stored.QueueName) (p Purgeable, _ error) {
+	set, err := s.Queues(ctx)
+	if err != nil {
+		return p, err
+	}
+	found, missed := set.Select(queue.Filter{QueueName: name})
+	found = slices.DeleteFunc(found, func(q *queue.Queue) bool { return q.Group != name.Group }) // an empty one selects all
+	switch {
+	case len(found) == 0:
+		return p, cmp.Or(queue.Failure(missed), stored.Invalid("the topic %q has no group %q: see longshore queue list", name.Topic, name.Group))
+	case len(found) > 1:
+		return p, stored.Invalid("several endpoints have this topic and group: add --endpoint")
+	}
+	p.Queue = found[0].QueueName
+	err = found[0].EachPage(ctx, "", func(page []*stored.Message) error {
+		for _, m := range page {
+			p.Newest = cmp.Or(p.Newest, m.ID)
+			count(&p.Result, m.Entry)
+		}
+		return nil
+	})
+	return p, err
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package console
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/erase"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/search"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	all := s.put("alice", "")
+	s.put("bob", "")
+	s.checkNoPlaceIsMissing(all)
+
+	// Any kind of term, page size and way to the service gives the same answer.
+	var paged search.Page
+	for more := true; more; more = paged.NextAfter != "" {
+		paged.Append(s.find("URL --text ALICE --limit 2 --after=" + paged.NextAfter))
+	}
+	servicetest.Expect(t, "pages", placesOf(paged.Items), all...)
+	servicetest.Expect(t, "through the API", placesOf(s.find(s.link+" alice").Items), all...)
+	for _, m := range paged.Items {
+		if found := s.find("URL --message-id " + m.MessageID).Items; !strings.HasPrefix(m.Preview, "nobody") && (len(found) != 1 || found[0].ID != m.ID) {
+			t.Errorf("by the ID of %q: got %+v", m.Preview, found)
+		}
+	}
+	s.longshore(0, "find URL alice", "bank is busy", "card declined", "Looked in outbox; ", "Could not look in endpoint events", "ID: no record",
+		"nothing, until the service has mail")
+	publish("receipts", host.WithHeader(core.IDHeader, "receipt-7"))(s, core.Message{Payload: []byte("carol"), Headers: servicetest.Headers("partition-key", "carol")})
+	s.awaitFound("carol")
+	s.longshore(0, "find URL receipt-7", "Found 0 messages", "ID: handled")
+
+	s.put("dave", "queued scheduled")
+	s.put("erin", "queued waiting")
+	s.sql("SELECT longshore_queue.publish('receipts', 'x', delay => '1 day'), longshore_queue.publish('salaries', 'frank')")
+	runBrowser(t.Context(), t, "find.mjs", s.link, all...)
+	s.awaitFound("dave")
+
+	inUse := []string{"queued running", "retry running", "retry publishing"}
+	s.longshore(11, "erase URL --key alice --yes", "Deleted 9 messages", "5 queued messages (queue:broker:", "may remain in endpoint events")
+	s.awaitFound("alice", slices.DeleteFunc(slices.Clone(all), func(p string) bool { return !strings.HasPrefix(p, "queued") && !slices.Contains(inUse, p) })...)
+	s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 4 messages", "2 queued messages", "1 queued message", "2 retries")
+	s.awaitFound("alice", append(inUse, "queued ready for billing", "queued ready for nobody")...)
+	s.longshore(11, "erase URL --key alice --yes --queued --group billing --group=", "Deleted 2 messages")
+	s.awaitFound("alice", inUse...)
+	s.awaitFound("bob", all...)
+
+	s.unblock()
+	s.longshore(0, "retries run-now URL --subscription payments")
+	s.expectHandled("bob queued", "running", "held", "held too")
+	s.expectHandled("bob retry (waiting|held)", "waiting", "held")
+	s.awaitFound("alice", "retry publishing")
+	s.Stop()
+	s.expectHandled("alice", "running", "running")
+	s.longshore(0, "erase URL --text alice --yes", "Deleted 1 message.")
+	if tables := s.tablesWith("alice", true); len(tables) > 0 {
+		t.Errorf("the erased person is still in %q", tables)
+	}
+}
+
+// checkNoPlaceIsMissing fails if there is a kind, a state or a table that no place has.
+func (s *shop) checkNoPlaceIsMissing(names []string) {
+	var wanted []string
+	for _, dir := range []string{"../../internal/journal/stored", "../../host/journaltype"} {
+		files, _ := filepath.Glob(dir + "/*.go")
+		for _, file := range files {
+			source, err := os.ReadFile(file)
+			must(s.T, err)
+			for _, constant := range regexp.MustCompile(`\b(?:Kind|State) += "(\w+)"`).FindAllStringSubmatch(string(source), -1) {
+				wanted = append(wanted, constant[1])
+			}
+		}
+	}
+	if !slices.Contains(wanted, "outbox") || !slices.Contains(wanted, "parked") {
+		s.Fatalf("got the kinds and states %q: have they moved?", wanted)
+	}
+	for state := range transportpb.QueuedState_name {
+		wanted = append(wanted, "queued "+string(queue.States[state]))
+	}
+	for _, words := range wanted {
+		if !strings.Contains(strings.Join(names, ","), words) {
+			s.Errorf("no message waits as %q: add it to places", words)
+		}
+	}
+	withoutMessages := strings.Fields(`crash_marks cursors dedup_ids deliveries groups holds imports inbox letter_groups
+		migrations pauses queues relays replays replicas sources`)
+	for _, table := range s.tablesWith("alice", false) {
+		if !slices.Contains(withoutMessages, table) {
+			s.Errorf("no message waits in the table %s: add it to places, or to withoutMessages", table)
+		}
+	}
+}
+
+// tablesWith returns the tables that have a text, or those that do not.
+func (s *shop) tablesWith(text string, has bool) []string {
+	rows, _ := s.pool.Query(s.Context(), `SELECT tablename::text FROM pg_tables WHERE CASE WHEN schemaname LIKE 'longshore%' THEN
+		$2 = (query_to_xml(format('SELECT t::text FROM %I.%I t', schemaname, tablename), true, true, '')::text ~ $1) END`, fmt.Sprintf("%s|%[1]x", text), has)
+	tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	must(s.T, err)
+	return tables
+}
+
+// expectHandled waits for the handled payloads that match a pattern, and checks how each ends.
+func (s *shop) expectHandled(pattern string, endings ...string) {
+	s.Helper()
+	var got []string
+	s.Eventually(pattern+" is handled", func() bool {
+		s.locked(func() { got = regexp.MustCompile(pattern+".*").FindAllString(strings.Join(s.handled, "\n"), -1) })
+		return len(got) >= len(endings)
+	})
+	if !slices.EqualFunc(got, endings, strings.HasSuffix) {
+		s.Errorf("handled %q, want the endings %q", got, endings)
+	}
+}
+
+func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	all := s.put("alice", "queued")
+	s.sql("SELECT longshore_queue.publish('invoices', 'bob queued scheduled', key => 'bob', delay => '1 day')")
+	retry := s.idOf("alice", "queued waiting")
+	s.longshore(0, "retries list URL", retry, "Left out groups")
+	s.longshore(0, "retries show URL "+retry, "group shipping", "alice queued waiting")
+	s.longshore(0, "scheduled list URL", "alice queued scheduled", "bob queued scheduled")
+	s.longshore(0, "queue list URL --topic ordered --state held", "held too")
+	s.Eventually("status counts them", func() bool {
+		return strings.Contains(s.longshore(0, "status "+s.link), "Retries: 1 waiting, 0 parked\nScheduled messages: 1\n")
+	})
+
+	s.longshore(0, "retries cancel URL --all --yes", "Cancelled 0 retries", "add --queued")
+	s.longshore(0, "retries cancel URL --all --queued --dry-run", "Would cancel 1 retry.")
+	s.longshore(2, "scheduled cancel URL "+retry, "nothing was changed")
+	s.longshore(1, "retries cancel URL "+s.idOf("alice", "queued running"), "Skipped 1 message")
+	s.longshore(0, "retries run-now URL "+s.idOf("alice", "queued held"), "Held messages still wait")
+	s.longshore(2, "queue purge URL --topic ordered --group shipping", "add --yes")
+	s.longshore(2, "queue purge URL --topic ordered --group= --yes", "has no group")
+	s.awaitFound("alice", all...)
+
+	s.longshore(0, "scheduled send-now URL --all --queued --yes", "Made 1 scheduled message due")
+	s.expectHandled("alice", "queued scheduled")
+	s.longshore(0, "retries cancel URL --all --queued --yes", "Cancelled 1 retry.")
+	s.longshore(1, "queue purge URL --topic ordered --group shipping --yes", "Deleted 2 queued messages", "Skipped 1")
+	s.longshore(0, "scheduled cancel URL "+s.idOf("bob", "queued scheduled"), "Cancelled 1")
+	s.awaitFound("alice", "queued running", "queued ready for billing", "queued ready for nobody")
+}
+
+func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.put("alice", "queued waiting")
+	s.put("bob", "queued waiting")
+	agree := func(erase.Report) error { return nil }
+	expectGap := func(q erase.Query, reason string) {
+		t.Helper()
+		if r, err := erase.Run(t.Context(), s.journal.Admin(), q, agree); !errors.Is(err, erase.ErrIncomplete) || r.Gaps[0].Reason != reason {
+			t.Errorf("got %+v and %v, want the gap %s", r, err, reason)
+		}
+	}
+	q := erase.Query{Key: "bob"}
+	expectGap(q, "unreachable")
+	q.Queues = &erase.Queues{Host: s.Host, Delete: true}
+	if r, err := erase.Run(t.Context(), s.journal.Admin(), q, agree); err != nil || r.Deleted != 1 {
+		t.Errorf("got %+v and %v, want one deleted message", r, err)
+	}
+	s.sql("SELECT longshore_queue.publish('refunds', 'bob', delay => '1 day'), longshore_queue.publish('refnuds', 'x')")
+	expectGap(q, "unkeyed")
+	s.longshore(2, "queue forget URL --endpoint broker", "still uses it")
+	s.Stop()
+
+	file := filepath.Join(t.TempDir(), "service.yaml")
+	plugin := programtest.Path(t, "./plugins/postgres/longshore-transport-postgres")
+	const text = `{journal: {postgres: %q, service: shop}, endpoints: {broker: {transport: postgres, path: %q, settings: {url: %[1]q}}},
+  subscriptions: [{from: broker, name: orders, options: {group: shipping}, exec: {command: ["true"]}}]}`
+	must(t, os.WriteFile(file, fmt.Appendf(nil, text, s.url, plugin), 0o600))
+	s.longshore(0, "retries list "+file, "alice queued waiting")
+	s.longshore(0, "doctor "+file, `without readers: ["refnuds"]`)
+
+	// The record decides only whether the given database is the right one.
+	program := filepath.Join(t.TempDir(), "longshore-transport-x")
+	must(t, os.WriteFile(program, []byte("#!/bin/sh\nrm \"$0\"\n"), 0o700))
+	for _, details := range []string{
+		`{"transport": "postgres", "searchable": true, "store": "longshore_queue@1/2"}`,
+		`{"transport": "postgres", "searchable": true, "store": "a; b@1/2"}`,
+		`{"transport": "postgres"}`,
+		`{"transport": "` + program + `", "searchable": true}`,
+		`damaged`,
+	} {
+		s.sql("UPDATE longshore.sources SET details = '" + details + "' WHERE endpoint = 'broker'")
+		s.longshore(11, "find URL alice", "Found 0", "give a service file")
+		s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 0", "could not search the endpoint broker")
+	}
+	_, err := os.Stat(program)
+	must(t, err)
+	s.longshore(0, "queue forget URL --endpoint broker")
+	s.longshore(0, "find URL alice")
+
+	// An earlier release has recorded nothing, so no group is known to be its own.
+	s.sql("DROP TABLE longshore.sources")
+	s.longshore(11, "erase URL --service shop --key alice --yes --queued", "Deleted 0", "orders:shipping", "no record of them")
+}
