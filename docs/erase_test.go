@@ -11,6 +11,7 @@ func TestEraseGuideCompiles(t *testing.T) {
 import (
 	"context"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/host/journal"
 )
