@@ -12,12 +12,11 @@ import (
 
 var errEndpointDown = errors.New("its plugin is not connected: try again when the endpoint is up")
 
-// Brokers gives packages admin and erase access to the queues of a running host. Do not call it.
-func (h *Host) Brokers() []queue.Broker {
-	if r := h.startedRun("Brokers"); r != nil {
-		return r.brokers()
+// describeBrokers answers a tool that has passed queue.WithRequest to WaitReady.
+func (h *Host) describeBrokers(ctx context.Context) {
+	if into, r := queue.RequestOf(ctx), h.startedRun("WaitReady"); into != nil && r != nil {
+		*into = r.brokers()
 	}
-	return nil
 }
 
 func (top *topology) brokers() (all []queue.Broker) {

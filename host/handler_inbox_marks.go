@@ -19,11 +19,10 @@ var errNoInboxID = errors.New("the inbox cannot identify the message; have its p
 // inboxMarks returns the sorted deduplication keys of a message, or nil if it has no ID. Their
 // format is stored in the database and must not change.
 func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
-	endpoint, subscription := om.subscription.endpoint.name, om.subscription.name
-	prefix := slices.Clip(fmt.Appendf(nil, "%q %q ", endpoint, subscription))
+	prefix := stored.MarkPrefix(om.subscription.endpoint.name, om.subscription.name)
 	if f := om.rules.inbox.id; f != nil {
 		if id := f(e.message); id != "" {
-			return [][]byte{stored.IDMark(endpoint, subscription, id)}
+			return [][]byte{stored.IDMark(prefix, id)}
 		}
 	}
 	// Source and id are not enough, because producers such as Debezium reuse ids. The database may
@@ -32,7 +31,7 @@ func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
 		marks = append(marks, fmt.Appendf(prefix, "event %q %q %q %q %x", event.Source, event.ID, event.Type, event.Subject, event.DataHash(data)))
 	}
 	if id := e.headers().Value(core.IDHeader); id != "" {
-		return append(marks, stored.IDMark(endpoint, subscription, id))
+		return append(marks, stored.IDMark(prefix, id))
 	}
 	// A notification can arrive twice, with two identities. Include the payload, because a handler
 	// may have passed the header on to other messages.

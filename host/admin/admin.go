@@ -26,6 +26,8 @@ type Options struct {
 	Name string
 	// Token grants full access to the API, and so to the console. It needs at least 16
 	// characters; [crypto/rand.Text] makes a good one. Without it or ReadToken, the API is disabled.
+	// Even without a journal, the API reaches the queues of the service's topics, if their transport can
+	// list them.
 	Token string
 	// ReadToken is like Token, but can neither change nor export anything. It must differ
 	// from Token, and may be the only one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // hostAPI serves the routes that read or control the running host.
@@ -43,10 +44,10 @@ func (a hostAPI) status(r *http.Request) (any, error) {
 	}, nil
 }
 
-func (a hostAPI) endpoints(*http.Request) (any, error) {
+func (a hostAPI) endpoints(r *http.Request) (any, error) {
 	all := []endpoint{}
 	described := a.host.Describe()
-	brokers := a.host.Brokers() // in the same order
+	brokers := operator.BrokersOf(r.Context(), a.host) // in the same order
 	for i, d := range described {
 		if a.reword != nil {
 			d.Tables = a.reword(d.Tables)

@@ -53,8 +53,8 @@ func (o withOutbox) ListOutbox(context.Context, operator.OutboxFilter, int) ([]j
 
 var _ operator.Replicated = withOutbox{}
 
-func (withOutbox) HasMark(context.Context, []byte) (bool, error)         { return false, nil }
-func (withOutbox) Forget(context.Context, core.Destination) (int, error) { return 0, nil }
+func (withOutbox) HasMark(context.Context, []byte) (bool, error)               { return false, nil }
+func (withOutbox) Forget(context.Context, core.Destination, bool) (int, error) { return 0, nil }
 
 func (withOutbox) CountOutbox(context.Context, operator.OutboxFilter) (int, int64, error) {
 	return 0, 0, nil

@@ -94,6 +94,9 @@ func Run(ctx context.Context, j journal.Inspector, q Query, confirm func(Report)
 	if j == nil || confirm == nil {
 		return Report{}, stored.Invalid("the journal or the confirm function is nil: pass both")
 	}
+	if q.Queues != nil && q.Queues.Host != nil && q.Queues.Host.Describe() == nil {
+		return Report{}, stored.Invalid("the host for the queues has not started: wait until it is ready")
+	}
 	return newJob(j, q, maxListed).run(ctx, confirm)
 }
 

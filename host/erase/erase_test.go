@@ -90,7 +90,7 @@ func expect(t *testing.T, r Report, err error, want string) {
 
 func TestInvalidInputIsRefused(t *testing.T) {
 	f := newFixture(t)
-	for _, q := range []Query{{}, {Key: " "}, {Text: "\t\u00a0\n"}, {Key: "a", Text: "b"}, {Text: "\xff"}} {
+	for _, q := range []Query{{}, {Key: " "}, {Text: "\t\u00a0\n"}, {Key: "a", Text: "b"}, {Text: "\xff"}, {Key: "a", Queues: &Queues{Host: host.New()}}} {
 		if _, err := Run(t.Context(), f.admin, q, agree); !errors.Is(err, fs.ErrInvalid) {
 			t.Errorf("%+v: got %v, want fs.ErrInvalid", q, err)
 		}

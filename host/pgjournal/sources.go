@@ -42,9 +42,10 @@ func (s sourceStore) Record(ctx context.Context, all []stored.Source) error {
 	})
 	return s.transact(ctx, func(b *pgx.Batch) {
 		for _, source := range all {
-			b.Queue(`INSERT INTO longshore.sources (service, hash, endpoint, subscription, details) VALUES ($1, $2, $3, $4, $5)
-				ON CONFLICT (service, hash) DO UPDATE SET details = $5`,
-				s.d.service, hash(source.Endpoint, source.Subscription), []byte(source.Endpoint), []byte(source.Subscription), source.Details())
+			b.Queue(`INSERT INTO longshore.sources (service, hash, endpoint, subscription, transport, details) VALUES ($1, $2, $3, $4, $5, $6)
+				ON CONFLICT (service, hash) DO UPDATE SET details = $6, recorded = now()`,
+				s.d.service, hash(source.Endpoint, source.Subscription, source.Transport),
+				[]byte(source.Endpoint), []byte(source.Subscription), []byte(source.Transport), source.Details())
 		}
 	})
 }
@@ -53,7 +54,7 @@ func (s sourceStore) List(ctx context.Context) (all []stored.Source, err error) 
 	var endpoint, subscription string
 	var details []byte
 	err = s.transact(ctx, func(b *pgx.Batch) {
-		queueEach(b, "SELECT endpoint, subscription, details FROM longshore.sources WHERE service = $1 ORDER BY 1, 2", []any{s.d.service},
+		queueEach(b, "SELECT endpoint, subscription, details FROM longshore.sources WHERE service = $1 ORDER BY 1, 2, recorded DESC", []any{s.d.service},
 			[]any{scanText(&endpoint), scanText(&subscription), &details}, func() { all = append(all, stored.DecodeSource(endpoint, subscription, details)) })
 	})
 	if errors.Is(err, stored.ErrNoSources) {
@@ -63,8 +64,10 @@ func (s sourceStore) List(ctx context.Context) (all []stored.Source, err error) 
 }
 
 // Forget implements operator.Replicated.
-func (a admin) Forget(ctx context.Context, at core.Destination) (n int, err error) {
+func (a admin) Forget(ctx context.Context, at core.Destination, keepLatest bool) (n int, err error) {
 	c := a.d.newCondition("service = $1").andIf(true, "endpoint = ?", []byte(at.Endpoint)).andIf(at.Name != "", "subscription = ?", []byte(at.Name))
+	const isEarlier = "transport <> (SELECT transport FROM longshore.sources WHERE service = $1 AND endpoint = ? ORDER BY recorded DESC LIMIT 1)"
+	c.andIf(keepLatest, isEarlier, []byte(at.Endpoint))
 	err = sourceStore{a.d}.transact(ctx, func(b *pgx.Batch) {
 		queueEach(b, "DELETE FROM longshore.sources WHERE "+c.String()+" RETURNING 1", c.args, []any{new(int)}, func() { n++ })
 	})

@@ -78,6 +78,7 @@ type Source struct {
 	// changing RejectDeadLetters to RejectDrops, and clearing Exclusive for a member of a group.
 	Capabilities core.Capabilities
 	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
+	// The journal records it.
 	Group string
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.

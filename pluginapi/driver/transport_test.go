@@ -27,7 +27,9 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 		if prefix, ok := strings.CutSuffix(r.Name, "*"); ok {
 			s.Capabilities.Address, s.Matches = "", func(name string) bool { return strings.HasPrefix(name, prefix) }
 		}
-		s.Group = r.Options.String()
+		if r.ID == 2 {
+			s.Group = "other"
+		}
 		if r.Name == "bad" {
 			return &core.Fault{Diagnostics: []core.Diagnostic{{Path: "name", Message: "is bad", Fix: "rename it"}}}
 		}
@@ -39,7 +41,7 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	}
 	got := e.Inspect(pluginapi.Usage{
 		Registrations: []pluginapi.Registration{
-			{ID: 0, Name: "ab"}, {ID: 1, Name: "ab"}, {ID: 2, Name: "ab", Options: pluginapi.NewOptions([]byte(`{"group":"other"}`))},
+			{ID: 0, Name: "ab"}, {ID: 1, Name: "ab"}, {ID: 2, Name: "ab"},
 			{ID: 3, Name: "a*"}, {ID: 4, Name: "bad"},
 		},
 		Destinations: []pluginapi.Target{{Name: "ab"}, {Name: "unread"}},
@@ -49,7 +51,7 @@ func TestInspectRoutesByNameGroupAndPattern(t *testing.T) {
 	}
 	want := pluginapi.Inspection{
 		Registrations: []pluginapi.RegistrationReport{
-			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab")}, {Profiles: at("")},
+			{Profiles: at("ab"), Shares: []uint32{1}}, {Profiles: at("ab"), Shares: []uint32{0}}, {Profiles: at("ab"), Group: "other"}, {Profiles: at("")},
 			{Findings: []pluginapi.Finding{{Option: "name", Message: "is bad", Fix: "rename it"}}},
 		},
 		Destinations: []pluginapi.TargetReport{

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -150,6 +151,7 @@ func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
 
 	s.longshore(0, "retries cancel URL --all --yes", "Cancelled 0 retries", "add --queued")
 	s.longshore(0, "retries cancel URL --all --queued --dry-run", "Would cancel 1 retry.")
+	s.longshore(0, "retries cancel URL --key alice --queued --dry-run", "Would cancel 3 retries.", "Would skip 1", "ByKeyFunc")
 	s.longshore(2, "scheduled cancel URL "+retry, "nothing was changed")
 	s.longshore(1, "retries cancel URL "+s.idOf("alice", "queued running"), "Skipped 1 message")
 	s.longshore(0, "retries run-now URL "+s.idOf("alice", "queued held"), "Held messages still wait")
@@ -163,6 +165,16 @@ func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
 	s.longshore(1, "queue purge URL --topic ordered --group shipping --yes", "Deleted 2 queued messages", "Skipped 1")
 	s.longshore(0, "scheduled cancel URL "+s.idOf("bob", "queued scheduled"), "Cancelled 1")
 	s.awaitFound("alice", "queued running", "queued ready for billing", "queued ready for nobody")
+
+	// More delayed messages of one key than one call changes.
+	s.sql("SELECT longshore_queue.publish('ordered', 'carol ' || n, key => 'carol', delay => '1 day') FROM generate_series(1, 1100) n")
+	s.Eventually("the group has reached them", func() bool { return strings.Contains(s.longshore(0, "status "+s.link), "Scheduled messages: 1100") })
+	s.longshore(0, "scheduled send-now URL --all --queued --yes", "Made 1100")
+	var numbers []string
+	for n := range 1100 {
+		numbers = append(numbers, fmt.Sprint(" ", n+1))
+	}
+	s.expectHandled("carol", numbers...)
 }
 
 func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
@@ -185,7 +197,15 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	}
 	s.sql("SELECT longshore_queue.publish('refunds', 'bob', delay => '1 day'), longshore_queue.publish('refnuds', 'x')")
 	expectGap(q, "unkeyed")
-	s.longshore(2, "queue forget URL --endpoint broker", "still uses it")
+
+	// An endpoint's earlier transport may still have messages.
+	for _, source := range []stored.Source{{Endpoint: "events", Transport: "redis", Searchable: true}, {Endpoint: "events", Transport: "hosttest"}} {
+		must(t, s.journal.Sources().Record(t.Context(), []stored.Source{source}))
+	}
+	s.longshore(11, "find URL alice", "Found 1", "endpoint events (redis)")
+	s.longshore(0, "queue forget URL --endpoint events")
+	s.longshore(0, "find URL alice", "endpoint events (hosttest)")
+	s.longshore(2, "queue forget URL --endpoint events", "still uses it")
 	s.Stop()
 
 	file := filepath.Join(t.TempDir(), "service.yaml")

@@ -27,6 +27,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
@@ -72,7 +73,7 @@ func startShop(t *testing.T) *shop {
 		"local": {host.LocalRetries()}, "refunds": {byName}, "receipts": {host.Inbox()},
 	} {
 		sub := broker.Subscription(topic, host.Options(settings.SubscribeOptions{Group: "shipping"}))
-		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error { return s.handle(unblocked, m) }, rules...)
+		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error { return s.handle(unblocked.Done(), m) }, rules...)
 		s.to[topic] = host.To[[]byte](s.Host, broker.To(topic))
 	}
 	for _, topic := range []string{"invoices", "invoces"} {
@@ -82,7 +83,7 @@ func startShop(t *testing.T) *shop {
 	s.sql("SELECT longshore_queue.create_group('invoices', 'billing')")
 
 	const token = "0123456789abcdef"
-	handler, err := admin.New(s.Host, admin.Options{Token: token, Inspector: s.journal.Admin(), Logger: s.Service.Log.Logger()})
+	handler, err := admin.New(s.Host, admin.Options{Token: token, Inspector: s.journal.Admin(), Logger: s.Log.Logger()})
 	must(t, err)
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -90,15 +91,15 @@ func startShop(t *testing.T) *shop {
 	return s
 }
 
-func (s *shop) handle(unblocked context.Context, m *host.Message[[]byte]) error {
+func (s *shop) handle(unblocked <-chan struct{}, m *host.Message[[]byte]) error {
 	payload := string(m.Value)
 	switch _, place, _ := strings.Cut(payload, " "); {
-	case unblocked.Err() != nil:
+	case monitor.Closed(unblocked):
 	case place == "retry running" && m.Attempt() == 1:
 		return host.RetryAfter(time.Millisecond, errors.New("bank is busy"))
 	case strings.HasSuffix(place, "running"):
 		s.locked(func() { s.blocked++ })
-		<-unblocked.Done()
+		<-unblocked
 	case strings.HasSuffix(place, "waiting"):
 		return host.RetryAfter(time.Hour, errors.New("bank is busy"))
 	case place == "dead_letter":
@@ -204,7 +205,7 @@ var places = []struct {
 	{"retry waiting to publish", func(s *shop, m core.Message) {
 		data := stored.HostData{Publishes: stored.EncodePublishes([]stored.Outgoing{{Copy: copyTo("mail", m)}})}
 		own := core.Message{Payload: []byte("nobody retry waiting to publish")}
-		must(s.T, s.journal.WriteLocal(s.Context(), localretry.Batch{Add: []localretry.Entry{{Endpoint: "mail", Subscription: "in", Message: own, State: data.Encode()}}}))
+		must(s.T, s.journal.WriteLocal(s.Context(), localretry.Batch{Add: []localretry.Entry{{Endpoint: "mail", Subscription: "in", Message: own, Due: time.Now(), State: data.Encode()}}}))
 	}},
 	{"dead_letter", func(s *shop, m core.Message) {
 		_, err := s.to["refunds"].Publish(s.Context(), m.Payload) // only ByKeyFunc knows its key

@@ -43,7 +43,8 @@ type Replicated interface {
 	// HasMark reports whether the inbox has a mark.
 	HasMark(ctx context.Context, mark []byte) (bool, error)
 	// Forget deletes the recorded sources of a subscription, or of an endpoint if at has no Name, and counts them.
-	Forget(ctx context.Context, at core.Destination) (int, error)
+	// With keepLatest, it keeps those of the endpoint's latest transport.
+	Forget(ctx context.Context, at core.Destination, keepLatest bool) (int, error)
 }
 
 // Journal is a journal as the tools see it. The parts that it lacks are nil.

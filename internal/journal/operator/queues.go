@@ -19,10 +19,18 @@ import (
 // that the journal has recorded.
 type Connector func(ctx context.Context, recorded []queue.Broker) []queue.Broker
 
+// BrokersOf returns a host's brokers in the order of its endpoints, or nil until its plugins have started.
+func BrokersOf(ctx context.Context, h *host.Host) (brokers []queue.Broker) {
+	ctx, cancel := context.WithCancel(queue.WithRequest(ctx, &brokers))
+	cancel()
+	_ = h.WaitReady(ctx) // an unready host has brokers too
+	return brokers
+}
+
 // Through returns the Connector that uses the plugins of a running host.
 func Through(h *host.Host) Connector {
-	return func(_ context.Context, recorded []queue.Broker) []queue.Broker {
-		return queue.Merge(h.Brokers(), recorded)
+	return func(ctx context.Context, recorded []queue.Broker) []queue.Broker {
+		return queue.Merge(BrokersOf(ctx, h), recorded)
 	}
 }
 
@@ -35,22 +43,24 @@ func (j *Journal) Recorded(ctx context.Context) ([]queue.Broker, error) {
 	return queue.Recorded(sources), err
 }
 
-// Forget removes a subscription from the journal's record, or an endpoint if at has no Name.
+// Forget removes a subscription from the journal's record, or an endpoint if at has no Name. Of one that
+// is in use, it removes only the earlier transports.
 func (j *Journal) Forget(ctx context.Context, at core.Destination) error {
 	if j.Replicated == nil {
 		return stored.Invalid("a SQLite journal records only its latest host: start the service without the endpoint instead")
 	}
-	switch served, err := j.Replicated.Serves(ctx, at); {
-	case err != nil:
+	served, err := j.Replicated.Serves(ctx, at)
+	if err != nil {
+		return err
+	}
+	switch n, err := j.Replicated.Forget(ctx, at, served); {
+	case err != nil || n > 0:
 		return err
 	case served:
 		return stored.Invalid("a running replica still uses it: deploy the service without it first")
-	}
-	n, err := j.Replicated.Forget(ctx, at)
-	if err == nil && n == 0 {
+	default:
 		return stored.Invalid("the journal has no record of it: check its name")
 	}
-	return err
 }
 
 // Brokers returns the service's brokers, connected where that is possible.

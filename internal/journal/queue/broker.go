@@ -28,16 +28,34 @@ type Broker struct {
 }
 
 // ErrNoConnection is the Err of a broker that only the journal knows.
-var ErrNoConnection = errors.New("this program has no connection to it: use the admin API of a replica that has it, or erase.Queues with its host")
+var ErrNoConnection = errors.New("this program has no connection to it: use the longshore command, or erase.Queues with a host that has it; " +
+	`if it is gone, run "longshore queue forget"`)
 
-// Recorded returns the brokers of a journal's record, without connections.
+type requestKey struct{}
+
+// WithRequest returns a context that makes Host.WaitReady store the host's brokers before it waits.
+// Unlike a method, a context adds nothing to the public API.
+func WithRequest(ctx context.Context, into *[]Broker) context.Context {
+	return context.WithValue(ctx, requestKey{}, into)
+}
+
+// RequestOf returns the argument of WithRequest, or nil.
+func RequestOf(ctx context.Context) *[]Broker {
+	into, _ := ctx.Value(requestKey{}).(*[]Broker)
+	return into
+}
+
+// Recorded returns the brokers of a journal's record, without connections. An endpoint has one for each
+// transport that it has had.
 func Recorded(sources []stored.Source) (all []Broker) {
 	for _, s := range sources {
-		if len(all) == 0 || all[len(all)-1].Endpoint != s.Endpoint {
+		i := slices.IndexFunc(all, func(b Broker) bool { return b.Endpoint == s.Endpoint && b.Transport == s.Transport })
+		if i < 0 {
+			i = len(all)
 			all = append(all, Broker{Source: s, Err: ErrNoConnection})
 		}
-		if b := &all[len(all)-1]; s.Subscription != "" && s.Transport == b.Transport {
-			b.Subscriptions = append(b.Subscriptions, s)
+		if s.Subscription != "" {
+			all[i].Subscriptions = append(all[i].Subscriptions, s)
 		}
 	}
 	return all
@@ -153,6 +171,9 @@ func (s *Set) addQueues(ctx context.Context, b *Broker) error {
 	earlier := len(s.Queues)
 	for _, listed := range r.GetQueues() {
 		q := newQueue(b, listed)
+		if slices.ContainsFunc(s.Queues[:earlier], func(other *Queue) bool { return other.QueueName == q.QueueName }) { // their IDs would be ambiguous
+			return errors.New("another transport of the endpoint has queues of the same names: give only the journal's URL")
+		}
 		// Two endpoints can share a broker. A queue then belongs to the one that reads it.
 		switch i := slices.IndexFunc(s.Queues[:earlier], q.sameAs); {
 		case i < 0:

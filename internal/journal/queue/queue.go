@@ -80,6 +80,17 @@ func (s *Set) Select(f Filter) (queues []*Queue, others []Place) {
 	return queues, others
 }
 
+// ComputedKeys names those of the queues of f where a search by key sees only the header.
+func (s *Set) ComputedKeys(f Filter) (places []Place) {
+	queues, _ := s.Select(f)
+	for _, q := range queues {
+		if q.KeyFunc {
+			places = append(places, Place{Name: "the ByKeyFunc keys of queue " + q.String(), Status: Unsupported, Note: "the queue does not store them, so search by text"})
+		}
+	}
+	return places
+}
+
 // States has the state of an entry for each state of the protocol, after the empty one.
 var States = []journaltype.State{
 	transportpb.QueuedState_QUEUED_STATE_READY:    stored.StateReady,
@@ -155,12 +166,13 @@ func (q *Queue) EachPage(ctx context.Context, after string, visit func([]*stored
 }
 
 func (q *Queue) eachPage(ctx context.Context, brokerIDs []string, after string, visit func([]*stored.Message) error) error {
-	for {
+	for seen := 0; ; {
 		page, err := q.list(ctx, &transportpb.ListQueuedRequest{Ids: brokerIDs}, after)
 		if err == nil {
 			err = visit(page.Messages)
 		}
-		if err != nil || page.Next == "" {
+		seen += len(page.Messages)
+		if err != nil || page.Next == "" || seen > 0 && seen == len(brokerIDs) {
 			return err
 		}
 		after = page.Next

@@ -110,8 +110,8 @@ func textRuns(data []byte, size int) iter.Seq[[]byte] {
 	}
 }
 
-// signatures start data in the formats zstd, zip, bzip2, xz, LZ4 and Snappy.
-var signatures = []string{"\x28\xb5\x2f\xfd", "PK\x03\x04", "BZh91AY", "\xfd7zXZ", "\x04\x22\x4d\x18", "\xff\x06\x00\x00sNaPpY"}
+// signatures start data in the formats zstd, zip, xz, LZ4 and Snappy.
+var signatures = []string{"\x28\xb5\x2f\xfd", "PK\x03\x04", "\xfd7zXZ", "\x04\x22\x4d\x18", "\xff\x06\x00\x00sNaPpY"}
 
 // maxInflated is how much of a zlib stream must be valid.
 const maxInflated = 64 << 10
@@ -122,6 +122,8 @@ func isCompressed(data []byte) bool {
 	switch {
 	case bytes.HasPrefix(data, []byte("\x1f\x8b\x08")):
 		return len(data) > 3 && data[3] < 0x20 // the other flags are reserved
+	case bytes.HasPrefix(data, []byte("BZh")):
+		return len(data) > 4 && bytes.HasPrefix(data[4:], []byte("1AY")) // after bzip2's level
 	case bytes.HasPrefix(data, []byte("\x78")):
 		r, err := zlib.NewReader(bytes.NewReader(data))
 		if err == nil {

@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/text/cases"
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/unicode/norm"
 
 	"github.com/longshore-go/longshore/core"
@@ -155,7 +156,7 @@ func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte,
 	if bytes.IndexByte(data, marker) < 0 {
 		return data
 	}
-	plain := make([]byte, 0, len(data))
+	plain, wasText := make([]byte, 0, len(data)), utf8.Valid(data)
 	for len(data) > 0 {
 		n := 0
 		if data[0] == marker && len(data) > 1 {
@@ -166,5 +167,20 @@ func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte,
 		}
 		data = data[n:]
 	}
+	if wasText && !utf8.Valid(plain) {
+		return fromWindows1252(plain)
+	}
 	return plain
+}
+
+// fromWindows1252 converts the bytes that are not UTF-8. Escapes such as =FC name no character set.
+func fromWindows1252(data []byte) (text []byte) {
+	for len(data) > 0 {
+		r, n := utf8.DecodeRune(data)
+		if n == 1 {
+			r = charmap.Windows1252.DecodeByte(data[0])
+		}
+		text, data = utf8.AppendRune(text, r), data[n:]
+	}
+	return text
 }

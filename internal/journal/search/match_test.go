@@ -45,6 +45,8 @@ func TestTextIsFoundInOtherSpellings(t *testing.T) {
 		{"Alice Smith", "file: |\n  " + long[:76] + "\n  " + long[76:], true},
 		{"Alice Smith", "https://example.com/un-subscribe/" + strings.ReplaceAll(long, "/", "_") + "/now", true},
 		{"c-17", "https://example.com/u/Yy0xNw/now", true},
+		{"Müller", "M=FCller", true},
+		{"Müller", "?name=M%FCller", true},
 		{"Strauß", "STRAUSS", true},
 		{"STRAUSS", "Strauß", true},
 		{"Zoe\u0308", "ZOË", true},

@@ -96,7 +96,7 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 	}
 	p.Places, p.Examined, p.NextAfter = scanner.Places(), scanner.Examined, scanner.Cursor()
 	if q.Key+q.Queued.Key != "" {
-		p.Places = append(p.Places, computedKeys(scanner.Queues)...)
+		p.Places = append(p.Places, scanner.Queues.ComputedKeys(q.Queued)...)
 	}
 	// The inbox comes last, so that it has a message which was handled during the search.
 	if scanner.Done() && q.MessageID != "" && !q.QueuesOnly {
@@ -141,18 +141,6 @@ func hasID(m *stored.Message, id string) bool {
 	return m.MessageID() == id || slices.ContainsFunc(m.Publishes(), func(p stored.Outgoing) bool { return p.Copy.Message.ID() == id })
 }
 
-// computedKeys names the queues where a search by key sees only the header.
-func computedKeys(set *queue.Set) (places []queue.Place) {
-	for _, q := range set.Queues {
-		if q.KeyFunc {
-			places = append(places, queue.Place{
-				Name: "the ByKeyFunc keys of queue " + q.String(), Status: queue.Unsupported, Note: "the queue does not store them, so search by text",
-			})
-		}
-	}
-	return places
-}
-
 func askInbox(ctx context.Context, j *operator.Journal, id string) (answers []InboxAnswer, _ error) {
 	if j.Replicated == nil {
 		return nil, nil
@@ -167,13 +155,15 @@ func askInbox(ctx context.Context, j *operator.Journal, id string) (answers []In
 				continue
 			}
 			a := InboxAnswer{s.Endpoint, s.Subscription, "no record"}
-			switch handled, err := j.Replicated.HasMark(ctx, stored.IDMark(s.Endpoint, s.Subscription, id)); {
+			switch handled, err := j.Replicated.HasMark(ctx, stored.IDMark(stored.MarkPrefix(s.Endpoint, s.Subscription), id)); {
 			case err != nil:
 				return nil, err
 			case handled:
 				a.Answer = "handled"
 			}
-			answers = append(answers, a)
+			if !slices.Contains(answers, a) { // an endpoint can have had several transports
+				answers = append(answers, a)
+			}
 		}
 	}
 	return answers, nil

@@ -3,6 +3,8 @@
 package stored
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -89,3 +91,11 @@ func ParseIDs(ids []string) []int64 {
 	}
 	return numbers
 }
+
+// MarkPrefix returns the start of a subscription's inbox marks. It is a stored format.
+func MarkPrefix(endpoint, subscription string) []byte {
+	return slices.Clip(fmt.Appendf(nil, "%q %q ", endpoint, subscription))
+}
+
+// IDMark returns the inbox mark of the message with an ID. It is a stored format.
+func IDMark(prefix []byte, id string) []byte { return fmt.Appendf(prefix, "id %s", id) }

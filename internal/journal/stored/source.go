@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 )
 
 // Source is what a journal records about an endpoint or a subscription, so that a tool knows where
@@ -30,7 +29,8 @@ var ErrNoSources = errors.New(`the journal's schema is too old to record queues:
 
 // Sources is the record of a built-in journal.
 type Sources interface {
-	// Record stores a host's sources. A shared journal also keeps those of the service's other programs.
+	// Record stores a host's sources. A shared journal also keeps those of the service's other programs,
+	// and of an endpoint's earlier transports.
 	Record(ctx context.Context, all []Source) error
 	// List returns the sources by endpoint, each endpoint before its subscriptions.
 	List(ctx context.Context) ([]Source, error)
@@ -49,9 +49,4 @@ func DecodeSource(endpoint, subscription string, details []byte) Source {
 		s.Searchable = true
 	}
 	return s
-}
-
-// IDMark returns the inbox mark of the message with an ID. It is a stored format.
-func IDMark(endpoint, subscription, id string) []byte {
-	return fmt.Appendf(nil, "%q %q id %s", endpoint, subscription, id)
 }

@@ -27,6 +27,9 @@ var otherMeanings = map[string][]string{
 	"host/pgjournal/import_source.go":            {"file"},                             // the same
 }
 
+// ownDatabase is the one file that needs a transport: it opens the queue in a journal's database.
+var ownDatabase = map[string][]string{"cmd/longshore/internal/shell/brokers.go": {"github.com/longshore-go/longshore/plugins/postgres"}}
+
 func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {
 	module := os.DirFS("../../..")
 	visit := func(path string, _ fs.DirEntry, err error) error {
@@ -37,7 +40,7 @@ func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {
 			return err
 		}
 		source, err := fs.ReadFile(module, path)
-		if got := transportsIn(source); !slices.Equal(got, otherMeanings[path]) {
+		if got := transportsIn(source); !slices.Equal(got, slices.Concat(otherMeanings[path], ownDatabase[path])) {
 			t.Errorf("%s names the transports %q; use a capability, or a field of the plugin's description", path, got)
 		}
 		return err

@@ -81,6 +81,7 @@ func (a *App) prepareChange(cmd *cobra.Command, s *retries.Store, f journal.Filt
 }
 
 func (a *App) runNow(ctx context.Context, s *retries.Store, c change, output string) error {
+	slices.Reverse(c.queued) // each batch can run before the next is due, so the oldest must come first
 	held, err := s.AnyHeld(ctx, c.Filter)
 	if err == nil {
 		err = s.Reread(ctx, stored.Queued, slices.Concat(c.IDs, c.queued), func(m *stored.Message) { held = held || m.Entry.State == journal.StateHeld })

@@ -25,7 +25,7 @@ func (a *App) queueCommand() *cobra.Command {
 such as PostgreSQL. Looking leases nothing. A message is in one of these states:
 
   ready      it waits for a replica with room
-  scheduled  it was published with a delay
+  scheduled  it was published with a delay, or returned during a snooze
   waiting    it waits for its retry
   held       an earlier message with the same key must finish first
   running    a replica has leased it, so it cannot be changed
@@ -128,9 +128,11 @@ func (a *App) queueForgetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget JOURNAL --endpoint NAME [--subscription NAME]",
 		Short: "Remove a former endpoint or subscription from the journal's record",
-		Long: `A PostgreSQL journal remembers every endpoint and subscription that its service has
-had, because messages may still wait there. Once one is gone, remove it from that
-record, so that find and erase no longer ask for it. This deletes no message.`,
+		Long: `A PostgreSQL journal remembers the endpoints, transports and subscriptions of its
+service, because messages may still wait there. Once one is gone, remove it from that
+record, so that find and erase no longer ask for it. This deletes no message.
+
+Of an endpoint that a running replica uses, it removes only the earlier transports.`,
 		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error {
 			if at.Endpoint == "" {
 				return errors.New("--endpoint is missing")

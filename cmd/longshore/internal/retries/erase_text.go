@@ -4,6 +4,7 @@ package retries
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/longshore-go/longshore/host/erase"
@@ -59,6 +60,9 @@ func reachText(r erase.Report) string {
 // EraseResult formats what an erasure has done.
 func (s *Store) EraseResult(r erase.Report) string {
 	text := "Deleted " + Messages.Count(r.Deleted) + ".\n" + reachText(r)
+	if slices.ContainsFunc(r.Searched, func(place string) bool { return strings.HasPrefix(place, "queue ") }) {
+		text += "A queue shows only unacked messages. If its broker retains acked ones, those remain.\n"
+	}
 	if s.Replicated != nil {
 		text += "PostgreSQL keeps deleted rows in its files until it reuses their space, and in its WAL.\n"
 	}

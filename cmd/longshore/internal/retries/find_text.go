@@ -67,7 +67,7 @@ func queuedSection(p *search.Page, now time.Time) (text string) {
 	if len(p.Items) > 0 {
 		text = "\nIn queues, newest first:\n" + queuedTable(*p, now)
 		if p.NextAfter != "" {
-			text += fmt.Sprintf("More match. See longshore queue list --state %s.\n", p.Items[0].State)
+			text += "More may match. Use longshore queue list to page through them.\n"
 		}
 	}
 	return text + PlacesText(append([]queue.Place{{Name: "the journal", Status: queue.Searched}}, p.Places...))

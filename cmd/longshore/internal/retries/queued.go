@@ -13,28 +13,38 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// QueuedQuery returns the query for the messages in the service's groups that f would match in the journal.
+// QueuedQuery returns the query for f in the service's groups. Without a state it selects retries, but
+// any message of a key or with an ID. Other held and ready messages are just the backlog.
 func QueuedQuery(f journal.Filter) search.Query {
-	q := search.Queued(queue.Filter{
-		QueueName: stored.QueueName{Endpoint: f.Endpoint, Topic: f.Subscription},
-		Own:       true, State: cmp.Or(f.State, journal.StateWaiting), Key: f.OrderKey,
-	})
+	q := search.Queued(queue.Filter{QueueName: stored.QueueName{Endpoint: f.Endpoint, Topic: f.Subscription}, Own: true, State: f.State, Key: f.OrderKey})
 	q.MessageID = f.MessageID
+	if f.State == "" && f.OrderKey == "" && f.MessageID == "" {
+		q.Queued.State = journal.StateWaiting
+	}
 	return q
 }
 
-// QueuedIDs returns the IDs that QueuedQuery selects, newest first, and where it has looked.
-func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, _ []queue.Place, _ error) {
-	scanner, err := s.Scan(ctx, QueuedQuery(f).Scope, "")
+// QueuedIDs returns the IDs that QueuedQuery selects, newest first, and where it has looked. As in the
+// journal, a key alone selects no scheduled message.
+func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, places []queue.Place, _ error) {
+	q := QueuedQuery(f)
+	scanner, err := s.Scan(ctx, q.Scope, "")
 	if err != nil {
 		return nil, nil, err
 	}
 	err = scanner.All(ctx, func(m *stored.Message) {
-		if f.MessageID == "" || m.MessageID() == f.MessageID {
+		switch {
+		case f.MessageID != "" && m.MessageID() != f.MessageID:
+		case f.MessageID == "" && f.State == "" && m.Entry.State == journal.StateScheduled:
+		default:
 			ids = append(ids, m.ID)
 		}
 	})
-	return ids, scanner.Places(), cmp.Or(err, queue.Failure(scanner.Places()))
+	places = scanner.Places()
+	if f.OrderKey != "" {
+		places = append(places, scanner.Queues.ComputedKeys(q.Queued)...)
+	}
+	return ids, places, cmp.Or(err, queue.Failure(places))
 }
 
 // QueuesLeftOut returns the brokers that a change of the journal alone does not reach. It connects to none.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/plugins/postgres"
@@ -75,7 +76,7 @@ func (b *Brokers) openFile(ctx context.Context, recorded []queue.Broker) (all []
 	for _, name := range slices.Sorted(maps.Keys(b.File.Endpoints)) {
 		e := b.File.Endpoints[name]
 		source := stored.Source{Endpoint: name, Transport: e.Transport}
-		i := slices.IndexFunc(recorded, func(r queue.Broker) bool { return r.Endpoint == name })
+		i := slices.IndexFunc(recorded, func(r queue.Broker) bool { return r.Endpoint == name && mayUse(e, r.Transport) })
 		if i >= 0 {
 			source = recorded[i].Source
 		}
@@ -91,6 +92,12 @@ func (b *Brokers) openFile(ctx context.Context, recorded []queue.Broker) (all []
 		all = append(all, broker)
 	}
 	return all
+}
+
+// mayUse reports whether an endpoint of the service file can have a transport. e may be nil, and its
+// variables are not expanded.
+func mayUse(e *config.Endpoint, transport string) bool {
+	return e != nil && (e.Transport == transport || e.Transport == "" || strings.Contains(e.Transport, "$"))
 }
 
 // openEndpoint connects to an endpoint of the service file. It adds what the plugin says to source.
@@ -126,7 +133,7 @@ func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	recorded.Searchable = recorded.Searchable || isPostgres // even if the service has an older plugin
 	schema, _, hasIdentity := strings.Cut(recorded.Store, "@")
 	switch {
-	case b.File != nil && b.File.Endpoints[recorded.Endpoint] != nil:
+	case b.File != nil && mayUse(b.File.Endpoints[recorded.Endpoint], recorded.Transport):
 		recorded.Err = errOtherBroker
 		return
 	case !isPostgres || !hasIdentity || b.Database == "":
@@ -148,7 +155,7 @@ func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 // records no brokers. None of its groups counts as the service's own.
 func (b *Brokers) openUnrecorded(ctx context.Context) {
 	live, err := b.openPostgres(ctx, postgres.Name, map[string]any{"url": b.Database, "skip_migration": true})
-	if fault, ok := errors.AsType[*core.Fault](err); ok && (fault.Code == core.FaultNotFound || fault.Code == core.FaultDenied) {
+	if fault, ok := errors.AsType[*core.Fault](err); ok && fault.Code == core.FaultNotFound {
 		return
 	}
 	live.Endpoint, live.Transport, live.Searchable, live.Err = postgres.Name, postgres.Name, true, err
@@ -181,7 +188,7 @@ func (b *Brokers) open(ctx context.Context, c *Client) (queue.Broker, error) {
 	b.stops = append(b.stops, stop, func() { <-ended })
 	select {
 	case <-ready:
-		return h.Brokers()[0], nil
+		return operator.BrokersOf(ctx, h)[0], nil
 	case <-ended:
 		if errors.Is(err, context.DeadlineExceeded) { // Explain would advise a flag that these commands lack
 			return queue.Broker{}, fmt.Errorf("not connected after %v: check the broker and its address", brokerTimeout)
