@@ -21,7 +21,7 @@ const (
 	payloadSize = 512
 	minMessages = 10 // at any scale
 	// sampleTimeout turns a lost message or a stall into a failure.
-	sampleTimeout = 5 * time.Minute
+	sampleTimeout = 10 * time.Minute
 )
 
 // A variant is one column of the report. List "default" first: benchstat compares

@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/longshore-go/longshore/bench/workload"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
@@ -24,23 +22,17 @@ import (
 
 // BenchmarkFind searches a PostgreSQL queue through a service's plugin, as the console does.
 //
-// It queues 10,000 messages of package workload for a group that nobody reads, and later 1,000,000.
+// One server has 10,000 messages of package workload for a group that nobody reads, and another 1,000,000.
 // The ratios divide the large queue's figure by the small one's, except flow-ratio. That is the rate
 // of other traffic during a search for absent text, divided by its mean rate before and after.
 func BenchmarkFind(b *testing.B) {
-	pg := newPGServer(b)
+	smallServer, largeServer := newPGServer(b), newPGServer(b)
 	compareOnce(b, "postgres", 1_000_000, variant{"default", func(s *sample) {
-		url := pg.reset(s)
-		f := finder{loop: s.startLoop(url), pool: postgres.Pool(s, url)}
-		f.journal = operator.Of(s.pgJournal(f.pool).Admin())
-		f.journal.Connect = operator.Through(f.host)
-		list, text := search.Queued(queue.Filter{}), search.Anything("alice@example.com")
-
-		f.fill(s.n / 100)
-		listPage, textPage, heap := f.firstPage(list), f.firstPage(text), f.peakHeap(text)
-		f.fill(s.n - s.n/100)
-		s.ReportMetric(f.firstPage(list)/listPage, "list-page-ratio")
-		s.ReportMetric(f.firstPage(text)/textPage, "text-page-ratio")
+		small, f := s.startFinder(smallServer.reset(s), s.n/100), s.startFinder(largeServer.reset(s), s.n)
+		text := search.Anything("alice@example.com")
+		s.ReportMetric(f.firstPageRatio(small, search.Queued(queue.Filter{})), "list-page-ratio")
+		s.ReportMetric(f.firstPageRatio(small, text), "text-page-ratio")
+		heap := small.peakHeap(text)
 		s.ReportMetric(seconds(func() { s.ReportMetric(f.peakHeap(text)/heap, "heap-ratio") }), "text-s")
 		s.ReportMetric(seconds(func() { s.check(f.searchAll(s.ctx, search.Query{Key: "absent"}, func() {})) }), "key-s")
 
@@ -53,7 +45,6 @@ func BenchmarkFind(b *testing.B) {
 
 type finder struct {
 	*loop
-	pool    *pgxpool.Pool
 	journal *operator.Journal
 }
 
@@ -63,28 +54,37 @@ func seconds(f func()) float64 {
 	return time.Since(start).Seconds()
 }
 
-func (f finder) fill(n int) {
+// startFinder starts a service beside n queued messages.
+func (s *sample) startFinder(url string, n int) finder {
+	f, pool := finder{loop: s.startLoop(url)}, postgres.Pool(s, url)
+	f.journal = operator.Of(s.pgJournal(pool).Admin())
+	f.journal.Connect = operator.Through(f.host)
 	order, _ := workload.Message(0)
-	_, err := f.pool.Exec(f.ctx, `INSERT INTO longshore_queue.messages (xid, published_at, key, slot, topic, headers, payload)
+	_, err := pool.Exec(f.ctx, `INSERT INTO longshore_queue.messages (xid, published_at, key, slot, topic, headers, payload)
 		SELECT pg_current_xact_id(), now(), i, 0, 'idle', ARRAY['partition-key', i::text]::bytea[], $2 FROM generate_series(1, $1) i`, n, order)
 	f.check(err)
-	_, err = f.pool.Exec(f.ctx, "SELECT longshore_queue.create_group('idle', 'idle')")
-	f.check(err)
-	_, err = f.pool.Exec(f.ctx, "VACUUM ANALYZE longshore_queue.messages") // or it would start during a measurement
-	f.check(err)
+	// The last two would otherwise start during a measurement.
+	for _, statement := range []string{"SELECT longshore_queue.create_group('idle', 'idle')", "VACUUM ANALYZE longshore_queue.messages", "CHECKPOINT"} {
+		_, err = pool.Exec(f.ctx, statement)
+		f.check(err)
+	}
+	return f
 }
 
-// firstPage returns the median time of the first page, in seconds.
-func (f finder) firstPage(q search.Query) float64 {
-	times := make([]float64, 9)
-	for i := range times {
-		times[i] = seconds(func() {
-			_, err := search.Find(f.ctx, f.journal, q, "", 50)
+// firstPageRatio divides the time of f's first page by that of another's, and returns the median of some pairs.
+func (f finder) firstPageRatio(other finder, q search.Query) float64 {
+	firstPage := func(j *operator.Journal) float64 {
+		return seconds(func() {
+			_, err := search.Find(f.ctx, j, q, "", 50)
 			f.check(err)
 		})
 	}
-	slices.Sort(times)
-	return times[len(times)/2]
+	ratios := make([]float64, 7)
+	for i := range ratios {
+		ratios[i] = firstPage(f.journal) / firstPage(other.journal)
+	}
+	slices.Sort(ratios)
+	return ratios[len(ratios)/2]
 }
 
 func (f finder) searchAll(ctx context.Context, q search.Query, afterPage func()) error {

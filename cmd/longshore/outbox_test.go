@@ -178,7 +178,7 @@ func TestAdminAPIShowsParksMovesAndCancelsOneOutboxMessage(t *testing.T) {
 		{"GET outbox-2", "", 200, "payload 2"},
 		{"POST outbox-1/run-now", "", 400, "park, move or cancel"},
 		{"POST outbox-1/cancel", "", 200, `"changed":1`},
-		{"POST outbox-1/cancel", "", 404, "no retry or outbox message"},
+		{"POST outbox-1/cancel", "", 404, "no retry or other waiting message"},
 		{"POST outbox-0/cancel", "", 400, "not the ID of an outbox message"},
 		{"GET outbox-1", "", 404, "cancelled"},
 		{"POST outbox-2/move", `{}`, 400, "the new name is missing"},

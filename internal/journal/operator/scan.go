@@ -16,7 +16,7 @@ import (
 )
 
 // maxPause bounds the pause after a page, which leaves the database and a processor to the service.
-const maxPause = 100 * time.Millisecond
+const maxPause = 50 * time.Millisecond
 
 // Scope says what a Scanner reads. The zero value is everything.
 type Scope struct {
@@ -161,6 +161,9 @@ func (s *Scanner) Step(ctx context.Context, visit func(*stored.Message) bool) er
 	}
 	s.Examined += page.Skipped
 	s.at.after, s.pause = page.Next, min(time.Since(start)/2, maxPause)
+	if s.stages[0].queued { // every message passes through the queue, so it gets more room than the journal
+		s.pause *= 2
+	}
 	if page.Next == "" {
 		s.endStage(queue.Place{Status: queue.Searched})
 	}
