@@ -111,7 +111,8 @@ func (q *QueueQuery) matches(m *QueuedMessage) bool {
 func (s *server) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRequest) (*transportpb.ChangeQueuedResponse, error) {
 	response := new(transportpb.ChangeQueuedResponse)
 	return response, callQueues(ctx, s, "change queued messages", func(ctx context.Context, c QueueChanger) (err error) {
-		switch q := queueFromProto(r.GetQueue()); r.GetAction() {
+		q := queueFromProto(r.GetQueue())
+		switch r.GetAction() {
 		case transportpb.QueuedAction_QUEUED_ACTION_DELETE:
 			response.Ids, err = c.DeleteQueued(ctx, q, r.GetIds())
 		case transportpb.QueuedAction_QUEUED_ACTION_RUN_NOW:
