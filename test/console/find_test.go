@@ -237,5 +237,6 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 
 	// An earlier release has recorded nothing, so no group is known to be its own.
 	s.sql("DROP TABLE longshore.sources")
+	s.longshore(0, "retries cancel URL --service shop --all --yes", "Cancelled 0", "no record of them")
 	s.longshore(11, "erase URL --service shop --key alice --yes --queued", "Deleted 0", "orders:shipping", "no record of them")
 }

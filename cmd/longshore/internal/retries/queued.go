@@ -50,6 +50,9 @@ func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, 
 // QueuesLeftOut returns the brokers that a change of the journal alone does not reach. It connects to none.
 func (s *Store) QueuesLeftOut(ctx context.Context, endpoint string) (places []queue.Place, _ error) {
 	brokers, err := s.Recorded(ctx)
+	if len(brokers) == 0 {
+		return []queue.Place{new(queue.Broker).LeftOut("")}, err
+	}
 	for _, b := range brokers {
 		if endpoint == "" || endpoint == b.Endpoint {
 			places = append(places, b.LeftOut("add --queued to include the messages in its queues"))
