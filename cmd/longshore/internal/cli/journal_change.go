@@ -42,20 +42,8 @@ type change struct {
 }
 
 // apply calls f for the queued messages, which are the later ones of their keys, and then for the others.
-func (c change) apply(ctx context.Context, f func(context.Context, journal.Filter) (journal.Result, error)) (total journal.Result, _ error) {
-	var filters []journal.Filter
-	for ids := range slices.Chunk(c.queued, stored.PageEntries) {
-		filters = append(filters, journal.Filter{IDs: ids})
-	}
-	for _, filter := range append(filters, c.Filter) {
-		r, err := f(ctx, filter)
-		total.Changed += r.Changed
-		total.Publishing += r.Publishing
-		if err != nil {
-			return total, err
-		}
-	}
-	return total, nil
+func (c change) apply(ctx context.Context, f func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
+	return retries.ApplyAll(ctx, append(retries.Batches(c.queued), c.Filter), f)
 }
 
 // prepareChange fails on an unknown ID, and reports the messages and places that f leaves out.

@@ -27,7 +27,7 @@ import (
 )
 
 // batchSize limits the entries that one journal call reads or cancels.
-const batchSize = 1000
+const batchSize = stored.PageEntries
 
 // Store is the journal of a service, which may be running.
 type Store struct {
@@ -174,11 +174,26 @@ func count(r *journal.Result, e *journal.Entry) {
 // CancelIDs cancels the given entries in batches. ids must be in the order in which
 // they were stored. An empty list cancels nothing.
 func (s *Store) CancelIDs(ctx context.Context, ids []string) (journal.Result, error) {
-	var total journal.Result
 	// Cancel the newest first. Otherwise one batch would release held messages that a
 	// later batch should cancel.
-	for _, batch := range slices.Backward(slices.Collect(slices.Chunk(ids, batchSize))) {
-		r, err := s.Cancel(ctx, journal.Filter{IDs: batch})
+	batches := Batches(ids)
+	slices.Reverse(batches)
+	return ApplyAll(ctx, batches, s.Cancel)
+}
+
+// Batches splits IDs into filters that each fit in one call.
+func Batches(ids []string) (filters []journal.Filter) {
+	for batch := range slices.Chunk(ids, batchSize) {
+		filters = append(filters, journal.Filter{IDs: batch})
+	}
+	return filters
+}
+
+// ApplyAll calls change for each filter until one fails, and adds up the results.
+func ApplyAll(ctx context.Context, filters []journal.Filter, change func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
+	var total journal.Result
+	for _, f := range filters {
+		r, err := change(ctx, f)
 		total.Changed += r.Changed
 		total.Publishing += r.Publishing
 		if err != nil {
