@@ -72,8 +72,8 @@ printf '\nSlowest packages of the %s tier:\n' "$tier"
 awk '/^(ok  |FAIL)\t/ { printf "%6.0f s  %s\n", $3, $2 }' "$log" | sort -rn | sed -n 1,10p
 if [ "$status" != 0 ]; then
 	printf '\nFailed:\n'
-	# A program that crashes or leaks goroutines names no failed test.
-	grep -E '^( *--- FAIL|FAIL.|panic:|fatal error:|SIG[A-Z]+:|signal:|exit status|found unexpected goroutines)|ThreadSanitizer' "$log" ||
+	# A program that crashes or leaks goroutines names no failed test. A timeout lists those that were running.
+	grep -E '^( *--- FAIL|FAIL.|panic:|fatal error:|SIG[A-Z]+:|signal:|exit status|found unexpected goroutines)|ThreadSanitizer|^[[:space:]]+Test[^ ]* \([0-9hms]+\)$' "$log" ||
 		echo 'go test; see its error above'
 fi
 exit "$status"

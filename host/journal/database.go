@@ -87,14 +87,16 @@ func (d *database) close() error {
 }
 
 // read calls f with exclusive use of the connection, and retries it while the database
-// is busy.
+// is busy. Other calls can use the connection between the tries.
 func (d *database) read(ctx context.Context, f func() error) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.conn == nil {
-		return wrapError(d.path, fs.ErrClosed)
-	}
-	return wrapError(d.path, retryWhileBusy(ctx, f))
+	return wrapError(d.path, retryWhileBusy(ctx, func() error {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if d.conn == nil {
+			return fs.ErrClosed
+		}
+		return f()
+	}))
 }
 
 // retryWhileBusy calls f again for as long as another process has the database locked.

@@ -9,6 +9,7 @@ import (
 	"math"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -112,6 +113,23 @@ func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)
+}
+
+// In fake time, a read that waited for the write would hang.
+func TestReadsContinueWhileAWriteWaitsForAnotherWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := openAt(t, tempPath(t))
+		add(j, entry("a", 0))
+		other := must(connect(j.db.path, readWrite))
+		defer other.close()
+		check(t, other.execScript("BEGIN IMMEDIATE"))
+		written := make(chan error)
+		go func() { written <- j.Forget(t.Context(), "1") }()
+		synctest.Wait()
+		equal(t, len(must(j.Stats(t.Context()))), 1)
+		check(t, other.execScript("COMMIT"))
+		check(t, <-written)
+	})
 }
 
 func TestDamagedEntryIsParkedAndBlocksNothing(t *testing.T) {
