@@ -95,7 +95,7 @@ func (q *QueueQuery) response(page QueuePage) *transportpb.ListQueuedResponse {
 		}
 		r.Messages = append(r.Messages, &transportpb.QueuedMessage{
 			Id: m.ID, Message: convert.FromMessage(m.Message), State: transportpb.QueuedState(m.State), Attempts: m.Attempts,
-			PublishedAt: nanosOrZero(m.PublishedAt), Due: nanosOrZero(m.Due),
+			PublishedAt: nanosOrZero(m.PublishedAt), Due: nanosOrZero(m.Due), Identity: m.Identity,
 		})
 	}
 	return r

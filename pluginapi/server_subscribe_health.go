@@ -93,6 +93,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 		m.BacklogUnacked = min(uint64(max(stats.BacklogUnacked, 0)), m.GetBacklog())
 		m.BacklogRetries = min(uint64(max(stats.BacklogRetries, 0)), m.GetBacklogUnacked())
 		m.Delayed = uint64(max(stats.Delayed, 0))
+		m.CountedAt = nanosOrZero(stats.CountedAt)
 	}
 	s.stats[h.id] = m
 	s.signal()

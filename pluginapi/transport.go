@@ -257,6 +257,9 @@ type RegistrationReport struct {
 	// Group is the consumer group, if there is one. The journal records it, and with the
 	// registration's name it names a [Queue].
 	Group string
+	// Temporary means that the broker removes the group and its messages when the host has gone, so a
+	// deploy cannot leave any behind. Profiles that never redeliver imply it.
+	Temporary bool
 }
 
 // TargetReport gives the capabilities of one destination.

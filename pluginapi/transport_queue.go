@@ -72,6 +72,7 @@ type QueuePage struct {
 type QueuedMessage struct {
 	ID          string // UTF-8 text that is unique in the queue, and never changes
 	Message     core.Message
+	Identity    []byte // as in [Delivery]
 	State       QueuedState
 	Attempts    uint32    // its deliveries so far
 	PublishedAt time.Time // zero if unknown

@@ -75,6 +75,7 @@ func queuedOf(stream string, parts []any) (m pluginapi.QueuedMessage, _ error) {
 		return m, errReply
 	}
 	m.ID, _ = parts[0].(string)
+	m.Identity = []byte(m.ID)
 	fields, err := listOf[string](parts[1])
 	state, _ := parts[2].(string)
 	count, _ := parts[3].(int64)

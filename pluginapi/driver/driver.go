@@ -80,6 +80,8 @@ type Source struct {
 	// Group is the consumer group. Subscriptions with the same name and group compete for messages.
 	// The journal records it.
 	Group string
+	// Temporary marks a group that does not outlast the host; see [pluginapi.RegistrationReport].
+	Temporary bool
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.
 	Matches func(name string) bool

@@ -50,7 +50,7 @@ func (s *stream) Stats() pluginapi.Stats {
 		stats.Warning, _ = sub.warning.Load().(string)
 		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
 			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.stats.Backlog, b.stats.BacklogUnacked, true
-			stats.BacklogRetries, stats.Delayed = b.stats.BacklogRetries, b.stats.Delayed
+			stats.BacklogRetries, stats.Delayed, stats.CountedAt = b.stats.BacklogRetries, b.stats.Delayed, b.stats.CountedAt
 		}
 	}
 	return stats

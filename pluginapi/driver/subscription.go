@@ -3,6 +3,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -317,7 +318,8 @@ func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, u
 }
 
 // OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
-// messages. count sets Backlog, BacklogUnacked, BacklogRetries and Delayed.
+// messages. count sets Backlog, BacklogUnacked, BacklogRetries and Delayed, and CountedAt if it caches them.
+// A broker that delays messages must count them, or "longshore move" leaves them behind.
 func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }
@@ -328,6 +330,7 @@ func (s *Subscription) watchBacklog() {
 	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
 		var b backlog
+		began := time.Now()
 		err := callDriver(log, "OnBacklog", func() (err error) {
 			b.stats, err = s.countBacklog(ctx)
 			return err
@@ -339,6 +342,7 @@ func (s *Subscription) watchBacklog() {
 			continue
 		}
 		b.countedAt = time.Now()
+		b.stats.CountedAt = cmp.Or(b.stats.CountedAt, began)
 		s.backlog.Store(&b)
 	}
 }

@@ -81,7 +81,7 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 			continue
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
-		report.Queues, report.Group = sources[i].Queues, sources[i].Group
+		report.Queues, report.Group, report.Temporary = sources[i].Queues, sources[i].Group, sources[i].Temporary
 		for _, f := range sources[i].Risks {
 			f.Risk = true
 			report.Findings = append(report.Findings, f)

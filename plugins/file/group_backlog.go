@@ -50,11 +50,12 @@ func (b *backlog) stats() pluginapi.Stats {
 
 func (b *backlog) count(ctx context.Context) {
 	var result pluginapi.Stats
+	began := time.Now()
 	unacked := b.tracker.Unacked() // now, because Unread takes the cursor's position when it starts
 	if unread, err := b.counter.Unread(ctx); err != nil {
 		b.log.Debug("count the backlog", "error", err)
 	} else {
-		result = pluginapi.Stats{Backlog: unacked + unread, BacklogUnacked: unacked, HasBacklog: true}
+		result = pluginapi.Stats{Backlog: unacked + unread, BacklogUnacked: unacked, HasBacklog: true, CountedAt: began}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -81,14 +81,14 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	case o.Stream != "" && !isName(o.Stream):
 		return invalid("stream", "is not a valid stream name", nameFix)
 	}
-	source.Group = o.Stream + "." + o.Group
+	source.Group = o.Group
 	if o.Temporary {
-		source.Group, source.Capabilities.Durable = temporaryName("", r.ID), false
+		source.Group, source.Temporary, source.Capabilities.Durable = temporaryName("", r.ID), true, false
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}
 	} else {
-		source.Queues = queueIDs(s, source.Group, r.Name)
+		source.Queues = queueIDs(s, o.Stream+"."+o.Group, r.Name)
 	}
 	source.Capabilities.MaxHold = cmp.Or(time.Duration(o.AckWait), defaultAckWait)
 	if hasWildcard(r.Name) {

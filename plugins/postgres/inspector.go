@@ -172,13 +172,15 @@ func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery) (ids []int
 // scanQueued reads a row of pageQuery.
 func scanQueued(row pgx.Row, topic string, isFull *bool) (pluginapi.QueuedMessage, error) {
 	var (
+		id      int64
 		state   string
 		due     pgtype.Timestamptz
 		headers pgtype.FlatArray[[]byte]
 	)
 	m := pluginapi.QueuedMessage{Message: core.Message{Name: topic}}
-	err := row.Scan(&m.ID, &state, &m.Attempts, &m.PublishedAt, &due, &headers, &m.Message.Payload, isFull)
+	err := row.Scan(&id, &state, &m.Attempts, &m.PublishedAt, &due, &headers, &m.Message.Payload, isFull)
 	m.State = pluginapi.QueuedState(slices.Index(stateNames, state)) //nolint:gosec // one of five
+	m.ID, m.Identity = strconv.FormatInt(id, 10), identity(id, m.PublishedAt)
 	m.Message.Headers, m.Due = pairHeaders(headers), due.Time
 	return m, err
 }

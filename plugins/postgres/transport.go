@@ -89,7 +89,7 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	case o.Temporary && o.Group != "":
 		return invalid("group", "conflicts with temporary", "remove one of them")
 	case o.Temporary:
-		source.Group, source.Capabilities.Durable = fmt.Sprint("temporary ", r.ID), false
+		source.Group, source.Temporary, source.Capabilities.Durable = fmt.Sprint("temporary ", r.ID), true, false
 		source.Risks = []pluginapi.Finding{{
 			Option: "temporary", Message: "a restart loses unacked messages, and those sent while the service is down", Fix: "replace it with a group",
 		}}

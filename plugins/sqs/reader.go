@@ -78,7 +78,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	r := &reader{session: s, sub: sub, queue: queue, url: state.url, redrive: state.redrive, unwraps: options.UnwrapSNS, state: state}
 	sub.OverlapFetches(maxEntries)
 	sub.BatchAcks(maxEntries)
-	sub.OnSplitBacklog(r.backlog)
+	sub.OnBacklogStats(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error { return r.hide(ctx, handles, 0) })
 	return sub.Poll(func(_ context.Context, room pluginapi.Room) error {
 		return r.fetch(ctx, max(room.Messages, r.pace.lastSecond())) // only Read's context may close a poll
@@ -175,16 +175,17 @@ func (r *reader) hide(ctx context.Context, handles []any, timeout time.Duration)
 }
 
 // backlog also starts Read again if the redrive policy has changed. The host then checks its attempt limit.
-func (r *reader) backlog(ctx context.Context) (unread, unacked int, err error) {
+func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	if time.Since(r.state.readAt) >= stateLifetime {
 		state, err := r.session.client.queueState(ctx, r.queue)
 		if err != nil {
-			return 0, 0, err
+			return pluginapi.Stats{}, err
 		}
 		r.state = state
 	}
 	if r.state.redrive != r.redrive {
 		r.sub.Fail(errRedriveChanged)
 	}
-	return r.state.unread, r.state.unacked, nil
+	s := &r.state
+	return pluginapi.Stats{Backlog: s.unread + s.unacked, BacklogUnacked: s.unacked, Delayed: s.delayed, CountedAt: s.readAt}, nil
 }

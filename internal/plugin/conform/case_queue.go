@@ -94,6 +94,9 @@ func caseListQueued(t *Trial) {
 		if state := listed[d.Key].GetState(); (state != queuedLeased || d.Attempt > 1) && !s.mayBeStale(d) {
 			t.Errorf("%s was delivered as attempt %d and is listed as %v, want a first attempt that is leased", d.Key, d.Attempt, state)
 		}
+		if got := listed[d.Key].GetIdentity(); string(got) != string(d.Identity) {
+			t.Errorf("%s is listed with the identity %q, but was delivered with %q", d.Key, got, d.Identity)
+		}
 	}
 	s.Finish(ds...)
 	s.End()

@@ -2662,7 +2662,10 @@ type RegistrationReport struct {
 	// Optional labels of the profiles, by index, for "longshore explain".
 	ProfileNames []string `protobuf:"bytes,6,rep,name=profile_names,json=profileNames,proto3" json:"profile_names,omitempty"`
 	// The consumer group, if it has one. With the registration's name, it names a Queue.
-	Group         string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	Group string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	// The broker removes the group and its messages when the host has gone. Profiles
+	// that never redeliver imply it.
+	Temporary     bool `protobuf:"varint,8,opt,name=temporary,proto3" json:"temporary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2744,6 +2747,13 @@ func (x *RegistrationReport) GetGroup() string {
 		return x.Group
 	}
 	return ""
+}
+
+func (x *RegistrationReport) GetTemporary() bool {
+	if x != nil {
+		return x.Temporary
+	}
+	return false
 }
 
 // TargetReport says what one destination can do.
@@ -5343,7 +5353,9 @@ type QueuedMessage struct {
 	// When it was published, Unix nanoseconds; 0 = unknown.
 	PublishedAt int64 `protobuf:"varint,5,opt,name=published_at,json=publishedAt,proto3" json:"published_at,omitempty"`
 	// When its delay or lease ends, Unix nanoseconds; 0 = it has none.
-	Due           int64 `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"`
+	Due int64 `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"`
+	// The identity that a delivery would have.
+	Identity      []byte `protobuf:"bytes,7,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5418,6 +5430,13 @@ func (x *QueuedMessage) GetDue() int64 {
 		return x.Due
 	}
 	return 0
+}
+
+func (x *QueuedMessage) GetIdentity() []byte {
+	if x != nil {
+		return x.Identity
+	}
+	return nil
 }
 
 // ListQueuesRequest asks for the broker's queues.
@@ -6264,7 +6283,10 @@ type SubscriptionStats struct {
 	BacklogRetries uint64 `protobuf:"varint,9,opt,name=backlog_retries,json=backlogRetries,proto3" json:"backlog_retries,omitempty"`
 	// Messages that were published with a delay which has not ended. They are not part
 	// of the backlog. 0 if unknown.
-	Delayed       uint64 `protobuf:"varint,10,opt,name=delayed,proto3" json:"delayed,omitempty"`
+	Delayed uint64 `protobuf:"varint,10,opt,name=delayed,proto3" json:"delayed,omitempty"`
+	// When the count of backlog and delayed began, Unix nanoseconds; 0 = unknown. Without it,
+	// the host never takes the subscription for drained.
+	CountedAt     int64 `protobuf:"varint,11,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6365,6 +6387,13 @@ func (x *SubscriptionStats) GetBacklogRetries() uint64 {
 func (x *SubscriptionStats) GetDelayed() uint64 {
 	if x != nil {
 		return x.Delayed
+	}
+	return 0
+}
+
+func (x *SubscriptionStats) GetCountedAt() int64 {
+	if x != nil {
+		return x.CountedAt
 	}
 	return 0
 }
@@ -6517,7 +6546,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xb5\x02\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xd3\x02\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
@@ -6525,7 +6554,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\x12\x16\n" +
 	"\x06queues\x18\x05 \x03(\tR\x06queues\x12#\n" +
 	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\x12\x14\n" +
-	"\x05group\x18\a \x01(\tR\x05group\"\xff\x01\n" +
+	"\x05group\x18\a \x01(\tR\x05group\x12\x1c\n" +
+	"\ttemporary\x18\b \x01(\bR\ttemporary\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
@@ -6701,14 +6731,15 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05fault\x18\x03 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"1\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05group\x18\x02 \x01(\tR\x05group\"\xe6\x01\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\"\x82\x02\n" +
 	"\rQueuedMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
 	"\amessage\x18\x02 \x01(\v2\x1f.longshore.transport.v1.MessageR\amessage\x129\n" +
 	"\x05state\x18\x03 \x01(\x0e2#.longshore.transport.v1.QueuedStateR\x05state\x12\x1a\n" +
 	"\battempts\x18\x04 \x01(\rR\battempts\x12!\n" +
 	"\fpublished_at\x18\x05 \x01(\x03R\vpublishedAt\x12\x10\n" +
-	"\x03due\x18\x06 \x01(\x03R\x03due\"\x13\n" +
+	"\x03due\x18\x06 \x01(\x03R\x03due\x12\x1a\n" +
+	"\bidentity\x18\a \x01(\fR\bidentity\"\x13\n" +
 	"\x11ListQueuesRequest\"K\n" +
 	"\x12ListQueuesResponse\x125\n" +
 	"\x06queues\x18\x01 \x03(\v2\x1d.longshore.transport.v1.QueueR\x06queues\"\xd5\x01\n" +
@@ -6750,7 +6781,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\xe5\x02\n" +
+	"\x04part\"\x84\x03\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
@@ -6762,7 +6793,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\awarning\x18\b \x01(\tR\awarning\x12'\n" +
 	"\x0fbacklog_retries\x18\t \x01(\x04R\x0ebacklogRetries\x12\x18\n" +
 	"\adelayed\x18\n" +
-	" \x01(\x04R\adelayedB\n" +
+	" \x01(\x04R\adelayed\x12\x1d\n" +
+	"\n" +
+	"counted_at\x18\v \x01(\x03R\tcountedAtB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +

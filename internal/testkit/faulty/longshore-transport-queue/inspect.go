@@ -35,6 +35,7 @@ func (s *session) ListQueued(_ context.Context, q pluginapi.QueueQuery) (page pl
 	before, _ := strconv.Atoi(q.Before)
 	for _, m := range reply.Messages {
 		listed := pluginapi.QueuedMessage{ID: strconv.Itoa(m.ID), Message: core.Message{Name: q.Queue.Name, Payload: m.Payload}, State: pluginapi.QueuedReady}
+		listed.Identity = []byte(listed.ID)
 		if m.Leased {
 			listed.State = pluginapi.QueuedLeased
 		}

@@ -13,6 +13,8 @@ import (
 type Subscription struct {
 	// Backlog counts unacked entries that are not delayed. A batch is one entry.
 	Backlog int `json:"msgBacklogNoDelayed"`
+	// Total also counts the delayed ones.
+	Total int `json:"msgBacklog"`
 	// Unacked counts delivered messages, and only on shared subscriptions.
 	Unacked   int  `json:"unackedMessages"`
 	Blocked   bool `json:"blockedSubscriptionOnUnackedMsgs"`

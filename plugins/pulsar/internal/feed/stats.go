@@ -46,6 +46,7 @@ func (f *Feed) measure() {
 // measureOnce returns the statistics, and why they have no backlog despite admin_url.
 func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 	stats.HasBacklog = f.config.Client.Admin.Configured()
+	stats.CountedAt = time.Now()
 	stats.BacklogIndirect = stats.HasBacklog
 	for _, p := range f.snapshot() {
 		var remote *client.Subscription
@@ -55,6 +56,7 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 		}
 		if remote != nil {
 			stats.Backlog += remote.Backlog
+			stats.Delayed += max(remote.Total-remote.Backlog, 0)
 			own := p.lane.Unacked()
 			stats.BacklogUnacked += min(max(remote.Unacked, own.Retries+own.Behind+own.InFlight), remote.Backlog)
 		}
@@ -63,7 +65,7 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 		}
 	}
 	if !stats.HasBacklog {
-		stats.Backlog, stats.BacklogUnacked = 0, 0
+		stats.Backlog, stats.BacklogUnacked, stats.Delayed, stats.CountedAt = 0, 0, 0, time.Time{}
 	}
 	return stats, err
 }
