@@ -5,46 +5,141 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/assembly/move"
+	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/convert"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
+
+// This file describes the host's endpoints to the tools, and to the journal's record of sources.
 
 var errEndpointDown = errors.New("its plugin is not connected: try again when the endpoint is up")
 
-// describeBrokers answers a tool that has passed queue.WithRequest to WaitReady.
-func (h *Host) describeBrokers(ctx context.Context) {
-	if into, r := queue.RequestOf(ctx), h.startedRun("WaitReady"); into != nil && r != nil {
-		*into = r.brokers()
+// describeBrokers answers a tool that has used queue.WithRequest. r may be nil.
+func (r *run) describeBrokers(ctx context.Context) {
+	if into := queue.RequestOf(ctx); into != nil && r != nil {
+		*into = nil
+		for _, a := range r.endpoints {
+			*into = append(*into, a.broker())
+		}
 	}
 }
 
-func (top *topology) brokers() (all []queue.Broker) {
-	for _, a := range top.endpoints {
-		b := queue.Broker{Changeable: a.spec.GetChangesQueues(), Err: errEndpointDown}
-		b.Source = stored.Source{Endpoint: a.config.name, Transport: a.spec.GetName(), Searchable: a.spec.GetListsQueues(), Store: a.supervisor.QueueStore()}
+func (a *attachedEndpoint) broker() queue.Broker {
+	b := queue.Broker{Changeable: a.spec.GetChangesQueues(), Err: errEndpointDown}
+	b.Source = stored.Source{Endpoint: a.config.name, Transport: a.spec.GetName(), Searchable: a.spec.GetListsQueues()}
+	if a.supervisor != nil { // Check builds none
+		b.Store = a.supervisor.QueueStore()
 		if g := a.supervisor.Current(); g != nil {
 			b.Link, b.Err = g.Link(), nil
 		}
-		for _, s := range a.subs {
-			source := b.Source
-			source.Subscription, source.Group = s.config.name, s.group
-			source.Inbox, source.KeyFunc = s.hasInbox(), s.rules().keyFunc != nil
-			b.Subscriptions = append(b.Subscriptions, source)
-		}
-		for _, to := range a.usage.request.GetDestinations() {
-			b.Destinations = append(b.Destinations, to.GetName())
-		}
-		all = append(all, b)
 	}
-	return all
+	for _, s := range a.subs {
+		b.Subscriptions = append(b.Subscriptions, s.describeSource(b.Source))
+	}
+	for _, to := range a.usage.request.GetDestinations() {
+		b.Destinations = append(b.Destinations, to.GetName())
+	}
+	if !a.acks() {
+		b.Unmovable = "the endpoint has no acks, so it cannot be drained: stop its publishers, and then deploy"
+	}
+	return b
 }
 
-// recordSources tells the journal where else the service's messages wait.
-func (r *run) recordSources(ctx context.Context) {
-	var all []stored.Source
-	for _, b := range r.brokers() {
-		all = append(append(all, b.Source), b.Subscriptions...)
+// describeSource completes the description of the subscription's endpoint.
+func (s *servedSubscription) describeSource(source stored.Source) stored.Source {
+	source.Subscription, source.Address, source.GroupUnknown = s.config.name, s.ownAddress().Name, s.group == nil
+	if s.group != nil {
+		source.Group = *s.group
 	}
-	r.durable.RecordSources(ctx, all)
+	source.Temporary, source.Inbox, source.KeyFunc = s.isTemporary(), s.hasInbox(), s.rules().keyFunc != nil
+	if !source.Temporary && s.leavesDeadLettersToBroker() {
+		source.Unmovable = fmt.Sprintf("subscription %q leaves its dead letters to the broker, which a stored message cannot reach: "+
+			"deploy it with StoreDeadLetters or DeadLetterTo (dead_letter in a service file)", s.config.name)
+	}
+	return source
+}
+
+// acks reports whether one of the endpoint's subscriptions has acks, or could have if there are none.
+func (a *attachedEndpoint) acks() bool {
+	if len(a.subs) == 0 {
+		return slices.ContainsFunc(convert.ToProfiles(a.spec.GetCeilings()), hasAcks)
+	}
+	return slices.ContainsFunc(a.subs, func(s *servedSubscription) bool { return slices.ContainsFunc(s.profiles, hasAcks) })
+}
+
+func hasAcks(c core.Capabilities) bool { return c.Ack != core.AckNone }
+
+// isTemporary reports whether the broker keeps nothing for the subscription once the host has gone.
+func (s *servedSubscription) isTemporary() bool {
+	return s.temporary || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return hasAcks(c) && c.Unsettled != core.UnsettledLost })
+}
+
+func (s *servedSubscription) leavesDeadLettersToBroker() bool {
+	return !s.policy.DeadLetter && !s.policy.Local &&
+		slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Reject == core.RejectDeadLetters })
+}
+
+// movable returns what a move needs of the endpoint. Its subscriptions must have been built.
+func (a *attachedEndpoint) movable() *move.Endpoint {
+	e := &move.Endpoint{Name: a.config.name, Log: a.log, Window: a.window, Broker: a.broker, MayReceive: a.mayReceive, Refusal: a.refusalOf}
+	for _, s := range a.subs {
+		e.Subscriptions = append(e.Subscriptions, &move.Subscription{
+			Consumer: s.consumer, Collects: s.rules().collectFor != nil, LocalRetries: s.policy.Local, OrderKey: s.orderKey, Status: s.moveStatus,
+		})
+	}
+	return e
+}
+
+func (a *attachedEndpoint) mayReceive(destination string) bool {
+	for i, target := range a.usage.request.GetDestinations() {
+		if target.GetName() == destination && i < len(a.targetReports) {
+			return len(a.targetReports[i].GetReturnsTo()) > 0
+		}
+	}
+	return true
+}
+
+// refusalOf returns why the transport would refuse a stored message, or "".
+func (a *attachedEndpoint) refusalOf(ctx context.Context, out *frame.Outgoing) (string, error) {
+	dest, refused := a.lookUpDestination(ctx, a.config.To(out.Message.Name))
+	if refused != nil {
+		return refused.Error(), nil //nolint:nilerr // the refusal is the result
+	}
+	if dest.capsAssumed {
+		return "", errEndpointDown
+	}
+	if dest.caps.Headers == core.HeadersNone { // the relay omits it too
+		out.Message.Headers = out.Message.Headers.Without(core.IDHeader)
+	}
+	dest.caps.Compresses = false // only a publish could show that the message shrinks enough
+	if fault := dest.validate(out); fault != nil {
+		return fault.Error(), nil
+	}
+	return "", nil
+}
+
+func (s *servedSubscription) moveStatus() (open bool, stats *transportpb.SubscriptionStats) {
+	state := s.consumer.State()
+	_, problem := s.problem(&state)
+	return problem == "" && !state.Ended && s.endpoint.supervisor.Ready(), s.stream.Stats()
+}
+
+// orderKey returns "" if the key function fails. The message's first attempt then reports that.
+func (s *servedSubscription) orderKey(m *core.Message) (key string) {
+	switch rules := s.rules(); {
+	case !rules.keepOrder:
+	case rules.keyFunc == nil:
+		key = m.Headers.Value(rules.keyHeader)
+	default:
+		_, _ = guard.Isolate(func() { key, _ = rules.keyFunc(m) })
+	}
+	return key
 }

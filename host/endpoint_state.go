@@ -60,7 +60,8 @@ type servedSubscription struct {
 	profiles        []core.Capabilities
 	profileNames    []string // the transport's labels for the profiles, if any
 	queues          []string // the transport's IDs of the queues that it reads
-	group           string   // its consumer group, if the transport reports one
+	group           *string  // nil if the plugin does not report groups
+	temporary       bool     // see pluginapi.RegistrationReport
 	policy          core.Policy
 	declared        core.Declared
 	retryRoute      core.Route

@@ -36,6 +36,7 @@ func (f *finder) add(finding diagnosis.Finding) { f.findings = append(f.findings
 func (f *finder) findAll(stored *durable.Status) []diagnosis.Finding {
 	f.findings = f.run.outages(stored.Err)
 	f.findInJournal(stored)
+	f.findInSources()
 	for i, a := range f.run.endpoints {
 		e := &f.health.Endpoints[i]
 		f.findInEndpoint(a, e)
@@ -76,6 +77,15 @@ func (f *finder) findInJournal(stored *durable.Status) {
 			letters.Endpoint, letters.Subscription = stored.DeadLetters[0].Endpoint, stored.DeadLetters[0].Subscription
 		}
 		f.add(letters)
+	}
+}
+
+func (f *finder) findInSources() {
+	for _, finding := range f.run.durable.Sources().Findings() {
+		if finding.Kind == diagnosis.Moving {
+			finding.HoldsUp = f.run.subscriptions(func(s *servedSubscription) bool { return s.endpoint.config.name == finding.Endpoint })
+		}
+		f.add(finding)
 	}
 }
 
@@ -162,7 +172,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	delays := s.consumer.Delays()
 	f.findOverdue(at, delays.RetriesDue)
 	blockage := cmp.Or(s.retryBlockage(), delays.Blocked)
-	blocked := blockage.Reason != "" && !h.Paused // a paused one would not read in any case
+	blocked := blockage.Reason != "" && !h.Paused && !state.Moving // a paused one would not read in any case
 	if blocked {
 		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: blockage.Reason, Cause: blockage.Fix})
 	}

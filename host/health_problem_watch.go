@@ -60,7 +60,7 @@ func (r *run) shareProblems() {
 		case <-r.problems.sampled:
 			_, causes := r.problems.latest()
 			r.durable.ShareProblems(diagnosis.Encode(causes))
-			r.recordSources(r.lifetime) // an endpoint may have connected since
+			r.durable.Sources().Wake() // a journal that is not shared has no heartbeats
 		case <-r.lifetime.Done():
 			return
 		}

@@ -39,7 +39,6 @@ func (r *run) start(ctx context.Context) error {
 			Option: "WithJournal", Message: err.Error(), Err: err, Fix: "repair the journal, or start without it",
 		}}))
 	}
-	r.recordSources(ctx)
 	r.checkDestinations(ctx)
 	r.host.run.Store(r)
 	r.bindPublishers() // before the host reports ready, and before any handler runs

@@ -41,6 +41,9 @@ func (r *run) build() {
 	for _, s := range r.subs {
 		s.build()
 	}
+	for _, a := range r.endpoints {
+		r.durable.AddSources(a.movable())
+	}
 	r.host.setBuiltRun(r)
 }
 

@@ -50,6 +50,9 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
 	found = append(found, r.check(found)...)
+	if len(errorsOnly(found)) == 0 {
+		r.describeBrokers(ctx)
+	}
 	if view := probe.ViewOf(ctx); view != nil {
 		for _, a := range r.endpoints {
 			view[a.config.name] = a.view(len(errorsOnly(found)) == 0)
@@ -306,7 +309,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 		fallback.CompleteReport(a.initialPlugin.Description(), s.options, r)
 		s.profiles = convert.ToProfiles(r.GetProfiles())
 		s.profileNames = r.GetProfileNames()
-		s.queues, s.group = r.GetQueues(), r.GetGroup()
+		s.queues, s.group, s.temporary = r.GetQueues(), r.Group, r.GetTemporary()
 		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
 		}

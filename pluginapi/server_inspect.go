@@ -165,7 +165,7 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 			Shares:    call.toHostIDs(r.Shares),
 			Findings:  findingsToProto(r.Findings),
 			Risks:     risksToProto(r.Findings),
-			Group:     convert.ValidUTF8(r.Group),
+			Group:     new(convert.ValidUTF8(r.Group)),
 			Temporary: r.Temporary,
 		}
 		for _, id := range r.Queues {

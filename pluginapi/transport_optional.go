@@ -194,7 +194,7 @@ type Stats struct {
 	// part of Backlog. It is valid only if HasBacklog is set.
 	Delayed int
 	// CountedAt is when the count of Backlog and Delayed began. Without it, "longshore move" cannot
-	// tell that the subscription is drained. Leave it zero if the count omits delayed messages.
+	// tell that the subscription is drained. Leave it zero if the count omits unacked or delayed messages.
 	CountedAt time.Time
 	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
 	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.

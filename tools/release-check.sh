@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 logs=$1
 shift
 go=${GO:-go}
-all='simulate volume replica postgres-14 postgres-18 crash chaos'
+all='simulate volume replica move postgres-14 postgres-18 crash chaos'
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
@@ -33,6 +33,7 @@ run_part() {
 			go_test -tags integration ./plugins/mqtt
 		;;
 	replica) make needs && go_test -tags integration,history -run Replica ./test/compat ;;
+	move) make needs && go_test -tags integration -run TestMove ./test/crash -moves ;;
 	postgres-*) on_postgres "${1#postgres-}" ;;
 	*) make "$1" ;;
 	esac

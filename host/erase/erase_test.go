@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -120,10 +121,17 @@ func TestAMatchThatOnlyTrimmingFindsIsReportedButNotDeleted(t *testing.T) {
 
 func TestOnlyABrokerThatCanBeSearchedMakesAnErasureIncomplete(t *testing.T) {
 	f := newFixture(t)
-	check(t, f.Sources().Record(t.Context(), []stored.Source{{Endpoint: "a", Transport: "redis", Searchable: true}}))
+	record := func(source stored.Source) {
+		_, err := sources.Update(t.Context(), f.Sources(), func(s *sources.State) error {
+			s.Sources = []*sources.Source{{Source: source}}
+			return nil
+		})
+		check(t, err)
+	}
+	record(stored.Source{Endpoint: "a", Transport: "redis", Searchable: true})
 	r, err := Run(t.Context(), f.admin, byPerson, agree)
 	expect(t, r, err, "0 deleted, unreachable: 0 with 0 IDs")
-	check(t, f.Sources().Record(t.Context(), []stored.Source{{Endpoint: "b", Transport: "kafka"}}))
+	record(stored.Source{Endpoint: "b", Transport: "kafka"})
 	r, err = Run(t.Context(), f.admin, byPerson, agree)
 	expect(t, r, err, "0 deleted")
 	if len(r.Elsewhere) != 1 || !strings.HasPrefix(r.Elsewhere[0], "endpoint b (kafka)") {

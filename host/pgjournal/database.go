@@ -40,6 +40,7 @@ type database struct {
 	locks        lockWatch
 	sizes        tableSizes
 	scheduleSeen atomic.Bool // see hasSchedule
+	sourcesSeen  atomic.Bool // see hasSources
 	keyLanes     atomic.Bool // see shared.Outbox.UseKeyLanes
 
 	standbyMissing atomic.Bool // see checkStandby

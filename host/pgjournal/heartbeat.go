@@ -77,10 +77,12 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		view, r.lastFailureAt = new(*old), time.Now()
 		view.Err = r.db.wrapError(err)
 		r.dropConnections(ctx, old.Lease)
+		r.db.sourcesSeen.Store(false) // a failover may have undone the migration
 	}
 	if slices.ContainsFunc(view.Relays, func(endpoint string) bool { return !slices.Contains(old.Relays, endpoint) }) {
 		r.outbox.reset() // a new relay starts from what the table holds
 	}
+	view.Sources = r.sources.record
 	view.Lock = r.db.locks.reported.Load()
 	if r.db.standbyMissing.Load() { // a commit keeps its locks while it waits
 		view.Lock = nil
@@ -129,14 +131,21 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		At: sent, Lease: shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
 		Pauses: map[core.Destination]shared.Pause{}, Outbox: map[string]int{}, Crashes: map[string]int{},
 	}
+	hasSources, err := d.hasSources(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var now, serverStarted time.Time
-	err := d.transact(ctx, owner, func(b *pgx.Batch) {
+	err = d.transact(ctx, owner, func(b *pgx.Batch) {
 		b.Queue("UPDATE longshore.replicas SET seen = clock_timestamp(), member = $2 WHERE id = $1 AND NOT dead RETURNING seen, pg_postmaster_start_time()",
 			owner, encodeMember(r.member)).QueryRow(scanInto(&now, &serverStarted))
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
 		d.readCrashes(b, view.Crashes)
 		r.leaseRelays(b, owner, view)
+		if hasSources {
+			r.sources.refresh(b, d.service)
+		}
 		b.Queue(awaitStandby)
 	})
 	if err == nil {

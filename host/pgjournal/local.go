@@ -48,14 +48,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 		}
 	}
 	defer func() { j.repeating.Store(err != nil) }()
-	added := make([]entryRow, len(batch.Add))
-	for i := range added {
-		e := &batch.Add[i]
-		added[i] = entryRow{
-			JournalEntry: host.JournalEntry{Due: e.Due, Key: e.Key}, endpoint: e.Endpoint, subscription: e.Subscription, orderKey: e.OrderKey,
-			size: e.Message.Size() + len(e.State), body: stored.AppendLocal(nil, e),
-		}
-	}
+	added := localRows(batch.Add)
 	return j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {
 		d.insertLetters(b, f, letters)
 		f.queueChange(b, "DELETE FROM longshore.entries", true, removed)
@@ -67,6 +60,18 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 			d.failAfter(b, deadline)
 		}
 	})
+}
+
+func localRows(entries []localretry.Entry) []entryRow {
+	rows := make([]entryRow, len(entries))
+	for i := range rows {
+		e := &entries[i]
+		rows[i] = entryRow{
+			JournalEntry: host.JournalEntry{Due: e.Due, Key: e.Key}, endpoint: e.Endpoint, subscription: e.Subscription, orderKey: e.OrderKey,
+			size: e.Message.Size() + len(e.State), body: stored.AppendLocal(nil, e),
+		}
+	}
+	return rows
 }
 
 // withoutFinished is for the repeat of a write whose reply was lost. It leaves out each entry that

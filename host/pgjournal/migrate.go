@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -181,4 +182,14 @@ func (d *database) migrate(ctx context.Context) (from int, err error) {
 		return nil
 	})
 	return from, err
+}
+
+// hasTable reports whether the schema has a table, which a migration can add at any time. seen remembers that it does.
+func (d *database) hasTable(ctx context.Context, name string, seen *atomic.Bool) (exists bool, err error) {
+	if seen.Load() {
+		return true, nil
+	}
+	err = d.pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = $1)", name).Scan(&exists)
+	seen.Store(exists)
+	return exists, err
 }

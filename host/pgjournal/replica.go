@@ -50,6 +50,7 @@ type replica struct {
 	lastFailureAt time.Time // when a heartbeat last failed
 	serverStarted time.Time // identifies the server of the last successful heartbeat
 	loopsStarted  bool
+	sources       recordCache
 }
 
 func newReplica(db *database) *replica {

@@ -53,17 +53,6 @@ func (d *database) scheduledRow(m *stored.Outgoing) []any {
 	return []any{d.service, []byte(m.Name), []byte(m.Copy.To.Endpoint), d.toDBNanos(m.Due), int64(m.Copy.Message.Size()), body}
 }
 
-// hasSchedule reports whether the schema has named messages. A migration can add them at any time.
-func (d *database) hasSchedule(ctx context.Context) (bool, error) {
-	if d.scheduleSeen.Load() {
-		return true, nil
-	}
-	var exists bool
-	err := d.pool.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_tables WHERE schemaname = 'longshore' AND tablename = 'scheduled')").Scan(&exists)
-	d.scheduleSeen.Store(exists)
-	return exists, err
-}
-
 // explainMissingSchedule adds the fix to the error of a statement that needs a newer schema. It marks
 // that as an outage, so that it costs an inbox message no attempt.
 func explainMissingSchedule(err error) error {
@@ -154,4 +143,9 @@ func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 		})
 	})
 	return counts, d.wrapError(err)
+}
+
+// hasSchedule reports whether the schema has named messages.
+func (d *database) hasSchedule(ctx context.Context) (bool, error) {
+	return d.hasTable(ctx, "scheduled", &d.scheduleSeen)
 }

@@ -5,71 +5,94 @@ package pgjournal
 import (
 	"cmp"
 	"context"
-	"errors"
+	"crypto/sha256"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // Sources lets package host record its endpoints and subscriptions. Like [Journal.Shared], it is not
 // for applications.
-func (j *Journal) Sources() stored.Sources { return sourceStore{j.db} }
+func (j *Journal) Sources() sources.Store { return sourceStore{j.db} }
 
 // Sources implements operator.Builtin.
-func (a admin) Sources() stored.Sources { return sourceStore{a.d} }
+func (a admin) Sources() sources.Store { return sourceStore{a.d} }
 
 type sourceStore struct{ d *database }
 
-// transact runs statements, or returns stored.ErrNoSources. A migration can add the table at any time.
-func (s sourceStore) transact(ctx context.Context, queue func(*pgx.Batch)) error {
-	var exists bool
-	if err := s.d.pool.QueryRow(ctx, "SELECT to_regclass('longshore.sources') IS NOT NULL").Scan(&exists); err != nil {
-		return s.d.wrapError(err)
-	}
-	if !exists {
-		return stored.ErrNoSources
-	}
-	return s.d.wrapError(s.d.transact(ctx, 0, queue))
+func (d *database) hasSources(ctx context.Context) (bool, error) {
+	return d.hasTable(ctx, "sources", &d.sourcesSeen)
 }
 
-func (s sourceStore) Record(ctx context.Context, all []stored.Source) error {
-	// Replicas lock the rows in the same order.
-	all = slices.SortedFunc(slices.Values(all), func(a, b stored.Source) int {
-		return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Subscription, b.Subscription))
+func (s sourceStore) Read(ctx context.Context) (record []byte, facts sources.Facts, err error) {
+	d := s.d
+	if exists, err := d.hasSources(ctx); !exists {
+		return nil, facts, cmp.Or(d.wrapError(err), sources.ErrOldSchema)
+	}
+	var (
+		replicas []shared.Replica
+		endpoint string
+		count    int
+	)
+	facts.Stored = make(map[string]int)
+	err = d.transact(ctx, 0, func(b *pgx.Batch) {
+		b.Queue("SELECT (SELECT record FROM longshore.sources WHERE service = $1)", d.service).QueryRow(scanInto(&record))
+		d.readReplicas(b, &replicas)
+		queueEach(b, "SELECT endpoint, entries FROM longshore.queues WHERE service = $1 AND local", []any{d.service},
+			[]any{scanText(&endpoint), &count}, func() { facts.Stored[endpoint] += count })
 	})
-	return s.transact(ctx, func(b *pgx.Batch) {
-		for _, source := range all {
-			b.Queue(`INSERT INTO longshore.sources (service, hash, endpoint, subscription, transport, details) VALUES ($1, $2, $3, $4, $5, $6)
-				ON CONFLICT (service, hash) DO UPDATE SET details = $6, recorded = now()`,
-				s.d.service, hash(source.Endpoint, source.Subscription, source.Transport),
-				[]byte(source.Endpoint), []byte(source.Subscription), []byte(source.Transport), source.Details())
+	facts.Live, facts.Skew = shared.Live(replicas), time.Duration(d.skew.Load())
+	return record, facts, d.wrapError(err)
+}
+
+func (s sourceStore) Swap(ctx context.Context, old, record []byte) (swapped bool, err error) {
+	err = s.d.transactDurably(ctx, 0, func(b *pgx.Batch) {
+		queueEach(b, `INSERT INTO longshore.sources AS s VALUES ($1, $2) ON CONFLICT (service) DO UPDATE SET record = $2 WHERE s.record = $3
+			RETURNING true`, []any{s.d.service, record, old}, []any{&swapped}, func() {})
+	})
+	return swapped, s.d.wrapError(err)
+}
+
+// recordCache is the record that a replica's heartbeats last read.
+type recordCache struct {
+	record *sources.Record
+	digest [sha256.Size]byte
+}
+
+// refresh adds a query to the batch that reads the record if it has changed.
+func (c *recordCache) refresh(b *pgx.Batch, service string) {
+	var encoded []byte
+	queueEach(b, `SELECT record FROM (SELECT coalesce((SELECT record FROM longshore.sources WHERE service = $1), '{}') AS record) r
+		WHERE sha256(record) <> $2`, []any{service, slices.Clone(c.digest[:])}, []any{&encoded}, func() {
+		c.digest = sha256.Sum256(encoded)
+		if record, err := sources.Decode(encoded); err == nil { // a damaged record must not stop the heartbeats
+			c.record = record
 		}
 	})
 }
 
-func (s sourceStore) List(ctx context.Context) (all []stored.Source, err error) {
-	var endpoint, subscription string
-	var details []byte
-	err = s.transact(ctx, func(b *pgx.Batch) {
-		queueEach(b, "SELECT endpoint, subscription, details FROM longshore.sources WHERE service = $1 ORDER BY 1, 2, recorded DESC", []any{s.d.service},
-			[]any{scanText(&endpoint), scanText(&subscription), &details}, func() { all = append(all, stored.DecodeSource(endpoint, subscription, details)) })
-	})
-	if errors.Is(err, stored.ErrNoSources) {
-		return nil, nil
-	}
-	return all, err
+var _ shared.Mover = sharedStore{}
+
+// EachStored implements shared.Mover.
+func (s sharedStore) EachStored(ctx context.Context, visit func([]*stored.Message) error) error {
+	return operator.Of(s.j.Admin()).EachStored(ctx, visit)
 }
 
-// Forget implements operator.Replicated.
-func (a admin) Forget(ctx context.Context, at core.Destination, keepLatest bool) (n int, err error) {
-	c := a.d.newCondition("service = $1").andIf(true, "endpoint = ?", []byte(at.Endpoint)).andIf(at.Name != "", "subscription = ?", []byte(at.Name))
-	const isEarlier = "transport <> (SELECT transport FROM longshore.sources WHERE service = $1 AND endpoint = ? ORDER BY recorded DESC LIMIT 1)"
-	c.andIf(keepLatest, isEarlier, []byte(at.Endpoint))
-	err = sourceStore{a.d}.transact(ctx, func(b *pgx.Batch) {
-		queueEach(b, "DELETE FROM longshore.sources WHERE "+c.String()+" RETURNING 1", c.args, []any{new(int)}, func() { n++ })
+// Adopt implements shared.Mover.
+func (s sharedStore) Adopt(ctx context.Context, entries []localretry.Entry, copies []string) error {
+	d := s.j.db
+	return s.j.writeUnfenced(ctx, func(b *pgx.Batch) {
+		b.Queue("DELETE FROM longshore.entries WHERE service = $1 AND id = ANY($2) AND NOT local", d.service, stored.ParseIDs(copies))
+		d.insertLocal(b, localRows(entries))
+		if deadline, ok := ctx.Deadline(); ok {
+			d.failAfter(b, deadline)
+		}
 	})
-	return n, err
 }

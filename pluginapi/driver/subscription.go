@@ -3,7 +3,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -312,14 +311,15 @@ func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, u
 		return
 	}
 	s.OnBacklogStats(func(ctx context.Context) (pluginapi.Stats, error) {
+		began := time.Now()
 		unread, unacked, err := count(ctx)
-		return pluginapi.Stats{Backlog: unread + unacked, BacklogUnacked: unacked}, err
+		return pluginapi.Stats{Backlog: unread + unacked, BacklogUnacked: unacked, CountedAt: began}, err
 	})
 }
 
 // OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
-// messages. count sets Backlog, BacklogUnacked, BacklogRetries and Delayed, and CountedAt if it caches them.
-// A broker that delays messages must count them, or "longshore move" leaves them behind.
+// messages. count sets Backlog, BacklogUnacked, BacklogRetries, Delayed and CountedAt. Use it too if
+// the count omits any messages, because "longshore move" takes that of OnBacklog for complete.
 func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }
@@ -330,7 +330,6 @@ func (s *Subscription) watchBacklog() {
 	for again := true; again; again = backoff.Sleep(s.ctx, backlogInterval) {
 		ctx, cancel := context.WithTimeout(s.ctx, backlogInterval)
 		var b backlog
-		began := time.Now()
 		err := callDriver(log, "OnBacklog", func() (err error) {
 			b.stats, err = s.countBacklog(ctx)
 			return err
@@ -342,7 +341,6 @@ func (s *Subscription) watchBacklog() {
 			continue
 		}
 		b.countedAt = time.Now()
-		b.stats.CountedAt = cmp.Or(b.stats.CountedAt, began)
 		s.backlog.Store(&b)
 	}
 }

@@ -203,12 +203,14 @@ WHERE g.id = $1`
 
 func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	var unread, admitted, retries, delayed, delayedUnread int
+	began := time.Now()
 	err := r.db.transactOnIndexes(ctx, func(b *pgx.Batch) {
 		queueRow(b, backlogQuery, []any{r.group}, &unread, &admitted, &retries, &delayed, &delayedUnread)
 	})
 	unacked := admitted - delayed
 	return pluginapi.Stats{
 		Backlog: unread - delayedUnread + unacked, BacklogUnacked: unacked, BacklogRetries: retries, Delayed: delayed + delayedUnread,
+		CountedAt: began,
 	}, err
 }
 

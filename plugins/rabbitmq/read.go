@@ -65,7 +65,10 @@ func (r *reader) poll(ctx context.Context) error {
 	}()
 	r.sub.Capabilities.MaxDeliveries = r.source.maxDeliveries()
 	r.sub.OnConfirm(func(ctx context.Context) (time.Duration, error) { return r.consumer.Load().confirm(ctx) })
-	r.sub.OnBacklog(r.backlog)
+	r.sub.OnBacklogStats(func(ctx context.Context) (pluginapi.Stats, error) {
+		ready, err := r.backlog(ctx)
+		return pluginapi.Stats{Backlog: ready}, err // no CountedAt, because unacked messages are missing
+	})
 	r.sub.OnDemand(func(wanted bool) error {
 		r.setDemand(ctx, wanted)
 		return nil

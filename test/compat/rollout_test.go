@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -85,6 +87,11 @@ func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 		_, err := admin.RunNow(t.Context(), retries)
 		check(t, err)
 		awaitRound(round)
+	}
+
+	out, err := exec.Command(filepath.Join(bin, "longshore"), "move", "begin", url).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "would ignore the move") {
+		t.Fatalf("move begin: got %v and %q, want a refusal because of the previous release", err, out)
 	}
 
 	// Both replicas read the queue, and then both run retries.

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/erase"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -199,9 +200,11 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	expectGap(q, "unkeyed")
 
 	// An endpoint's earlier transport may still have messages.
-	for _, source := range []stored.Source{{Endpoint: "events", Transport: "redis", Searchable: true}, {Endpoint: "events", Transport: "hosttest"}} {
-		must(t, s.journal.Sources().Record(t.Context(), []stored.Source{source}))
-	}
+	_, err := sources.Update(t.Context(), s.journal.Sources(), func(state *sources.State) error {
+		state.Sources = append(state.Sources, &sources.Source{ID: 100, Source: stored.Source{Endpoint: "events", Transport: "redis", Searchable: true}})
+		return nil
+	})
+	must(t, err)
 	s.longshore(11, "find URL alice", "Found 1", "endpoint events (redis)")
 	s.longshore(0, "queue forget URL --endpoint events")
 	s.longshore(0, "find URL alice", "endpoint events (hosttest)")
@@ -224,16 +227,18 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 		`{"transport": "postgres", "searchable": true, "store": "a; b@1/2"}`,
 		`{"transport": "postgres"}`,
 		`{"transport": "` + program + `", "searchable": true}`,
-		`damaged`,
 	} {
-		s.sql("UPDATE longshore.sources SET details = '" + details + "' WHERE endpoint = 'broker'")
+		s.sql(`UPDATE longshore.sources SET record = '{"sources": [{"endpoint": "events"}, {"endpoint": "broker", ` + details[1:] + `]}'`)
 		s.longshore(11, "find URL alice", "Found 0", "give a service file")
 		s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 0", "could not search the endpoint broker")
 	}
-	_, err := os.Stat(program)
+	_, err = os.Stat(program)
 	must(t, err)
 	s.longshore(0, "queue forget URL --endpoint broker")
 	s.longshore(0, "find URL alice")
+	s.sql("UPDATE longshore.sources SET record = 'damaged'")
+	s.longshore(11, "find URL alice", "Found 0", "is damaged")
+	s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 0", "could not search")
 
 	// An earlier release has recorded nothing, so no group is known to be its own.
 	s.sql("DROP TABLE longshore.sources")

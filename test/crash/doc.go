@@ -28,6 +28,9 @@
 // Two replicas on PostgreSQL and NATS cancel thousands of named messages as they fall due, and are killed
 // in turn. A message must be sent if and only if no cancel has won, and never early.
 //
+// Two replicas move from postgres to Kafka under load, and one is killed during the drain. The flag -moves
+// adds other moves, aborted ones, and a kill at each step. Each message must have one effect, in key order.
+//
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
 // under load, and the broker is restarted and killed. No message may be lost. Long runs do this on SQS
 // too, without the broker's faults, because moto, which imitates it, keeps its queues in memory.

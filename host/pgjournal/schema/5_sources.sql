@@ -1,15 +1,9 @@
 -- SPDX-License-Identifier: Apache-2.0
 
--- The endpoints and subscriptions of each service, which tell the tools where else its messages wait.
+-- The brokers and groups of each service, which tell the tools where else its messages wait, and its moves.
 CREATE TABLE longshore.sources (
-	service      text NOT NULL,
-	hash         bigint NOT NULL, -- of the three names, which may be too long for an index
-	endpoint     bytea NOT NULL,
-	subscription bytea NOT NULL,  -- empty for the endpoint itself
-	transport    bytea NOT NULL,  -- an earlier one keeps its rows, because it may still have messages
-	recorded     timestamptz NOT NULL DEFAULT now(),
-	details      bytea NOT NULL,  -- stored.Source as JSON
-	PRIMARY KEY (service, hash)
+	service text PRIMARY KEY,
+	record  bytea NOT NULL -- sources.Record as JSON
 );
 
 -- Replicas refuse to start without privileges on every table, so the new one gets those of another.

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/journal/operator"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 )
 
 // configuredNames is the endpoints and subscriptions of a service. If its configuration is so broken
@@ -18,6 +19,7 @@ import (
 type configuredNames struct {
 	endpoints []endpoint
 	tables    func() []core.Table
+	brokers   []queue.Broker
 }
 
 func (n configuredNames) lacksEndpoint(name string) bool {
@@ -77,8 +79,7 @@ func (r *Report) checkOutbox(ctx context.Context, j operator.Outbox, names confi
 		case !b.Served && names.lacksEndpoint(b.Endpoint):
 			detail := fmt.Sprintf("this service lacks the endpoint %q, so it never publishes the messages (%d) that wait for it; "+
 				`correct the program that stores them, and run "longshore retries move" or "longshore retries cancel --outbox"`, b.Endpoint, b.Messages)
-			r.Checks = append(r.Checks, Check{Name: "outbox", Status: "warn", Detail: detail, Risk: true})
-			r.Risks++
+			r.addRisk("outbox", detail)
 		}
 	}
 	return err

@@ -33,6 +33,7 @@ func (r *Report) checkPostgres(ctx context.Context, c storage.Config, timeout ti
 	admin := operator.Of(j.Admin()).Replicated
 	replicas, warnings, err := j.Check(ctx)
 	if err == nil {
+		r.checkSources(ctx, admin.Sources(), names.brokers)
 		err = r.checkOrphans(ctx, admin, names)
 	}
 	if err == nil {

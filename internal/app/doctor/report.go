@@ -51,6 +51,12 @@ func (r *Report) Add(name, detail string, err error) {
 // Warn records a problem that does not prevent startup.
 func (r *Report) Warn(name, text string) { r.Add(name, "", warning{errors.New(text)}) }
 
+// addRisk records a warning that fails a strict check.
+func (r *Report) addRisk(name, detail string) {
+	r.Checks = append(r.Checks, Check{Name: name, Status: "warn", Detail: detail, Risk: true})
+	r.Risks++
+}
+
 // Skip records a check that was not run.
 func (r *Report) Skip(name, reason string) {
 	r.Checks = append(r.Checks, Check{Name: name, Status: "skip", Detail: reason})

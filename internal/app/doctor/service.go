@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
@@ -51,7 +52,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		return p, settings
 	}))
 	view := probe.View{}
-	broken := r.checkConfiguration(probe.WithView(ctx, view), h, problems, s.Format)
+	var brokers []queue.Broker
+	broken := r.checkConfiguration(queue.WithRequest(probe.WithView(ctx, view), &brokers), h, problems, s.Format)
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
@@ -60,7 +62,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		all, _ := h.Explain(ctx) // an error is already reported
 		return all
 	})
-	names := configuredNames{endpoints, tables}
+	names := configuredNames{endpoints, tables, brokers}
 	if s.Journal.Postgres != "" {
 		r.checkPostgres(ctx, s.Journal, s.Timeout, names, view)
 	} else if s.Journal.Path != "" {
@@ -106,8 +108,7 @@ func (r *Report) checkConfiguration(ctx context.Context, h *host.Host, problems 
 			r.Warn(name, format(f))
 			continue
 		}
-		r.Checks = append(r.Checks, Check{Name: "risk", Status: "warn", Detail: format(f), Risk: true})
-		r.Risks++
+		r.addRisk("risk", format(f))
 	}
 	if err == nil && r.Risks == 0 {
 		r.Add("risk", "found no setting that loses messages or multiplies retries", nil)
@@ -124,6 +125,7 @@ func (r *Report) checkJournal(ctx context.Context, path string, names configured
 		return
 	}
 	if err == nil {
+		r.checkSources(ctx, admin.Sources(), names.brokers)
 		err = errors.Join(r.checkOrphans(ctx, admin, names), admin.Close())
 	}
 	r.Add("journal", stored.PrintablePath(path), err)

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -25,7 +26,7 @@ type Builtin interface {
 	Mover
 	Problems(ctx context.Context) ([]host.Problem, error)
 	Erasure() erasure.Store
-	Sources() stored.Sources
+	Sources() sources.Store
 }
 
 // Mover is the optional method of an Inspector that journal.Admin.Move documents.
@@ -42,9 +43,6 @@ type Replicated interface {
 	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
 	// HasMark reports whether the inbox has a mark.
 	HasMark(ctx context.Context, mark []byte) (bool, error)
-	// Forget deletes the recorded sources of a subscription, or of an endpoint if at has no Name, and counts them.
-	// With keepLatest, it keeps those of the endpoint's latest transport.
-	Forget(ctx context.Context, at core.Destination, keepLatest bool) (int, error)
 }
 
 // Journal is a journal as the tools see it. The parts that it lacks are nil.

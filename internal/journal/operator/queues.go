@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -39,28 +39,16 @@ func (j *Journal) Recorded(ctx context.Context) ([]queue.Broker, error) {
 	if j.Builtin == nil {
 		return nil, nil
 	}
-	sources, err := j.Builtin.Sources().List(ctx)
-	return queue.Recorded(sources), err
-}
-
-// Forget removes a subscription from the journal's record, or an endpoint if at has no Name. Of one that
-// is in use, it removes only the earlier transports.
-func (j *Journal) Forget(ctx context.Context, at core.Destination) error {
-	if j.Replicated == nil {
-		return stored.Invalid("a SQLite journal records only its latest host: start the service without the endpoint instead")
+	s, err := sources.Read(ctx, j.Builtin.Sources())
+	switch {
+	case errors.Is(err, sources.ErrOldSchema):
+		return nil, nil
+	case errors.Is(err, sources.ErrDamaged): // it may have named a queue
+		return []queue.Broker{{Source: stored.Source{Searchable: true}, Err: err}}, nil
+	case err != nil:
+		return nil, err
 	}
-	served, err := j.Replicated.Serves(ctx, at)
-	if err != nil {
-		return err
-	}
-	switch n, err := j.Replicated.Forget(ctx, at, served); {
-	case err != nil || n > 0:
-		return err
-	case served:
-		return stored.Invalid("a running replica still uses it: deploy the service without it first")
-	default:
-		return stored.Invalid("the journal has no record of it: check its name")
-	}
+	return queue.Recorded(s.List()), nil
 }
 
 // Brokers returns the service's brokers, connected where that is possible.

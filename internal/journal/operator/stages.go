@@ -47,6 +47,29 @@ func (j *Journal) tableStages() []stage {
 	return stages
 }
 
+// EachStored visits a built-in journal's outbox, scheduled messages and retries, in pages.
+func (j *Journal) EachStored(ctx context.Context, visit func([]*stored.Message) error) error {
+	for _, st := range j.tableStages() {
+		last, err := st.last(ctx)
+		if err != nil {
+			return err
+		}
+		for at := (position{last: last}); ; {
+			page, err := st.read(ctx, at)
+			if err == nil {
+				err = visit(page.Messages)
+			}
+			if err != nil {
+				return err
+			}
+			if at.after = page.Next; at.after == "" {
+				break
+			}
+		}
+	}
+	return nil
+}
+
 func (j *Journal) outboxStage() stage {
 	return stage{
 		key: outboxKey, place: "outbox",

@@ -33,7 +33,7 @@ var ErrNoConnection = errors.New("this program has no connection to it: use the 
 
 type requestKey struct{}
 
-// WithRequest returns a context that makes Host.WaitReady store the host's brokers before it waits.
+// WithRequest returns a context that makes Host.Check store the host's brokers, or Host.WaitReady before it waits.
 // Unlike a method, a context adds nothing to the public API.
 func WithRequest(ctx context.Context, into *[]Broker) context.Context {
 	return context.WithValue(ctx, requestKey{}, into)

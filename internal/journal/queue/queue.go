@@ -43,6 +43,11 @@ func newQueue(b *Broker, name *transportpb.Queue) *Queue {
 	return q
 }
 
+// Queue returns the queue of one of b's subscriptions.
+func (b *Broker) Queue(s *stored.Source) *Queue {
+	return newQueue(b, &transportpb.Queue{Name: s.Subscription, Group: s.Group})
+}
+
 func (q *Queue) sameAs(other *Queue) bool {
 	a, b := q.broker, other.broker
 	return a.Store != "" && a.Store == b.Store && a.Transport == b.Transport && q.Topic == other.Topic && q.Group == other.Group
@@ -147,7 +152,7 @@ func (q *Queue) list(ctx context.Context, r *transportpb.ListQueuedRequest, afte
 }
 
 func (q *Queue) entry(m *transportpb.QueuedMessage) *journaltype.Entry {
-	e := &journaltype.Entry{State: stored.StateReady, HostData: (&stored.HostData{PublishedAt: m.GetPublishedAt()}).Encode()}
+	e := &journaltype.Entry{State: stored.StateReady, HostData: (&stored.HostData{PublishedAt: m.GetPublishedAt(), Identity: m.GetIdentity()}).Encode()}
 	e.ID, e.Attempt = stored.QueuedID(q.QueueName, m.GetId()), uint64(m.GetAttempts())
 	e.Copy = journaltype.Copy{
 		Message: convert.ToMessage(m.GetMessage()), To: core.Destination{Endpoint: q.Endpoint, Name: q.Topic}, Endpoint: q.Endpoint, Subscription: q.Topic,

@@ -20,6 +20,8 @@ type HostData struct {
 	Undecodable               *core.Fault // only its message is stored
 	// Publishes, unless empty, means that the handler has succeeded. Only these are left to send.
 	Publishes Publishes
+	// KeyWhenDue is the ordering key of a delayed message, which must not hold that key until it is due.
+	KeyWhenDue string
 }
 
 // Encode returns a stored format: two varints, followed by length-prefixed fields. Add new fields at
@@ -38,12 +40,16 @@ func (d *HostData) Encode() []byte {
 	for _, field := range [...]string{d.Scope, d.Span, undecodable} {
 		b = protowire.AppendString(b, field)
 	}
-	if d.Publishes.Empty() {
+	if d.Publishes.Empty() && d.KeyWhenDue == "" {
 		return b
 	}
 	// A release that does not know the publishes runs the handler again.
 	b = protowire.AppendBytes(b, d.Publishes.encoded)
-	return protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
+	b = protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
+	if d.KeyWhenDue == "" {
+		return b
+	}
+	return protowire.AppendString(b, d.KeyWhenDue)
 }
 
 func appendTime(b []byte, t time.Time) []byte {
@@ -62,10 +68,12 @@ func DecodeHostData(b []byte) HostData {
 	if reason, ok := bytes.CutPrefix(r.field(), []byte("!")); ok {
 		d.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: string(reason)}
 	}
-	if encoded := r.field(); len(encoded) > 0 {
-		delaysFrom := wireReader{rest: r.field()}
+	encoded := r.field()
+	delaysFrom := wireReader{rest: r.field()}
+	if len(encoded) > 0 {
 		d.Publishes = Publishes{encoded, delaysFrom.time()}
 	}
+	d.KeyWhenDue = string(r.field())
 	return d
 }
 

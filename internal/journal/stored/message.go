@@ -95,7 +95,7 @@ func FromEntry(e *journaltype.Entry) *Message {
 		metadata = bytes.Replace(metadata, data.Publishes.encoded, nil, 1)
 	}
 	own := copyContent(Own, c)
-	own.OrderKey = e.OrderKey
+	own.OrderKey = cmp.Or(e.OrderKey, data.KeyWhenDue)
 	own.Texts = slices.Concat([]Text{{"schedule name", e.Name}}, own.Texts, []Text{{"error", e.Reason}}, historyTexts(e.History))
 	own.Opaque = append(own.Opaque, []byte(e.Key), metadata)
 	m.Contents = append(m.Contents, own)

@@ -2662,7 +2662,8 @@ type RegistrationReport struct {
 	// Optional labels of the profiles, by index, for "longshore explain".
 	ProfileNames []string `protobuf:"bytes,6,rep,name=profile_names,json=profileNames,proto3" json:"profile_names,omitempty"`
 	// The consumer group, if it has one. With the registration's name, it names a Queue.
-	Group string `protobuf:"bytes,7,opt,name=group,proto3" json:"group,omitempty"`
+	// Absent if the plugin does not report groups.
+	Group *string `protobuf:"bytes,7,opt,name=group,proto3,oneof" json:"group,omitempty"`
 	// The broker removes the group and its messages when the host has gone. Profiles
 	// that never redeliver imply it.
 	Temporary     bool `protobuf:"varint,8,opt,name=temporary,proto3" json:"temporary,omitempty"`
@@ -2743,8 +2744,8 @@ func (x *RegistrationReport) GetProfileNames() []string {
 }
 
 func (x *RegistrationReport) GetGroup() string {
-	if x != nil {
-		return x.Group
+	if x != nil && x.Group != nil {
+		return *x.Group
 	}
 	return ""
 }
@@ -6546,16 +6547,17 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xd3\x02\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xe2\x02\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
 	"\bfindings\x18\x03 \x03(\v2\x1f.longshore.transport.v1.FindingR\bfindings\x125\n" +
 	"\x05risks\x18\x04 \x03(\v2\x1f.longshore.transport.v1.FindingR\x05risks\x12\x16\n" +
 	"\x06queues\x18\x05 \x03(\tR\x06queues\x12#\n" +
-	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\x12\x14\n" +
-	"\x05group\x18\a \x01(\tR\x05group\x12\x1c\n" +
-	"\ttemporary\x18\b \x01(\bR\ttemporary\"\xff\x01\n" +
+	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\x12\x19\n" +
+	"\x05group\x18\a \x01(\tH\x00R\x05group\x88\x01\x01\x12\x1c\n" +
+	"\ttemporary\x18\b \x01(\bR\ttemporaryB\b\n" +
+	"\x06_group\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
 	"publishing\x18\x01 \x01(\v2\".longshore.transport.v1.PublishingR\n" +
@@ -7150,6 +7152,7 @@ func file_longshore_transport_v1_transport_proto_init() {
 		return
 	}
 	file_longshore_transport_v1_transport_proto_msgTypes[7].OneofWrappers = []any{}
+	file_longshore_transport_v1_transport_proto_msgTypes[16].OneofWrappers = []any{}
 	file_longshore_transport_v1_transport_proto_msgTypes[21].OneofWrappers = []any{
 		(*SubscribeRequest_Start)(nil),
 		(*SubscribeRequest_Credit)(nil),

@@ -90,7 +90,7 @@ To get started, run longshore init or longshore demo.
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
 	root.AddCommand(a.initCommand(), a.doctorCommand(), a.pubCommand(), a.subCommand(), a.requestCommand())
-	root.AddCommand(a.findCommand(), a.queueCommand())
+	root.AddCommand(a.findCommand(), a.queueCommand(), a.moveCommand())
 	root.AddCommand(a.runCommand(), a.statusCommand(), a.explainCommand(), a.retriesCommand(), a.scheduledCommand(), a.dlqCommand(), a.eraseCommand(), a.journalCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
 	wrapArgErrors(root)
 	return root

@@ -128,11 +128,11 @@ func (a *App) queueForgetCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "forget JOURNAL --endpoint NAME [--subscription NAME]",
 		Short: "Remove a former endpoint or subscription from the journal's record",
-		Long: `A PostgreSQL journal remembers the endpoints, transports and subscriptions of its
+		Long: `A journal remembers the endpoints, transports, subscriptions and groups of its
 service, because messages may still wait there. Once one is gone, remove it from that
 record, so that find and erase no longer ask for it. This deletes no message.
 
-Of an endpoint that a running replica uses, it removes only the earlier transports.`,
+Of an endpoint that a running replica uses, it removes only what has been replaced.`,
 		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error {
 			if at.Endpoint == "" {
 				return errors.New("--endpoint is missing")

@@ -48,9 +48,12 @@ func (s *Store) UnknownNames(ctx context.Context, endpoint, subscription string)
 	for _, t := range outbox {
 		add(t.Endpoint, "")
 	}
-	sources, sourcesErr := s.Builtin.Sources().List(ctx)
-	for _, source := range sources {
-		add(source.Endpoint, source.Subscription)
+	brokers, sourcesErr := s.Recorded(ctx)
+	for _, b := range brokers {
+		add(b.Endpoint, "")
+		for _, source := range b.Subscriptions {
+			add("", source.Subscription)
+		}
 	}
 	err = cmp.Or(groupsErr, localErr, copiesErr, outboxErr, sourcesErr)
 	// Copies are not counted by subscription, so look for this one, and then sample the others.

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -40,7 +41,7 @@ type Replicated interface {
 
 // Recorder is a built-in journal that the tools can open.
 type Recorder interface {
-	Sources() stored.Sources
+	Sources() sources.Store
 }
 
 // Parts are the abilities of any journal. Those that it lacks are nil.
@@ -56,6 +57,7 @@ type Parts struct {
 	Shared       shared.Store
 	PostProblems func(encoded []byte) error
 	Recorder     Recorder
+	Mover        shared.Mover
 }
 
 // PartsOf finds out what a built-in or a third party's journal can do.
@@ -69,6 +71,7 @@ func PartsOf(j journaltype.Journal) Parts {
 	switch j := j.(type) {
 	case Replicated:
 		p.Named, p.Shared = j.Schedule(), j.Shared()
+		p.Mover, _ = p.Shared.(shared.Mover)
 	case Single:
 		p.Named, p.PostProblems = j.Schedule(), j.PostProblems
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/assembly/move"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
@@ -21,6 +22,7 @@ type membership struct {
 	log     *slog.Logger
 	changed func()
 	guard   *crash.Guard
+	sources *move.Tracker
 
 	self          shared.Member
 	subscriptions []Subscription
@@ -67,6 +69,7 @@ func (m *membership) onHeartbeat(current *shared.View) {
 	first := m.previous.Lease.Owner == 0
 	m.applyPauses(current, first)
 	m.applyContact(current)
+	m.sources.OnHeartbeat(current)
 	if !first && current.Lease.Owner != m.previous.Lease.Owner {
 		lograte.Log(m.log, slog.LevelWarn, core.LogJournal, "this replica was silent for too long, and the others have taken over its claims",
 			"fix", "check for long pauses of the process or the network")

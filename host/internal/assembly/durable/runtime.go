@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/assembly/move"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/consume/replay"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
@@ -67,7 +68,7 @@ type Subscription struct {
 
 // Runtime runs a host's journal components. Without a journal, it only keeps copies in memory.
 //
-//  1. AddEndpoint and AddSubscription describe the host.
+//  1. AddEndpoint, AddSubscription and AddSources describe the host.
 //  2. Load reads what earlier runs left, before any message is handled.
 //  3. Start begins to feed retries and replays, and to publish the outbox.
 //  4. Stop begins shutdown, before the subscriptions drain. Drain follows once they have.
@@ -91,9 +92,9 @@ type Runtime struct {
 	named    *named
 	relay    *relay.Relay
 	member   *membership
+	sources  *move.Tracker
 
 	problems sharedProblems
-	sources  sourceRecord
 }
 
 // New returns a runtime that has not started.
@@ -111,10 +112,11 @@ func New(o Options) *Runtime {
 	if j.parts.Counter != nil {
 		r.letters = newCounter(j.parts.Counter.DeadLetterStats, countInterval, countInterval)
 	}
+	r.sources = r.newTracker()
 	if j.IsShared() {
 		r.relay = relay.New(relay.Options{Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
 		self := shared.Member{Connected: r.relay.Claim, Problems: r.problems.load}
-		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard}
+		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard, sources: r.sources}
 	}
 	return r
 }
@@ -130,7 +132,7 @@ func (r *Runtime) newCopyStore() copies.Store {
 	}
 	o := copies.BatchOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
 	if j.IsShared() {
-		o.NewKey = shared.NewKeys()
+		o.NewKey, o.Moving = shared.NewKeys(), r.moving
 	}
 	var store *copies.BatchStore
 	if j.KeepsNames() {
@@ -202,6 +204,7 @@ func (r *Runtime) Load(ctx context.Context) error {
 	}
 	r.letters.start(ctx)
 	r.named.start()
+	r.sources.Start(ctx)
 	return nil
 }
 
@@ -243,6 +246,7 @@ func (r *Runtime) Close(ctx context.Context) {
 	r.relay.Close()
 	r.copies.Close(ctx)
 	r.named.close(ctx)
+	r.sources.Leave(ctx)
 }
 
 // Leave hands this host's claims to the other replicas. If that fails, they take over the claims

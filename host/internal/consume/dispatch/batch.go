@@ -68,6 +68,9 @@ func (w *worker) gather() bool {
 			continue
 		}
 		d.gathering = b
+		if d.moving && len(b.members) > 0 {
+			w.dissolveBatch()
+		}
 		if len(b.members) < d.c.Batch.Max && w.addToBatch() && w.leave == nil {
 			continue
 		}
@@ -76,6 +79,7 @@ func (w *worker) gather() bool {
 		case len(b.members) == 0:
 			d.gathering = nil
 			d.queue.release(&w.keys)
+		case w.leave == nil && d.moving: // the next round dissolves it
 		case w.leave == nil && (wait > 0 || d.suspended()): // an isolated message runs at once
 			w.awaitMore(wait)
 		default:

@@ -70,6 +70,8 @@ type Dispatcher struct {
 
 	paused  bool
 	halted  bool
+	moving  bool
+	quota   Quota // nil unless a move stores the messages
 	limiter limiter
 	breaker breaker
 	auto    AutoWindow // zero if the window is fixed
@@ -179,7 +181,7 @@ func (d *Dispatcher) Wake() {
 // discard ends a job if it must not be started, and reports whether it did.
 func (d *Dispatcher) discard(j job) bool {
 	// A pause gives stored retries back to the journal, where an operator can change them.
-	unclaim := d.paused && j.item.Origin == stream.FromStoredRetry
+	unclaim := (d.paused || d.moving) && j.item.Origin == stream.FromStoredRetry
 	// A handover does not wait for a pause to end.
 	if !unclaim && !d.executor.Unwanted(j.item) && (!j.item.Leaving() || !d.stopped()) {
 		return false
@@ -192,10 +194,16 @@ func (d *Dispatcher) discard(j job) bool {
 	return true
 }
 
+// discardFollower calls discard if an earlier message of the job's key may have failed in the journal, or
+// gone back to the broker.
+func (d *Dispatcher) discardFollower(j job) bool {
+	return d.c.KeepOrder && (j.item.Origin != stream.FromPlugin || j.item.Rescued) && !j.ownsKey && d.discard(j)
+}
+
 // UpdateCredit implements settlement.Dispatcher.
 func (d *Dispatcher) UpdateCredit() {
 	d.resize()
-	d.executor.Source.Withhold(d.paused || d.breaker.state == CircuitOpen || d.executor.BacklogFull().Reason != "")
+	d.executor.Source.Withhold(d.withheld() || !d.moving && d.executor.BacklogFull().Reason != "")
 	d.Sweep(nil)
 	d.Wake()
 }
@@ -213,26 +221,49 @@ func (d *Dispatcher) suspended() bool {
 	return d.stopped()
 }
 
-// stopped reports whether something other than shutdown keeps handlers from being called.
+// stopped reports whether something other than shutdown keeps deliveries from starting.
 func (d *Dispatcher) stopped() bool {
-	return d.paused || d.halted || d.breaker.state == CircuitOpen || d.executor.Source.Seeking()
+	return d.withheld() || d.halted || d.executor.Source.Seeking()
 }
 
 // blocked reports whether no delivery may be taken from the queue.
 func (d *Dispatcher) blocked() bool {
-	return d.suspended() || d.limiter.throttled || d.executor.Congested() || d.breaker.probing > 0 && d.running() ||
-		d.executor.Source.Unconfirmed()
+	return d.suspended() || d.rationed() || d.executor.Congested() || d.executor.Source.Unconfirmed()
+}
+
+// withheld reports whether the subscription wants no messages.
+func (d *Dispatcher) withheld() bool {
+	if d.moving {
+		return !d.storing() || d.quota.Exhausted()
+	}
+	return d.paused || d.breaker.state == CircuitOpen
+}
+
+// rationed reports whether deliveries must wait for their turn. The few that shutdown starts could be lost
+// or repeated otherwise, so they need no quota.
+func (d *Dispatcher) rationed() bool {
+	if d.moving {
+		return d.running() && !d.quota.Available()
+	}
+	return d.limiter.throttled || d.breaker.probing > 0 && d.running()
+}
+
+// admit takes a delivery's share of the quota or the rate limit. It may release the lock.
+func (d *Dispatcher) admit(keys *ownedKeys) bool {
+	if !d.moving && d.c.Pace != nil && !d.permit(keys) {
+		return false
+	}
+	return !d.moving || !d.running() || (d.queue.ready() || keys.hasBacklog()) && d.quota.Take(1) > 0
 }
 
 // take begins the next delivery on s, for the worker that owns keys. It may release
 // the lock to ask the rate limit.
 func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool) {
-	if d.blocked() || d.c.Pace != nil && !d.permit(keys) {
+	if d.blocked() || !d.admit(keys) {
 		return job{}, false
 	}
 	j, ok := d.queue.pop(keys)
-	// An earlier message of its key may have failed in the journal, or gone back to the broker.
-	for ok && d.c.KeepOrder && (j.item.Origin != stream.FromPlugin || j.item.Rescued) && !j.ownsKey && d.discard(j) {
+	for ok && (d.discardFollower(j) || d.setAside(j)) {
 		d.queue.release(keys)
 		j, ok = d.queue.pop(keys)
 	}
@@ -253,7 +284,8 @@ func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool)
 		d.queue.offer(j.key)
 		j.diverted = j.item.Origin == stream.FromPlugin && !j.ownsKey && d.executor.KeyBlocked(s.Key, j.lookup)
 	}
-	j.diverted = j.diverted || j.item.Rescued
+	j.moved = d.moving
+	j.diverted = j.diverted || j.item.Rescued || j.moved
 	if !j.diverted && !j.item.Handled() {
 		d.limiter.permits = max(d.limiter.permits-1, 0)
 		d.breaker.startProbe(s, j.item)

@@ -77,7 +77,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	}
 	clear(in.keys)
 	in.keys = in.keys[:0]
-	if !in.running() || in.paused {
+	if !in.running() || in.paused || in.moving {
 		in.markRescues() // deliveries that were on their way arrive after shutdown has begun
 		in.Sweep(nil)
 	}

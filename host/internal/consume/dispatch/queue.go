@@ -30,8 +30,9 @@ type job struct {
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	ownsKey bool
 	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key,
-	// or because it is rescued.
+	// or because it is rescued or moved.
 	diverted bool
+	moved    bool
 	// nearLimit means that a few more ack timeouts would make the source discard the message.
 	nearLimit bool
 	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
@@ -42,7 +43,8 @@ type jobExtra struct {
 	keyErr     error
 	snoozes    int
 	snoozedFor time.Duration
-	seen       bool // a handler has snoozed it, or was cancelled
+	due        time.Time // when its latest snooze ends
+	seen       bool      // a handler has snoozed it, or was cancelled
 }
 
 // key is an ordering key. The credit window bounds the number in use.
@@ -77,6 +79,7 @@ type queue struct {
 
 	arrived  fifo[job]
 	due      fifo[job]
+	setAside fifo[job]  // until a move has ended
 	newTurns int        // jobs taken from arrived since the last from due
 	stored   int        // jobs in due that are stored retries
 	replayed int        // jobs in due that are replayed dead letters
@@ -88,7 +91,7 @@ type queue struct {
 	backlog  int // jobs in the keys' backlogs
 }
 
-func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.backlog }
+func (q *queue) len() int { return q.arrived.len() + q.due.len() + q.setAside.len() + q.backlog }
 
 // ready reports whether pop may find a job.
 func (q *queue) ready() bool {
@@ -263,6 +266,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 		return true
 	}
 	q.arrived.removeFunc(remove)
+	q.setAside.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
 		q.countDue(j, -1) // first, because a removed job's item is recycled
 		removed := remove(j)

@@ -43,5 +43,5 @@ func (d *Dispatcher) Stored() (n int, running bool) {
 	if d.queue.newFirst && !d.c.KeepOrder {
 		n += d.queue.storedInBacklogs()
 	}
-	return n, !d.suspended()
+	return n, !d.suspended() && !d.moving
 }

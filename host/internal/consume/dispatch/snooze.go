@@ -29,6 +29,7 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 		j.extra = cmp.Or(j.extra, new(jobExtra))
 		j.extra.snoozes++
 		j.extra.snoozedFor += f.Delay
+		j.extra.due = time.Now().Add(f.Delay)
 	}
 	d.putBack(j, s, f.Delay)
 }
@@ -62,7 +63,7 @@ func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
 	}
 	j.item.Isolate()
 	z := &snooze{job: j, retry: retry, stored: j.item.Origin != stream.FromPlugin}
-	if delay == 0 {
+	if delay == 0 || d.storing() {
 		d.requeue(z)
 		return
 	}
@@ -80,6 +81,12 @@ func (d *Dispatcher) endSnooze(z *snooze) {
 		d.forget(z)
 		d.requeue(z)
 	}
+}
+
+func (d *Dispatcher) endEarly(z *snooze) {
+	d.forget(z)
+	d.executor.Clock.Unset(&z.alarm)
+	d.requeue(z)
 }
 
 func (d *Dispatcher) requeue(z *snooze) {

@@ -72,9 +72,7 @@ func (d *Dispatcher) markRescues() {
 	})
 	for z := range d.snoozed {
 		if z.job.item.Rescued {
-			d.forget(z)
-			d.executor.Clock.Unset(&z.alarm)
-			d.requeue(z)
+			d.endEarly(z)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
@@ -102,7 +103,11 @@ func (w *worker) run() {
 
 // divert must be called without the lock.
 func (w *worker) divert() {
-	if !w.s.Divert() {
+	var due time.Time
+	if x := w.job.extra; x != nil && w.job.moved {
+		due = x.due
+	}
+	if !w.s.Divert(due) {
 		w.s = w.d.executor.Get()
 	}
 }

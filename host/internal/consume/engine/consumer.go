@@ -78,6 +78,7 @@ type State struct {
 	StaysAway  bool        // it has left, and must not be reopened yet
 	CaughtUp   bool
 	Paused     bool
+	Moving     bool
 	Seeking    bool
 	Throttled  bool
 	Circuit    dispatch.CircuitState
@@ -98,7 +99,7 @@ type Delays struct {
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
 func (s *State) Withheld() bool {
-	return s.Paused || s.Seeking || s.Circuit == dispatch.CircuitOpen || s.Backlogged
+	return s.Paused || s.Moving || s.Seeking || s.Circuit == dispatch.CircuitOpen || s.Backlogged
 }
 
 // NewConsumer returns a consumer with no stream attached. It starts no goroutine.
@@ -218,6 +219,7 @@ func (c *Consumer) State() State {
 		Ended: source.Progress == stream.Ended, Fault: source.Fault, CaughtUp: source.Progress == stream.CaughtUp,
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
+		Moving:     c.dispatcher.Moving(),
 		Throttled:  c.dispatcher.Throttled(),
 		Backlogged: c.executor.BacklogFull().Reason != "",
 		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,

@@ -4,6 +4,7 @@ package settlement
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
@@ -127,9 +128,9 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
-// Divert stores a delivery that is rescued or whose key is blocked, without running its handler. If there is no
-// journal, the message goes back to its queue. The result is that of Settle.
-func (s *Settlement) Divert() (reusable bool) {
+// Divert stores a delivery that is rescued or moved, or whose key is blocked, without running its handler. due may
+// be zero. If there is no journal, the message goes back to its queue. The result is that of Settle.
+func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	s.Open()
 	s.run.begin(s.item, &HandlerResult{})
 	if !s.e.rules.Journal {
@@ -138,7 +139,7 @@ func (s *Settlement) Divert() (reusable bool) {
 		mover{s}.renew()
 		return false
 	}
-	past := new(stream.Past)
+	past := &stream.Past{Due: due}
 	switch {
 	case s.caps.Counts == core.CountNone:
 		past.Attempts = s.Delivery.Attempt.Copies

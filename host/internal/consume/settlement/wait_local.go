@@ -35,6 +35,9 @@ func (e *Executor) Ask(key string) *local.Lookup { return e.o.Local.Ask(key) }
 // holds the lock.
 func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 
+// MayStore returns the most entries that the started deliveries can add to the journal. The caller holds the lock.
+func (e *Executor) MayStore() int { return max(len(e.active), e.storing) }
+
 // storeLocally runs core.ActStore if that concerns local retries, and reports whether it does.
 func storeLocally(s *Settlement) (done, waits bool) {
 	e, r := s.e, &s.run

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
 // This file words the problems of plugins, brokers and destinations.
@@ -166,4 +167,22 @@ func describeDestination(f *Finding) text {
 	}
 	t.impact = sentences(t.impact, f.waitingText())
 	return t
+}
+
+// Detail is the next step.
+func describeMoving(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("Endpoint %s is moving to another broker or group", name(f.Endpoint)),
+		impact:   "Its handlers, outbox and timers wait until the move ends. The application can keep committing.",
+		advice:   sentence(cmp.Or(errtext.Screenful(f.Detail), "finish or abort the move")),
+	}
+}
+
+// Cause is the headline, and Detail the advice. Doctor uses the same words.
+func describeSourceChanged(f *Finding) text {
+	return text{
+		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "A subscription has changed without a drain"),
+		impact:   "Messages may be left at the old source, and newer ones of their keys can overtake them.",
+		advice:   cmp.Or(f.Detail, "Check the old source."),
+	}
 }

@@ -34,6 +34,8 @@ const (
 	BrokerStalled    Kind = "broker_stalled"
 	HandlersFailing  Kind = "handlers_failing"
 	CircuitOpen      Kind = "circuit_open"
+	Moving           Kind = "move"
+	SourceChanged    Kind = "source_changed"
 	Paused           Kind = "paused"
 	HandlerSlow      Kind = "handler_slow"
 	Blocked          Kind = "blocked"

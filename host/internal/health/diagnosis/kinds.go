@@ -54,6 +54,8 @@ var kinds = []kind{
 	{name: BrokerStalled, describe: describeBrokerStalled, critical: true, sampled: true, explains: []Kind{Overdue, Backlog}},
 	{name: HandlersFailing, describe: describeHandlersFailing, sums: true, explains: waiting(CircuitOpen, BrokerStalled, Unacked, DeadLetters)},
 	{name: CircuitOpen, describe: describeCircuitOpen, critical: true, explains: waiting()},
+	{name: Moving, describe: describeMoving, serviceWide: true, explains: waiting()},
+	{name: SourceChanged, describe: describeSourceChanged, serviceWide: true, harmless: true},
 	{name: Paused, describe: describePaused, explains: waiting()},
 	{name: HandlerSlow, describe: describeHandlerSlow, after: time.Minute, explains: waiting()},
 	{name: Blocked, describe: describeBlocked, critical: true, explains: []Kind{Backlog, BrokerStalled}},

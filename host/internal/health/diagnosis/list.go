@@ -33,12 +33,17 @@ type merged struct {
 func List(reports []Report) (problems []journaltype.Problem) {
 	all := merge(reports)
 	slices.SortStableFunc(all, func(a, b *merged) int { return worstFirst(&a.Finding, &b.Finding) })
-	if len(all) > maxProblems {
-		rest := all[maxProblems-1:]
-		all = append(all[:maxProblems-1:maxProblems-1], &merged{Finding: Finding{Kind: unlisted, Count: len(rest), Since: rest[0].Since}})
+	rest := merged{Finding: Finding{Kind: unlisted}}
+	for i, m := range all {
+		if len(all) <= maxProblems || i < maxProblems-1 || m.Kind == Moving { // only an operator ends a move
+			problems = append(problems, m.describe())
+			continue
+		}
+		rest.Count++
+		rest.Since = cmp.Or(rest.Since, m.Since)
 	}
-	for _, m := range all {
-		problems = append(problems, m.describe())
+	if rest.Count > 0 {
+		problems = append(problems, rest.describe())
 	}
 	return problems
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
@@ -79,6 +80,7 @@ type Window struct {
 	warnings warnings
 	sweeper  *time.Timer // nil unless it is running
 	counts   Counts
+	byName   map[string]int // nil unless CountByName is on
 }
 
 // answer is a receipt to deliver once the lock is released.
@@ -128,6 +130,9 @@ func (w *Window) Send(p *Item) bool {
 		return false
 	}
 	w.counts.Missing++
+	if w.byName != nil && !diverted {
+		sources.CountDirect(&w.byName, p.Out.Message.Name, 1)
+	}
 	w.lastSeq++
 	p.stage, p.seq = stageQueued, w.lastSeq
 	switch {
@@ -197,6 +202,17 @@ func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication)
 
 // Retries returns the retry copies that were published, for subscriptions to check off.
 func (w *Window) Retries() *Expected { return &w.retries }
+
+// CountByName turns the count of each destination's publishes on or off. It returns those since the previous call.
+func (w *Window) CountByName(on bool) (counts map[string]int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	counts, w.byName = w.byName, nil
+	if on {
+		w.byName = make(map[string]int)
+	}
+	return counts
+}
 
 // Counts returns the publish counters.
 func (w *Window) Counts() Counts {

@@ -38,6 +38,8 @@ type BatchOptions struct {
 	PublishTimeout time.Duration
 	// Configured reports whether an endpoint exists. Records for others are left alone.
 	Configured func(endpoint string) bool
+	// Moving, if set, reports whether an endpoint's records must wait, although they are due.
+	Moving func(endpoint string) bool
 	// NewKey, if set, supplies the key of each new record that has none.
 	NewKey func() string
 }
@@ -52,10 +54,11 @@ type BatchStore struct {
 	health  *batch.Health
 	orphans *lograte.Orphans
 
-	mu     monitor.Monitor
-	writer *batch.Writer[write]
-	claims claims
-	status Status
+	mu       monitor.Monitor
+	writer   *batch.Writer[write]
+	claims   claims
+	status   Status
+	claiming string // the endpoint whose records are being claimed
 }
 
 // NewBatchStore returns a store. Load starts its goroutine.
@@ -185,6 +188,9 @@ func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 		status.Waiting += s.Waiting
 		status.Scheduled += s.Scheduled
 		status.Parked += s.Parked
+		if b.moving(s.Endpoint) {
+			continue
+		}
 		status.NextDue = clock.Earliest(status.NextDue, s.NextDue)
 		if until := time.Until(s.NextDue); until > 0 {
 			wait = min(wait, until)
@@ -200,10 +206,18 @@ func (b *BatchStore) claimDue(ctx context.Context, to Loader) (wait time.Duratio
 	return wait, err
 }
 
+func (b *BatchStore) moving(endpoint string) bool { return b.o.Moving != nil && b.o.Moving(endpoint) }
+
 func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int, error) {
 	b.mu.Lock()
-	room, running := b.claims.room(endpoint), !b.writer.Stopped()
+	room, running := b.claims.room(endpoint), !b.writer.Stopped() && !b.moving(endpoint)
+	b.claiming = endpoint
 	b.mu.Unlock()
+	defer func() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.claiming = ""
+	}()
 	if !running {
 		return 0, nil
 	}

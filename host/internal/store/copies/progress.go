@@ -18,3 +18,14 @@ func (s *Scheduler) Unclaimed() time.Time {
 	}
 	return b.status.NextDue
 }
+
+// Publishing reports whether the store has claimed records for an endpoint, or is about to.
+func (s *Scheduler) Publishing(endpoint string) bool {
+	b, ok := s.o.Store.(*BatchStore)
+	if !ok {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.claiming == endpoint || b.claims.used[endpoint].messages > 0
+}

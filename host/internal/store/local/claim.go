@@ -4,6 +4,7 @@ package local
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -81,8 +83,8 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	}
 	q.busy = len(entries) >= busyPace
 	full := len(entries) >= c.Messages
-	if !q.inject(entries, lease, full) {
-		return 0, q.f.releaseLate(entries)
+	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, full) {
+		return 0, q.f.releaseLate(runnable)
 	}
 	switch {
 	case len(entries) == 0:
@@ -93,6 +95,21 @@ func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) 
 	default:
 		return 0, nil
 	}
+}
+
+// joinKeys stores each delayed message again as the newest entry of its key, now that it is due. It
+// returns the other entries.
+func (q *Queue) joinKeys(entries []localretry.Entry) []localretry.Entry {
+	return slices.DeleteFunc(entries, func(e localretry.Entry) bool {
+		if !q.keepOrder || e.OrderKey != "" {
+			return false
+		}
+		if e.OrderKey = stored.DecodeHostData(e.State).KeyWhenDue; e.OrderKey == "" {
+			return false
+		}
+		q.add(write{op: opReplace, entry: e, blocks: e.OrderKey})
+		return true
+	})
 }
 
 // inject passes claimed entries to the subscription. It returns false if the feeder is closing.

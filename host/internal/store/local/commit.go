@@ -36,6 +36,7 @@ const (
 	opRelease
 	opRemove
 	opDeadLetter
+	opReplace // removes the entry and adds it again
 )
 
 func (w write) isRemoval() bool { return w.op == opRemove }
@@ -73,6 +74,9 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 			b.Release = append(b.Release, w.entry.ID)
 		case opRemove:
 			b.Remove = append(b.Remove, w.entry.ID)
+		case opReplace:
+			b.Remove = append(b.Remove, w.entry.ID)
+			b.Add = append(b.Add, w.entry)
 		case opDeadLetter:
 			b.DeadLetters = append(b.DeadLetters, *w.letter)
 		}

@@ -46,6 +46,7 @@ type pump struct {
 	role    *role
 	results chan result
 	err     atomic.Pointer[error]
+	active  atomic.Bool   // see Relay.Publishing
 	chains  atomic.Uint64 // the latest chain's ID
 
 	lastWrite atomic.Int64  // in Unix nanoseconds
@@ -149,9 +150,11 @@ func (p *pump) round() (time.Duration, error) {
 	if err := p.record(ctx); err != nil {
 		return 0, err
 	}
+	moving := p.moving()
+	p.active.Store(!moving || len(p.busy) > 0)
 	p.term = p.role.lead()
-	if p.term == nil || !p.Ready() {
-		p.resting.clear() // the next relay reports them, or the endpoint reports its outage
+	if p.term == nil || !p.Ready() || moving {
+		p.resting.clear() // the next relay reports them, or the endpoint reports its outage or move
 		return idleInterval, nil
 	}
 	if down, _ := p.Window.Outage(); down {
@@ -170,6 +173,9 @@ func (p *pump) round() (time.Duration, error) {
 	}
 	return min(time.Until(p.nextRead), pollInterval), err
 }
+
+// moving reports whether no publish may start. Those in flight finish, so that none is repeated at the new broker.
+func (p *pump) moving() bool { return p.r.Store.View().Sources.Moving(p.Name) }
 
 // record deletes the messages that the finished lanes have published. It keeps those of an earlier
 // tenure: another relay may have repeated only the first of them, so the rest must follow again.

@@ -89,8 +89,14 @@ func (r *Relay) Start() {
 // Claim reports whether a heartbeat should make or keep this replica the relay of an endpoint. If it
 // returns false, another replica may take over.
 func (r *Relay) Claim(endpoint string) bool {
-	i := slices.IndexFunc(r.pumps, func(p *pump) bool { return p.Name == endpoint })
-	return r.pumps[i].role.claim()
+	return r.pump(endpoint).role.claim()
+}
+
+// Publishing reports whether publishes that began before an endpoint's move may still be in flight.
+func (r *Relay) Publishing(endpoint string) bool { return r.pump(endpoint).active.Load() }
+
+func (r *Relay) pump(endpoint string) *pump {
+	return r.pumps[slices.IndexFunc(r.pumps, func(p *pump) bool { return p.Name == endpoint })]
 }
 
 // Expect notes that this host has added to the outbox, which the latest heartbeat has not counted.

@@ -42,7 +42,7 @@ func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 		}
 		f.tasks[i] = t
 	}
-	if p.r.running.Err() != nil || !p.role.lasts(l.term) || !l.term.add(f) {
+	if p.r.running.Err() != nil || p.moving() || !p.role.lasts(l.term) || !l.term.add(f) {
 		return slices.Repeat([]publish.Outcome{{Result: core.ResultCut}}, len(messages))
 	}
 	for _, t := range f.tasks {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -92,6 +94,8 @@ type View struct {
 	Lease    Lease
 	Replicas []Replica // the live ones, oldest first
 	Pauses   map[core.Destination]Pause
+	// Sources has the moves. It is nil if the schema has no record of sources.
+	Sources *sources.Record
 	// Relays lists the endpoints whose outbox this replica publishes.
 	Relays []string
 	// Outbox counts waiting messages by endpoint, up to a limit.
@@ -140,6 +144,22 @@ type Replica struct {
 	Endpoints     []string
 	Subscriptions []core.Destination
 	Problems      []byte // see Member
+}
+
+// Live returns replicas as the record of sources needs them.
+func Live(replicas []Replica) (live []sources.Replica) {
+	for _, r := range replicas {
+		live = append(live, sources.Replica{ID: r.ID, Name: r.Name, Endpoints: r.Endpoints, Subscriptions: r.Subscriptions})
+	}
+	return live
+}
+
+// Mover is the optional part of a Store that a move needs beyond diverting messages.
+type Mover interface {
+	// EachStored visits the outbox, the scheduled messages and the retries, in pages.
+	EachStored(ctx context.Context, visit func([]*stored.Message) error) error
+	// Adopt adds local retries and deletes copies, in one transaction. That never commits after ctx's deadline.
+	Adopt(ctx context.Context, entries []localretry.Entry, copies []string) error
 }
 
 // Pause is the stored state of a subscription. Version grows with each request.

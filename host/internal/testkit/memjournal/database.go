@@ -26,6 +26,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -49,6 +50,9 @@ type Database struct {
 	relays     map[string]int64     // the replica that publishes each endpoint's outbox, or 0
 	inbox      map[string]time.Time // when each committed mark expires
 	open       map[string]*inboxTx  // the open transactions, by mark
+
+	sources        *sources.Record
+	encodedSources []byte
 }
 
 // Change is something that has happened to a stored message.

@@ -109,7 +109,7 @@ func (j *Journal) heartbeat(ctx context.Context) error {
 	if err == nil && view == nil { // the replica is new or was taken over, so it needs a new ID
 		var owner int64
 		if owner, err = query(ctx, j, CallHeartbeat, func() int64 { return j.db.register(j) }); err == nil {
-			old = &shared.View{Lease: shared.Lease{Owner: owner}}
+			old = &shared.View{Lease: shared.Lease{Owner: owner}, Sources: old.Sources}
 			view, err = j.renew(ctx, owner)
 		}
 	}
@@ -147,6 +147,7 @@ func (j *Journal) renew(ctx context.Context, owner int64) (*shared.View, error) 
 			Lease:    shared.Lease{Owner: owner, Until: sent.Add(takeoverAfter - leaseMargin)},
 			Replicas: d.liveReplicas(),
 			Pauses:   maps.Clone(d.pauses),
+			Sources:  d.sources,
 			Relays:   d.leaseRelays(owner, connected),
 			Outbox:   d.countOutbox(),
 			Crashes:  d.crashes(),

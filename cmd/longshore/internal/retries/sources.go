@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+const (
+	// movePoll is how often a command that waits reads a move's progress.
+	movePoll = 200 * time.Millisecond
+	// minCheckWait is the least that finish waits for a replica to check the stored publishes.
+	minCheckWait = time.Minute
+)
+
+// Forget calls sources.State.Forget.
+func (s *Store) Forget(ctx context.Context, at core.Destination) error {
+	_, err := sources.Update(ctx, s.Builtin.Sources(), func(state *sources.State) error { return state.Forget(at) })
+	return err
+}
+
+// Moves begins, follows and ends the moves of a service.
+type Moves struct {
+	// Endpoint is empty until a method has needed one and found the only candidate, unless the user gave it.
+	Endpoint string
+	store    sources.Store
+	shared   bool
+}
+
+// Moves returns the moves of an endpoint, or of all if that is empty.
+func (s *Store) Moves(endpoint string) *Moves {
+	return &Moves{Endpoint: endpoint, store: s.Builtin.Sources(), shared: s.Replicated != nil}
+}
+
+// MoveStatus is the output of longshore move status.
+type MoveStatus struct {
+	Moves   []*sources.Progress `json:"moves"`
+	Changes []sources.Change    `json:"changes"`
+}
+
+// Status returns the moves and the unplanned changes.
+func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
+	s, err := sources.Read(ctx, m.store)
+	if err != nil {
+		return nil, err
+	}
+	isOther := func(endpoint string) bool { return m.Endpoint != "" && m.Endpoint != endpoint }
+	return &MoveStatus{
+		Moves:   slices.DeleteFunc(append([]*sources.Progress{}, s.AllProgress()...), func(p *sources.Progress) bool { return isOther(p.Endpoint) }),
+		Changes: slices.DeleteFunc(append([]sources.Change{}, s.Changes()...), func(c sources.Change) bool { return isOther(c.Endpoint) }),
+	}, nil
+}
+
+// Begin calls sources.State.Begin.
+func (m *Moves) Begin(ctx context.Context, limit int) (*sources.Progress, error) {
+	if !m.shared {
+		return nil, stored.Invalid("a move needs the PostgreSQL journal: stop the publishers instead, and deploy once the broker has no messages left")
+	}
+	s, err := sources.Update(ctx, m.store, func(s *sources.State) error {
+		var endpoints []string
+		for _, r := range s.Live {
+			endpoints = append(endpoints, r.Endpoints...)
+		}
+		if err := m.choose(endpoints, "no replica is running: start the service with its old settings"); err != nil {
+			return err
+		}
+		return s.Begin(m.Endpoint, limit)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return s.Progress(m.Endpoint)
+}
+
+// choose sets m.Endpoint if that is empty. none is the error if there is no candidate.
+func (m *Moves) choose(candidates []string, none string) error {
+	slices.Sort(candidates)
+	switch candidates = slices.Compact(candidates); {
+	case m.Endpoint != "":
+	case len(candidates) == 0:
+		return stored.Invalid("%s", none)
+	case len(candidates) > 1:
+		return stored.Invalid("the service has several endpoints: add --endpoint with one of %q", candidates)
+	default:
+		m.Endpoint = candidates[0]
+	}
+	return nil
+}
+
+func (m *Moves) progress(s *sources.State) (*sources.Progress, error) {
+	if err := m.choose(slices.Collect(maps.Keys(s.Moves)), `no endpoint is moving: start with "longshore move begin"`); err != nil {
+		return nil, err
+	}
+	return s.Progress(m.Endpoint)
+}
+
+// await returns the progress once it meets a condition, or the wait is over.
+func (m *Moves) await(ctx context.Context, wait time.Duration, done func(*sources.Progress) bool) (*sources.Progress, error) {
+	for deadline := time.Now().Add(wait); ; backoff.Sleep(ctx, movePoll) {
+		s, err := sources.Read(ctx, m.store)
+		if err != nil {
+			return nil, err
+		}
+		if p, err := m.progress(s); err != nil || done(p) || !time.Now().Before(deadline) {
+			return p, err
+		}
+	}
+}
+
+// update changes the record, provided that the endpoint is moving.
+func (m *Moves) update(ctx context.Context, change func(*sources.State) error) error {
+	_, err := sources.Update(ctx, m.store, func(s *sources.State) error {
+		if _, err := m.progress(s); err != nil {
+			return err
+		}
+		return change(s)
+	})
+	return err
+}
+
+// AwaitDrain fails unless the move is drained in time.
+func (m *Moves) AwaitDrain(ctx context.Context, wait time.Duration) error {
+	p, err := m.await(ctx, wait, func(p *sources.Progress) bool { return p.Drained })
+	if err == nil && !p.Drained {
+		return fmt.Errorf("the move is not drained after %v: take its next step, or wait longer", wait)
+	}
+	return err
+}
+
+// PrepareFinish waits for the deploy, and then has a replica check the stored publishes again, because
+// the old replicas may have added some. Its error can be a *sources.BlockedError, unless force is set.
+func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force bool) (*sources.Progress, error) {
+	p, err := m.await(ctx, wait, func(p *sources.Progress) bool { return p.Deployed })
+	if err != nil || force {
+		return p, err
+	}
+	if !p.Deployed {
+		return nil, p.Err()
+	}
+	if err := m.update(ctx, func(s *sources.State) error {
+		s.Moves[m.Endpoint].CheckRequested = s.Now()
+		return nil
+	}); err != nil {
+		return nil, err
+	}
+	if p, err = m.await(ctx, max(wait, minCheckWait), func(p *sources.Progress) bool { return p.Checked }); err != nil {
+		return nil, err
+	}
+	return p, p.Err()
+}
+
+// Finish calls sources.State.Finish.
+func (m *Moves) Finish(ctx context.Context, force bool) error {
+	return m.update(ctx, func(s *sources.State) error { return s.Finish(m.Endpoint, force) })
+}
+
+// Abort calls sources.State.Abort.
+func (m *Moves) Abort(ctx context.Context, force bool) error {
+	return m.update(ctx, func(s *sources.State) error { return s.Abort(m.Endpoint, force) })
+}
+
+// Dismiss calls sources.State.Dismiss.
+func (m *Moves) Dismiss(ctx context.Context, subscription string) (headlines []string, err error) {
+	_, err = sources.Update(ctx, m.store, func(s *sources.State) (err error) {
+		headlines, err = s.Dismiss(core.Destination{Endpoint: m.Endpoint, Name: subscription})
+		return err
+	})
+	return headlines, err
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/text/term"
+)
+
+// maxLine bounds a line with text from the record of sources.
+const maxLine = 1000
+
+// Text returns the output for people.
+func (s *MoveStatus) Text() string {
+	var parts []string
+	for _, p := range s.Moves {
+		parts = append(parts, progressText(p))
+	}
+	if len(parts) == 0 {
+		parts = append(parts, "No endpoint is moving.\n")
+	}
+	for _, c := range s.Changes {
+		parts = append(parts, ListText(c.Headline+":", []string{c.Advice}))
+	}
+	return strings.Join(parts, "\n")
+}
+
+func progressText(p *sources.Progress) string {
+	var drains, direct []string
+	for _, d := range p.Subscriptions {
+		drains = append(drains, drainText(&d))
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Direct)) {
+		direct = append(direct, fmt.Sprintf("%d to %s", p.Direct[name], cmp.Or(name, "further destinations")))
+	}
+	state := "not drained yet"
+	if p.Drained {
+		state = "drained"
+	}
+	return strings.Join([]string{
+		fmt.Sprintf("Endpoint %q has been moving since %s, and is %s.\n", p.Endpoint, p.Since.Format(time.RFC3339), state),
+		ListText("Subscriptions:", drains),
+		fmt.Sprintf("Stored messages: %d of at most %d\n", p.Stored, p.Limit),
+		fmt.Sprintf("Replicas: %d old, %d new\n", len(p.OldReplicas), len(p.NewReplicas)),
+		ListText("Direct publishes, which bypass the outbox and keep no order:", direct),
+		checkText(&p.Check),
+		DestinationsText(p),
+		ListText("Next:", p.Next()),
+	}, "")
+}
+
+func drainText(d *sources.Drain) string {
+	text := d.Name + " from " + d.From
+	if d.To != "" {
+		text += " to " + d.To
+	}
+	text += ": " + d.State
+	if c := d.Count; d.State != sources.Unknown {
+		text += fmt.Sprintf(", with %d unread, %d unacked and %d delayed at %s", c.Unread, c.Unacked, c.Delayed, c.At.Format(time.RFC3339))
+	}
+	return text
+}
+
+func checkText(c *sources.Check) string {
+	switch {
+	case c.At.IsZero():
+		return "Stored publishes: not checked until a new replica is running\n"
+	case c.Refused == 0:
+		return "Stored publishes: all fit the new transport's settings\n"
+	}
+	var lines []string
+	for _, r := range c.Refusals {
+		lines = append(lines, fmt.Sprintf("%s to %s: %s", r.ID, r.Destination, r.Reason))
+	}
+	return ListText(fmt.Sprintf("Stored publishes: the new transport would refuse %d, such as:", c.Refused), lines)
+}
+
+// DestinationsText lists the destinations that the service does not read, if there are any.
+func DestinationsText(p *sources.Progress) string {
+	var names []string
+	for _, name := range p.Check.Destinations {
+		names = append(names, cmp.Or(name, "(and others that are not listed)"))
+	}
+	return ListText("Other destinations, whose readers must subscribe at the new broker first:", names)
+}
+
+// ListText returns a heading with indented lines, or "" if there are none.
+func ListText(heading string, lines []string) string {
+	if len(lines) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	fmt.Fprintln(&text, term.Escape(heading, maxLine))
+	for _, line := range lines {
+		fmt.Fprintln(&text, " ", term.Escape(line, maxLine))
+	}
+	return text.String()
+}

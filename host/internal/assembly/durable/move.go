@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package durable
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/host/internal/assembly/move"
+	"github.com/longshore-go/longshore/host/journaltype"
+)
+
+// newTracker returns nil unless the journal is a built-in one.
+func (r *Runtime) newTracker() *move.Tracker {
+	p := &r.o.Journal.parts
+	if p.Recorder == nil {
+		return nil
+	}
+	return move.NewTracker(move.Options{Store: p.Recorder.Sources(), Log: r.o.Log, Membership: p.Shared, Mover: p.Mover})
+}
+
+// AddSources lets the journal record an endpoint's sources, and an operator move it.
+func (r *Runtime) AddSources(e *move.Endpoint) {
+	e.Publishing = func() bool { return r.relay.Publishing(e.Name) || r.copies.Publishing(e.Name) }
+	e.HasCopies = func() bool {
+		return slices.ContainsFunc(r.copies.Status().Endpoints, func(s journaltype.JournalStats) bool { return s.Endpoint == e.Name && s.Waiting+s.Parked > 0 })
+	}
+	r.sources.Add(e)
+}
+
+// Sources returns the tracker of the host's sources, which may be nil.
+func (r *Runtime) Sources() *move.Tracker { return r.sources }
+
+// moving reports whether an endpoint's stored publishes must wait for its move to end.
+func (r *Runtime) moving(endpoint string) bool {
+	j := &r.o.Journal
+	return j.IsShared() && j.parts.Shared.View().Sources.Moving(endpoint)
+}

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package move
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
+	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// Endpoint is what a move needs of a host's endpoint.
+type Endpoint struct {
+	Name          string
+	Log           *slog.Logger
+	Window        *publish.Window
+	Subscriptions []*Subscription
+	// Broker describes the endpoint, with its subscriptions in the same order.
+	Broker func() queue.Broker
+	// MayReceive reports whether one of this host's subscriptions may receive a publish.
+	MayReceive func(destination string) bool
+	// Refusal returns why the transport would refuse a message, or "". It fails if the plugin does not answer.
+	Refusal func(ctx context.Context, out *frame.Outgoing) (string, error)
+	// Publishing reports whether messages from the journal may be on their way to the broker.
+	Publishing func() bool
+	// HasCopies reports whether the journal has retries to publish to the endpoint.
+	HasCopies func() bool
+
+	record atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
+	quota  quota
+
+	// Only Tracker.report uses these.
+	sampled   time.Time // when the move of the latest sample began, or zero
+	part      sources.PartReport
+	publishes publish.Counts
+
+	// Only Tracker.scan uses these.
+	collections, checks pace
+}
+
+// Subscription is what a move needs of a host's subscription.
+type Subscription struct {
+	Consumer *engine.Consumer
+	// Collects means that it only moves messages into the dead-letter store, which a move need not stop.
+	Collects     bool
+	LocalRetries bool // the broker's deliveries do not count as attempts
+	// OrderKey returns the ordering key of a message, or "" unless its order is kept.
+	OrderKey func(*core.Message) string
+	// Status returns whether it can receive messages, and its plugin's figures or nil.
+	Status func() (open bool, stats *transportpb.SubscriptionStats)
+
+	// Only Tracker.report uses these.
+	reading  sources.Reading
+	activity engine.Activity
+}
+
+// follow stops or resumes the handlers, as the record says.
+func (e *Endpoint) follow(record *sources.Record) {
+	moving, wasMoving := record.Moving(e.Name), e.record.Load() != nil
+	switch {
+	case !moving && !wasMoving:
+		return
+	case !moving:
+		record = nil
+		e.Log.Info("the move has ended; handlers, outbox and timers resume")
+	case !wasMoving:
+		e.quota.reset()
+		e.Log.Info("the endpoint is moving; its handlers, outbox and timers wait")
+	}
+	for i, source := range e.Broker().Subscriptions {
+		switch s := e.Subscriptions[i]; {
+		case s.Collects:
+		case moving && record.Drains(&source):
+			s.Consumer.SetMoving(true, &e.quota)
+		default:
+			s.Consumer.SetMoving(moving, nil)
+		}
+	}
+	e.record.Store(record)
+}
+
+// sample returns the readings of the endpoint and its subscriptions, and updates its part in a move.
+func (e *Endpoint) sample() []sources.Reading {
+	e.samplePublishes(e.record.Load())
+	b := e.Broker()
+	readings := []sources.Reading{{Source: b.Source}}
+	for i, s := range e.Subscriptions {
+		s.reading.Source = b.Subscriptions[i]
+		s.sample(e.part.PublishedAt)
+		readings = append(readings, s.reading)
+	}
+	return readings
+}
+
+// samplePublishes notes whether the endpoint has published. Once it has halted, any publish is a direct one.
+func (e *Endpoint) samplePublishes(record *sources.Record) {
+	var began time.Time
+	if record != nil {
+		began = record.Moves[e.Name].Began
+	}
+	p := &e.part
+	if !began.Equal(e.sampled) {
+		e.sampled, p.Halted, p.Direct = began, false, nil
+	}
+	wasHalted := p.Halted
+	if record != nil && !p.Halted {
+		p.Halted = !e.Publishing() && !slices.ContainsFunc(e.Subscriptions, func(s *Subscription) bool { return s.Consumer.Activity().Handling })
+	}
+
+	direct, counts := e.Window.CountByName(p.Halted), e.Window.Counts()
+	if !wasHalted && (counts != e.publishes || counts.Missing > 0) {
+		p.PublishedAt = time.Now()
+	}
+	e.publishes = counts
+	if !wasHalted {
+		return
+	}
+	for name, n := range direct {
+		if e.MayReceive(name) || record.Reads(e.Name, name) {
+			p.PublishedAt = time.Now()
+		}
+		sources.CountDirect(&p.Direct, name, n)
+	}
+}
+
+func (s *Subscription) sample(publishedAt time.Time) {
+	r, before := &s.reading, s.activity
+	s.activity = s.Consumer.Activity()
+	if s.activity.Received != before.Received || s.activity.Unsettled+before.Unsettled > 0 {
+		r.ActiveAt = time.Now()
+	} else if publishedAt.After(r.ActiveAt) {
+		r.ActiveAt = publishedAt
+	}
+	var stats *transportpb.SubscriptionStats
+	if r.Open, stats = s.Status(); stats == nil || stats.Backlog == nil {
+		return
+	}
+	unacked := min(stats.GetBacklogUnacked(), stats.GetBacklog())
+	r.Count = sources.Count{
+		At: time.Unix(0, stats.GetCountedAt()), Unread: toInt(stats.GetBacklog() - unacked), Unacked: toInt(unacked), Delayed: toInt(stats.GetDelayed()),
+	}
+	if stats.GetCountedAt() == 0 {
+		r.Count.At, r.Count.Partial = time.Now(), true
+	}
+}
+
+func toInt(n uint64) int { return int(min(n, math.MaxInt32)) }
+
+// returnQuota stops storing messages until onReported, so that the report covers every message that the
+// journal has not counted yet.
+func (e *Endpoint) returnQuota() {
+	e.quota.left.Store(0)
+	e.part.WantsRoom = e.part.WantsRoom || e.quota.wanted.Swap(false)
+	e.part.Storing = int(e.quota.collecting.Load())
+	for _, s := range e.Subscriptions {
+		e.part.Storing += s.Consumer.Activity().Storing
+	}
+}
+
+// onReported follows a report during a move.
+func (e *Endpoint) onReported(room int, exhausted bool) {
+	clear(e.part.Direct)
+	e.part.WantsRoom = false
+	e.quota.left.Store(int64(room))
+	e.quota.exhausted.Store(exhausted)
+	for _, s := range e.Subscriptions {
+		s.Consumer.QuotaChanged()
+	}
+}
+
+// quota is the room in the journal that this replica has reserved. It implements dispatch.Quota.
+type quota struct {
+	left       atomic.Int64
+	collecting atomic.Int64 // what the collector may have taken, and not stored yet
+	wanted     atomic.Bool  // since the latest report; an idle replica leaves the room to the others
+	exhausted  atomic.Bool
+}
+
+func (q *quota) reset() {
+	q.left.Store(0)
+	q.wanted.Store(true)
+	q.exhausted.Store(false)
+}
+
+func (q *quota) Take(n int) int {
+	q.wanted.Store(true)
+	for {
+		left := q.left.Load()
+		if taken := min(int64(n), left); q.left.CompareAndSwap(left, left-taken) {
+			return int(taken)
+		}
+	}
+}
+
+func (q *quota) Available() bool {
+	q.wanted.Store(true)
+	return q.left.Load() > 0
+}
+
+func (q *quota) Exhausted() bool { return q.exhausted.Load() }
+
+// pace keeps a repeated scan to about a tenth of the time.
+type pace struct{ next time.Time }
+
+func (p *pace) due() bool { return !time.Now().Before(p.next) }
+
+func (p *pace) rest(began time.Time) { p.next = time.Now().Add(9 * time.Since(began)) }

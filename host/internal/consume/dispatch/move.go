@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dispatch
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
+)
+
+// While an endpoint moves to another broker, no handler runs. A subscription on the old source diverts
+// its messages to the journal, whatever its pause, circuit breaker and rate limit say. Any other
+// subscription waits as in a pause.
+
+// Quota limits how many messages a move stores. Call UpdateCredit when it has changed.
+type Quota interface {
+	// Take uses up to n messages of the quota, and returns how many.
+	Take(n int) int
+	// Available reports whether Take would return any now.
+	Available() bool
+	// Exhausted reports whether there will be none without an operator's help.
+	Exhausted() bool
+}
+
+// SetMoving begins or ends a move. quota is nil unless the subscription must store its messages.
+func (d *Dispatcher) SetMoving(on bool, quota Quota) {
+	if d.moving == on && d.quota == quota {
+		return
+	}
+	d.moving, d.quota = on, quota
+	for z := range d.snoozed {
+		if d.storing() {
+			d.endEarly(z)
+		}
+	}
+	for !on && d.queue.setAside.len() > 0 {
+		d.queue.arrived.push(d.queue.setAside.pop())
+	}
+	d.UpdateCredit()
+}
+
+// Moving reports whether a move keeps the handlers from running.
+func (d *Dispatcher) Moving() bool { return d.moving }
+
+// Handling reports whether a handler is running.
+func (d *Dispatcher) Handling() bool {
+	return slices.ContainsFunc(d.workers.all, func(w *worker) bool { return w.running.first != nil })
+}
+
+func (d *Dispatcher) storing() bool { return d.quota != nil }
+
+// setAside keeps a replayed dead letter until the move has ended, and reports whether j is one. Its key
+// becomes free, so that the broker's messages can be stored.
+func (d *Dispatcher) setAside(j job) bool {
+	if !d.moving || j.item.Origin != stream.FromDeadLetter {
+		return false
+	}
+	if j.key != nil {
+		j.key.refs++
+	}
+	if j.ownsKey {
+		j.ownsKey = false
+		d.queue.free(j.key)
+	}
+	d.queue.setAside.push(j)
+	return true
+}
+
+// dissolveBatch queues the members of a gathering batch again. It releases the lock.
+func (w *worker) dissolveBatch() {
+	d, members := w.d, w.batch.members
+	w.batch.members = nil
+	d.mu.Unlock()
+	for _, m := range members {
+		d.putBack(m.job, m.s, 0)
+		d.executor.Put(m.s)
+	}
+	d.mu.Lock()
+}

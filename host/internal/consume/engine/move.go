@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import "github.com/longshore-go/longshore/host/internal/consume/dispatch"
+
+// Activity is what a move needs to know about a consumer.
+type Activity struct {
+	Received  uint64 // grows with each delivery
+	Unsettled int    // the broker's messages that have no verdict
+	Storing   int    // at least the messages that are on their way to the journal
+	Handling  bool   // a handler is running
+}
+
+// SetMoving is dispatch.Dispatcher.SetMoving.
+func (c *Consumer) SetMoving(on bool, quota dispatch.Quota) {
+	c.locked(func() { c.dispatcher.SetMoving(on, quota) })
+}
+
+// QuotaChanged lets the consumer store the messages that have waited for its quota.
+func (c *Consumer) QuotaChanged() { c.locked(c.dispatcher.UpdateCredit) }
+
+// Activity returns a snapshot.
+func (c *Consumer) Activity() Activity {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Activity{
+		Received: c.source.Status().Received, Unsettled: c.source.Flow().Unsettled, Storing: c.executor.MayStore(), Handling: c.dispatcher.Handling(),
+	}
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package retries_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
+)
+
+// movingGroup is the replicas of one subscription, and the operator who moves them.
+type movingGroup struct {
+	*memory.Broker
+	t       *testing.T
+	db      *memjournal.Database
+	handled atomic.Int64
+}
+
+func newMovingGroup(t *testing.T) *movingGroup {
+	return &movingGroup{Broker: memtest.Broker(t), t: t, db: memjournal.New()}
+}
+
+func (g *movingGroup) start(source core.Capabilities, register func(*host.Subscription)) *rig.Service {
+	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
+	s := rig.NewService(host.WithJournal(g.db.Open("replica", nil)))
+	register(s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set).Subscription("orders"))
+	s.Serve(g.t)
+	return s
+}
+
+// returning registers a handler that counts its calls.
+func (g *movingGroup) returning(result error, rules ...host.Rule) func(*host.Subscription) {
+	return func(s *host.Subscription) {
+		host.Handle(s, func(context.Context, *rig.RawMessage) error {
+			g.handled.Add(1)
+			return result
+		}, rules...)
+	}
+}
+
+func (g *movingGroup) publish(n int) {
+	for i := range n {
+		g.Publish("orders", memory.Message{Headers: core.Headers{{Name: "partition-key", Value: fmt.Append(nil, i%7)}}})
+	}
+	synctest.Wait()
+}
+
+// update returns once the replicas have seen the change.
+func (g *movingGroup) update(change func(*sources.State) error) {
+	if _, err := sources.Update(g.t.Context(), g.db, change); err != nil {
+		g.t.Fatal(err)
+	}
+	time.Sleep(2 * time.Second)
+}
+
+func (g *movingGroup) begin(limit int) {
+	g.update(func(s *sources.State) error { return s.Begin("in", limit) })
+	g.handled.Store(0)
+}
+
+// expectStored waits for longer than a stall takes.
+func (g *movingGroup) expectStored(s *rig.Service, want int) {
+	g.t.Helper()
+	time.Sleep(2 * time.Minute)
+	_, facts, _ := g.db.Read(g.t.Context())
+	if got, acked := facts.Stored["in"], g.Totals("orders").Acked; got != want || int(acked) != want || g.handled.Load() > 0 {
+		g.t.Errorf("got %d stored, %d acked and %d handled, want %d, as many and none", got, acked, g.handled.Load(), want)
+	}
+	if h := s.Health(); !h.Ready || len(h.Stalls) > 0 || !hasProblem(s, "move") {
+		g.t.Errorf("got the stalls %v and the problems %v, want a ready host with a move", h.Stalls, h.Problems)
+	}
+}
+
+func hasProblem(s *rig.Service, kind string) bool {
+	return slices.ContainsFunc(s.Health().Problems, func(p host.Problem) bool { return p.Kind == kind })
+}
+
+func TestMoveStoresMessagesWhateverHoldsUpTheirHandler(t *testing.T) {
+	snooze, retry := host.Snooze(50*time.Second, nil), host.RetryAfter(10*time.Second, nil)
+	for name, register := range map[string]func(*movingGroup, *host.Subscription){
+		"snooze":     func(g *movingGroup, s *host.Subscription) { g.returning(snooze, host.ByKey(), host.KeepOrder())(s) },
+		"held keys":  func(g *movingGroup, s *host.Subscription) { g.returning(retry, host.ByKey(), host.KeepOrder())(s) },
+		"rate limit": func(g *movingGroup, s *host.Subscription) { g.returning(retry, host.RateLimit(0.001, 1))(s) },
+		"circuit": func(g *movingGroup, s *host.Subscription) {
+			g.returning(retry, host.CircuitBreaker(host.Circuit{Pause: time.Hour}))(s)
+		},
+		"pause": func(g *movingGroup, s *host.Subscription) {
+			g.returning(nil)(s)
+			s.Pause()
+		},
+		"batch": func(g *movingGroup, s *host.Subscription) {
+			host.HandleBatch(s, 1000, time.Minute, func(context.Context, []*rig.RawMessage) []error {
+				g.handled.Add(1)
+				return nil
+			}, host.ByKey())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newMovingGroup(t)
+				s := g.start(hosttest.Kafka(), func(s *host.Subscription) { register(g, s) })
+				g.publish(40)
+				g.begin(0)
+				g.publish(40)
+				g.expectStored(s, 80)
+			})
+		})
+	}
+}
+
+func TestMoveKeepsTheEndOfASnooze(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newMovingGroup(t)
+		g.start(hosttest.Kafka(), g.returning(host.Snooze(50*time.Second, nil)))
+		g.publish(1)
+		g.begin(0)
+		g.update(func(s *sources.State) error { return s.Abort("in", false) })
+		for want := range int64(2) {
+			time.Sleep(40 * time.Second)
+			if got, acked := g.handled.Load(), g.Totals("orders").Acked; got != want || acked != 1 {
+				t.Errorf("got %d further runs and %d acks, want %d and 1", got, acked, want)
+			}
+		}
+	})
+}
+
+func TestReplicasTogetherStoreNoMoreThanTheLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newMovingGroup(t)
+		s := g.start(hosttest.Queue(), g.returning(nil))
+		g.begin(101)
+		g.start(hosttest.Queue(), g.returning(nil))
+		g.publish(300)
+		g.expectStored(s, 101)
+		g.begin(250)
+		g.expectStored(s, 250)
+		g.update(func(s *sources.State) error { return s.Abort("in", false) })
+		time.Sleep(time.Minute)
+		if got := g.handled.Load(); got != 300 || hasProblem(s, "move") {
+			t.Errorf("after the abort: got %d handled messages and the problems %v, want 300 and none", got, s.Health().Problems)
+		}
+	})
+}
+
+func TestMoveRefusesASourceWhoseMessagesItCouldLose(t *testing.T) {
+	redriven := hosttest.RabbitMQ()
+	redriven.Reject = core.RejectDeadLetters
+	for want, source := range map[string]core.Capabilities{"has no acks": {}, "StoreDeadLetters": redriven} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newMovingGroup(t)
+			g.start(source, g.returning(nil))
+			_, err := sources.Update(t.Context(), g.db, func(s *sources.State) error { return s.Begin("in", 0) })
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestSQLiteJournalReportsARenameUntilItIsDismissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := rig.OpenSQLite(t)
+		rig.ServeOrders(t, rig.NewQueues(), rig.Acks, host.WithJournal(j)).ShutDown(t)
+		s := rig.NewService(host.WithJournal(j))
+		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders-v2"), rig.Acks)
+		s.Serve(t)
+		if !hasProblem(s, "source_changed") || !s.Health().Ready {
+			t.Fatalf("got %+v, want a ready host that reports the rename", s.Health())
+		}
+		_, err := sources.Update(t.Context(), j.Sources(), func(s *sources.State) error {
+			_, err := s.Dismiss(core.Destination{})
+			return err
+		})
+		time.Sleep(10 * time.Second)
+		if err != nil || hasProblem(s, "source_changed") {
+			t.Errorf("got %v and the problems %v after dismissing it", err, s.Health().Problems)
+		}
+	})
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// checkSources reports the service's moves, and the sources that it has left without a drain or would
+// leave with these settings. A move is no risk, because its deploy must pass.
+func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers []queue.Broker) {
+	const name = "sources"
+	s, err := sources.Read(ctx, store)
+	if errors.Is(err, sources.ErrOldSchema) {
+		r.Skip(name, err.Error())
+		return
+	}
+	if err != nil {
+		r.Warn(name, err.Error())
+		return
+	}
+	for _, p := range s.AllProgress() {
+		r.Warn(name, fmt.Sprintf("endpoint %q is moving, so its handlers, outbox and timers wait; %s", p.Endpoint, p.Next()[0]))
+	}
+	var planned []stored.Source
+	for _, b := range brokers {
+		planned = append(append(planned, b.Source), b.Subscriptions...)
+	}
+	for _, c := range s.ChangesWith(planned) {
+		r.addRisk(name, c.Headline+". "+c.Advice)
+	}
+}

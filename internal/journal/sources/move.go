@@ -1,0 +1,222 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sources
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+const (
+	// DefaultLimit is the default of Move.Limit.
+	DefaultLimit = 1_000_000
+	// MaxListed bounds each list of names in a Move.
+	MaxListed = 100
+)
+
+// Move takes an endpoint to another transport or group. While it lasts, the endpoint's handlers and stored
+// publishes wait, and replicas store the messages of its Old sources as local retries.
+type Move struct {
+	Began time.Time `json:"began"`
+	Limit int       `json:"limit"` // of the endpoint's local retries
+	// Replicas were live when it began. They must go even if their sources stay, because they may have an old address.
+	Replicas []int64 `json:"replicas"`
+	// Direct counts the publishes that have bypassed the outbox, by destination. An empty name stands for further ones.
+	Direct map[string]int `json:"direct,omitempty"`
+
+	Check          Check     `json:"check,omitzero"`
+	CheckRequested time.Time `json:"check_requested,omitzero"`
+}
+
+// Check is what a new replica has found among the endpoint's stored publishes.
+type Check struct {
+	At       time.Time `json:"at"` // when it began; zero if there was none
+	Refused  int       `json:"refused"`
+	Refusals []Refusal `json:"refusals,omitempty"` // the first few
+	// Destinations lists those that the service does not read itself. An empty name stands for further ones.
+	Destinations []string `json:"other_destinations,omitempty"`
+}
+
+// Refusal is a stored publish that the new transport would refuse.
+type Refusal struct {
+	ID          string `json:"id"`
+	Destination string `json:"destination"`
+	Reason      string `json:"reason"`
+}
+
+// Part is a replica's part in a move.
+type Part struct {
+	Halted   bool `json:"halted,omitempty"`   // its last handlers and stored publishes have ended
+	Reserved int  `json:"reserved,omitempty"` // how many messages it may add to the journal
+}
+
+// PartReport is what a replica adds to its Report for each move.
+type PartReport struct {
+	Halted      bool
+	PublishedAt time.Time      // it has published nothing after this that a subscription could receive
+	Direct      map[string]int // since its previous report
+	Storing     int            // the messages that are on their way to the journal
+	WantsRoom   bool           // it has more to store
+}
+
+// Checked reports whether Check is as recent as was requested.
+func (m *Move) Checked() bool { return m.Check.At.After(m.CheckRequested) }
+
+// Moving reports whether an endpoint has a move. r may be nil.
+func (r *Record) Moving(endpoint string) bool { return r != nil && r.Moves[endpoint] != nil }
+
+// Drains reports whether a move stores the messages of a source.
+func (r *Record) Drains(source *stored.Source) bool {
+	found := r.Find(source)
+	return found != nil && found.Old && found.keepsMessages()
+}
+
+// Reads reports whether the service has, or once had, a subscription.
+func (r *Record) Reads(endpoint, name string) bool {
+	return r.first(func(s *Source) bool { return s.Endpoint == endpoint && s.Subscription == name }) != nil
+}
+
+// IsOldAddress reports whether a destination is the address of a source that a move has replaced.
+func (s *State) IsOldAddress(endpoint, name string) bool {
+	return slices.ContainsFunc(s.oldSources(endpoint), func(old *Source) bool { return old.Address == name && s.rival(old) != nil })
+}
+
+// CountDirect adds to a map like Move.Direct.
+func CountDirect(counts *map[string]int, name string, n int) {
+	if (*counts)[name] == 0 && len(*counts) >= MaxListed {
+		name = ""
+	}
+	put(counts, strings.Clone(name), (*counts)[name]+n)
+}
+
+// Begin starts a move, or changes its limit. A limit of 0 means the default, or no change.
+func (s *State) Begin(endpoint string, limit int) error {
+	if m := s.Moves[endpoint]; m != nil {
+		m.Limit = cmp.Or(limit, m.Limit)
+		return nil
+	}
+	if names := s.ignoring(endpoint); len(names) > 0 {
+		return fmt.Errorf("replicas %q would ignore the move: upgrade them, or wait until they have started", names)
+	}
+	old := s.all(func(source *Source) bool {
+		// A program that is stopped has messages to drain too.
+		stopped := s.usesTransportOf(source) && source.keepsMessages() && !source.Dismissed && s.current(source) == source
+		return source.Endpoint == endpoint && (s.inUse(source) || stopped)
+	})
+	if len(old) == 0 {
+		return fmt.Errorf("no running replica has the endpoint %q: check its name, or start the service with its old settings", endpoint)
+	}
+	for _, source := range old {
+		if rival := s.rival(source); rival != nil {
+			return fmt.Errorf("some replicas use %s, and others %s: give all of them the old settings first", source.place(), rival.place())
+		}
+		if source.Unmovable != "" && s.inUse(source) {
+			return errors.New(printable(source.Unmovable))
+		}
+	}
+	for _, source := range old {
+		source.Old, source.Dismissed, source.ActiveAt = true, false, s.Now()
+	}
+	m := &Move{Began: s.Now(), Limit: cmp.Or(limit, DefaultLimit)}
+	for _, r := range s.Live {
+		m.Replicas = append(m.Replicas, r.ID)
+	}
+	put(&s.Moves, endpoint, m)
+	return nil
+}
+
+// ignoring returns the live replicas that may have an endpoint, and have not reported their sources.
+func (s *State) ignoring(endpoint string) (names []string) {
+	for _, r := range s.Live {
+		if s.Members[r.ID] == nil && (len(r.Endpoints) == 0 || slices.Contains(r.Endpoints, endpoint)) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// ApplyPart follows Apply during a move, and returns how many more messages the replica may store.
+// It takes half of what no replica has reserved, so that the others can go on.
+func (s *State) ApplyPart(replica int64, endpoint string, r *PartReport) (room int) {
+	m, member := s.Moves[endpoint], s.Members[replica]
+	for name, n := range r.Direct {
+		CountDirect(&m.Direct, name, n)
+	}
+	if !s.IsNew(replica, endpoint) { // its publishes also reach the subscriptions of other programs
+		for _, source := range s.oldSources(endpoint) {
+			source.noteActivity(s.journalTime(r.PublishedAt))
+		}
+	}
+	if r.WantsRoom {
+		free := m.Limit - s.Stored[endpoint] - r.Storing
+		for id, other := range s.Members {
+			if id != replica {
+				free -= other.Parts[endpoint].Reserved
+			}
+		}
+		room = max(free-free/2, 0)
+	}
+	put(&member.Parts, endpoint, Part{Halted: r.Halted, Reserved: r.Storing + room})
+	return room
+}
+
+// IsNew reports whether a replica has replaced one of a move's old sources.
+func (s *State) IsNew(replica int64, endpoint string) bool {
+	m := s.Members[replica]
+	return m != nil && slices.ContainsFunc(s.oldSources(endpoint), func(old *Source) bool {
+		return s.first(func(other *Source) bool {
+			return other != old && other.at() == old.at() && slices.Contains(m.Sources, other.ID)
+		}) != nil
+	})
+}
+
+func (r *Record) hasOld(m *Member, endpoint string) bool {
+	return slices.ContainsFunc(r.oldSources(endpoint), func(old *Source) bool { return slices.Contains(m.Sources, old.ID) })
+}
+
+func (r *Record) oldSources(endpoint string) []*Source {
+	return r.all(func(source *Source) bool { return source.Endpoint == endpoint && source.Old })
+}
+
+// Finish ends a move after the deploy.
+func (s *State) Finish(endpoint string, force bool) error {
+	p, err := s.Progress(endpoint)
+	if err != nil {
+		return err
+	}
+	if err := p.Err(); err != nil && !force {
+		return err
+	}
+	s.end(endpoint)
+	return nil
+}
+
+// Abort ends a move before the deploy.
+func (s *State) Abort(endpoint string, force bool) error {
+	p, err := s.Progress(endpoint)
+	if err != nil {
+		return err
+	}
+	if len(p.NewReplicas) > 0 && !force {
+		return fmt.Errorf("replicas %q have the new settings, and would publish to the new broker: roll them back first", p.NewReplicas)
+	}
+	s.end(endpoint)
+	return nil
+}
+
+func (s *State) end(endpoint string) {
+	s.removeGone()
+	delete(s.Moves, endpoint)
+	for _, source := range s.oldSources(endpoint) {
+		source.Old = false
+	}
+	for _, m := range s.Members {
+		delete(m.Parts, endpoint)
+	}
+}

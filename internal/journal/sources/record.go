@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sources keeps a service's record of the brokers and groups that it reads, and has the rules
+// for changing them.
+//
+// Each replica adds a [Report] to the record. [State.Changes] finds the sources that a deploy has left
+// behind. A [Move] is a planned change, and [State.Progress] decides when it may end.
+//
+// A journal stores the record as one JSON document, so all rules are here and none is in SQL.
+package sources
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// ErrOldSchema means that a journal's schema has no place for the record.
+var ErrOldSchema = errors.New(`the journal's schema is too old to record queues: run "longshore journal migrate"`)
+
+// ErrDamaged means that a record cannot be decoded.
+var ErrDamaged = errors.New("the journal's record of queues is damaged: delete the service's row from the table sources, which also ends any move")
+
+// Store is where a built-in journal keeps the record.
+type Store interface {
+	// Read returns the encoded record, or nil if there is none. It reads the facts afterwards.
+	Read(ctx context.Context) ([]byte, Facts, error)
+	// Swap replaces the record if that still equals old, and reports whether it did.
+	Swap(ctx context.Context, old, record []byte) (bool, error)
+}
+
+// Facts are what a journal knows apart from the record.
+type Facts struct {
+	Live   []Replica      // the one host of a journal that is not shared has the ID 0
+	Stored map[string]int // the local retries of each endpoint
+	Skew   time.Duration  // the journal's clock minus this process's
+}
+
+// Replica is a live host of the service.
+type Replica struct {
+	ID            int64
+	Name          string
+	Endpoints     []string
+	Subscriptions []core.Destination
+}
+
+// Record is a stored format, whose times are by the journal's clock. A replica drops the fields that it
+// does not know, so a new field must be safe to lose.
+type Record struct {
+	Sources []*Source         `json:"sources"` // in the order in which they were added
+	LastID  int               `json:"last_id"`
+	Members map[int64]*Member `json:"members,omitempty"` // by replica
+	Moves   map[string]*Move  `json:"moves,omitempty"`   // by endpoint
+}
+
+// Source is a source that the service reads, or once read.
+type Source struct {
+	stored.Source
+	ID    int       `json:"id"`
+	Added time.Time `json:"added"`
+	Seen  time.Time `json:"seen"` // when a replica last started or stopped with it
+
+	// OtherName is the ID of a source that may be the same subscription, before or after a rename.
+	OtherName int  `json:"other_name,omitempty"`
+	Dismissed bool `json:"dismissed,omitempty"`
+	Old       bool `json:"old,omitempty"` // it was in use when its endpoint's move began
+
+	// Replicas record these when they stop, and throughout a move.
+	Count    Count     `json:"count,omitzero"`
+	ActiveAt time.Time `json:"active_at,omitzero"` // no message was delivered or published after this
+}
+
+// Count is a broker's count of the messages that a group has not finished.
+type Count struct {
+	At      time.Time `json:"at"` // when the count began; zero if there is none
+	Unread  int       `json:"unread"`
+	Unacked int       `json:"unacked"`
+	Delayed int       `json:"delayed"`
+	Partial bool      `json:"partial,omitempty"` // there may be more
+}
+
+// Member is what a replica has reported. One of an earlier release has none.
+type Member struct {
+	Sources []int           `json:"sources"`
+	Open    []int           `json:"open,omitempty"`  // those that can receive messages, during a move
+	Parts   map[string]Part `json:"parts,omitempty"` // by endpoint
+	Left    bool            `json:"left,omitempty"`  // this was its last report
+}
+
+// State is a record, with the facts that are needed to understand it.
+type State struct {
+	*Record
+	Facts
+}
+
+// Decode returns the record that a Store has read.
+func Decode(encoded []byte) (*Record, error) {
+	r := new(Record)
+	if encoded != nil && json.Unmarshal(encoded, r) != nil {
+		return nil, ErrDamaged
+	}
+	if slices.Contains(r.Sources, nil) || hasNil(r.Members) || hasNil(r.Moves) {
+		return nil, ErrDamaged
+	}
+	return r, nil
+}
+
+func hasNil[K comparable, V any](m map[K]*V) bool {
+	return slices.Contains(slices.Collect(maps.Values(m)), nil)
+}
+
+// Read returns the current state.
+func Read(ctx context.Context, store Store) (*State, error) {
+	s, _, err := read(ctx, store)
+	return s, err
+}
+
+func read(ctx context.Context, store Store) (*State, []byte, error) {
+	encoded, facts, err := store.Read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := Decode(encoded)
+	if err != nil {
+		return nil, nil, err
+	}
+	return &State{r, facts}, encoded, nil
+}
+
+// Update changes the record, and returns the new state. It calls change again if another process has
+// written meanwhile. A lock would let a frozen replica block the others.
+func Update(ctx context.Context, store Store, change func(*State) error) (*State, error) {
+	for ctx.Err() == nil {
+		s, old, err := read(ctx, store)
+		if err == nil {
+			err = change(s)
+		}
+		if err != nil {
+			return nil, err
+		}
+		encoded, err := json.Marshal(s.Record)
+		if err != nil || bytes.Equal(encoded, old) {
+			return s, err
+		}
+		if swapped, err := store.Swap(ctx, old, encoded); swapped || err != nil {
+			return s, err
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// Now returns the time by the journal's clock.
+func (f *Facts) Now() time.Time { return f.journalTime(time.Now()) }
+
+func (f *Facts) journalTime(t time.Time) time.Time {
+	if t.IsZero() {
+		return t
+	}
+	return t.Add(f.Skew).UTC()
+}
+
+// List returns the sources by endpoint, each endpoint before its subscriptions. Among those of one name,
+// the current one is first.
+func (s *State) List() (all []stored.Source) {
+	for _, source := range slices.SortedStableFunc(slices.Values(s.Sources), func(a, b *Source) int {
+		if a.at() == b.at() {
+			return s.compareUse(b, a)
+		}
+		return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Subscription, b.Subscription))
+	}) {
+		all = append(all, source.Source)
+	}
+	return all
+}
+
+// Find returns the record of a source, or nil.
+func (r *Record) Find(source *stored.Source) *Source {
+	return r.first(func(s *Source) bool { return s.Endpoint == source.Endpoint && s.readsSame(source) })
+}
+
+func (r *Record) byID(id int) *Source { return r.first(func(s *Source) bool { return s.ID == id }) }
+
+func (r *Record) first(match func(*Source) bool) *Source {
+	if i := slices.IndexFunc(r.Sources, match); i >= 0 {
+		return r.Sources[i]
+	}
+	return nil
+}
+
+func (r *Record) all(match func(*Source) bool) []*Source {
+	return slices.DeleteFunc(slices.Clone(r.Sources), func(s *Source) bool { return !match(s) })
+}
+
+// readers returns the live replicas that have a source.
+func (s *State) readers(source *Source) []Replica {
+	return slices.DeleteFunc(slices.Clone(s.Live), func(r Replica) bool {
+		m := s.Members[r.ID]
+		return m == nil || m.Left || !slices.Contains(m.Sources, source.ID)
+	})
+}
+
+func (s *State) inUse(source *Source) bool { return len(s.readers(source)) > 0 }
+
+// compareUse is positive if a is more current than b.
+func (s *State) compareUse(a, b *Source) int {
+	switch usesA, usesB := s.inUse(a), s.inUse(b); {
+	case usesA && usesB:
+		return cmp.Compare(a.ID, b.ID)
+	case usesA:
+		return 1
+	case usesB:
+		return -1
+	default:
+		return cmp.Or(a.Seen.Compare(b.Seen), cmp.Compare(a.ID, b.ID))
+	}
+}
+
+// current returns the most current source that has the same name as the given one.
+func (s *State) current(source *Source) *Source {
+	return slices.MaxFunc(s.all(func(other *Source) bool { return other.at() == source.at() }), s.compareUse)
+}
+
+// readsSame reports whether two sources have the same messages. Addresses do not count, because one
+// broker can have many.
+func (s *Source) readsSame(other *stored.Source) bool {
+	sameGroup := s.Temporary == other.Temporary && (s.Temporary || s.Group == other.Group)
+	return s.Subscription == other.Subscription && s.Transport == other.Transport && (sameGroup || s.GroupUnknown || other.GroupUnknown)
+}
+
+func (s *Source) at() core.Destination {
+	return core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}
+}
+
+// keepsMessages reports whether messages can be left behind in the source.
+func (s *Source) keepsMessages() bool { return s.Subscription != "" && !s.Temporary }
+
+// drained reports whether the broker has counted no messages since the last one was seen.
+func (s *Source) drained() bool {
+	return s.Count.total() == 0 && !s.Count.Partial && s.Count.At.After(s.ActiveAt)
+}
+
+func (c *Count) total() int { return c.Unread + c.Unacked + c.Delayed }
+
+// place returns a phrase such as `kafka (group "shipping")`.
+func (s *Source) place() string {
+	if s.Group == "" || s.Temporary {
+		return printable(s.Transport)
+	}
+	return fmt.Sprintf("%s (group %q)", printable(s.Transport), s.Group)
+}
+
+// printable removes control characters, which only a forged record has.
+func printable(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
+}
+
+// put sets an element of a map that may be nil.
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = make(map[K]V)
+	}
+	(*m)[key] = value
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sources
+
+import (
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+// maxFormer bounds the sources that no replica has, in case a service generates its names.
+const maxFormer = 1000
+
+// maxCountAge is when a running replica's count shows that the broker has stopped answering. A transport
+// may count only once a minute.
+const maxCountAge = 2 * time.Minute
+
+// Report is what a replica knows about its sources. Its times are by the replica's clock.
+type Report struct {
+	Replica           int64
+	Starting, Leaving bool
+	Readings          []Reading
+}
+
+// Reading is the state of one source. See [Source] and [Member] for the fields.
+type Reading struct {
+	stored.Source
+	Open     bool
+	Count    Count
+	ActiveAt time.Time
+}
+
+// Has reports whether Apply would add nothing, outside a move.
+func (s *State) Has(r *Report) bool {
+	m := s.Members[r.Replica]
+	return m != nil && !slices.ContainsFunc(r.Readings, func(reading Reading) bool {
+		source := s.Find(&reading.Source)
+		return source == nil || !slices.Contains(m.Sources, source.ID) || !source.Count.At.IsZero() || s.outlastsRename(source)
+	})
+}
+
+// Apply adds a replica's report to the record.
+func (s *State) Apply(r *Report) {
+	s.removeGone()
+	m, lastID := &Member{Left: r.Leaving}, s.LastID
+	if earlier := s.Members[r.Replica]; earlier != nil {
+		m.Parts = earlier.Parts
+	}
+	put(&s.Members, r.Replica, m)
+
+	var own []*Source
+	for i := range r.Readings {
+		source := s.applyReading(r, &r.Readings[i])
+		own = append(own, source)
+		m.Sources = append(m.Sources, source.ID)
+		if r.Readings[i].Open && s.Moving(source.Endpoint) {
+			m.Open = append(m.Open, source.ID)
+		}
+	}
+	s.noteRenames(own, lastID)
+	s.trim()
+}
+
+func (s *State) applyReading(r *Report, reading *Reading) *Source {
+	source := s.Find(&reading.Source)
+	if source == nil {
+		s.LastID++
+		source = &Source{Source: reading.Source, ID: s.LastID, Added: s.Now(), Seen: s.Now()}
+		s.Sources = append(s.Sources, source)
+	}
+	if !reading.GroupUnknown || source.GroupUnknown {
+		source.Source = reading.Source
+	}
+
+	if r.Starting || r.Leaving {
+		source.Seen = s.Now()
+	}
+	if r.Starting && s.rival(source) == nil { // it is in ordinary use again
+		source.Dismissed = false
+	}
+	if !r.Leaving && !source.Old {
+		source.Count = Count{} // it would be out of date after a crash
+		return source
+	}
+	source.noteActivity(s.journalTime(reading.ActiveAt))
+	if at := s.journalTime(reading.Count.At); at.After(source.Count.At) {
+		source.Count = reading.Count
+		source.Count.At = at
+	}
+	if s.Now().Sub(source.Count.At) > maxCountAge {
+		source.Count = Count{}
+	}
+	return source
+}
+
+func (s *Source) noteActivity(at time.Time) {
+	if at.After(s.ActiveAt) {
+		s.ActiveAt = at
+	}
+}
+
+// removeGone removes the members that are no longer live. One that has crashed may have published until
+// then, unless a move had halted it.
+func (s *State) removeGone() {
+	for id, m := range s.Members {
+		if slices.ContainsFunc(s.Live, func(r Replica) bool { return r.ID == id }) {
+			continue
+		}
+		for _, source := range s.Sources {
+			reached := slices.Contains(m.Sources, source.ID) || source.Old && s.hasOld(m, source.Endpoint)
+			if reached && !m.Left && !m.Parts[source.Endpoint].Halted {
+				source.noteActivity(s.Now())
+			}
+		}
+		delete(s.Members, id)
+	}
+}
+
+// trim removes the oldest former sources beyond maxFormer. It starts with those that have no messages.
+func (s *State) trim() {
+	former := s.all(func(source *Source) bool { return !source.Old && !s.inUse(source) })
+	for len(former) > maxFormer {
+		i := max(slices.IndexFunc(former, func(source *Source) bool { return source.Temporary || source.drained() }), 0)
+		s.Sources = slices.DeleteFunc(s.Sources, func(source *Source) bool { return source == former[i] })
+		former = slices.Delete(former, i, i+1)
+	}
+}

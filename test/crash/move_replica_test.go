@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+)
+
+// moverEnv holds a replica as JSON. It makes the test binary run a service that changes brokers.
+const moverEnv = "LONGSHORE_CRASH_MOVER"
+
+func init() { children[moverEnv] = runMover }
+
+const effectsSchema = "CREATE TABLE effects (number bigserial, id int, key text, early boolean)"
+
+// task is a message of that service.
+type task struct {
+	ID    int
+	Key   string        // empty unless its order is checked
+	Due   time.Time     // of a timer
+	Retry time.Duration // if set, its first attempt fails and waits this long
+}
+
+// runMover runs until it is killed, or until SIGTERM.
+func runMover(config string) error {
+	var r replica
+	if err := json.Unmarshal([]byte(config), &r); err != nil {
+		return err
+	}
+	ctx := context.Background()
+	pool, err := pgxpool.New(ctx, r.Database)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	j, err := pgjournal.Open(ctx, pool, serviceName)
+	if err != nil {
+		return err
+	}
+	rules := host.WithDefaults(host.Inbox(), host.Workers(2), host.MaxAttempts(10), host.StoreDeadLetters())
+	h := host.New(append(patientOptions(slog.NewTextHandler(os.Stderr, nil)), host.WithJournal(j), rules)...)
+	source := h.Endpoint("source", r.Plugin, r.Settings)
+	host.Handle(source.Subscription(r.topic(jobsTopic), host.Options(r.JobOptions)), runTask, host.ByKey(), host.KeepOrder())
+	var retries []host.Rule
+	if r.PaymentOptions["type"] == "failover" { // it counts no deliveries
+		retries = append(retries, host.LocalRetries())
+	}
+	host.Handle(source.Subscription(r.topic(paymentsTopic), host.Options(r.PaymentOptions)), runTask, retries...)
+	return errors.Join(host.RunUntilSignal(ctx, h), j.Close(ctx))
+}
+
+// runTask is slow, so that most of a backlog is left when the replicas notice a move.
+func runTask(ctx context.Context, m *host.Message[task]) error {
+	const insert = "INSERT INTO effects (id, key, early) SELECT $1, $2, $3 FROM pg_sleep(0.01)"
+	t := m.Value
+	if _, err := pgjournal.InboxTx(ctx).Exec(ctx, insert, t.ID, t.Key, time.Now().Before(t.Due)); err != nil {
+		return err
+	}
+	if t.Retry > 0 && m.Attempt() == 1 {
+		return host.RetryAfter(t.Retry, errors.New("not yet"))
+	}
+	return nil
+}

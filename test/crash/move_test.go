@@ -1,0 +1,319 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package crash
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/postgres"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
+	"github.com/longshore-go/longshore/internal/testkit/tempdir"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+var allMoves = flag.Bool("moves", false, "test all changes of brokers, with a kill at each step")
+
+// brokerSetup points a replica at a broker, and starts that.
+type brokerSetup func(t *testing.T, r *replica)
+
+func usePostgres(t *testing.T, r *replica) {
+	r.Plugin, r.Settings = plugin(t, "postgres"), object{"url": r.Database}
+	r.JobOptions = object{"group": serviceName, "lease": takeover}
+	r.PaymentOptions = r.JobOptions
+}
+
+func useKafka(t *testing.T, r *replica) {
+	address := daemon.Start(t, kafkabroker.Config{Partitions: 4}.Setup).URL
+	r.Plugin, r.Settings = plugin(t, "kafka"), object{"brokers": address, "auto_create": true, "session_timeout": takeover}
+	r.JobOptions, r.PaymentOptions = object{"group": jobsTopic}, object{"group": paymentsTopic}
+}
+
+func useRenamedGroup(_ *testing.T, r *replica) {
+	r.JobOptions = object{"group": "renamed", "start": "end"}
+}
+
+func usePulsar(t *testing.T, r *replica) {
+	broker := pulsar.Broker(t)
+	r.Plugin, r.Settings = plugin(t, "pulsar"), object{"url": broker.URL(), "admin_url": broker.WebURL()}
+	r.JobOptions = object{"subscription": serviceName, "type": "failover"}
+	r.PaymentOptions = r.JobOptions
+}
+
+func TestMoveLeavesNothingBehind(t *testing.T) {
+	t.Parallel()
+	moves := []struct {
+		name     string
+		from, to brokerSetup // to is nil for an aborted move
+	}{
+		{"PostgreSQL to Kafka", usePostgres, useKafka},
+		{"Kafka to Pulsar", useKafka, usePulsar},
+		{"Pulsar to PostgreSQL", usePulsar, usePostgres},
+		{"renamed Kafka group", useKafka, useRenamedGroup},
+		{"aborted on PostgreSQL", usePostgres, nil},
+		{"aborted on Kafka", useKafka, nil},
+	}
+	if !*allMoves {
+		moves = moves[:1]
+	}
+	for _, c := range moves {
+		t.Run(c.name, func(t *testing.T) {
+			m := newMovingService(t)
+			c.from(t, &m.config)
+			old, next := m.config, m.config
+			if c.to != nil {
+				c.to(t, &next)
+			}
+			m.deploy(old)
+			resume := m.buildBacklog()
+			stopLoad := m.startLoad()
+			m.move("begin")
+			resume()
+			m.drain()
+			handled := m.count("effects")
+			if c.to != nil {
+				m.deploy(next)
+			}
+			m.step()
+			if n := m.count("effects") - handled; n > 0 {
+				t.Errorf("%d handlers ran during the move", n)
+			}
+			if c.to != nil {
+				m.move("finish", "--wait", "3m")
+			} else {
+				m.move("abort")
+			}
+			m.awaitRows("effects", handled+50)
+			m.step()
+			stopLoad()
+			m.audit()
+			if old.Plugin.Name != next.Plugin.Name {
+				m.expectEmpty(old)
+			}
+		})
+	}
+}
+
+// movingService drives two replicas, and the application that writes to their outbox.
+type movingService struct {
+	t         *testing.T
+	config    replica
+	pool      *pgxpool.Pool
+	journal   *pgjournal.Journal // without a host
+	replicas  [2]*daemon.Server
+	kills     int
+	committed atomic.Int64 // the IDs of the tasks are below it
+}
+
+func newMovingService(t *testing.T) *movingService {
+	programtest.Path(t, "./cmd/longshore") // a later build would outlast the retries
+	m := &movingService{t: t}
+	m.config = replica{Prefix: fmt.Sprintf("move%d-", clusters.Add(1)), Database: postgres.New(t, "fsync=off").Database(t), Dir: tempdir.Short(t)}
+	m.pool = postgres.Pool(t, m.config.Database)
+	_, err := m.pool.Exec(t.Context(), effectsSchema)
+	check(t, err)
+	m.journal, err = pgjournal.Open(t.Context(), m.pool, serviceName)
+	check(t, err)
+	t.Cleanup(func() { check(t, m.journal.Close(context.Background())) })
+	return m
+}
+
+// deploy replaces one replica at a time. A long run kills the last old one.
+func (m *movingService) deploy(config replica) {
+	encoded, err := json.Marshal(config)
+	check(m.t, err)
+	for i, old := range m.replicas {
+		m.replicas[i] = daemon.Start(m.t, func(s *daemon.Server) error {
+			s.Ready = s.HasLogged("host is ready")
+			s.Command = func() *exec.Cmd {
+				cmd := exec.Command(os.Args[0])
+				cmd.Env = childEnv(moverEnv, encoded, config.Dir)
+				return cmd
+			}
+			return nil
+		})
+		switch {
+		case old == nil:
+		case *allMoves && i == 1:
+			old.Process.Kill()
+		default:
+			check(m.t, old.Process.Stop())
+		}
+	}
+}
+
+// buildBacklog leaves retries, held keys and unread messages. The handlers wait until the result is called.
+func (m *movingService) buildBacklog() (resume func()) {
+	check(m.t, m.commit(100))
+	m.awaitRows("longshore.entries WHERE held", 1)
+	tx, err := m.pool.Begin(m.t.Context())
+	check(m.t, err)
+	resume = sync.OnceFunc(func() { check(m.t, tx.Rollback(context.Background())) })
+	m.t.Cleanup(resume)
+	_, err = tx.Exec(m.t.Context(), "LOCK effects")
+	check(m.t, err)
+	check(m.t, m.commit(2000))
+	waittest.Until(m.t, "the outbox is empty", func() bool { return m.count("longshore.outbox") == 0 })
+	return resume
+}
+
+// startLoad commits tasks until the result is called.
+func (m *movingService) startLoad() (stop func()) {
+	ctx, cancel := context.WithCancel(m.t.Context())
+	var load sync.WaitGroup
+	load.Go(func() {
+		for tick := time.Tick(25 * time.Millisecond); ctx.Err() == nil; <-tick {
+			if err := m.commit(1); err != nil {
+				m.t.Errorf("a transaction has failed: %v", err)
+				return
+			}
+		}
+	})
+	stop = func() {
+		cancel()
+		load.Wait()
+	}
+	m.t.Cleanup(stop)
+	return stop
+}
+
+func (m *movingService) commit(n int) error {
+	ctx, first := context.Background(), int(m.committed.Load())
+	defer m.committed.Add(int64(n))
+	return pgx.BeginFunc(ctx, m.pool, func(tx pgx.Tx) error {
+		for id := first; id < first+n; id++ {
+			topic, t, opts := newTask(id)
+			if err := host.PublishTx(ctx, m.journal.Tx(tx), core.Destination{Endpoint: "source", Name: m.config.topic(topic)}, t, opts...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func newTask(id int) (topic string, t task, opts []host.SendOption) {
+	topic, t = jobsTopic, task{ID: id, Key: fmt.Sprint("key-", id%23)}
+	opts = []host.SendOption{host.WithKey(t.Key)}
+	switch {
+	case id < 8: // these hold their keys, or wait at the broker, when the move begins
+		t.Retry = 25 * time.Second
+	case id%19 == 0:
+		t.Retry = 50 * time.Millisecond
+	case id%17 == 0:
+		t.Key, t.Due = "", time.Now().Add(time.Duration(id%8)*time.Second)
+		opts = append(opts, host.WithSendAt(t.Due))
+		if id%2 == 0 {
+			opts = append(opts, host.WithScheduleName(fmt.Sprint("timer-", id)))
+		}
+	}
+	if id%3 == 0 {
+		topic, t.Key = paymentsTopic, ""
+	}
+	return topic, t, opts
+}
+
+// drain kills a replica while it stores messages.
+func (m *movingService) drain() {
+	m.step()
+	m.awaitRows("longshore.entries WHERE local", 300)
+	m.kill()
+	m.move("status", "--wait", "3m")
+	m.t.Logf("the journal has %d messages", m.count("longshore.entries WHERE local"))
+	m.step()
+}
+
+// step checks that transactions still commit. In a long run, it kills a replica first.
+func (m *movingService) step() {
+	if *allMoves {
+		m.kill()
+	}
+	waittest.Count(m.t, "committed tasks", int(m.committed.Load())+5, func() int { return int(m.committed.Load()) })
+}
+
+func (m *movingService) kill() {
+	victim := m.replicas[m.kills%len(m.replicas)]
+	m.kills++
+	victim.Process.Kill()
+	check(m.t, victim.Start())
+}
+
+func (m *movingService) move(args ...string) string {
+	m.t.Helper()
+	out, err := exec.Command(programtest.Path(m.t, "./cmd/longshore"), slices.Concat([]string{"move"}, args, []string{m.config.Database})...).CombinedOutput()
+	if err != nil {
+		m.t.Fatalf("longshore move %v: %v\n%s", args, err, out)
+	}
+	return string(out)
+}
+
+func (m *movingService) count(rows string) (n int) {
+	check(m.t, m.pool.QueryRow(m.t.Context(), "SELECT count(*) FROM "+rows).Scan(&n))
+	return n
+}
+
+func (m *movingService) awaitRows(rows string, n int) {
+	m.t.Helper()
+	waittest.Count(m.t, rows, n, func() int { return m.count(rows) })
+}
+
+func (m *movingService) audit() {
+	m.awaitRows("(SELECT DISTINCT id FROM effects) handled", int(m.committed.Load()))
+	waittest.Until(m.t, "the journal is empty", func() bool {
+		return m.count("longshore.outbox")+m.count("longshore.scheduled")+m.count("longshore.entries") == 0
+	})
+	for fault, rows := range map[string]string{
+		"had several effects": "(SELECT FROM effects GROUP BY id HAVING count(*) > 1) e",
+		"ran out of order":    "(SELECT id, lag(id) OVER (PARTITION BY key ORDER BY number) FROM effects WHERE key <> '') e WHERE id < lag",
+		"ran early":           "effects WHERE early",
+		"are dead letters":    "longshore.letters",
+	} {
+		if n := m.count(rows); n > 0 {
+			m.t.Errorf("%d tasks %s", n, fault)
+		}
+	}
+	if got := m.move("status"); got != "No endpoint is moving.\n" {
+		m.t.Errorf("got the status %q, want no move and no unplanned change", got)
+	}
+	m.t.Logf("%d tasks through %d kills", m.committed.Load(), m.kills)
+}
+
+// expectEmpty reads the old groups once more.
+func (m *movingService) expectEmpty(old replica) {
+	h := host.New(patientOptions(slog.DiscardHandler)...)
+	e := h.Endpoint("old", old.Plugin, old.Settings)
+	for topic, options := range map[string]object{jobsTopic: old.JobOptions, paymentsTopic: old.PaymentOptions} {
+		host.Handle(e.Subscription(old.topic(topic), host.Options(options)), func(_ context.Context, stranded *host.Message[task]) error {
+			m.t.Errorf("task %d was left behind", stranded.Value.ID)
+			return nil
+		})
+	}
+	stopped := make(chan error, 1)
+	go func() { stopped <- h.Run(m.t.Context()) }()
+	m.t.Cleanup(func() { check(m.t, <-stopped) })
+	check(m.t, h.WaitReady(m.t.Context()))
+	waittest.Until(m.t, "the old groups have no backlog", func() bool {
+		return !slices.ContainsFunc(h.Health().Endpoints[0].Subscriptions, func(s host.SubscriptionHealth) bool {
+			return s.Backlog == nil || *s.Backlog+s.QueuedDelayed > 0
+		})
+	})
+}
