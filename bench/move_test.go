@@ -19,8 +19,8 @@ import (
 // BenchmarkMove drains a PostgreSQL queue into the journal, in the same database.
 //
 // The ratios divide the figures for 100,000 messages of package workload by those for 10,000, which are
-// the means of a drain before and one after. The time starts with the first stored message, so the wait
-// for a heartbeat does not flatter the ratio. The memory is the host's largest live heap.
+// the means of a drain before and one after. The time comes from the rate after the first stored batch, so
+// that the wait for a heartbeat does not count. The memory is the host's largest live heap.
 func BenchmarkMove(b *testing.B) {
 	servers := []pgServer{newPGServer(b), newPGServer(b), newPGServer(b)}
 	drains := func(name string, delay time.Duration, rules ...host.Rule) variant {
@@ -29,7 +29,7 @@ func BenchmarkMove(b *testing.B) {
 			for i, n := range []int{s.n / 10, s.n, s.n / 10} {
 				times[i], heaps[i] = s.drainForMove(servers[i].reset(s), max(n, 1), delay, rules)
 			}
-			s.ReportMetric(float64(s.n)/times[1], "msgs/s")
+			s.ReportMetric(float64(s.n)/times[1], "msg/s")
 			s.ReportMetric(2*times[1]/(times[0]+times[2]), "time-ratio")
 			s.ReportMetric(2*heaps[1]/(heaps[0]+heaps[2]), "heap-ratio")
 		}}
@@ -50,17 +50,18 @@ func (s *sample) drainForMove(url string, n int, delay time.Duration, rules []ho
 	s.check(err)
 
 	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	awaitStored := func(n int) {
+	awaitStored := func(n int) (stored int) {
 		s.await("stored messages", func() bool {
 			time.Sleep(20 * time.Millisecond) // more queries would slow the drain
 			_, facts, err := record.Read(s.ctx)
 			s.check(err)
 			metrics.Read(live)
 			heap = max(heap, float64(live[0].Value.Uint64()))
-			return facts.Stored[endpoint] >= n
+			stored = facts.Stored[endpoint]
+			return stored >= n
 		})
+		return stored
 	}
-	awaitStored(1)
-	took = seconds(func() { awaitStored(n) })
-	return took, heap
+	timed := max(n-awaitStored(1), 1)
+	return seconds(func() { awaitStored(n) }) * float64(n) / float64(timed), heap
 }

@@ -124,6 +124,10 @@ func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (plu
 	}
 	slices.Sort(ids)
 	slices.Reverse(ids)
+	if q.State == pluginapi.QueuedDelayed && len(ids) > q.Limit { // the scan has filtered them, so most will match
+		ids = ids[:q.Limit]
+		page.Next, page.Skipped = strconv.FormatInt(ids[q.Limit-1], 10), 0
+	}
 	var isFull bool
 	err = i.transact(ctx, func(b *pgx.Batch) {
 		b.Queue(pageQuery, q.Queue.Name, q.Queue.Group, slices.Compact(ids), stateNames[q.State], q.Limit, q.MaxBytes).Query(func(rows pgx.Rows) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/sources"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -24,6 +25,7 @@ const (
 	// dueMargin leaves a message to the broker if it is due soon. A delivery could otherwise overtake
 	// the write, which would then put a duplicate behind the later messages of its key.
 	dueMargin = 2 * adoptTimeout
+	quotaPoll = 5 * time.Millisecond
 )
 
 // errNoRoom ends a collection until the next report has renewed the quota.
@@ -92,7 +94,7 @@ func (c *collector) collectPage(ctx context.Context, s *Subscription, q *queue.Q
 	defer cancel()
 	page = slices.DeleteFunc(page, func(m *stored.Message) bool { return time.Until(m.Entry.Due) < dueMargin })
 	slices.Reverse(page) // oldest first
-	return c.withQuota(page, func(page []*stored.Message) error {
+	return c.withQuota(ctx, page, func(page []*stored.Message) error {
 		if err := c.store.Adopt(limited, s.entriesOf(page), nil); err != nil {
 			return err
 		}
@@ -110,7 +112,7 @@ func (c *collector) collectCopies(ctx context.Context, s *Subscription, source *
 			isOwn := copied.Subscription == source.Subscription && copied.To.Endpoint == c.Name && copied.To.Name == source.Address
 			return !isOwn || copied.Purpose != pluginapi.PurposeRetry || m.Entry.Local || m.InUse || m.Damaged
 		})
-		return c.withQuota(page, func(page []*stored.Message) error {
+		return c.withQuota(ctx, page, func(page []*stored.Message) error {
 			ctx, cancel := context.WithTimeout(ctx, adoptTimeout)
 			defer cancel()
 			return c.store.Adopt(ctx, s.entriesOf(page), stored.IDs(page))
@@ -119,7 +121,7 @@ func (c *collector) collectCopies(ctx context.Context, s *Subscription, source *
 }
 
 // withQuota calls store with as many of the first messages as there is room for.
-func (c *collector) withQuota(page []*stored.Message, store func([]*stored.Message) error) error {
+func (c *collector) withQuota(ctx context.Context, page []*stored.Message, store func([]*stored.Message) error) error {
 	if c.record.Load() == nil { // the move has ended
 		return errNoRoom
 	}
@@ -127,6 +129,12 @@ func (c *collector) withQuota(page []*stored.Message, store func([]*stored.Messa
 		return nil
 	}
 	c.found = true
+	// The quota is empty during each report. Giving up then would repeat the scan so far.
+	for deadline := time.Now().Add(reportTimeout); !c.quota.Available(); {
+		if time.Now().After(deadline) || !backoff.Sleep(ctx, quotaPoll) {
+			return errNoRoom
+		}
+	}
 	c.quota.collecting.Store(int64(len(page)))
 	defer c.quota.collecting.Store(0)
 	n := c.quota.Take(len(page))
