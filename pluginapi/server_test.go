@@ -270,9 +270,9 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 				{Option: "group", Message: "is a number", Fix: "use a string"},
 				{Option: "sise", Message: "is not known", Fix: "did you mean size?"},
 			}},
-			{Profiles: profiles, Shares: []uint32{1}, Findings: []*transportpb.Finding{{Warning: true, Message: "seen b"}}},
+			{Profiles: profiles, Group: new(""), Shares: []uint32{1}, Findings: []*transportpb.Finding{{Warning: true, Message: "seen b"}}},
 			{Findings: []*transportpb.Finding{{Option: "group", Message: "is missing", Fix: "set it: the consumer group"}}},
-			{Profiles: profiles, Shares: []uint32{1}, Findings: []*transportpb.Finding{{Warning: true, Message: "seen d"}}},
+			{Profiles: profiles, Group: new(""), Shares: []uint32{1}, Findings: []*transportpb.Finding{{Warning: true, Message: "seen d"}}},
 		},
 		Destinations: []*transportpb.TargetReport{
 			{Publishing: r.GetDestinations()[0].GetPublishing(), ReturnsTo: []uint32{3}},

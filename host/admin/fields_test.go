@@ -39,7 +39,7 @@ var storedFields = map[string]string{
 	"Attempt.Error": private, "Letter.Error": private, "Letter.Key": private, "Letter.Carry": private, "DeadLetter.HeldKey": private,
 	"Details.Stack": private, "Details.Identity": private, "Details.Type": private, "Details.OrderKey": private,
 	"HostData.Identity": private, "HostData.Position": private, "HostData.Carry": private, "HostData.Scope": private,
-	"HostData.Span": private, "Fault.Message": private,
+	"HostData.Span": private, "HostData.KeyWhenDue": private, "Fault.Message": private,
 }
 
 // oneOfEach is a journal with a retry and a dead letter, in which one field has the canary.

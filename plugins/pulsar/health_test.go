@@ -37,6 +37,7 @@ func TestBacklogAddsUpThePartitionsWithoutDelayedMessages(t *testing.T) {
 	s.put("t", numbered(6)...)
 	s.Eventually("the backlog is 6", func() bool { return s.backlog() != nil && *s.backlog() == 6 })
 	s.Eventually("the retries count as unacked", func() bool { return s.Health().Endpoints[0].Subscriptions[0].BacklogUnacked == 6 })
+	s.Eventually("the delayed message is counted apart", func() bool { return s.Health().Endpoints[0].Subscriptions[0].QueuedDelayed == 1 })
 	endAll(s)
 }
 

@@ -176,6 +176,16 @@ func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {
 	}
 }
 
+// It omits unacked messages, which include the retries that the plugin delays.
+func TestTheBacklogCannotProveADrain(t *testing.T) {
+	f := newFixture(t)
+	sub := f.subscribeAndAsk(f.queue("q", "quorum")).(pluginapi.StatsReporter)
+	waittest.Until(t, "the backlog is known", func() bool { return sub.Stats().HasBacklog })
+	if got := sub.Stats().CountedAt; !got.IsZero() {
+		t.Errorf("got a complete count at %v, want none", got)
+	}
+}
+
 func TestAFixedPrefetchStaysAndTheBacklogIsReported(t *testing.T) {
 	f := newFixture(t)
 	queue := f.queue("q", "quorum")

@@ -89,7 +89,9 @@ func TestIdleSubscriptionKeepsOneLongPoll(t *testing.T) {
 
 func TestBacklogIsReadOnceAMinute(t *testing.T) {
 	s := newStub(t)
-	s.always("GetQueueAttributes", object{"Attributes": object{"ApproximateNumberOfMessages": "7", "ApproximateNumberOfMessagesNotVisible": "2"}})
+	s.always("GetQueueAttributes", object{"Attributes": object{
+		"ApproximateNumberOfMessages": "7", "ApproximateNumberOfMessagesNotVisible": "2", "ApproximateNumberOfMessagesDelayed": "1",
+	}})
 	cfg, err := loadConfig(t.Context(), &s.settings)
 	check(t, err)
 	r := reader{session: &session{client: newClient(cfg)}, queue: address{name: "q"}}
@@ -98,10 +100,11 @@ func TestBacklogIsReadOnceAMinute(t *testing.T) {
 		requests int
 	}{{0, 1}, {30 * time.Second, 1}, {30 * time.Second, 2}} {
 		r.state.readAt = r.state.readAt.Add(-step.after)
-		unread, unacked, err := r.backlog(t.Context())
+		got, err := r.backlog(t.Context())
 		check(t, err)
-		if requests := len(s.seen("GetQueueAttributes")); unread != 7 || unacked != 2 || requests != step.requests {
-			t.Errorf("got %d and %d after %d requests, want 7 and 2 after %d", unread, unacked, requests, step.requests)
+		want := pluginapi.Stats{Backlog: 9, BacklogUnacked: 2, Delayed: 1, CountedAt: r.state.readAt}
+		if requests := len(s.seen("GetQueueAttributes")); got != want || requests != step.requests {
+			t.Errorf("got %+v after %d requests, want %+v after %d", got, requests, want, step.requests)
 		}
 	}
 }

@@ -79,7 +79,7 @@ func (g *movingGroup) expectStored(s *rig.Service, want int) {
 	g.t.Helper()
 	time.Sleep(2 * time.Minute)
 	_, facts, _ := g.db.Read(g.t.Context())
-	if got, acked := facts.Stored["in"], g.Totals("orders").Acked; got != want || int(acked) != want || g.handled.Load() > 0 {
+	if got, acked := facts.Stored["in"], g.Totals("orders").Acked; got != want || acked != want || g.handled.Load() > 0 {
 		g.t.Errorf("got %d stored, %d acked and %d handled, want %d, as many and none", got, acked, g.handled.Load(), want)
 	}
 	if h := s.Health(); !h.Ready || len(h.Stalls) > 0 || !hasProblem(s, "move") {
