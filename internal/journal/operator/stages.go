@@ -62,7 +62,8 @@ func (j *Journal) EachStored(ctx context.Context, visit func([]*stored.Message) 
 			if err != nil {
 				return err
 			}
-			if at.after = page.Next; at.after == "" {
+			at.after = page.Next
+			if at.after == "" {
 				break
 			}
 		}

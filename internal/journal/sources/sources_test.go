@@ -81,7 +81,8 @@ func (s *service) act(verb string, id int64, args []string) {
 		part.PublishedAt = time.Now()
 	}
 	for i := range r.Readings {
-		switch reading := &r.Readings[i]; verb {
+		reading := &r.Readings[i]
+		switch verb {
 		case "empty":
 			reading.Count = Count{At: time.Now()}
 		case "partial":

@@ -84,7 +84,8 @@ func (m *Moves) Begin(ctx context.Context, limit int) (*sources.Progress, error)
 // choose sets m.Endpoint if that is empty. none is the error if there is no candidate.
 func (m *Moves) choose(candidates []string, none string) error {
 	slices.Sort(candidates)
-	switch candidates = slices.Compact(candidates); {
+	candidates = slices.Compact(candidates)
+	switch {
 	case m.Endpoint != "":
 	case len(candidates) == 0:
 		return stored.Invalid("%s", none)

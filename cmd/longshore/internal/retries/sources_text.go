@@ -62,7 +62,8 @@ func drainText(d *sources.Drain) string {
 		text += " to " + d.To
 	}
 	text += ": " + d.State
-	if c := d.Count; d.State != sources.Unknown {
+	c := d.Count
+	if d.State != sources.Unknown {
 		text += fmt.Sprintf(", with %d unread, %d unacked and %d delayed at %s", c.Unread, c.Unacked, c.Delayed, c.At.Format(time.RFC3339))
 	}
 	return text

@@ -81,7 +81,8 @@ func (c *collector) collectQueued(ctx context.Context, s *Subscription, q *queue
 			if err != nil {
 				return fmt.Errorf("store the waiting messages of %s: %w", q.QueueName, err)
 			}
-			if after = page.Next; after == "" {
+			after = page.Next
+			if after == "" {
 				break
 			}
 		}
@@ -157,7 +158,8 @@ func (s *Subscription) entriesOf(page []*stored.Message) (entries []localretry.E
 		if m.Kind != stored.KindQueued || !s.LocalRetries {
 			e.Attempts = from.Attempt
 		}
-		if key := stored.OrderKey(s.OrderKey(&e.Message)); from.State == journaltype.StateScheduled {
+		key := stored.OrderKey(s.OrderKey(&e.Message))
+		if from.State == journaltype.StateScheduled {
 			data.KeyWhenDue = key
 		} else {
 			e.OrderKey = key

@@ -142,7 +142,8 @@ func (s *Subscription) sample(publishedAt time.Time) {
 		r.ActiveAt = publishedAt
 	}
 	var stats *transportpb.SubscriptionStats
-	if r.Open, stats = s.Status(); stats == nil || stats.Backlog == nil {
+	r.Open, stats = s.Status()
+	if stats == nil || stats.Backlog == nil {
 		return
 	}
 	unacked := min(stats.GetBacklogUnacked(), stats.GetBacklog())

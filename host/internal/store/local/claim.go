@@ -104,7 +104,8 @@ func (q *Queue) joinKeys(entries []localretry.Entry) []localretry.Entry {
 		if !q.keepOrder || e.OrderKey != "" {
 			return false
 		}
-		if e.OrderKey = stored.DecodeHostData(e.State).KeyWhenDue; e.OrderKey == "" {
+		e.OrderKey = stored.DecodeHostData(e.State).KeyWhenDue
+		if e.OrderKey == "" {
 			return false
 		}
 		q.add(write{op: opReplace, entry: e, blocks: e.OrderKey})
