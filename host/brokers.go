@@ -35,10 +35,12 @@ func (r *run) describeBrokers(ctx context.Context) {
 func (a *attachedEndpoint) broker() queue.Broker {
 	b := queue.Broker{Changeable: a.spec.GetChangesQueues(), Err: errEndpointDown}
 	b.Source = stored.Source{Endpoint: a.config.name, Transport: a.spec.GetName(), Searchable: a.spec.GetListsQueues()}
+	var needsSchemas bool
 	if a.supervisor != nil { // Check builds none
 		b.Store = a.supervisor.QueueStore()
 		if g := a.supervisor.Current(); g != nil {
 			b.Link, b.Err = g.Link(), nil
+			needsSchemas = g.FindsSchemas && a.run.opts.codecs.transport != nil && len(a.subs) > 0
 		}
 	}
 	for _, s := range a.subs {
@@ -47,8 +49,12 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	for _, to := range a.usage.request.GetDestinations() {
 		b.Destinations = append(b.Destinations, to.GetName())
 	}
-	if !a.acks() {
+	switch {
+	case !a.acks():
 		b.Unmovable = "the endpoint has no acks, so it cannot be drained: stop its publishers, and then deploy"
+	case needsSchemas:
+		b.Unmovable = "the service decodes with schemas from the old broker, so stored messages could become unreadable: " +
+			"stop the publishers, and deploy once the backlog and all retries have finished"
 	}
 	return b
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -101,6 +102,15 @@ func newTransportShop(t *testing.T, opts ...Option) (*shop, *schemaBroker) {
 	s.broker, s.endpoint = b.Broker, b.endpoint
 	s.rules = []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(s.endpoint.To("dead"))}
 	return s, b
+}
+
+func TestEndpointThatSuppliesSchemasCannotMove(t *testing.T) {
+	s, _ := newTransportShop(t)
+	s.route()
+	hosttest.Start(t, s.host, s.broker)
+	if got := operator.BrokersOf(t.Context(), s.host)[0].Unmovable; !strings.Contains(got, "schemas from the old broker") {
+		t.Errorf("got the reason %q, want the schemas", got)
+	}
 }
 
 var swappedAvro = avroText("shop.Placed", centsField, idField)
