@@ -60,7 +60,8 @@ func (p *Push) reassignStalled() {
 		}
 		if now.Sub(m.writtenAt) >= p.stall.after && p.otherHasRoom(m) {
 			p.backlog.pushFront(m.peer.Out.TakeBack())
-			m.full = true
+			left, _ := m.peer.Out.Depth()
+			m.full = left > 0 // only a write ends that, and an empty queue makes none
 		}
 	}
 	p.flush()

@@ -299,6 +299,40 @@ func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 	push.Close(t.Context())
 }
 
+// A writer that gets no CPU time looks like a stopped peer, but has no write in progress.
+func TestPushKeepsAPeerWhoseWholeQueueWasTakenBack(t *testing.T) {
+	push := newPush(Config{})
+	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
+	got := join(t, b.address, zmq4.Pull, "").drain()
+	delayed, resume := make(chan struct{}), make(chan struct{})
+	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	push.Publish(text("jobs", "first"), sendqueue.Ticket{Done: func(int, pluginapi.Receipt) {
+		close(delayed)
+		<-resume
+	}})
+	<-delayed
+	push.Publish(text("jobs", "queued"), sendqueue.Ticket{})
+	push.reassignStalled()
+	join(t, b.address, zmq4.Pull, "").drain()
+	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
+	push.mu.Lock()
+	push.members[0].writtenAt = time.Now().Add(-2 * push.stall.after)
+	push.stall.disarm()
+	push.mu.Unlock()
+	push.reassignStalled()
+	close(resume)
+
+	for range 2 {
+		push.Publish(text("jobs", "later"), sendqueue.Ticket{})
+	}
+	for _, want := range []string{"first", "later"} {
+		if payload := waittest.Receive(t, got); payload != want {
+			t.Errorf("got %q, want %q", payload, want)
+		}
+	}
+	push.Close(t.Context())
+}
+
 // TestPushAllocations publishes in windows as a host does.
 func TestPushAllocations(t *testing.T) {
 	push := newPush(Config{})
