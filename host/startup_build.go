@@ -5,7 +5,6 @@ package host
 import (
 	"slices"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
@@ -145,6 +144,6 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 // Without acks a source has no flow control, unless it is a log or a pipe.
 func (s *servedSubscription) dropsOverflow() bool {
 	a := s.endpoint
-	acks := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Ack != core.AckNone })
+	acks := slices.ContainsFunc(s.profiles, hasAcks)
 	return a.spec.GetPublishing().GetDrops() || !acks && !a.spec.GetSeeks() && a.config.plugin.Stdio == nil
 }

@@ -58,7 +58,7 @@ func (s *State) ChangesWith(planned []stored.Source) []Change {
 			all[i] = actual[j]
 			continue
 		}
-		if slices.Contains(s.Members[plannedReplica].Sources, c.from.ID) { // it returns to an earlier source
+		if s.Members[plannedReplica].has(c.from) { // it returns to an earlier source
 			c.from, c.to = c.to, c.from
 		}
 		all[i].Headline = fmt.Sprintf("These settings change %s %s without a drain", nameOf(c.from.at()), difference(c.from, c.to))

@@ -171,13 +171,9 @@ func (s *State) IsNew(replica int64, endpoint string) bool {
 	m := s.Members[replica]
 	return m != nil && slices.ContainsFunc(s.oldSources(endpoint), func(old *Source) bool {
 		return s.first(func(other *Source) bool {
-			return other != old && other.at() == old.at() && slices.Contains(m.Sources, other.ID)
+			return other != old && other.at() == old.at() && m.has(other)
 		}) != nil
 	})
-}
-
-func (r *Record) hasOld(m *Member, endpoint string) bool {
-	return slices.ContainsFunc(r.oldSources(endpoint), func(old *Source) bool { return slices.Contains(m.Sources, old.ID) })
 }
 
 func (r *Record) oldSources(endpoint string) []*Source {

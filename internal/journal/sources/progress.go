@@ -149,8 +149,7 @@ func (s *State) addReplicas(p *Progress, leaving []*Source) (halted bool) {
 		if !m.Parts[p.Endpoint].Halted {
 			working = append(working, r.Name)
 		}
-		hasLeaving := slices.ContainsFunc(leaving, func(source *Source) bool { return slices.Contains(m.Sources, source.ID) })
-		if hasLeaving || slices.Contains(s.Moves[p.Endpoint].Replicas, r.ID) {
+		if slices.ContainsFunc(leaving, m.has) || slices.Contains(s.Moves[p.Endpoint].Replicas, r.ID) {
 			p.OldReplicas = append(p.OldReplicas, r.Name)
 		}
 		if s.IsNew(r.ID, p.Endpoint) {

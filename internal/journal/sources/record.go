@@ -202,11 +202,13 @@ func (r *Record) all(match func(*Source) bool) []*Source {
 	return slices.DeleteFunc(slices.Clone(r.Sources), func(s *Source) bool { return !match(s) })
 }
 
+func (m *Member) has(source *Source) bool { return slices.Contains(m.Sources, source.ID) }
+
 // readers returns the live replicas that have a source.
 func (s *State) readers(source *Source) []Replica {
 	return slices.DeleteFunc(slices.Clone(s.Live), func(r Replica) bool {
 		m := s.Members[r.ID]
-		return m == nil || m.Left || !slices.Contains(m.Sources, source.ID)
+		return m == nil || m.Left || !m.has(source)
 	})
 }
 

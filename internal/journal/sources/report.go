@@ -36,7 +36,7 @@ func (s *State) Has(r *Report) bool {
 	m := s.Members[r.Replica]
 	return m != nil && !slices.ContainsFunc(r.Readings, func(reading Reading) bool {
 		source := s.Find(&reading.Source)
-		return source == nil || !slices.Contains(m.Sources, source.ID) || !source.Count.At.IsZero() || s.outlastsRename(source)
+		return source == nil || !m.has(source) || !source.Count.At.IsZero() || s.outlastsRename(source)
 	})
 }
 
@@ -108,7 +108,7 @@ func (s *State) removeGone() {
 			continue
 		}
 		for _, source := range s.Sources {
-			reached := slices.Contains(m.Sources, source.ID) || source.Old && s.hasOld(m, source.Endpoint)
+			reached := m.has(source) || source.Old && slices.ContainsFunc(s.oldSources(source.Endpoint), m.has)
 			if reached && !m.Left && !m.Parts[source.Endpoint].Halted {
 				source.noteActivity(s.Now())
 			}
