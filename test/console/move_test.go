@@ -177,6 +177,7 @@ func TestMoveTurnsRetryCopiesIntoLocalRetries(t *testing.T) {
 	}
 	s.longshore(0, "find URL ann", "Found 1")
 	s.longshore(0, "move status URL", "mails from hosttest: unknown")
+	s.longshore(0, "move status URL --endpoint broker", `Endpoint "broker" is not moving`)
 	s.longshore(0, "move finish URL --force", "Ignored because of --force", "unknown number")
 }
 

@@ -45,6 +45,8 @@ func (s *Store) Moves(endpoint string) *Moves {
 type MoveStatus struct {
 	Moves   []*sources.Progress `json:"moves"`
 	Changes []sources.Change    `json:"changes"`
+
+	endpoint string // the only one that it covers, if set
 }
 
 // Status returns the moves and the unplanned changes.
@@ -55,8 +57,9 @@ func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
 	}
 	isOther := func(endpoint string) bool { return m.Endpoint != "" && m.Endpoint != endpoint }
 	return &MoveStatus{
-		Moves:   slices.DeleteFunc(append([]*sources.Progress{}, s.AllProgress()...), func(p *sources.Progress) bool { return isOther(p.Endpoint) }),
-		Changes: slices.DeleteFunc(append([]sources.Change{}, s.Changes()...), func(c sources.Change) bool { return isOther(c.Endpoint) }),
+		endpoint: m.Endpoint,
+		Moves:    slices.DeleteFunc(append([]*sources.Progress{}, s.AllProgress()...), func(p *sources.Progress) bool { return isOther(p.Endpoint) }),
+		Changes:  slices.DeleteFunc(append([]sources.Change{}, s.Changes()...), func(c sources.Change) bool { return isOther(c.Endpoint) }),
 	}, nil
 }
 

@@ -23,7 +23,11 @@ func (s *MoveStatus) Text() string {
 	for _, p := range s.Moves {
 		parts = append(parts, progressText(p))
 	}
-	if len(parts) == 0 {
+	switch {
+	case len(parts) > 0:
+	case s.endpoint != "":
+		parts = append(parts, fmt.Sprintf("Endpoint %q is not moving.\n", s.endpoint))
+	default:
 		parts = append(parts, "No endpoint is moving.\n")
 	}
 	for _, c := range s.Changes {
