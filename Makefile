@@ -128,6 +128,7 @@ lint: lint-web lint-python lint-manifest ## run golangci-lint (on integration te
 	$(PURE) $(GO) -C tools run ./headerlint $(CURDIR)
 	$(BUF) lint
 	$(call tool,actionlint,tools/actionlint) .github/workflows/*.yml
+	sed 's/\[\[.Program]]/plugin/' cmd/longshore/internal/scaffold/template/.github/workflows/ci.yml.tmpl | $(call tool,actionlint,tools/actionlint) -
 
 .PHONY: lint-python
 lint-python: $(PYTHON)/mypy ## the part of lint that checks the Python worker (needs python3 with venv)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -119,4 +120,36 @@ func TestLockADirectoryOfPlugins(t *testing.T) {
 	u.expect(0, "pipe 0.1.0 for", "plugin", "lock", u.data)
 	u.wrapPipe(": two")
 	u.expect(3, "longshore plugin lock "+u.data, "plugin", "verify", u.data)
+}
+
+func TestStoredVersionsAreListedAndRemoved(t *testing.T) {
+	u := pluginUser{t, t.TempDir()}
+	u.expect(0, "Installed", "plugin", "install", "pipe")
+	u.expect(0, "Installed", "plugin", "install", u.wrapPipe(": one"))
+	u.expect(0, "Installed", "plugin", "install", u.wrapPipe(": two"))
+	list := u.expect(0, "locked and unlocked services", "plugin", "list").out
+	old := regexp.MustCompile(`pipe +0\.1\.0 +(\w+) +locked services`).FindAllStringSubmatch(list, -1)
+	if len(old) != 2 {
+		t.Fatalf("got %s, want two versions that only locked services use", list)
+	}
+	u.expect(0, `"sha256:`+old[0][1], "plugin", "list", "--output", "json")
+	u.expect(3, "3 builds have that version", "plugin", "remove", "pipe@0.1.0")
+	u.expect(3, "not stored", "plugin", "remove", "pipe@")
+	u.expect(0, old[0][1], "plugin", "remove", "pipe@"+old[0][1])
+	u.expect(0, old[1][1], "plugin", "remove", "pipe", "--old")
+	u.expect(0, "Removed the stored copy of pipe 0.1.0", "plugin", "remove", "pipe@v0.1.0")
+}
+
+func TestSyncFillsADirectoryForAnImage(t *testing.T) {
+	u, image := pluginUser{t, t.TempDir()}, t.TempDir()
+	u.wrapPipe(":")
+	u.expect(0, "plugin sync needs --mirror", "plugin", "lock", u.data)
+	if err := os.Rename(filepath.Join(u.data, lockfile.Name), filepath.Join(image, lockfile.Name)); err != nil {
+		t.Fatal(err)
+	}
+	u.expect(3, "has no origin", "plugin", "sync", image, "--dir", image)
+	u.expect(2, "--mirror is empty", "plugin", "sync", image, "--mirror", "")
+	u.expect(0, "Installed pipe 0.1.0", "plugin", "sync", image, "--dir", image, "--mirror", u.data)
+	u.expect(0, "Up to date: pipe 0.1.0", "plugin", "sync", image, "--dir", image)
+	u.expect(0, "All plugins match", "plugin", "verify", image)
 }

@@ -91,6 +91,9 @@ func TestInstallFromGit(t *testing.T) {
 		u.release("streams", "v0.2.0")
 		u.sh("longshore plugin upgrade redis", "Installed redis 0.2.0")
 	})
+	t.Run("teammate installs two locked versions of a scaffolded transport", func(t *testing.T) {
+		user{t, u.home, u.env}.shipATransport()
+	})
 	t.Run("go run in a new module", func(t *testing.T) {
 		u := user{t, u.home, u.env}
 		fix := "go mod edit -tool " + module + "/plugins/pipe/longshore-transport-pipe && go mod tidy"

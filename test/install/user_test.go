@@ -70,8 +70,9 @@ func (u user) sh(script string, want ...string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// start runs a server until it prints ready. The returned function shuts it down.
-func (u user) start(command, ready string) (stop func()) {
+// start runs a server until it prints ready, and checks that it has also printed each wanted
+// string. The returned function shuts it down.
+func (u user) start(command, ready string, want ...string) (stop func()) {
 	u.t.Helper()
 	cmd := u.command("exec " + command + " 2>&1")
 	out, err := cmd.StdoutPipe()
@@ -87,6 +88,11 @@ func (u user) start(command, ready string) (stop func()) {
 		log += line
 		if err != nil {
 			u.t.Fatalf("%s: %v\n%s", command, cmd.Wait(), log)
+		}
+	}
+	for _, w := range want {
+		if !strings.Contains(log, w) {
+			u.t.Errorf("%s: output lacks %q:\n%s", command, w, log)
 		}
 	}
 	return func() {

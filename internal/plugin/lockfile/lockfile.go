@@ -4,6 +4,7 @@
 package lockfile
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ const (
 	Target = "SERVICE_FILE|DIR"
 	// Command is the shell command that errors suggest for updating a lock file.
 	Command = "longshore plugin lock " + Target
+	// SyncCommand is the shell command that errors suggest for installing locked plugins.
+	SyncCommand = "longshore plugin sync " + Target
 
 	// format is the version of the file format. Increment it when adding a capability
 	// name, because an older host would report the unknown name as a lost capability.
@@ -41,7 +44,8 @@ type Plugin struct {
 	Version      string            `json:"version"`          // as the plugin reports it
 	Source       string            `json:"source,omitempty"` // PACKAGE@VERSION, from Go's build information
 	Protocol     uint              `json:"protocol"`
-	Checksums    map[string]string `json:"checksums"` // by platform
+	Checksums    map[string]string `json:"checksums"`         // by platform
+	Origins      map[string]Origin `json:"origins,omitempty"` // by platform; earlier releases ignore them
 	Capabilities []string          `json:"capabilities"`
 }
 
@@ -61,7 +65,7 @@ func Read(path string) (*File, error) {
 	var f File
 	text, err := io.ReadAll(io.LimitReader(file, maxSize))
 	if err == nil {
-		err = json.Unmarshal(text, &f)
+		err = json.Unmarshal(bytes.TrimPrefix(text, []byte("\uFEFF")), &f) // an editor may add a byte order mark
 	}
 	if f.Format > format {
 		return nil, fmt.Errorf("lock file %s has format %d, but this version reads format %d; upgrade longshore", path, f.Format, format)

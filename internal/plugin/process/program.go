@@ -44,8 +44,7 @@ func openProgram(path, checksum string) (*program, *startProblem) {
 	if checksum == "" {
 		return &program{path: path, fd: -1}, nil
 	}
-	digits, ok := strings.CutPrefix(checksum, checksumPrefix)
-	if sum, err := hex.DecodeString(digits); !ok || err != nil || len(sum) != sha256.Size {
+	if !ValidChecksum(checksum) {
 		return nil, &startProblem{
 			reason: fmt.Sprintf("%q is not a valid checksum", checksum),
 			fix:    "write it as sha256: and 64 hexadecimal digits", err: errChecksum,
@@ -76,6 +75,13 @@ func openProgram(path, checksum string) (*program, *startProblem) {
 		return nil, &startProblem{reason: "cannot duplicate the file descriptor: " + errorText(err), err: err}
 	}
 	return p, nil
+}
+
+// ValidChecksum reports whether checksum has the format of Options.Checksum.
+func ValidChecksum(checksum string) bool {
+	digits, ok := strings.CutPrefix(checksum, checksumPrefix)
+	sum, err := hex.DecodeString(digits)
+	return ok && err == nil && len(sum) == sha256.Size
 }
 
 // Checksum returns a file's checksum in the format of Options.Checksum.

@@ -13,7 +13,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-const relockFix = "reinstall the locked build, or accept this one with: " + lockfile.Command
+const (
+	relockFix = "reinstall the locked build, or accept this one with: " + lockfile.Command
+	syncFix   = "install the locked build with: " + lockfile.SyncCommand
+)
 
 // openWithLockFile calls openProgram with the checksum from the lock file, so that a modified
 // executable never runs.
@@ -21,27 +24,52 @@ func (o Options) openWithLockFile(path string) (*program, *startProblem) {
 	if o.Lock == nil {
 		return openProgram(path, o.Checksum)
 	}
+	sum, problem := o.lockedChecksum()
+	if problem != nil {
+		return nil, problem
+	}
+	p, problem := openProgram(path, sum)
+	if problem != nil && errors.Is(problem.err, errChecksum) {
+		locked := o.Lock.Plugins[o.Name]
+		problem.reason = fmt.Sprintf("the plugin is not the locked build of %q: %s", cmp.Or(locked.Source, locked.Version), problem.reason)
+		problem.fix = relockFix
+		if o.Path == "" {
+			problem.fix = syncFix + "; or accept this one with: " + lockfile.Command
+		}
+	}
+	return p, problem
+}
+
+// findLocked opens the locked build, wherever it is installed. It returns nil if there is none,
+// or if the plugin is not looked up by name.
+func (o Options) findLocked() *program {
+	if o.Lock == nil || o.Path != "" {
+		return nil
+	}
+	sum, problem := o.lockedChecksum()
+	if problem != nil {
+		return nil
+	}
+	return openBuild(o.Name, sum)
+}
+
+func (o Options) lockedChecksum() (string, *startProblem) {
 	locked, ok := o.Lock.Plugins[o.Name]
 	sum := locked.Checksums[lockfile.Platform]
 	switch {
 	case !ok:
-		return nil, &startProblem{reason: "the plugin is not in the lock file", fix: "add it with: " + lockfile.Command}
+		return "", &startProblem{reason: "the plugin is not in the lock file", fix: "add it with: " + lockfile.Command}
 	case sum == "":
-		return nil, &startProblem{reason: "the lock file has no checksum for " + lockfile.Platform, fix: "add it with: " + lockfile.Command}
+		return "", &startProblem{reason: "the lock file has no checksum for " + lockfile.Platform, fix: "add it with: " + lockfile.Command}
 	case locked.Protocol != handshake.Version:
-		return nil, &startProblem{
+		return "", &startProblem{
 			reason: fmt.Sprintf("the lock file requires plugin protocol %d, but this host uses %d", locked.Protocol, handshake.Version),
 			fix:    "use a matching longshore, or run: " + lockfile.Command,
 		}
 	case o.Checksum != "" && !strings.EqualFold(o.Checksum, sum):
-		return nil, &startProblem{reason: "the endpoint's checksum differs from the lock file's", fix: "remove the endpoint's checksum, or run: " + lockfile.Command}
+		return "", &startProblem{reason: "the endpoint's checksum differs from the lock file's", fix: "remove the endpoint's checksum, or run: " + lockfile.Command}
 	}
-	p, problem := openProgram(path, sum)
-	if problem != nil && errors.Is(problem.err, errChecksum) {
-		problem.reason = fmt.Sprintf("the plugin is not the locked build of %q: %s", cmp.Or(locked.Source, locked.Version), problem.reason)
-		problem.fix = relockFix
-	}
-	return p, problem
+	return sum, nil
 }
 
 // checkDescription compares a running plugin's name and capabilities with the expected

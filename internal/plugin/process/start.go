@@ -77,11 +77,17 @@ func (o Options) locate(ctx context.Context) (string, error) {
 }
 
 func findProgram(ctx context.Context, o Options) (*program, error) {
+	if locked := o.findLocked(); locked != nil {
+		return locked, nil
+	}
 	path, err := o.locate(ctx)
 	if err != nil {
 		var startErr *StartError
 		if errors.As(err, &startErr) {
 			startErr.Endpoint = o.Endpoint
+			if _, missing := errors.AsType[*LocateError](err); missing && o.Lock != nil && len(o.Lock.Plugins[o.Name].Checksums) > 0 {
+				startErr.Fix = syncFix
+			}
 		}
 		return nil, err
 	}

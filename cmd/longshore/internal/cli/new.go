@@ -34,8 +34,9 @@ func (a *App) newTransportCommand() *cobra.Command {
 		Use:   "transport NAME",
 		Short: "Generate a Go module for a transport plugin",
 		Long: `Generate the Go module longshore-transport-NAME: an in-memory queue that passes
-the conformance suite, with a test, a CI workflow and a README. Comments marked
-REPLACE show where your code goes. On failure, no files are written.`,
+the conformance suite, with a test, a README and a workflow that releases version
+tags. Comments marked REPLACE show where your code goes. On failure, no files are
+written.`,
 		Args: exactlyOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m.Name, m.Version = args[0], releaseVersionOf(debug.ReadBuildInfo())

@@ -33,10 +33,12 @@ func (a *App) pluginInstallCommand() *cobra.Command {
 		Short: "Install a transport plugin",
 		Long: `Install a plugin into $XDG_DATA_HOME/longshore/plugins (default
 ~/.local/share/longshore/plugins). A failure leaves the installed version intact.
+Locked services keep their versions. To install those, use plugin sync.
 
   NAME    ` + process.BundledNames + `
           (at longshore's version, or add @VERSION)
-  MODULE  a Go main package, built with the go command and its usual settings
+  MODULE  a Go main package, built with -trimpath and without cgo, so that plugin
+          sync can reproduce it. To use cgo, set CGO_ENABLED=1.
   PATH    an executable, a Go source directory or a .tar.gz archive
   URL     an executable or .tar.gz archive over HTTPS; needs --sha256
 
@@ -76,10 +78,10 @@ func (a *App) pluginUpgradeCommand() *cobra.Command {
 longshore's own version. One installed as a Go package or NAME@VERSION is upgraded
 to the latest version. One installed from a path is read from there again.
 
-Afterwards, update your lock files and restart the services that use the plugin.`,
+A locked service keeps its version until you run plugin lock and restart it.`,
 		Args: exactlyOne("NAME"),
 		RunE: a.storeAction(func(ctx context.Context, store *install.Store, name string) error {
-			origin, err := store.Origin(name)
+			origin, err := store.UpgradeSource(name)
 			if err != nil {
 				return &pluginError{fmt.Errorf("upgrade %q: %w", name, err)}
 			}
@@ -88,21 +90,6 @@ Afterwards, update your lock files and restart the services that use the plugin.
 				return &pluginError{fmt.Errorf("upgrade %q: %w; run longshore plugin install with a new source", name, err)}
 			}
 			return a.install(ctx, store, from, name)
-		}),
-	}
-}
-
-func (a *App) pluginRemoveCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "remove NAME",
-		Short: "Remove an installed plugin",
-		Args:  exactlyOne("NAME"),
-		RunE: a.storeAction(func(_ context.Context, store *install.Store, name string) error {
-			if err := store.Remove(name); err != nil {
-				return &pluginError{fmt.Errorf("remove %q: %w", name, err)}
-			}
-			_, err := fmt.Fprintln(a.Out, "Removed", name)
-			return err
 		}),
 	}
 }

@@ -32,9 +32,10 @@ func (a *App) pluginLockCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "lock " + lockfile.Target,
 		Short: "Pin a service's plugins in longshore.lock",
-		Long: `Record the version, checksum, protocol and capabilities of a service's plugins in
-longshore.lock, next to the service file. The service then rejects any other build
-of them. Commit the lock file, and run this command again after an upgrade.
+		Long: `Record the version, checksum, origin and capabilities of a service's plugins in
+longshore.lock, next to the service file. The service then uses only those builds.
+Commit the lock file, so that plugin sync can install them elsewhere. After an
+upgrade, run this command again to move the service to the new version.
 
 For a Go service that uses host.WithLockFile, pass its plugin directory instead.
 
@@ -56,7 +57,7 @@ one lock file.`,
 			return err
 		}),
 	}
-	cmd.Flags().StringArrayVar(&add, "add", nil, "add checksums for another platform from this archive or executable `FILE` (repeatable)")
+	cmd.Flags().StringArrayVar(&add, "add", nil, "add another platform from the archive or executable at this `URL|FILE` (repeatable)")
 	return cmd
 }
 
@@ -86,7 +87,7 @@ func (*App) verifyPlugins(ctx context.Context, f *config.File, log *slog.Logger)
 
 // lockTarget is the set of plugins that a lock file covers.
 type lockTarget struct {
-	arg     string // the service file or directory
+	arg     string // the service file or directory, if known
 	path    string // the lock file
 	plugins []process.Options
 }
@@ -124,12 +125,12 @@ func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
 func (t lockTarget) update(ctx context.Context, platformFiles []string, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
 	err = install.EditLock(ctx, t.path, process.DataDir(), progress, func(lock *lockfile.File) error {
 		before, after = maps.Clone(lock.Plugins), lock.Plugins
-		if err := install.Lock(ctx, lock, t.plugins); err != nil {
+		if err := install.Lock(ctx, lock, t.plugins, storedVersions(), progress); err != nil {
 			return err
 		}
-		for _, path := range platformFiles {
-			if err := install.AddPlatform(ctx, lock, path); err != nil {
-				return fmt.Errorf("--add %s: %w", path, err)
+		for _, arg := range platformFiles {
+			if err := pluginResolver().AddPlatform(ctx, lock, arg, progress); err != nil {
+				return fmt.Errorf("--add: %w", err)
 			}
 		}
 		return nil
@@ -159,6 +160,9 @@ func (t lockTarget) verify(ctx context.Context) error {
 // wrapError returns err as a *pluginError. It replaces the placeholder in a suggested
 // command with the user's argument.
 func (t lockTarget) wrapError(err error) error {
+	if t.arg == "" {
+		return &pluginError{errors.New(err.Error())}
+	}
 	return &pluginError{errors.New(strings.ReplaceAll(err.Error(), lockfile.Target, term.ShellQuote(t.arg)))}
 }
 
@@ -172,6 +176,14 @@ func lockSummary(before, after map[string]lockfile.Plugin) string {
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		old, now := before[name], after[name]
 		line("  %s %s for %s", name, now.Version, strings.Join(slices.Sorted(maps.Keys(now.Checksums)), ", "))
+		if old.Version != "" && old.Version != now.Version {
+			line("    Replaces version %s.", old.Version)
+		}
+		for _, platform := range slices.Sorted(maps.Keys(now.Checksums)) {
+			if !now.Origins[platform].Remote() {
+				line("    The build for %s has no URL or reproducible Go module. Elsewhere, plugin sync needs --mirror.", platform)
+			}
+		}
 		if lost := old.Lost(now.Capabilities); len(lost) > 0 {
 			line("    Warning: lost capabilities: %s. Check the service with longshore explain.", strings.Join(lost, ", "))
 		}

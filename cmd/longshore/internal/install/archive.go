@@ -8,6 +8,7 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -27,27 +29,34 @@ var errTooLarge = fmt.Errorf("the file or its unpacked content is larger than %d
 
 // localFile returns a fetcher that copies an executable or unpacks an archive.
 func localFile(path string, sum []byte) fetcher {
-	return func(ctx context.Context, dir string, _ io.Writer) error {
+	return func(ctx context.Context, dir string, _ io.Writer) (lockfile.Origin, error) {
+		origin := lockfile.Origin{File: filepath.Base(path)}
 		file, err := os.Open(path)
 		if err != nil {
-			return err
+			return origin, err
 		}
 		defer func() { _ = file.Close() }()
-		return unpack(ctx, file, dir, filepath.Base(path), sum)
+		origin.SHA256, err = unpack(ctx, file, dir, origin.File, sum)
+		return origin, err
 	}
 }
 
-// unpack saves r in dir and checks its SHA-256, unless sum is empty. If the file is an
-// archive, unpack then replaces it with the plugins that it contains. No archive is
+// unpack saves r in dir and returns its SHA-256, which must equal sum unless that is empty. If the
+// file is an archive, unpack then replaces it with the plugins that it contains. No archive is
 // parsed before the check.
-func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) error {
+func unpack(ctx context.Context, r io.Reader, dir, name string, sum []byte) (string, error) {
 	path, hash := filepath.Join(dir, name), sha256.New()
 	if err := saveExecutable(path, io.TeeReader(&boundedReader{ctx: ctx, r: r}, hash)); err != nil {
-		return err
+		return "", err
 	}
-	if got := hash.Sum(nil); len(sum) > 0 && !bytes.Equal(got, sum) {
-		return fmt.Errorf("the SHA-256 is %x, expected %x; check the source and its published checksum", got, sum)
+	got := hash.Sum(nil)
+	if len(sum) > 0 && !bytes.Equal(got, sum) {
+		return "", fmt.Errorf("the SHA-256 is %x, expected %x; check the source and its published checksum", got, sum)
 	}
+	return hex.EncodeToString(got), extractIfArchive(ctx, path, dir)
+}
+
+func extractIfArchive(ctx context.Context, path, dir string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err

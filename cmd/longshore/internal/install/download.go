@@ -10,17 +10,46 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
 const (
 	downloadTimeout = 30 * time.Minute
 	stallTimeout    = time.Minute
+	downloadName    = "download" // the file name of a download that is not an archive
 	progressStep    = 8 << 20
 )
 
-// download fetches an archive or executable with the given SHA-256.
+// parseHTTPS does not quote the URL in its error, because it may hold a token.
+func parseHTTPS(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" || u.Host == "" {
+		return nil, errors.New("use a valid https:// URL")
+	}
+	return u, nil
+}
+
+// publicURL returns u without the parts that may hold credentials.
+func publicURL(u *url.URL) string {
+	public := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}
+	return public.String()
+}
+
+// usedOnlyHTTPS reports whether every request that led to resp was encrypted.
+func usedOnlyHTTPS(resp *http.Response) bool {
+	for ; resp != nil; resp = resp.Request.Response {
+		if resp.Request.URL.Scheme != "https" {
+			return false
+		}
+	}
+	return true
+}
+
+// download fetches an archive or executable. It must have the given SHA-256, unless that is empty.
 func download(client *http.Client, u *url.URL, sum []byte) fetcher {
-	return func(ctx context.Context, dir string, progress io.Writer) error {
+	return func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error) {
+		origin := lockfile.Origin{URL: publicURL(u)}
 		ctx, stop := context.WithTimeout(ctx, downloadTimeout)
 		defer stop()
 		ctx, cancel := context.WithCancelCause(ctx)
@@ -31,7 +60,7 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		_, _ = fmt.Fprintf(progress, "Downloading from %s\n", u.Host)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 		if err != nil {
-			return err
+			return origin, err
 		}
 		// Some servers label a .tar.gz as gzip-encoded. Decoding it would change its checksum.
 		req.Header.Set("Accept-Encoding", "identity")
@@ -39,16 +68,19 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		if err != nil {
 			// Unwrap the error, because the outer one quotes the URL, whose query may
 			// hold a token.
-			return fmt.Errorf("download failed: %w; check the URL and the network", errors.Unwrap(err))
+			return origin, fmt.Errorf("download failed: %w; check the URL and the network", errors.Unwrap(err))
 		}
 		defer func() { _ = resp.Body.Close() }()
 		switch {
 		case resp.StatusCode != http.StatusOK:
-			return fmt.Errorf("download failed with HTTP status %d; check the URL", resp.StatusCode)
+			return origin, fmt.Errorf("download failed with HTTP status %d; check the URL", resp.StatusCode)
 		case resp.ContentLength > maxSize:
-			return errTooLarge
+			return origin, errTooLarge
+		case len(sum) == 0 && !usedOnlyHTTPS(resp):
+			return origin, errors.New("the server redirects to plain HTTP; use a URL that stays on HTTPS")
 		}
-		return unpack(ctx, &progressReader{body: resp.Body, stall: stall, progress: progress}, dir, "download", sum)
+		origin.SHA256, err = unpack(ctx, &progressReader{body: resp.Body, stall: stall, progress: progress}, dir, downloadName, sum)
+		return origin, err
 	}
 }
 

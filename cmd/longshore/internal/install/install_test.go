@@ -134,8 +134,8 @@ func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
 			if got := read(t, s.path("file")); got != installed {
 				t.Errorf("the installed plugin became %q", got)
 			}
-			if left, _ := os.ReadDir(s.dir); len(left) != 3 {
-				t.Errorf("got %v, want only the lock, the sources and the plugin", left)
+			if left, _ := os.ReadDir(s.dir); len(left) != 4 || len(s.versions().All()) != 1 {
+				t.Errorf("got %v, want only the lock, the sources, the plugin and its stored version", left)
 			}
 		})
 	}
@@ -170,7 +170,7 @@ func TestInstallDiscardsTheFilesOfAKilledOne(t *testing.T) {
 func TestDownloadIsRememberedWithoutItsToken(t *testing.T) {
 	s := open(t)
 	check(t, response{body: wrapper(t, "1")}.install(t, s))
-	_, err := s.Origin("file")
+	_, err := s.UpgradeSource("file")
 	wantError(t, err, "/release; run longshore plugin install with the new URL")
 }
 
@@ -195,7 +195,7 @@ func TestResolveRefusesBadArguments(t *testing.T) {
 
 func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	lock, plugins := lockfile.New(), []process.Options{{Name: "file", Path: filePlugin(t)}}
-	check(t, Lock(t.Context(), lock, plugins))
+	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
 	// Editing the build information is much cheaper than cross-compiling.
 	foreign := filepath.Join(t.TempDir(), fileName)
 	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(read(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
@@ -203,8 +203,8 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	want, err := process.Checksum(foreign)
 	check(t, err)
 
-	check(t, AddPlatform(t.Context(), lock, foreign))
-	check(t, Lock(t.Context(), lock, plugins))
+	check(t, Resolver{}.AddPlatform(t.Context(), lock, foreign, io.Discard))
+	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
 	locked := lock.Plugins["file"]
 	if got := locked.Checksums; len(got) != 2 || got[platform] != want {
 		t.Errorf("got %v, want this platform and %s: %s", got, platform, want)
@@ -212,8 +212,8 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 
 	locked.Source = "older@v0.0.1"
 	lock.Plugins["file"] = locked
-	wantError(t, AddPlatform(t.Context(), lock, foreign), "use the same release")
-	check(t, Lock(t.Context(), lock, plugins))
+	wantError(t, Resolver{}.AddPlatform(t.Context(), lock, foreign, io.Discard), "use the same release")
+	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
 	if got := lock.Plugins["file"].Checksums; len(got) != 1 {
 		t.Errorf("got %v after an upgrade, want only this platform", got)
 	}

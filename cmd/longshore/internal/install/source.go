@@ -10,23 +10,24 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 // Source is somewhere to install plugins from.
 type Source struct {
-	Origin string // the argument that plugin upgrade reinstalls from, without credentials
-	fetch  fetcher
+	upgrade string // the argument that plugin upgrade reinstalls from, without credentials
+	fetch   fetcher
 }
 
-// A fetcher puts candidate executables, and nothing else, into an empty directory.
-type fetcher func(ctx context.Context, dir string, progress io.Writer) error
+// A fetcher puts candidate executables, and nothing else, into an empty directory. It returns
+// the origin of a file or download. That of a build is in the executable.
+type fetcher func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error)
 
 // Resolver turns install arguments into sources.
 type Resolver struct {
@@ -68,17 +69,17 @@ func (r Resolver) Resolve(arg, checksum string) (Source, error) {
 	case checksum != "":
 		return Source{}, errors.New("--sha256 applies only to files and URLs")
 	case local:
-		return Source{path, goInstall(path, ".")}, nil
+		return Source{path, goInstall{workDir: path, pkg: "."}.fetch}, nil
 	case versioned && version == "":
 		return Source{}, errors.New("the version after @ is missing")
 	case bundled && versioned:
-		return Source{name + "@latest", goInstall("", process.Module+"/"+dir+"@"+version, noCgo)}, nil
+		return Source{name + "@latest", reproducibleBuild(process.Module + "/" + dir + "@" + version)}, nil
 	case bundled:
 		return r.bundled(name, dir)
 	case !versioned:
 		arg += "@latest"
 	}
-	return Source{name + "@latest", goInstall("", arg)}, nil
+	return Source{name + "@latest", thirdPartyBuild(arg)}, nil
 }
 
 // bundled returns the source of a bundled transport at this program's version.
@@ -87,24 +88,23 @@ func (r Resolver) bundled(name, dir string) (Source, error) {
 		return Source{name, localFile(path, nil)}, nil
 	}
 	if path, ok := findFile(r.Checkout, dir); ok {
-		return Source{name, goInstall(path, ".", noCgo)}, nil
+		return Source{name, goInstall{workDir: path, pkg: ".", env: []string{noCgo}}.fetch}, nil
 	}
 	if r.Release == "" {
 		return Source{}, fmt.Errorf("this development build cannot find its clone: install %s@VERSION or CLONE/%s", name, dir)
 	}
-	return Source{name, goInstall("", process.Module+"/"+dir+"@"+r.Release, noCgo)}, nil
+	return Source{name, reproducibleBuild(process.Module + "/" + dir + "@" + r.Release)}, nil
 }
 
 func (r Resolver) remote(arg string, sum []byte) (Source, error) {
-	u, err := url.Parse(arg)
+	u, err := parseHTTPS(arg)
 	switch {
-	case err != nil || u.Scheme != "https" || u.Host == "":
-		return Source{}, errors.New("use a valid https:// URL; for a git repository, give its Go package path or a clone's directory")
+	case err != nil:
+		return Source{}, fmt.Errorf("%w; for a git repository, give its Go package path or a clone's directory", err)
 	case len(sum) == 0:
 		return Source{}, errors.New("a download needs --sha256; for a git repository, give its Go package path without https://")
 	}
-	public := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}
-	return Source{public.String(), download(r.Client, u, sum)}, nil
+	return Source{publicURL(u), download(r.Client, u, sum)}, nil
 }
 
 func isURL(arg string) bool { return strings.Contains(arg, "://") }

@@ -4,6 +4,7 @@
 //
 // An installation fetches executables into a staging directory, starts each one, and
 // only then renames them into place. A failure leaves the installed versions intact.
+// [Sync] stages files in the same way, but checks them against a lock file and starts nothing.
 package install
 
 import (
@@ -11,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -28,6 +31,8 @@ const (
 	sourcesDir = ".sources" // holds one file per plugin, which records where it was installed from
 	storeLock  = ".lock"
 )
+
+var errNoDirectory = errors.New("there is no plugin directory; set HOME or XDG_DATA_HOME to an absolute path")
 
 // Store is a directory of installed plugins. One process at a time can open it.
 type Store struct {
@@ -44,7 +49,7 @@ type Plugin struct {
 // Open creates and locks the store in dir. It waits for other commands that use the store.
 func Open(ctx context.Context, dir string, progress io.Writer) (*Store, error) {
 	if !filepath.IsAbs(dir) {
-		return nil, errors.New("there is no plugin directory; set HOME or XDG_DATA_HOME to an absolute path")
+		return nil, errNoDirectory
 	}
 	var lock *os.File
 	err := os.MkdirAll(filepath.Join(dir, sourcesDir), 0o755)
@@ -72,12 +77,12 @@ func (s *Store) sourcePath(name string) string { return filepath.Join(s.dir, sou
 // just that one.
 func (s *Store) Install(ctx context.Context, from Source, onlyTransport string, progress io.Writer) ([]Plugin, error) {
 	staging := filepath.Join(s.dir, stagingDir)
-	// A killed installation leaves its staging directory behind.
-	if err := errors.Join(os.RemoveAll(staging), os.Mkdir(staging, 0o700)); err != nil {
+	if err := makeEmptyDir(staging); err != nil {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(staging) }()
-	if err := from.fetch(ctx, staging, progress); err != nil {
+	origin, err := from.fetch(ctx, staging, progress)
+	if err != nil {
 		return nil, err
 	}
 	plugins, err := identifyAll(ctx, staging, progress)
@@ -95,13 +100,32 @@ func (s *Store) Install(ctx context.Context, from Source, onlyTransport string, 
 	}
 	for i, p := range plugins {
 		name := p.Description.GetName()
-		if err := s.commit(name, p.Path, from.Origin); err != nil {
+		if err := s.keepBoth(p, origin); err != nil {
+			return plugins[:i], err
+		}
+		if err := s.commit(name, p.Path, from.upgrade); err != nil {
 			return plugins[:i], err
 		}
 		plugins[i].Path = s.path(name)
 	}
 	return plugins, nil
 }
+
+// makeEmptyDir creates dir, and discards anything that a killed command has left in it.
+func makeEmptyDir(dir string) error {
+	return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700))
+}
+
+// keepBoth stores a staged plugin and the one that it replaces, to which a service may be locked.
+func (s *Store) keepBoth(staged Plugin, origin lockfile.Origin) error {
+	name := staged.Description.GetName()
+	if err := s.versions().keep(name, s.path(name), record{}); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("keep the installed version: %w", err)
+	}
+	return s.versions().keep(name, staged.Path, record{staged.Description.GetVersion(), origin})
+}
+
+func (s *Store) versions() Versions { return Versions{s.dir} }
 
 // identifyAll checks the handshake of every file in dir.
 func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin, error) {
@@ -133,23 +157,31 @@ func identifyAll(ctx context.Context, dir string, progress io.Writer) ([]Plugin,
 }
 
 // commit moves a staged executable into place. Running plugins keep their old file.
-func (s *Store) commit(name, staged, origin string) error {
-	file, err := os.Open(staged)
-	if err != nil {
-		return err
-	}
+func (s *Store) commit(name, staged, upgrade string) error {
 	source := staged + ".source"
-	if err := errors.Join(file.Sync(), file.Close(), os.WriteFile(source, []byte(origin+"\n"), 0o644)); err != nil {
+	if err := os.WriteFile(source, []byte(upgrade+"\n"), 0o644); err != nil {
 		return err
 	}
-	if err := os.Rename(staged, s.path(name)); err != nil {
+	if err := moveInto(s.path(name), staged); err != nil {
 		return err
 	}
 	return os.Rename(source, s.sourcePath(name))
 }
 
-// Origin returns the install argument that upgrades a plugin.
-func (s *Store) Origin(name string) (string, error) {
+// moveInto flushes the file staged, and then renames it to path.
+func moveInto(path, staged string) error {
+	file, err := os.Open(staged)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(file.Sync(), file.Close(), os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+		return err
+	}
+	return os.Rename(staged, path)
+}
+
+// UpgradeSource returns the install argument that upgrades a plugin.
+func (s *Store) UpgradeSource(name string) (string, error) {
 	if err := s.checkInstalled(name); err != nil {
 		return "", err
 	}
@@ -164,7 +196,7 @@ func (s *Store) Origin(name string) (string, error) {
 	return origin, nil
 }
 
-// Remove deletes an installed plugin.
+// Remove deletes the plugin that unlocked services use. Its stored versions stay.
 func (s *Store) Remove(name string) error {
 	if err := s.checkInstalled(name); err != nil {
 		return err
@@ -181,6 +213,9 @@ func (s *Store) checkInstalled(name string) error {
 	}
 	if other, err := process.Locate(name, ""); err == nil {
 		return fmt.Errorf("%s was not installed by longshore plugin install; replace or delete that file yourself", other)
+	}
+	if len(s.versions().Of(name)) > 0 {
+		return errors.New("it is installed only for locked services; see longshore plugin list, and the help of plugin install and plugin remove")
 	}
 	return errors.New("it is not installed; see longshore plugin list")
 }

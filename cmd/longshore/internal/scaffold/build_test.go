@@ -93,7 +93,7 @@ func TestWrittenModule(t *testing.T) {
 	t.Run("vet", func(t *testing.T) { output(t, command(t, dir, "go", "vet", "./...")) })
 	t.Run("describe", func(t *testing.T) {
 		out := output(t, command(t, bin, longshore, "plugin", "describe", "harbour"))
-		for _, want := range []string{"harbour 0.1.0", "counts deliveries", "max_messages"} {
+		for _, want := range []string{"harbour 0.0.0-dev", "counts deliveries", "max_messages"} {
 			if !strings.Contains(out, want) {
 				t.Errorf("got %s, which lacks %q", out, want)
 			}

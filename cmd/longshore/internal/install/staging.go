@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package install
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/longshore-go/longshore/internal/plugin/process"
+)
+
+// staging collects the builds of a Sync, which it recognizes only by their checksums.
+type staging struct {
+	dir            string
+	progress       io.Writer
+	missing, found []Build
+}
+
+func (s *staging) lacks(b Build) bool { return slices.Contains(s.missing, b) }
+
+// take runs fetch, and keeps the files that are missing builds. It describes the last other file.
+func (s *staging) take(ctx context.Context, fetch fetcher) (rejected goBuild, _ error) {
+	incoming := filepath.Join(s.dir, ".incoming")
+	if err := makeEmptyDir(incoming); err != nil {
+		return rejected, err
+	}
+	if _, err := fetch(ctx, incoming, s.progress); err != nil {
+		return rejected, err
+	}
+	entries, err := os.ReadDir(incoming)
+	if err != nil {
+		return rejected, err
+	}
+	for _, e := range entries {
+		path := filepath.Join(incoming, e.Name())
+		sum, err := process.Checksum(path)
+		if err != nil {
+			return rejected, err
+		}
+		i := slices.IndexFunc(s.missing, func(b Build) bool { return strings.EqualFold(b.Checksum, sum) })
+		if i < 0 {
+			rejected = readGoBuild(path)
+			continue
+		}
+		// Flush it now, so that the renames of commit follow each other quickly.
+		if err := moveInto(filepath.Join(s.dir, s.missing[i].Name), path); err != nil {
+			return rejected, err
+		}
+		s.found = append(s.found, s.missing[i])
+		s.missing = slices.Delete(s.missing, i, i+1)
+	}
+	return rejected, nil
+}
+
+// commit moves the builds into place.
+func (s *staging) commit() error {
+	for _, b := range s.found {
+		if err := moveInto(b.Path, filepath.Join(s.dir, b.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package process
+
+import (
+	"path/filepath"
+	"strings"
+
+	"github.com/longshore-go/longshore/internal/wire/handshake"
+)
+
+// VersionsDir is the subdirectory of [DataDir] that keeps the builds for locked services.
+const VersionsDir = "versions"
+
+// VersionPath returns where the plugin directory dir keeps a build. The name and the checksum may
+// come from a lock file, so it returns "" unless all three arguments are valid.
+func VersionPath(dir, name, checksum string) string {
+	if !filepath.IsAbs(dir) || !ValidName(name) || !ValidChecksum(checksum) {
+		return ""
+	}
+	digits := strings.ToLower(strings.TrimPrefix(checksum, checksumPrefix))
+	return filepath.Join(dir, VersionsDir, name, digits, handshake.FilePrefix+name)
+}
+
+// LocateBuild returns the path of the installed build with the given checksum, or "".
+func LocateBuild(name, checksum string) string {
+	p := openBuild(name, checksum)
+	if p == nil {
+		return ""
+	}
+	p.close()
+	return p.path
+}
+
+// openBuild opens the installed build with the given checksum, or returns nil. The stored copy
+// comes last, because a script may need the files beside its original.
+func openBuild(name, checksum string) *program {
+	if !ValidName(name) || !ValidChecksum(checksum) {
+		return nil
+	}
+	var paths []string
+	for _, dir := range SearchDirs() {
+		if dir.Path != "" {
+			paths = append(paths, filepath.Join(dir.Path, handshake.FilePrefix+name))
+		}
+	}
+	for _, path := range append(paths, VersionPath(DataDir(), name, checksum)) {
+		if p, problem := openProgram(path, checksum); problem == nil {
+			return p
+		}
+	}
+	return nil
+}
