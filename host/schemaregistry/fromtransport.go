@@ -62,8 +62,9 @@ type transportLoader struct{ local localSchemas }
 //
 // Pulsar can count versions from 0 again after a topic or its schema is deleted. The version is
 // therefore looked up again for each new producer, and the cached schema is used if that lookup
-// fails. A message that is over a minute older than its version is dead-lettered, so keep the
-// producers' clocks accurate.
+// fails. A message that is older than the topic's oldest schema is dead-lettered. For that check, a
+// producer's clock may be five minutes slow. If the admin API does not show the topic's ledgers when
+// the message arrives, it may be one minute slow.
 func FromTransport(opts ...Option) (*Registry, error) {
 	o, err := applyOptions(opts)
 	if err != nil {

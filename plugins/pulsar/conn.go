@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -32,6 +33,8 @@ type conn struct {
 	*publisher
 	endpoint *endpoint
 	finder   schemaFinder
+	// clusterConfirmed is set once the admin API has listed one of the consumers.
+	clusterConfirmed atomic.Bool
 
 	mu   sync.Mutex
 	open map[*subscription]struct{} // nil after Close
@@ -57,7 +60,9 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 		e.log.Warn("credentials are sent unencrypted", "url", s.AdminURL, "fix", "use https:// in admin_url")
 	}
 	e.retainDeadLetters(ctx, c)
-	return &conn{publisher: newPublisher(c, schemas), endpoint: e, open: map[*subscription]struct{}{}}, nil
+	connected := &conn{publisher: newPublisher(c, schemas), endpoint: e, open: map[*subscription]struct{}{}}
+	connected.labels = &labelChecker{find: connected.FindSchema, log: e.log}
+	return connected, nil
 }
 
 // retainDeadLetters gives each dead-letter topic a subscription, without which it

@@ -34,6 +34,7 @@ type publisher struct {
 	outbox  *outbox.Outbox
 	topics  map[string]topic.Name
 	schemas schemaCache
+	labels  *labelChecker
 	options []parsedOptions // the most recent ones
 
 	warnedAt time.Time // of a dropped schema header
@@ -99,10 +100,11 @@ func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt))
 	if !s.Chunking || to.NonPersistent {
 		limit = min(limit, p.client.MaxMessageSize())
 	}
+	check := p.labels.checkFor(out, schema) // before fit can drop the reference
 	if err := p.fit(out, to, limit); err != nil {
 		return err
 	}
-	return p.outbox.Add(outbox.Destination{Topic: to, Schema: schema}, out, done)
+	return p.outbox.Add(outbox.Destination{Topic: to, Schema: schema}, out, check, done)
 }
 
 // fit returns an error if m exceeds limit bytes. The schema's reference alone never gets it refused.

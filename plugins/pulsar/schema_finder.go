@@ -3,9 +3,12 @@
 package pulsar
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,8 +24,6 @@ const (
 	// schemaPause is how long no request follows a slow failure, so that other messages can move.
 	schemaPause = 10 * time.Second
 	slowFailure = time.Second
-	// clockSkew is how far a producer's clock may differ from the broker's and from ours.
-	clockSkew = time.Minute
 	// maxKnownBytes limits the definitions in a schemaFinder.
 	maxKnownBytes = 32 << 20
 )
@@ -55,11 +56,11 @@ func (c *conn) FindSchema(ctx context.Context, reference string) (format, defini
 	if err != nil {
 		return "", "", err
 	}
-	s, err := c.finder.find(ctx, c.client.Admin.Get, r)
+	s, err := c.finder.find(ctx, c.getFromOwnCluster, r)
 	if s == nil {
 		return "", "", err
 	}
-	if !r.InUse.IsZero() && time.UnixMilli(s.Registered).After(r.InUse.Add(clockSkew)) {
+	if s.isNewerThan(r) && !c.firstVersionPrecedes(ctx, r) {
 		return "", "", fault.Permanent(core.FaultNotFound, "the version was registered at %s, after the message was published, so its own schema was deleted; "+
 			"if the producer's clock is wrong instead, remove the time from the header %s", time.UnixMilli(s.Registered).UTC().Format(time.RFC3339), core.SchemaHeader)
 	}
@@ -69,6 +70,41 @@ func (c *conn) FindSchema(ctx context.Context, reference string) (format, defini
 	return strings.ToLower(s.Type), s.Data, nil
 }
 
+func (s *storedSchema) isNewerThan(r message.Reference) bool {
+	return !r.InUse.IsZero() && time.UnixMilli(s.Registered).After(r.InUse.Add(message.ClockSkew))
+}
+
+// firstVersionPrecedes reports whether version 0 is older than r. Versions cannot then have been
+// counted again since, whatever the producer's clock says.
+func (c *conn) firstVersionPrecedes(ctx context.Context, r message.Reference) bool {
+	if r.Number == 0 {
+		return false
+	}
+	first, err := c.finder.find(ctx, c.getFromOwnCluster, message.Reference{SchemaVersion: message.SchemaVersion{Path: r.Path}})
+	return err == nil && time.UnixMilli(first.Registered).Before(r.InUse.Add(-message.ClockSkew))
+}
+
+// getFromOwnCluster is an adminGet that fails if admin_url is another cluster's. There, a version
+// would be missing or stand for another schema.
+func (c *conn) getFromOwnCluster(ctx context.Context, path string, into any) error {
+	c.mu.Lock()
+	open := slices.Collect(maps.Keys(c.open))
+	c.mu.Unlock()
+	var foreign error
+	for _, s := range open {
+		if c.clusterConfirmed.Load() {
+			break
+		}
+		confirmed, err := s.CheckCluster(ctx)
+		c.clusterConfirmed.CompareAndSwap(false, confirmed)
+		foreign = cmp.Or(foreign, err)
+	}
+	if foreign != nil && !c.clusterConfirmed.Load() {
+		return foreign
+	}
+	return c.client.Admin.Get(ctx, path, into)
+}
+
 // find returns the schema that has r's version. During an outage, it returns the error together
 // with the last known schema, if there is one.
 func (f *schemaFinder) find(ctx context.Context, get adminGet, r message.Reference) (*storedSchema, error) {
@@ -76,7 +112,7 @@ func (f *schemaFinder) find(ctx context.Context, get adminGet, r message.Referen
 	known, pausedUntil, pausedBy := f.known[r.SchemaVersion], f.pausedUntil, f.pausedBy
 	f.mu.Unlock()
 	switch {
-	case known != nil && !r.InUse.IsZero() && known.asked.After(r.InUse.Add(clockSkew)):
+	case known != nil && !r.InUse.IsZero() && known.asked.After(r.InUse.Add(message.ClockSkew)):
 		return known, nil
 	case time.Now().Before(pausedUntil):
 		return known, pausedBy

@@ -8,13 +8,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,6 +37,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/plugintest"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
@@ -94,10 +98,19 @@ func (s *shop) expect(want ...order) {
 // python publishes with the official client; see testdata/produce.py.
 func (s *service) python(short string, kinds ...string) {
 	s.t.Helper()
+	s.pythonWithClock("+0", short, kinds...)
+}
+
+// pythonWithClock is like python, for a producer whose clock has the given offset.
+func (s *service) pythonWithClock(offset, short string, kinds ...string) {
+	s.t.Helper()
 	venv, err := programtest.Install("serializers.sh")
 	must(s.t, err)
-	args := append([]string{"testdata/produce.py", s.b.URL(), s.topic(short)}, kinds...)
-	if out, err := exec.CommandContext(s.t.Context(), filepath.Join(venv, "bin", "python"), args...).CombinedOutput(); err != nil {
+	args := append([]string{filepath.Join(venv, "bin", "python"), "testdata/produce.py", s.b.URL(), s.topic(short)}, kinds...)
+	if offset != "+0" {
+		args = append([]string{"faketime", "-m", "--exclude-monotonic", "-f", offset}, args...)
+	}
+	if out, err := exec.CommandContext(s.t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
 		s.t.Fatalf("produce.py: %v\n%s", err, out)
 	}
 }
@@ -273,6 +286,110 @@ func TestAdminOutageHoldsOnlyMessagesOfANewVersion(t *testing.T) {
 	down.Store(false)
 	s.expect(secondOrder)
 	s.stop(0)
+}
+
+func TestProducerWithASlowClockIsDecoded(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, serviceOptions{})
+	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.b.CreateSubscription(s.topic("t"), sub)
+	s.pythonWithClock("-2m", "t", "avro:first")
+	s.Start()
+	s.expect(firstOrder)
+	s.pythonWithClock("-2m", "t", "avro:second")
+	s.expect(secondOrder)
+	s.Stop()
+}
+
+func TestBacklogOfADeletedSchemaIsNotTakenForASlowClock(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, serviceOptions{})
+	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.b.CreateSubscription(s.topic("t"), sub)
+	s.pythonWithClock("-2m", "t", "avro:second")
+	s.b.Admin(http.MethodDelete, "schemas/public/default/"+s.topic("t")+"/schema?force=true", nil, nil)
+	s.b.Unload(s.topic("t"))
+	s.pythonWithClock("-2m", "t", "avro:first")
+	s.Start()
+	s.expect(firstOrder)
+	s.logs("its own schema was deleted")
+	s.Stop()
+}
+
+func TestAdminURLOfAnotherClusterMakesMessagesWait(t *testing.T) {
+	t.Parallel()
+	for name, answer := range map[string]struct {
+		status int
+		body   string
+	}{
+		"without the topic": {http.StatusNotFound, `{"reason": "not found"}`},
+		"with its own":      {http.StatusOK, `{"type": "AVRO", "data": "\"int\"", "subscriptions": {"` + sub + `": {"consumers": [{"consumerName": "other"}]}}}`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(answer.status)
+				io.WriteString(w, answer.body)
+			}))
+			defer admin.Close()
+			s := newShop(t, serviceOptions{set: func(set *settings.Settings) { set.AdminURL = settings.URL(admin.URL) }})
+			s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+			s.Start()
+			s.python("t", "avro:first")
+			s.logs("messages wait for the schema registry", "does not list this service's consumer", "the same cluster")
+			s.stop(1)
+		})
+	}
+}
+
+func TestForwardUnderAnotherAvroSchemaIsRefused(t *testing.T) {
+	t.Parallel()
+	const first = `{"type":"record","name":"Order","fields":[{"name":"id","type":["null","string"]},
+		{"name":"qty","type":["null","int"]},{"name":"cents","type":["null","long"]}]}`
+	swapped := strings.NewReplacer("qty", "cents", "cents", "qty").Replace(first)
+	for name, tt := range map[string]struct {
+		admin           bool
+		label           string
+		forwarded, dead int64
+	}{
+		"added field":                   {true, first, 2, 1},
+		"added field without admin_url": {false, first, 2, 1},
+		"swapped fields":                {true, swapped, 0, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newService(t, serviceOptions{set: func(set *settings.Settings) {
+				if tt.admin {
+					set.AdminURL = settings.URL(broker.Broker(t).WebURL())
+				}
+			}})
+			s.b.CreateSubscription(s.topic("next"), sub)
+			s.b.CreateSubscription(s.topic("q"), sub)
+			next := host.ForwardWith(s.in.To(s.topic("next")), host.Forwarding{Options: settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: tt.label}}})
+			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil), s.dead(host.MaxAttempts(1), next)...)
+			s.Start()
+			for _, kind := range []string{"avro:first", "avro:second", "avro:first"} {
+				s.python("t", kind)
+				s.AwaitRuns(1)
+				s.left(0) // so that no two share a batch, which a backlog counts as one
+			}
+			s.logs("consumers would misread it")
+			s.b.AwaitBacklog(s.topic("next"), sub, tt.forwarded)
+			s.b.AwaitBacklog(s.topic("q"), sub, tt.dead)
+			s.Stop()
+		})
+	}
+}
+
+func TestSchemaLookupConforms(t *testing.T) {
+	t.Parallel()
+	b, report := broker.Broker(t), filepath.Join(t.TempDir(), "report.md")
+	plugintest.Run(t, plugintest.Subject{
+		Path:        pluginPath(t),
+		Settings:    settings.Settings{URL: settings.URL(b.URL()), AdminURL: settings.URL(b.WebURL()), DefaultSubscription: sub},
+		SendOptions: settings.PublishOptions{Schema: &settings.Schema{Type: "json", Definition: `{"type":"record","name":"Any","fields":[]}`}},
+	}, plugintest.Only(regexp.MustCompile("^schema/")), plugintest.Card(report))
+	if text, err := os.ReadFile(report); !strings.Contains(string(text), "**1 passed") {
+		t.Errorf("want the case to pass, got %v:\n%s", err, text)
+	}
 }
 
 func TestWithoutAdminURLMessagesWait(t *testing.T) {

@@ -4,7 +4,9 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/url"
+	"time"
 
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
@@ -31,6 +33,31 @@ func (a *Admin) Subscriptions(ctx context.Context, n topic.Name) (map[string]Sub
 	}
 	err := a.Get(ctx, topicPath(n)+"/stats?getPreciseBacklog=true&subscriptionBacklogSize=false&excludePublishers=true", &stats)
 	return stats.Subscriptions, err
+}
+
+// ClosedLedgers returns when the broker closed each of a partition's ledgers, by ID.
+func (a *Admin) ClosedLedgers(ctx context.Context, n topic.Name) (map[int64]time.Time, error) {
+	var info struct {
+		Ledgers []struct {
+			ID     int64 `json:"ledgerId"`
+			Closed int64 `json:"timestamp"` // Unix milliseconds
+		} `json:"ledgers"`
+	}
+	if err := a.Get(ctx, topicPath(n)+"/internal-info", &info); err != nil {
+		return nil, err
+	}
+	unknown := errors.New("the broker does not report when it closed its ledgers")
+	if len(info.Ledgers) == 0 {
+		return nil, unknown
+	}
+	closed := map[int64]time.Time{}
+	for _, l := range info.Ledgers[:len(info.Ledgers)-1] { // the last one is open
+		if l.Closed <= 0 {
+			return nil, unknown
+		}
+		closed[l.ID] = time.UnixMilli(l.Closed)
+	}
+	return closed, nil
 }
 
 // Retains reports whether a retention policy keeps a topic's messages without a subscription.

@@ -50,6 +50,7 @@ type partition struct {
 	pace      pace
 	standIn   lib.Consumer // keeps the subscription in use between two consumers
 	warnedAt  time.Time
+	ledgers   ledgerTimes
 }
 
 func newPartition(f *Feed, s *message.Source) *partition {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
@@ -22,6 +23,9 @@ type Source struct {
 	Scope string // the partition's full name
 	name  string // the name that handlers see
 	base  string // the topic's full name
+
+	// LedgerClosed returns when a ledger was closed, or the zero time if it is open. It may be nil.
+	LedgerClosed func(ledger int64) (_ time.Time, known bool)
 
 	references map[writer]string
 }

@@ -13,6 +13,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
+const (
+	// ClockSkew is how long after a reference's time its version may have been registered.
+	ClockSkew = time.Minute
+	// maxClockLag is how slow a producer's clock may be. It is limited because an open ledger can
+	// also hold messages of a deleted schema, if the topic was not unloaded.
+	maxClockLag = 5 * time.Minute
+)
+
 // maxWriters limits the writers that a Source remembers. Forgetting them only costs lookups.
 const maxWriters = 1024
 
@@ -44,12 +52,30 @@ func (s *Source) schemaOf(m lib.Message) string {
 	if len(s.references) >= maxWriters {
 		clear(s.references)
 	}
-	r := Reference{SchemaVersion{schemaPath(s.Topic), w.version}, m.PublishTime()}
-	if m.IsReplicated() { // this cluster got the schema only with the message
-		r.InUse = time.Now()
-	}
+	r := Reference{SchemaVersion{schemaPath(s.Topic), w.version}, s.inUse(m)}
 	s.references[w] = r.String()
 	return s.references[w]
+}
+
+// inUse returns the time for m's reference. The publish time alone will not do, because a slow
+// clock makes a message look older than its schema. So it is the latest time at which the broker
+// can have stored m.
+func (s *Source) inUse(m lib.Message) time.Time {
+	published, latest := m.PublishTime(), time.Now()
+	switch {
+	case m.IsReplicated(): // this cluster got the schema only with the message
+		return latest
+	case s.LedgerClosed == nil || latest.Sub(published) < ClockSkew-time.Second: // a reference has whole seconds
+		return published
+	}
+	closed, known := s.LedgerClosed(m.ID().LedgerID())
+	if !known {
+		return published
+	}
+	if !closed.IsZero() {
+		latest = closed.Add(-ClockSkew) // the broker's own clock needs no tolerance
+	}
+	return published.Add(min(max(latest.Sub(published), 0), maxClockLag))
 }
 
 // setSchema ties a reference to the message's payload.

@@ -23,7 +23,8 @@ import (
 // post is a message that awaits its receipt.
 type post struct {
 	message  *lib.ProducerMessage
-	done     func(pluginapi.Receipt) // nil once it has a receipt
+	done     func(pluginapi.Receipt)           // nil once it has a receipt
+	check    func(context.Context) *core.Fault // may be nil
 	deadline time.Time
 	producer *producer // set once the library has it
 }
@@ -145,7 +146,7 @@ func (l *lane) accept() {
 func (l *lane) publish(p *producer) {
 	l.outbox.track(p)
 	for l.await(p.ctx, p) {
-		if next, m := l.take(p); next != nil {
+		if next, m := l.take(p); next != nil && l.passesCheck(next, p) {
 			p.send(m, func(id lib.MessageID, _ *lib.ProducerMessage, err error) { l.finish(next, p.receipt(id, err)) })
 		}
 	}
@@ -156,6 +157,18 @@ func (l *lane) publish(p *producer) {
 	l.outbox.client.Dispose(context.Background(), p)
 	// A closing producer does not call back for every message.
 	l.fail(why, func(x *post) bool { return x.producer == p })
+}
+
+// passesCheck reports whether next can be sent. The producer may fail while the check waits.
+func (l *lane) passesCheck(next *post, p *producer) bool {
+	if next.check == nil {
+		return true
+	}
+	err := next.check(l.ctx)
+	if err != nil {
+		l.finish(next, pluginapi.Refused(err))
+	}
+	return err == nil && p.ctx.Err() == nil
 }
 
 // await waits for an unsent message and a connection. At shutdown it flushes p.

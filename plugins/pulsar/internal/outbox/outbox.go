@@ -48,8 +48,9 @@ func New(c *client.Client) *Outbox {
 	return o
 }
 
-// Add queues a message. Unless it returns an error, it calls done once.
-func (o *Outbox) Add(to Destination, m *lib.ProducerMessage, done func(pluginapi.Receipt)) error {
+// Add queues a message. Unless it returns an error, it calls done once. If check is not nil, it
+// runs before the message is sent, and its fault refuses it. It delays only this destination.
+func (o *Outbox) Add(to Destination, m *lib.ProducerMessage, check func(context.Context) *core.Fault, done func(pluginapi.Receipt)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.err != nil {
@@ -62,7 +63,7 @@ func (o *Outbox) Add(to Destination, m *lib.ProducerMessage, done func(pluginapi
 		o.running.Go(l.run)
 	}
 	o.unconfirmed.Add(1)
-	l.add(&post{message: m, done: done})
+	l.add(&post{message: m, check: check, done: done})
 	o.evict()
 	return nil
 }
