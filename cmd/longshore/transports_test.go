@@ -23,6 +23,7 @@ import (
 // transportSetup is a configuration with its own retry behavior.
 type transportSetup struct {
 	label             string
+	suffix            string // of the subscription's name
 	settings, options string // JSON
 	retryTo           bool   // it has no address of its own
 	uncounted         bool   // it refuses attempt limits
@@ -58,13 +59,14 @@ var transportSetups = map[string][]transportSetup{
 	"kafka":    {{label: "Consumer group", settings: `{"brokers": "127.0.0.1:9092"}`, options: `{"group": "a"}`, model: new(hosttest.Kafka())}},
 	"nats":     {{label: "Durable consumer", settings: `{"url": "nats://127.0.0.1"}`, options: `{"group": "a"}`, model: new(hosttest.NATS())}},
 	"postgres": {{label: "Consumer group", settings: `{"url": "postgres://127.0.0.1"}`, options: `{"group": "a"}`}},
-	"sqs":      {{label: "Standard queue", settings: sqsLocal}},
+	"sqs":      {{label: "Standard queue", settings: sqsLocal}, {label: "FIFO queue", settings: sqsLocal, suffix: ".fifo"}},
 	"rabbitmq": {
 		{label: "Quorum queue", settings: `{"url": "amqp://127.0.0.1"}`, model: new(hosttest.RabbitMQ())},
 		{label: "Classic queue", settings: `{"url": "amqp://127.0.0.1", "queue_type": "classic"}`},
 	},
 	"pulsar": {
-		{label: "`shared`, `key_shared`", settings: pulsarLocal},
+		{label: "`shared`", settings: pulsarLocal},
+		{label: "`key_shared`", settings: pulsarLocal, options: `{"type": "key_shared"}`},
 		{label: "`exclusive`, `failover` (backoff only)", settings: pulsarLocal, options: `{"type": "exclusive"}`, uncounted: true},
 	},
 }
@@ -102,7 +104,7 @@ func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rul
 		rules = append(rules, host.RetryTo(disk.To("retries")))
 	}
 	handler := func(context.Context, *host.Message[[]byte]) error { return nil }
-	host.Handle(in.Subscription("orders", host.Options(object(s.options))), handler, rules...)
+	host.Handle(in.Subscription("orders"+s.suffix, host.Options(object(s.options))), handler, rules...)
 	tables, err := h.Explain(t.Context())
 	if err != nil {
 		t.Fatalf("%s: %v", s.label, err)
