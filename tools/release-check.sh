@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 logs=$1
 shift
 go=${GO:-go}
-all='simulate volume replica move postgres-14 postgres-18 crash chaos'
+all='simulate volume planted replica move postgres-14 postgres-18 crash chaos'
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
@@ -32,6 +32,7 @@ run_part() {
 			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&
 			go_test -tags integration ./plugins/mqtt
 		;;
+	planted) make needs && (cd examples/redis-transport && go_test -tags integration -run Planted -planted) ;;
 	replica) make needs && go_test -tags integration,history -run Replica ./test/compat ;;
 	move) make needs && go_test -tags integration -run TestMove ./test/crash -moves ;;
 	postgres-*) on_postgres "${1#postgres-}" ;;

@@ -85,6 +85,7 @@ for settings in tools/conformance/*.yaml; do
 		args+=(--create "tools/conformance/hook.sh pulsar-create $admin" --refuse "tools/conformance/hook.sh pulsar-refuse $admin")
 	fi
 	[ "${name%%-*}" != sqs ] || args+=(--env AWS_EC2_METADATA_DISABLED)
+	[ "$name" != nats ] || args+=(--fill 'bin/longshore-broker nats fill')
 	[ "$name" != sqs-fifo ] || args+=(--subscription 'conform-{case}.fifo')
 	if grep -q BROKER_URL "$settings"; then
 		server=${name%%-*}
@@ -96,6 +97,7 @@ for settings in tools/conformance/*.yaml; do
 		address=${address#*@}
 		args+=(--broker "${address%%/*}" --refuse "bin/longshore-broker ${name%%-*} refuse")
 		if [ "$name" = postgres ]; then # its topics always exist
+			args+=(--deny 'bin/longshore-broker postgres deny' --fill 'bin/longshore-broker postgres fill')
 			args+=(--stalled stalled --restart "tools/conformance/hook.sh restart '$scratch/postgres.url' ${brokers##* }")
 		else
 			args+=(--create "bin/longshore-broker ${name%%-*} create")

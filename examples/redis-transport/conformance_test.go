@@ -19,23 +19,40 @@ import (
 // LONGSHORE_CARD to save the conformance report.
 func TestConformance(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
-	port := freePort(t)          // the suite's proxy needs TCP
-	address := "127.0.0.1:" + port
-	s := startServer(t, "--bind", "127.0.0.1", "--port", port, "--appendonly", "yes", "--appendfsync", "no")
 	var opts []plugintest.Option
 	if card := os.Getenv("LONGSHORE_CARD"); card != "" {
 		opts = append(opts, plugintest.Card(card))
 	}
-	plugintest.Run(t, plugintest.Subject{
-		Path:     plugintest.Build(t, "redis", "."),
+	plugintest.Run(t, subject(t, plugintest.Build(t, "redis", ".")), opts...)
+}
+
+// subject starts a server for the plugin at path.
+func subject(t *testing.T, path string) plugintest.Subject {
+	port := freePort(t) // the suite's proxy needs TCP
+	address := "127.0.0.1:" + port
+	s := startServer(t, "--bind", "127.0.0.1", "--port", port, "--appendonly", "yes", "--appendfsync", "no")
+	return plugintest.Subject{
+		Path:     path,
 		Settings: map[string]any{"address": address, "hold": "2s", "durable": true, "delete_acked": true},
 		Broker:   address,
 		Refuse: func(ctx context.Context, at plugintest.Place) error {
 			return s.client.Set(ctx, at.Name, "not a stream", 0).Err()
 		},
+		Deny: func(ctx context.Context, _ plugintest.Place, on bool) error {
+			if on {
+				return s.client.ACLSetUser(ctx, "default", "resetkeys").Err()
+			}
+			return s.client.ACLSetUser(ctx, "default", "allkeys").Err()
+		},
+		Fill: func(ctx context.Context, _ plugintest.Place, on bool) error {
+			if on {
+				return s.client.ConfigSet(ctx, "maxmemory", "1").Err()
+			}
+			return s.client.ConfigSet(ctx, "maxmemory", "0").Err()
+		},
 		Restart: s.restart,
 		Late:    1500 * time.Millisecond, // below the hold, so an expired hold cannot pass for a requeue
-	}, opts...)
+	}
 }
 
 func freePort(t *testing.T) string {

@@ -114,6 +114,13 @@ type Subject struct {
 	// That case publishes five tiny messages and five of 8 KiB in one batch, so limit
 	// either each message or the whole queue to 2 KiB. If nil, the case is skipped.
 	Refuse func(ctx context.Context, at Place) error
+
+	// Deny makes the broker deny the plugin's publishes and reads of at.Name, also on open
+	// connections, until it is called again with on false. It must keep stored messages. Its
+	// cases run alone, so it may affect the whole broker. If nil, they are skipped.
+	Deny func(ctx context.Context, at Place, on bool) error
+	// Fill is like Deny, but makes the broker refuse publishes because it is full.
+	Fill func(ctx context.Context, at Place, on bool) error
 }
 
 // toConform converts s to the suite's internal type.
@@ -134,6 +141,12 @@ func (s Subject) toConform() conform.Subject {
 	}
 	if f := s.Refuse; f != nil {
 		c.Refuse = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }
+	}
+	if f := s.Deny; f != nil {
+		c.Deny = func(ctx context.Context, at conform.Place, on bool) error { return f(ctx, Place(at), on) }
+	}
+	if f := s.Fill; f != nil {
+		c.Fill = func(ctx context.Context, at conform.Place, on bool) error { return f(ctx, Place(at), on) }
 	}
 	if f := s.Disconnect; f != nil {
 		c.Disconnect = func(ctx context.Context, at conform.Place) error { return f(ctx, Place(at)) }

@@ -40,7 +40,7 @@ func Cases() []Case {
 	var all []Case
 	for _, area := range [][]Case{
 		lifecycleCases(), settingsCases(), processCases(), creditCases(), settleCases(), unsupportedCases(),
-		publishFailureCases(), missingDestinationCases(), publishCases(), roundTripCases(),
+		publishFailureCases(), refusalCases(), optionalCases(), missingDestinationCases(), publishCases(), roundTripCases(),
 		orderCases(), queueCases(), unsettledCases(), stopCases(), killCases(), leakCases(),
 	} {
 		all = append(all, area...)

@@ -32,6 +32,12 @@ func publishCases() []Case {
 			Applies: allConditions(ifPublishes, ifAnyProfile("ordered delivery", isOrdered)), Needs: needReadBack, Run: casePublishOrder,
 		},
 		Case{
+			ID: "publish/mixed-batch", Section: sectionPublishing,
+			Claim:   "In a batch for several destinations, each message reaches its own.",
+			Fix:     "Take the destination from each message, not from the first one of its batch.",
+			Applies: allConditions(ifPublishes, ifLoopback), Needs: needSecondName, Names: secondNames, Run: caseMixedBatch,
+		},
+		Case{
 			ID: "publish/unread", Section: sectionPublishing,
 			Claim:   "Publishes to a subscription's own address are confirmed even while it has no credit.",
 			Fix:     "Send receipts without waiting for the subscription to read the messages.",
@@ -197,6 +203,20 @@ func ifLoopback(info *PluginInfo) string {
 		return "the subscription is not fed by the plugin's own publishes"
 	}
 	return ""
+}
+
+func caseMixedBatch(t *Trial) {
+	p, second := t.StartConfigured(), t.newSecondSubscription()
+	second.inspect(p)
+	p.Connect()
+	s, other := p.Subscribe(), p.Open(second.registration())
+	other.Credit(defaultWindowMessages, defaultWindowBytes)
+	ours, theirs := t.Messages(t.Destination(), 2, 0), t.Messages(second.destination, 2, 0)
+	t.FeedMessages(p, []core.Message{ours[0], theirs[0], ours[1], theirs[1]})
+	s.Finish(s.awaitKeys(Keys(ours))...)
+	other.Finish(other.awaitKeys(Keys(theirs))...)
+	other.End()
+	s.shutDown()
 }
 
 func casePublishWithoutCredit(t *Trial) {

@@ -77,7 +77,7 @@ func casePartlyRefusedBatch(t *Trial) {
 	const largeSize = 8 << 10
 	ctx, cancel := t.stepContext()
 	defer cancel()
-	if err := t.Subject.Refuse(ctx, t.place(nil, t.Destination())); err != nil {
+	if err := t.callHook(ctx, func() error { return t.Subject.Refuse(ctx, t.place(nil, t.Destination())) }); err != nil {
 		t.abortf(fixTestSetup, "could not make the broker refuse messages: %v", err)
 	}
 	ms := t.Messages(t.Destination(), failingBatch, 0)

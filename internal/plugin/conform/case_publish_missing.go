@@ -111,12 +111,16 @@ func caseFindDestination(t *Trial) {
 
 // findDestination returns the plugin's answer about the case's destination.
 func (p *Process) findDestination() *core.Fault {
-	if !p.findsDestinations {
+	if !p.connection.GetFindsDestinations() {
 		return &core.Fault{Code: core.FaultUnsupported, Message: "it does not declare finds_destinations"}
 	}
+	return p.find(&transportpb.FindDestinationRequest{Destination: p.t.target()})
+}
+
+func (p *Process) find(request *transportpb.FindDestinationRequest) *core.Fault {
 	ctx, cancel := p.t.stepContext()
 	defer cancel()
-	r, err := p.link.FindDestination(ctx, &transportpb.FindDestinationRequest{Destination: p.t.target()})
+	r, err := p.link.FindDestination(ctx, request)
 	if err != nil { // the host ignores the code of an RPC error
 		return &core.Fault{Code: core.FaultInternal, Message: link.AsFault(err).Message}
 	}

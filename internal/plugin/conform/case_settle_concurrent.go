@@ -16,10 +16,7 @@ func concurrencyCases() []Case {
 			Claim:   "Two subscriptions have independent messages, ids and windows; a paused or ended one does not block the other.",
 			Fix:     "Keep delivery ids, credit and queues separately for each subscription.",
 			Applies: ifSubscribes, Needs: allNeeds(needFeed, needSecondName), Run: caseIndependentSubscriptions,
-			Names: func(t *Trial) []string {
-				second := t.newSecondSubscription()
-				return []string{second.name, second.destination}
-			},
+			Names: secondNames,
 		},
 		{
 			ID: "settle/burst", Section: sectionDeliveries,
@@ -49,6 +46,11 @@ type secondSubscription struct {
 func (t *Trial) newSecondSubscription() *secondSubscription {
 	fill := Place{Dir: t.Dir}.expander(t.ID + "-beside")
 	return &secondSubscription{t: t, name: fill(t.Subject.Subscription), destination: fill(t.Subject.Destination)}
+}
+
+func secondNames(t *Trial) []string {
+	second := t.newSecondSubscription()
+	return []string{second.name, second.destination}
 }
 
 func (s *secondSubscription) registration() *transportpb.Registration {
@@ -97,7 +99,7 @@ func (s *secondSubscription) feed(p *Process, n int) []string {
 	ms := t.Messages(s.name, n, 0)
 	ctx, cancel := t.stepContext()
 	defer cancel()
-	if err := t.Subject.Inject(ctx, t.place(p, s.name), ms); err != nil {
+	if err := t.inject(ctx, t.place(p, s.name), ms); err != nil {
 		t.Skipf("the injector cannot reach a second subscription, %s: %v", s.name, err)
 	}
 	return Keys(ms)

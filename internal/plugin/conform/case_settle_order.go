@@ -226,14 +226,7 @@ func caseCaughtUpAfterBacklog(t *Trial) {
 	s.mu.Lock()
 	skip := len(s.caughtUp)
 	s.mu.Unlock()
-	seen := map[string]bool{}
-	for len(seen) < messages {
-		d := s.Next()
-		if t.ownsKey(d.Key) {
-			seen[d.Key] = true
-		}
-		s.Finish(d)
-	}
+	s.mustAwaitAll(keys, func(d *Delivery) { s.Finish(d) })
 	s.dismissUnexpected(s.TakeAfter(t.Subject.Quiet))
 	s.mu.Lock()
 	for _, n := range s.caughtUp[skip:] {

@@ -3,6 +3,10 @@
 package conform
 
 import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -25,5 +29,52 @@ func TestCasesAreUniqueAndComplete(t *testing.T) {
 		if c.Section == "" || !strings.HasSuffix(c.Claim, ".") || !strings.HasSuffix(c.Fix, ".") || c.Run == nil {
 			t.Errorf("%s needs a section, a claim and a fix that are sentences, and a Run function", c.ID)
 		}
+	}
+}
+
+func TestEveryOptionalInterfaceHasACase(t *testing.T) {
+	required := []string{"Transport", "Endpoint", "Conn", "Subscription", "Session", "Memory"}
+	caseOf := map[string]string{
+		"Addresser":          "setup/addresses",
+		"DestinationFinder":  "publish/find-destination",
+		"Finisher":           "unsettled/count-after-restart",
+		"HandoverRequester":  "unsettled/handover",
+		"Holder":             "settle/requeue-delayed",
+		"IntakeStopper":      "stop/verdicts-after",
+		"LateAcker":          "unsettled/late-ack",
+		"LinkReporter":       "process/link",
+		"OwnershipConfirmer": "unsettled/ownership",
+		"Pauser":             "credit/pause",
+		"Pinger":             "unsettled/outage",
+		"ProblemReporter":    "stats/problem",
+		"PublishAborter":     "publish/abort",
+		"QueueChanger":       "queue/delete",
+		"QueueLister":        "queue/list",
+		"Releaser":           "settle/release",
+		"Requester":          "request/reply",
+		"Resumer":            "unsettled/after-kill",
+		"SchemaFinder":       "schema/find",
+		"Seeker":             "seek/positions",
+		"SourceFinder":       "setup/find-source",
+		"StatsReporter":      "stats/backlog",
+	}
+	declaration := regexp.MustCompile(`(?m)^type ([A-Z]\w*) interface`)
+	sdk, _ := filepath.Glob("../../../pluginapi/*.go")
+	driver, _ := filepath.Glob("../../../pluginapi/driver/*.go")
+	for _, file := range slices.Concat(sdk, driver) {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range declaration.FindAllStringSubmatch(string(source), -1) {
+			name := match[1]
+			if !slices.Contains(required, name) && !slices.ContainsFunc(Cases(), func(c Case) bool { return c.ID == caseOf[name] }) {
+				t.Errorf("no case calls %s", name)
+			}
+			delete(caseOf, name)
+		}
+	}
+	if len(caseOf) > 0 {
+		t.Errorf("found no declaration of %v", caseOf)
 	}
 }

@@ -45,7 +45,7 @@ func unsettledCases() []Case {
 			Applies: allConditions(ifSubscribes, ifAnyProfile("a delivery count and redelivery", func(c core.Capabilities) bool { return countsDeliveries(c) && redelivers(c) })),
 			Needs:   allNeeds(needFeed, needTimelyRedelivery), Run: caseDeliveryCountAcrossRestarts,
 		},
-	}, slices.Concat(unsettledVoidCases(), secondConsumerCases(), ownershipCases(), durableCases())...)
+	}, slices.Concat(unsettledVoidCases(), recoveryCases(), secondConsumerCases(), ownershipCases(), durableCases())...)
 }
 
 // needTimelyRedelivery skips the case if every profile redelivers only after a lease

@@ -30,7 +30,7 @@ func caseRedeliveryAfterBrokerRestart(t *Trial) {
 	s.Barrier()
 	ctx, cancel := t.stepContext()
 	defer cancel()
-	if err := t.Subject.Restart(ctx, t.place(p, t.Subscription())); err != nil {
+	if err := t.callHook(ctx, func() error { return t.Subject.Restart(ctx, t.place(p, t.Subscription())) }); err != nil {
 		t.abortf(fixTestSetup, "could not restart the broker: %v", err)
 	}
 	p.Kill()

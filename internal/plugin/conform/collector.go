@@ -42,7 +42,9 @@ func (t *Trial) Collect(p *Process) *Collector {
 	var once sync.Once
 	var wait sync.WaitGroup
 	wait.Go(func() {
-		err := t.Subject.Collect(ctx, t.place(p, t.Destination()), func() { once.Do(func() { close(ready) }) }, c.add)
+		err := t.callHook(ctx, func() error {
+			return t.Subject.Collect(ctx, t.place(p, t.Destination()), func() { once.Do(func() { close(ready) }) }, c.add)
+		})
 		if err != nil && ctx.Err() == nil {
 			c.fail(err)
 		}

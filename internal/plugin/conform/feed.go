@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"strings"
@@ -91,9 +92,13 @@ func (t *Trial) FeedMessages(p *Process, ms []core.Message) {
 	}
 	ctx, cancel := t.stepContext()
 	defer cancel()
-	if err := t.Subject.Inject(ctx, t.place(p, t.Subscription()), ms); err != nil {
+	if err := t.inject(ctx, t.place(p, t.Subscription()), ms); err != nil {
 		t.abortf(fixTestSetup, "the injector failed: %v", err)
 	}
+}
+
+func (t *Trial) inject(ctx context.Context, at Place, ms []core.Message) error {
+	return t.callHook(ctx, func() error { return t.Subject.Inject(ctx, at, ms) })
 }
 
 // reportDuplicate fails the case for a duplicate message. If the transport has leases
@@ -131,7 +136,7 @@ func (t *Trial) feedAsync(p *Process, ms []core.Message) (wait func() []string) 
 	ctx, cancel := t.stepContext()
 	var injecting sync.WaitGroup
 	var err error
-	injecting.Go(func() { err = t.Subject.Inject(ctx, t.place(p, t.Subscription()), ms) })
+	injecting.Go(func() { err = t.inject(ctx, t.place(p, t.Subscription()), ms) })
 	t.cleanup(func() {
 		cancel()
 		injecting.Wait()

@@ -84,10 +84,23 @@ func (k *keyHandler) handle(d *Delivery) {
 // handleAll handles deliveries until each message has been handled at least once.
 func (k *keyHandler) handleAll() {
 	for i := range k.keys {
-		for !slices.Contains(k.handled, i) {
-			k.handle(k.next())
+		if !slices.Contains(k.handled, i) {
+			k.handleUpTo(k.keys[i])
 		}
 	}
+}
+
+// handleUpTo handles deliveries until it has handled the message with the given key.
+func (k *keyHandler) handleUpTo(key string) {
+	timeout := 2 * (k.lease + k.t.Subject.Wait) // earlier messages may need a lease of their own
+	for until := time.Now().Add(timeout); time.Now().Before(until); {
+		d := k.next()
+		k.handle(d)
+		if d.Key == key {
+			return
+		}
+	}
+	k.t.Fatalf("message %s did not arrive within %v, although others kept arriving", key, timeout)
 }
 
 // handleFor handles the deliveries that arrive within the given time.
@@ -100,12 +113,7 @@ func (k *keyHandler) handleFor(duration time.Duration) {
 
 // handleBacklog handles the messages that the broker still has. A new message marks their end.
 func (k *keyHandler) handleBacklog() {
-	marker := k.send(1)[0]
-	for reached := false; !reached; {
-		d := k.next()
-		k.handle(d)
-		reached = d.Key == marker
-	}
+	k.handleUpTo(k.send(1)[0])
 	k.handleFor(k.t.Subject.Quiet)
 }
 

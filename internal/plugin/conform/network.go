@@ -82,7 +82,7 @@ func (t *Trial) disconnect(p *Process) {
 	}
 	ctx, cancel := t.stepContext()
 	defer cancel()
-	if err := t.Subject.Disconnect(ctx, t.place(p, t.Subscription())); err != nil {
+	if err := t.callHook(ctx, func() error { return t.Subject.Disconnect(ctx, t.place(p, t.Subscription())) }); err != nil {
 		t.abortf(fixTestSetup, "could not drop the plugin's connection: %v", err)
 	}
 }

@@ -39,10 +39,10 @@ type Process struct {
 
 	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
-	// acceptsHandover makes subscriptions accept handovers. Set it before the first one opens.
-	acceptsHandover bool
-	// findsDestinations is set if the answer to Connect declared it.
-	findsDestinations bool
+	// These make subscriptions accept handovers and problems. Set them before the first one opens.
+	acceptsHandover, acceptsProblem bool
+
+	connection *transportpb.ConnectResponse
 
 	ctx         context.Context // parent of the stream contexts
 	cancel      context.CancelFunc
@@ -53,8 +53,9 @@ type Process struct {
 	publisher  *Publisher
 	subs       []*Sub
 	linkStates []*transportpb.LinkState
-	changed    chan struct{} // closed when a link state arrives
-	stopping   bool          // the trial has begun to stop the process
+	stats      *transportpb.SubscriptionStats // the latest, of any subscription
+	changed    chan struct{}                  // closed when a link state or stats arrive
+	stopping   bool                           // the trial has begun to stop the process
 }
 
 // stdio is a pair of pipes that stand in for the host's stdin and stdout.
@@ -228,7 +229,7 @@ func (p *Process) connect(ctx context.Context) error {
 	r, err := p.link.Connect(ctx, &transportpb.ConnectRequest{Resume: resume})
 	if err == nil {
 		p.t.saveResume(r.GetResume())
-		p.findsDestinations = r.GetFindsDestinations()
+		p.connection = r
 	}
 	return err
 }

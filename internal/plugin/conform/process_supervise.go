@@ -18,6 +18,8 @@ const (
 	// counts as hung. It matches a real host's timeout. The suite extends it on a busy
 	// machine.
 	heartbeatTimeout = 5 * time.Second
+	// statsDelay allows for several of the one-second intervals at which stats are sent.
+	statsDelay = 5 * time.Second
 )
 
 // supervision is the Supervise stream of a process.
@@ -86,8 +88,7 @@ func (p *Process) sendHeartbeat() bool {
 	return hb.stream.Send(&transportpb.SuperviseRequest{Part: &transportpb.SuperviseRequest_Beat{Beat: n}}) == nil
 }
 
-// handleSupervise handles a heartbeat reply, a link state or resume state. It ignores
-// other messages, such as stats.
+// handleSupervise handles a heartbeat reply, a link state, stats or resume state.
 func (p *Process) handleSupervise(r *transportpb.SuperviseResponse) {
 	hb := &p.heartbeats
 	switch part := r.GetPart().(type) {
@@ -108,6 +109,12 @@ func (p *Process) handleSupervise(r *transportpb.SuperviseResponse) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.linkStates = append(p.linkStates, part.Link)
+		close(p.changed)
+		p.changed = make(chan struct{})
+	case *transportpb.SuperviseResponse_Stats:
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.stats = part.Stats
 		close(p.changed)
 		p.changed = make(chan struct{})
 	case *transportpb.SuperviseResponse_Resume:
@@ -158,12 +165,31 @@ func (p *Process) isStopping() bool {
 	return p.stopping
 }
 
-// nextChange returns a channel that is closed when the next link state arrives.
+// nextChange returns a channel that is closed when the next link state or stats arrive.
 func (p *Process) nextChange() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.changed
 }
+
+// waitUpTo reports whether a link state or stats make ok true within timeout.
+func (p *Process) waitUpTo(timeout time.Duration, ok func() bool) bool {
+	ctx, cancel := context.WithTimeout(p.t.Ctx, timeout)
+	defer cancel()
+	return eventually(ctx, p.nextChange, ok)
+}
+
+// awaitStats reports whether the latest stats satisfy ok within timeout.
+func (p *Process) awaitStats(timeout time.Duration, ok func(*transportpb.SubscriptionStats) bool) bool {
+	return p.waitUpTo(timeout, func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.stats != nil && ok(p.stats)
+	})
+}
+
+// statsTimeout is how long to wait for a report that a correct plugin may never send.
+func (t *Trial) statsTimeout() time.Duration { return min(scaleByLoad(statsDelay), t.Subject.Wait) }
 
 // connectionDrops counts the link states that reported a lost connection.
 func (p *Process) connectionDrops() (n int) {

@@ -20,8 +20,10 @@ const (
 	sectionHandover     = "4. Subscriptions, Handover"
 	sectionOwnership    = "4. Subscriptions, Ownership"
 	sectionSeek         = "4. Subscriptions, Seek"
+	sectionSchemas      = "4. Subscriptions, Schemas"
 	sectionQueues       = "4. Subscriptions, Queues"
 	sectionPublishing   = "5. Publishing"
+	sectionAborting     = "5. Publishing, Aborting publishes"
 	sectionSupervision  = "6. Supervision"
 	sectionLimits       = "7. Limits"
 )

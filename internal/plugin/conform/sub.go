@@ -125,7 +125,8 @@ func (p *Process) beginSubscribe(r *transportpb.Registration) (*Sub, error) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	stream, err := p.link.Subscribe(ctx)
 	if err == nil {
-		err = stream.Send(&frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: r, AcceptsHandover: p.acceptsHandover}})
+		start := &transportpb.SubscribeStart{Registration: r, AcceptsHandover: p.acceptsHandover, AcceptsProblem: p.acceptsProblem}
+		err = stream.Send(&frame.SubscribeRequest{Start: start})
 	}
 	if err != nil {
 		cancel()

@@ -79,24 +79,14 @@ func (s *Sub) TakeKeys(keys []string) (first map[string]*Delivery, more []*Deliv
 	for _, k := range keys {
 		missing[k] = true
 	}
-	for len(missing) > 0 {
-		if !s.waitFor(func() bool { return len(s.queue) > 0 || s.streamDone }) || s.queueLen() == 0 {
-			lost := make([]string, 0, len(missing))
-			for _, k := range keys {
-				if missing[k] {
-					lost = append(lost, k)
-				}
-			}
-			s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
-		}
-		d := s.Next()
+	s.mustAwaitAll(keys, func(d *Delivery) {
 		if missing[d.Key] {
 			delete(missing, d.Key)
 			first[d.Key] = d
 		} else {
 			more = append(more, d)
 		}
-	}
+	})
 	return first, more
 }
 

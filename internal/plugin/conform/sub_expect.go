@@ -45,26 +45,40 @@ func (s *Sub) awaitKeys(keys []string) []*Delivery {
 		index[k] = i
 	}
 	ds := make([]*Delivery, len(keys))
-	for len(index) > 0 {
-		if !s.awaitDelivery(s.t.Subject.Wait) {
-			var lost []string
-			for _, k := range keys {
-				if _, ok := index[k]; ok {
-					lost = append(lost, k)
-				}
-			}
-			s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
-		}
-		d := s.Next()
-		i, ok := index[d.Key]
-		if !ok {
+	s.mustAwaitAll(keys, func(d *Delivery) {
+		if i, ok := index[d.Key]; ok && ds[i] == nil {
+			ds[i] = d
+		} else {
 			s.dismissUnexpected([]*Delivery{d})
-			continue
 		}
-		ds[i] = d
-		delete(index, d.Key)
-	}
+	})
 	return ds
+}
+
+// awaitAll passes deliveries to take until every key has arrived, and returns the keys that did
+// not. Only a new key restarts the timeout, so endless redeliveries cannot prolong the wait.
+func (s *Sub) awaitAll(keys []string, timeout time.Duration, take func(*Delivery)) (lost []string) {
+	missing := map[string]bool{}
+	for _, k := range keys {
+		missing[k] = true
+	}
+	until := time.Now().Add(timeout)
+	for len(missing) > 0 && time.Now().Before(until) && s.awaitDelivery(time.Until(until)) {
+		d := s.Next()
+		if missing[d.Key] {
+			delete(missing, d.Key)
+			until = time.Now().Add(timeout)
+		}
+		take(d)
+	}
+	return slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return !missing[k] })
+}
+
+// mustAwaitAll is awaitAll with the timeout Subject.Wait. A missing message ends the case.
+func (s *Sub) mustAwaitAll(keys []string, take func(*Delivery)) {
+	if lost := s.awaitAll(keys, s.t.Subject.Wait, take); len(lost) > 0 {
+		s.t.abortf(s.t.withCaseFix(fixIfManyMiss), "%d of %d messages did not arrive within %v: %s%s", len(lost), len(keys), s.t.Subject.Wait, abbreviate(lost), s.stateSuffix())
+	}
 }
 
 // dismissUnexpected dismisses deliveries that the case was not waiting for. It adds a

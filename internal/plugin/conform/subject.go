@@ -56,6 +56,10 @@ type Subject struct {
 	// case that needs it is not run.
 	Refuse func(ctx context.Context, at Place) error
 
+	// Deny revokes the plugin's permissions for at.Name, and Fill makes the broker refuse its
+	// messages for lack of room. If one is nil, the cases that need it are not run.
+	Deny, Fill Switch
+
 	// Create creates the topic or queue at.Name unless it exists. It is called before
 	// each case, once for each name that the case uses, and may be called concurrently.
 	// Its duration does not count toward the case's timeout. It may be nil.

@@ -283,6 +283,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	if err := p.connect(stepCtx); err != nil {
 		return nil, &ConnectError{Plugin: d.GetName(), Err: err}
 	}
+	info.FindsSources = p.connection.GetFindsSources()
 	if info.NoSubscribeReason == "" {
 		sub, err := p.open(t.registration())
 		if err != nil {

@@ -136,6 +136,28 @@ func (t *Trial) stepContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(t.Ctx, t.Subject.Wait)
 }
 
+// callHook calls one of the subject's hooks. It abandons a hook that is still running Subject.Wait
+// after ctx has ended.
+func (t *Trial) callHook(ctx context.Context, hook func() error) error {
+	result := make(chan error, 1)
+	go func() {
+		err := errors.New("it ended its goroutine") // as testing.T.Fatal does
+		defer func() { result <- err }()
+		err = hook()
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(t.Subject.Wait):
+		return errors.New("it did not return after its context ended")
+	}
+}
+
 // place returns the Place to pass to a Subject callback for the given topic or queue
 // name. The process may be nil.
 func (t *Trial) place(p *Process, name string) Place {
@@ -164,6 +186,11 @@ func (t *Trial) run(c *Case) {
 	}
 	t.Dir = dir
 	t.cleanup(func() { _ = os.RemoveAll(dir) })
+	t.runBody(func() { t.prepareAndRun(c) })
+}
+
+// runBody calls body, which may end the trial early, and then cleans up.
+func (t *Trial) runBody(body func()) {
 	defer t.tearDown()
 	defer func() {
 		if p := recover(); p != nil {
@@ -172,6 +199,10 @@ func (t *Trial) run(c *Case) {
 			}
 		}
 	}()
+	body()
+}
+
+func (t *Trial) prepareAndRun(c *Case) {
 	if err := t.expandSettings(); err != nil {
 		t.abortf(fixEnvironment, "the suite cannot prepare the case: %v", err)
 	}
@@ -181,8 +212,15 @@ func (t *Trial) run(c *Case) {
 	if c.Proxied && t.Subject.Broker != "" {
 		t.startProxy()
 	}
-	ctx, cancel := context.WithTimeout(t.Ctx, caseTimeoutFactor*t.Subject.Wait)
+	timeout := caseTimeoutFactor * t.Subject.Wait
+	ctx, cancel := context.WithTimeout(t.Ctx, timeout)
 	t.cleanup(cancel)
+	defer func() {
+		// After the deadline every wait returns at once, which could look like a pass.
+		if isTimeout(ctx.Err()) {
+			t.failf(fixCrash, "the case did not end within %v", timeout)
+		}
+	}()
 	t.Ctx, t.started = ctx, time.Now()
 	if t.Info.SharedNames {
 		t.drainLeftovers()
@@ -207,7 +245,7 @@ func (t *Trial) create(extra func(t *Trial) []string) error {
 	ctx, cancel := context.WithTimeout(t.Ctx, caseTimeoutFactor*t.Subject.Wait)
 	defer cancel()
 	for _, name := range slices.Compact(names) {
-		if err := t.Subject.Create(ctx, t.place(nil, name)); err != nil {
+		if err := t.callHook(ctx, func() error { return t.Subject.Create(ctx, t.place(nil, name)) }); err != nil {
 			return fmt.Errorf("could not create %s: %w", name, err)
 		}
 	}

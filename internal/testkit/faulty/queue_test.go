@@ -73,6 +73,12 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 		{id: "publish/missing", defect: "confirms-failed-send", want: conform.Failed, text: "does not exist"},
 		{id: "publish/find-destination", want: conform.Passed},
 		{id: "publish/find-destination", defect: "finds-everything", want: conform.Failed, text: "want NOT_FOUND"},
+		{id: "setup/find-source", want: conform.Passed},
+		{id: "setup/find-source", defect: "finds-everything", want: conform.Failed, text: "no such queue"},
+		{id: "publish/abort", want: conform.Passed},
+		{id: "publish/abort", defect: "aborts-without-reset", want: conform.Failed, text: "after AbortPublishes had returned"},
+		{id: "publish/denied", want: conform.NotRun, text: "--deny"},
+		{id: "stats/backlog", defect: "backlog-omits-unacked", want: conform.Failed, text: "stayed 0"},
 		{id: "order/disconnect", lease: "8s", want: conform.Passed},
 		{id: "order/disconnect", defect: "ignores-failed-acks", lease: "8s", want: conform.Failed, text: "[0 1 2 3 4 5 6 7 1"},
 		{id: "order/restart", want: conform.Passed},
@@ -90,6 +96,12 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 				s := queueSubject(t, tt.defect, tt.lease)
 				if tt.defect == "ignores-failed-entries" {
 					s.Wait = 10 * time.Second // the loss shows only as a timeout
+				}
+				if tt.defect == "backlog-omits-unacked" {
+					s.Wait = 30 * time.Second // enough for a second count
+				}
+				if tt.defect == "aborts-without-reset" {
+					s.Quiet = 2 * time.Second // the plugin must write its batch in this time
 				}
 				if tt.defect == "claims-key-order" {
 					s.Quiet = time.Minute // the second consumer must get a delivery in this time

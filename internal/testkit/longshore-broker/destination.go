@@ -28,15 +28,21 @@ const sizeLimit = 2 << 10
 
 // hooks are the commands for the conformance suite, by their arguments.
 var hooks = map[string]func(context.Context, destination) error{
-	"nats create":     func(ctx context.Context, d destination) error { return putStream(ctx, d, -1) },
-	"nats refuse":     func(ctx context.Context, d destination) error { return putStream(ctx, d, sizeLimit) },
-	"rabbitmq create": createQueue,
-	"rabbitmq refuse": limitQueue,
-	"kafka create":    createTopic,
-	"kafka refuse":    limitTopic,
-	"postgres refuse": limitPostgresTopic,
-	"sqs create":      createSQSQueue,
-	"sqs refuse":      limitSQSQueue,
+	"nats create":       func(ctx context.Context, d destination) error { return putStream(ctx, d, -1) },
+	"nats refuse":       func(ctx context.Context, d destination) error { return putStream(ctx, d, sizeLimit) },
+	"nats fill on":      func(ctx context.Context, d destination) error { return fillStream(ctx, d, true) },
+	"nats fill off":     func(ctx context.Context, d destination) error { return fillStream(ctx, d, false) },
+	"rabbitmq create":   createQueue,
+	"rabbitmq refuse":   limitQueue,
+	"kafka create":      createTopic,
+	"kafka refuse":      limitTopic,
+	"postgres refuse":   limitPostgresTopic(sizeLimit, "disk_full"),
+	"postgres fill on":  limitPostgresTopic(0, "disk_full"),
+	"postgres fill off": freePostgresTopic,
+	"postgres deny on":  limitPostgresTopic(0, "insufficient_privilege"),
+	"postgres deny off": freePostgresTopic,
+	"sqs create":        createSQSQueue,
+	"sqs refuse":        limitSQSQueue,
 }
 
 // destination is a name that the suite passes to a command, with the plugin's settings.
@@ -58,7 +64,7 @@ func runHook(ctx context.Context, hook func(context.Context, destination) error)
 	return hook(ctx, d)
 }
 
-func putStream(ctx context.Context, d destination, maxMessageSize int32) error {
+func withJetStream(d destination, use func(jetstream.JetStream) error) error {
 	conn, err := nats.Connect(d.URL, nats.Timeout(time.Minute))
 	if err != nil {
 		return err
@@ -68,8 +74,30 @@ func putStream(ctx context.Context, d destination, maxMessageSize int32) error {
 	if err != nil {
 		return err
 	}
-	_, err = js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{Name: d.name, MaxMsgSize: maxMessageSize})
-	return err
+	return use(js)
+}
+
+func putStream(ctx context.Context, d destination, maxMessageSize int32) error {
+	return withJetStream(d, func(js jetstream.JetStream) error {
+		_, err := js.CreateOrUpdateStream(ctx, jetstream.StreamConfig{Name: d.name, MaxMsgSize: maxMessageSize})
+		return err
+	})
+}
+
+// fillStream limits a stream to the messages that it has, or lifts that limit.
+func fillStream(ctx context.Context, d destination, full bool) error {
+	return withJetStream(d, func(js jetstream.JetStream) error {
+		stream, err := js.Stream(ctx, d.name)
+		if err != nil {
+			return err
+		}
+		config := jetstream.StreamConfig{Name: d.name, Discard: jetstream.DiscardNew}
+		if full {
+			config.MaxMsgs = int64(stream.CachedInfo().State.Msgs)
+		}
+		_, err = js.UpdateStream(ctx, config)
+		return err
+	})
 }
 
 func withChannel(d destination, use func(*amqp.Channel) error) error {

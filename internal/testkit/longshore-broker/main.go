@@ -3,7 +3,7 @@
 //go:build integration
 
 // Command longshore-broker runs a NATS, RabbitMQ, Kafka, PostgreSQL or SQS test broker until SIGINT or
-// SIGTERM, and prints its address. With the second argument "create" or "refuse", it is instead the
+// SIGTERM, and prints its address. With a second argument such as "create", it is instead the
 // command for that flag of "longshore conform".
 package main
 
@@ -47,7 +47,7 @@ func run(args []string) (err error) {
 		return servePostgres(ctx)
 	}
 	if len(args) != 1 || setups[args[0]] == nil {
-		return errors.New("usage: longshore-broker nats|rabbitmq|kafka|postgres|sqs [create|refuse]")
+		return errors.New("usage: longshore-broker nats|rabbitmq|kafka|postgres|sqs [HOOK]")
 	}
 	s, err := daemon.New(setups[args[0]])
 	if err != nil {

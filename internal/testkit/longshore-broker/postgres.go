@@ -18,16 +18,16 @@ import (
 	transport "github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// faultsSQL blocks publishes to the topic "stalled", and imitates a full disk for messages above a
+// faultsSQL blocks publishes to the topic "stalled", and raises an error for messages above a
 // topic's limit. The trigger is created at startup, because that needs a lock on all topics.
 const faultsSQL = `
-CREATE TABLE public.limits (topic text, max_bytes integer);
+CREATE TABLE public.limits (topic text, max_bytes integer, condition text);
 CREATE FUNCTION public.inject_faults() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
 	IF NEW.topic = 'stalled' THEN
 		PERFORM pg_sleep_for('1 hour');
 	ELSIF EXISTS (SELECT FROM public.limits WHERE topic = NEW.topic AND max_bytes < octet_length(NEW.payload)) THEN
-		RAISE disk_full;
+		RAISE USING ERRCODE = (SELECT condition FROM public.limits WHERE topic = NEW.topic);
 	END IF;
 	RETURN NEW;
 END $$;
@@ -62,8 +62,14 @@ func servePostgres(ctx context.Context) error {
 	}
 }
 
-func limitPostgresTopic(ctx context.Context, d destination) error {
-	return execSQL(ctx, d.URL, "INSERT INTO limits VALUES ($1, $2)", d.name, sizeLimit)
+func limitPostgresTopic(maxBytes int, condition string) func(context.Context, destination) error {
+	return func(ctx context.Context, d destination) error {
+		return execSQL(ctx, d.URL, "INSERT INTO limits VALUES ($1, $2, $3)", d.name, maxBytes, condition)
+	}
+}
+
+func freePostgresTopic(ctx context.Context, d destination) error {
+	return execSQL(ctx, d.URL, "DELETE FROM limits WHERE topic = $1", d.name)
 }
 
 func execSQL(ctx context.Context, url, sql string, args ...any) error {

@@ -62,6 +62,13 @@ With --broker, cases put their own proxy in front of the broker to cause outages
 --refuse runs once, with the same variables. It should limit the destination, or
 each of its messages, to 2 KiB, so that the broker refuses part of a batch.
 
+--deny and --fill get the same variables, and the last argument "on" or "off".
+While --deny is on, the broker must deny publishes and reads of that name. While
+--fill is on, it must refuse publishes for lack of room. Both must keep stored
+messages. They may affect the whole broker, because their cases run alone.
+
+A case fails if it has not ended after ten times --wait.
+
 A case that could not run is listed as "not proved", with what a user of the
 plugin risks. Its status in JSON is "not run".
 

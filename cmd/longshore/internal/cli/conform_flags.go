@@ -22,7 +22,7 @@ type conformFlags struct {
 	settings, options                    string
 	subscription, to                     string
 	inject, collect, disconnect, restart string
-	broker, refuse                       string
+	broker, refuse, deny, fill           string
 	create, stalled, echo                string
 	env, reportPaths                     []string
 	pattern                              string
@@ -44,6 +44,8 @@ func (f *conformFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.to, "to", "", "topic, key or queue to publish to (default: same as --subscription)")
 	flags.StringVar(&f.broker, "broker", "", "the broker's host:port as written in the settings, to test outages")
 	flags.StringVar(&f.refuse, "refuse", "", "command that makes the broker refuse some messages for a destination")
+	flags.StringVar(&f.deny, "deny", "", "command that revokes and restores the plugin's permissions")
+	flags.StringVar(&f.fill, "fill", "", "command that makes the broker full, and frees it again")
 	flags.StringVar(&f.create, "create", "", "command that creates a topic or queue before a case uses it")
 	flags.StringVar(&f.inject, "inject", "", "command that sends messages to the subscription")
 	flags.StringVar(&f.collect, "collect", "", "command that reads published messages")
@@ -142,6 +144,8 @@ func (f *conformFlags) setCommands(s *conform.Subject) error {
 	}{
 		{"--create", f.create, func(command []string) { s.Create = external.Create(command) }},
 		{"--refuse", f.refuse, func(command []string) { s.Refuse = external.Refuse(command) }},
+		{"--deny", f.deny, func(command []string) { s.Deny = external.Switch("deny command", command) }},
+		{"--fill", f.fill, func(command []string) { s.Fill = external.Switch("fill command", command) }},
 		{"--inject", f.inject, func(command []string) { s.Inject = external.Inject(command) }},
 		{"--collect", f.collect, func(command []string) { s.Collect = external.Collect(command) }},
 		{"--disconnect", f.disconnect, func(command []string) { s.Disconnect = external.Disconnect(command) }},

@@ -35,6 +35,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/plugin/conform"
@@ -96,6 +97,17 @@ func Create(command []string) func(ctx context.Context, place conform.Place) err
 // exit with status 0 once the broker refuses messages for the destination.
 func Refuse(command []string) func(ctx context.Context, place conform.Place) error {
 	return runOnce("refuse command", command)
+}
+
+// Switch returns a hook that runs a command with the further argument "on" or "off".
+func Switch(role string, command []string) conform.Switch {
+	return func(ctx context.Context, place conform.Place, on bool) error {
+		state := "off"
+		if on {
+			state = "on"
+		}
+		return runOnce(role, append(slices.Clone(command), state))(ctx, place)
+	}
 }
 
 // Disconnect returns a function for conform.Subject that runs a command. The command

@@ -17,6 +17,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 const (
@@ -42,6 +43,7 @@ type period struct {
 	ctx      context.Context //nolint:containedctx // ends at Cut
 	cut      context.CancelFunc
 	dropping atomic.Bool
+	held     atomic.Pointer[chan struct{}] // closed when a Hold ends
 }
 
 type address struct {
@@ -116,6 +118,39 @@ func (p *Proxy) Used() bool { return p.used.Load() }
 // Drop silently discards everything that clients send, until Cut.
 func (p *Proxy) Drop() { p.current.Load().dropping.Store(true) }
 
+// Hold delays everything that clients send, until heal is called. As in a network partition, the
+// data arrives even if its client has closed the connection meanwhile, but not after a reset.
+func (p *Proxy) Hold() (heal func()) {
+	during, healed := p.current.Load(), make(chan struct{})
+	during.held.Store(&healed)
+	return func() { close(healed) }
+}
+
+// awaitHealing waits for the end of a Hold, and reports whether the client's data still arrives.
+func (d *period) awaitHealing(client net.Conn) bool {
+	healed := d.held.Load()
+	if healed == nil {
+		return true
+	}
+	select {
+	case <-*healed:
+		return !wasReset(client)
+	case <-d.ctx.Done():
+		return false
+	}
+}
+
+// wasReset relies on a socket losing its peer at a reset, but not at an orderly close.
+func wasReset(conn net.Conn) bool {
+	raw, err := conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		return true
+	}
+	var peerErr error
+	err = raw.Control(func(fd uintptr) { _, peerErr = syscall.Getpeername(int(fd)) })
+	return err != nil || peerErr != nil
+}
+
 // Dropped returns the number of discarded bytes.
 func (p *Proxy) Dropped() int { return int(p.dropped.Load()) }
 
@@ -165,7 +200,7 @@ func (p *Proxy) serve(client net.Conn, during *period) {
 	var replies sync.WaitGroup
 	replies.Go(func() { forward(client, server, p.redirect) })
 	forward(server, client, func(data []byte) []byte {
-		if during.dropping.Load() {
+		if !during.awaitHealing(client) || during.dropping.Load() {
 			p.dropped.Add(int64(len(data)))
 			return nil
 		}

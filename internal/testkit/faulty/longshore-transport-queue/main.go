@@ -30,6 +30,7 @@ type settings struct {
 
 type session struct {
 	*settings
+	conn   *net.TCPConn
 	client *rpc.Client
 }
 
@@ -58,7 +59,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings]) (driver.Session, err
 	if err != nil {
 		return nil, err
 	}
-	return &session{e.Settings, rpc.NewClient(conn)}, nil
+	return &session{e.Settings, conn.(*net.TCPConn), rpc.NewClient(conn)}, nil
 }
 
 func (s *session) call(method string, r queuebroker.Request) (reply queuebroker.Reply, err error) {
@@ -73,6 +74,10 @@ func (s *session) call(method string, r queuebroker.Request) (reply queuebroker.
 }
 
 func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
+	if _, err := s.call("Find", queuebroker.Request{Queue: sub.Name}); err != nil {
+		return err
+	}
+	sub.OnBacklogStats(func(context.Context) (pluginapi.Stats, error) { return s.backlog(sub.Name) })
 	if s.Defect != "keeps-leases" {
 		sub.OnHandBack(func(_ context.Context, handles []any) error {
 			r := queuebroker.Request{Queue: sub.Name}
@@ -137,6 +142,29 @@ func (s *session) FindDestination(_ context.Context, to pluginapi.Target) error 
 	}
 	_, err := s.call("Find", queuebroker.Request{Queue: to.Name})
 	return err
+}
+
+func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
+	return s.FindDestination(ctx, pluginapi.Target{Name: source.Name})
+}
+
+func (s *session) AbortPublishes(context.Context) error {
+	if s.Defect != "aborts-without-reset" {
+		_ = s.conn.SetLinger(0) // it fails only if the connection is closed already
+	}
+	_ = s.conn.Close()
+	return nil
+}
+
+func (s *session) backlog(queue string) (stats pluginapi.Stats, _ error) {
+	stats.CountedAt = time.Now()
+	reply, err := s.call("List", queuebroker.Request{Queue: queue})
+	for _, m := range reply.Messages {
+		if !m.Leased || s.Defect != "backlog-omits-unacked" {
+			stats.Backlog++
+		}
+	}
+	return stats, err
 }
 
 func (s *session) Close(context.Context) error { return s.client.Close() }
