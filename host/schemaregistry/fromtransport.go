@@ -62,9 +62,12 @@ type transportLoader struct{ local localSchemas }
 //
 // Pulsar can count versions from 0 again after a topic or its schema is deleted. The version is
 // therefore looked up again for each new producer, and the cached schema is used if that lookup
-// fails. A message that is older than the topic's oldest schema is dead-lettered. For that check, a
-// producer's clock may be five minutes slow. If the admin API does not show the topic's ledgers when
-// the message arrives, it may be one minute slow.
+// fails. A message that seems over three minutes older than the topic's first schema is
+// dead-lettered, so keep the producers' clocks accurate. The limit is one minute if the topic was
+// unloaded in between, or if the admin API does not answer when the message arrives.
+//
+// The plugin recognizes another cluster's admin API by its missing consumer. That needs permission
+// to read the topic's statistics, and a consumer_name that the other cluster does not use.
 func FromTransport(opts ...Option) (*Registry, error) {
 	o, err := applyOptions(opts)
 	if err != nil {

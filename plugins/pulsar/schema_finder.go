@@ -3,7 +3,6 @@
 package pulsar
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,9 +59,8 @@ func (c *conn) FindSchema(ctx context.Context, reference string) (format, defini
 	if s == nil {
 		return "", "", err
 	}
-	if s.isNewerThan(r) && !c.firstVersionPrecedes(ctx, r) {
-		return "", "", fault.Permanent(core.FaultNotFound, "the version was registered at %s, after the message was published, so its own schema was deleted; "+
-			"if the producer's clock is wrong instead, remove the time from the header %s", time.UnixMilli(s.Registered).UTC().Format(time.RFC3339), core.SchemaHeader)
+	if err := c.checkNotReused(ctx, s, r); err != nil {
+		return "", "", err
 	}
 	if err != nil {
 		c.endpoint.log.Warn("Pulsar schema cannot be checked, so the cached one is used", "schema", r.String(), "error", err)
@@ -70,39 +68,57 @@ func (c *conn) FindSchema(ctx context.Context, reference string) (format, defini
 	return strings.ToLower(s.Type), s.Data, nil
 }
 
-func (s *storedSchema) isNewerThan(r message.Reference) bool {
-	return !r.InUse.IsZero() && time.UnixMilli(s.Registered).After(r.InUse.Add(message.ClockSkew))
-}
-
-// firstVersionPrecedes reports whether version 0 is older than r. Versions cannot then have been
-// counted again since, whatever the producer's clock says.
-func (c *conn) firstVersionPrecedes(ctx context.Context, r message.Reference) bool {
-	if r.Number == 0 {
-		return false
+// checkNotReused returns an error if r's version may have stood for another schema than s.
+func (c *conn) checkNotReused(ctx context.Context, s *storedSchema, r message.Reference) error {
+	if r.InUse.IsZero() || !time.UnixMilli(s.Registered).After(r.InUse.Add(message.ClockSkew)) {
+		return nil
 	}
-	first, err := c.finder.find(ctx, c.getFromOwnCluster, message.Reference{SchemaVersion: message.SchemaVersion{Path: r.Path}})
-	return err == nil && time.UnixMilli(first.Registered).Before(r.InUse.Add(-message.ClockSkew))
+	if r.Number > 0 {
+		// If version 0 is older than the message, versions have not been counted again since.
+		first, err := c.finder.find(ctx, c.getFromOwnCluster, message.Reference{SchemaVersion: message.SchemaVersion{Path: r.Path}})
+		if err != nil || time.UnixMilli(first.Registered).Before(r.InUse.Add(-message.ClockSkew)) {
+			return err
+		}
+	}
+	return fault.Permanent(core.FaultNotFound, "the version was registered at %s, after the message was published, so its own schema was deleted; "+
+		"if the producer's clock is wrong instead, remove the time from the header %s", time.UnixMilli(s.Registered).UTC().Format(time.RFC3339), core.SchemaHeader)
 }
 
 // getFromOwnCluster is an adminGet that fails if admin_url is another cluster's. There, a version
-// would be missing or stand for another schema.
+// would be missing or stand for another schema. While the cluster cannot be checked because of an
+// outage, a schema is still used, but none counts as deleted.
 func (c *conn) getFromOwnCluster(ctx context.Context, path string, into any) error {
+	doubt := c.checkCluster(ctx)
+	if doubt != nil && doubt.Code == core.FaultConflict {
+		return doubt
+	}
+	err := c.client.Admin.Get(ctx, path, into)
+	if why, ok := errors.AsType[*core.Fault](err); ok && why.Code == core.FaultNotFound && doubt != nil {
+		return doubt
+	}
+	return err
+}
+
+// checkCluster returns nil if a subscription confirms the cluster, or if none ever could.
+func (c *conn) checkCluster(ctx context.Context) (doubt *core.Fault) {
+	if c.clusterConfirmed.Load() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, schemaTimeout/2) // the rest is for the schema
+	defer cancel()
 	c.mu.Lock()
 	open := slices.Collect(maps.Keys(c.open))
 	c.mu.Unlock()
-	var foreign error
 	for _, s := range open {
-		if c.clusterConfirmed.Load() {
-			break
+		switch why := s.CheckCluster(ctx); {
+		case why == nil:
+			c.clusterConfirmed.Store(true)
+			return nil
+		case why.Code == core.FaultConflict, why.Transient && doubt == nil:
+			doubt = why
 		}
-		confirmed, err := s.CheckCluster(ctx)
-		c.clusterConfirmed.CompareAndSwap(false, confirmed)
-		foreign = cmp.Or(foreign, err)
 	}
-	if foreign != nil && !c.clusterConfirmed.Load() {
-		return foreign
-	}
-	return c.client.Admin.Get(ctx, path, into)
+	return doubt
 }
 
 // find returns the schema that has r's version. During an outage, it returns the error together

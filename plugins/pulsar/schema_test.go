@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -253,6 +254,8 @@ func TestDeletedVersionIsNotFound(t *testing.T) {
 	wantNotFound(name+"@1", "deleted")
 	wantNotFound(name+"-missing@0", "deleted")
 	wantNotFound("public/missing/t@0", "deleted")
+	s.python("t", "avro:second")
+	wantNotFound(name+"@1#2020-01-01T00:00:00Z", "after the message was published")
 	s.b.Admin(http.MethodDelete, "schemas/"+name+"/schema", nil, nil)
 	wantNotFound(name+"@0", "deleted")
 }
@@ -299,6 +302,21 @@ func TestProducerWithASlowClockIsDecoded(t *testing.T) {
 	s.pythonWithClock("-2m", "t", "avro:second")
 	s.expect(secondOrder)
 	s.Stop()
+}
+
+func TestNewVersionOfAnOldSchemaDecodesWithAnySlowClock(t *testing.T) {
+	t.Parallel()
+	admin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		registered := time.Now()
+		if strings.HasSuffix(r.URL.Path, "/0") {
+			registered = registered.AddDate(0, 0, -1)
+		}
+		fmt.Fprintf(w, `{"type": "AVRO", "timestamp": %d}`, registered.UnixMilli())
+	}))
+	defer admin.Close()
+	finder := connection(t, broker.Broker(t), settings.Settings{AdminURL: settings.URL(admin.URL)}, pluginapi.Usage{}).(pluginapi.SchemaFinder)
+	_, _, err := finder.FindSchema(t.Context(), "public/default/t@1#"+time.Now().Add(-time.Hour).Format(time.RFC3339))
+	must(t, err)
 }
 
 func TestBacklogOfADeletedSchemaIsNotTakenForASlowClock(t *testing.T) {

@@ -9,16 +9,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/message"
+
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-const (
-	// ledgerTimeout is short, because the partition delivers nothing during the request.
-	ledgerTimeout = 2 * time.Second
-	// ledgerInterval limits those requests. It is well below [message.ClockSkew].
-	ledgerInterval = 20 * time.Second
-)
+// ledgerTimeout is short, because the partition delivers nothing during the request.
+const ledgerTimeout = 2 * time.Second
 
 // ledgerTimes is the admin API's latest answer about a partition's ledgers.
 type ledgerTimes struct {
@@ -32,7 +30,7 @@ func (p *partition) ledgerClosed(ledger int64) (_ time.Time, known bool) {
 	if p.Topic.NonPersistent {
 		return time.Time{}, true
 	}
-	if l := &p.ledgers; l.closed[ledger].IsZero() && time.Since(l.asked) >= ledgerInterval {
+	if l := &p.ledgers; l.closed[ledger].IsZero() && time.Since(l.asked) >= message.LedgerInterval {
 		ctx, cancel := context.WithTimeout(p.ctx, ledgerTimeout)
 		defer cancel()
 		l.closed, l.err = p.client.Admin.ClosedLedgers(ctx, p.Topic)
@@ -41,24 +39,28 @@ func (p *partition) ledgerClosed(ledger int64) (_ time.Time, known bool) {
 	return p.ledgers.closed[ledger], p.ledgers.err == nil
 }
 
-// CheckCluster asks the admin API for one of the feed's consumers. It returns an error if the API
-// does not know it. Without a consumer or an answer, it neither confirms the cluster nor fails.
-func (f *Feed) CheckCluster(ctx context.Context) (confirmed bool, _ error) {
+// CheckCluster returns nil if the admin API lists one of the feed's consumers, and a fault with
+// FaultConflict if it does not. After any other fault, its cluster is unknown.
+func (f *Feed) CheckCluster(ctx context.Context) *core.Fault {
 	partitions := slices.Collect(maps.Values(f.snapshot()))
-	i := slices.IndexFunc(partitions, func(p *partition) bool { return p.consumer.Load() != nil && !p.Topic.NonPersistent })
+	partitions = slices.DeleteFunc(partitions, func(p *partition) bool { return p.Topic.NonPersistent })
+	if len(partitions) == 0 {
+		return fault.Permanent(core.FaultUnsupported, "the subscription has no persistent topic")
+	}
+	i := slices.IndexFunc(partitions, func(p *partition) bool { return p.consumer.Load() != nil })
 	if i < 0 {
-		return false, nil
+		return fault.Transient(core.FaultUnavailable, "check the broker", "the subscription has no consumer")
 	}
 	p, o := partitions[i], &f.config.Options
 	all, err := p.client.Admin.Subscriptions(ctx, p.Topic)
 	if why, ok := errors.AsType[*core.Fault](err); ok && why.Code != core.FaultNotFound {
-		return false, nil
+		return why
 	}
 	for _, c := range all[o.Subscription].Consumers {
 		if c.Name == o.ConsumerName {
-			return true, nil
+			return nil
 		}
 	}
-	return false, fault.Transient(core.FaultUnavailable, "check that admin_url and url name the same cluster",
+	return fault.Transient(core.FaultConflict, "check that admin_url and url name the same cluster",
 		"the admin API does not list this service's consumer on %s", p.Scope)
 }

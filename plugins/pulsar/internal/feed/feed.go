@@ -133,7 +133,9 @@ func (f *Feed) retry(ctx context.Context, step func() error) error {
 
 func (f *Feed) add(n topic.Name, name string) *partition {
 	p := newPartition(f, message.NewSource(n, name))
-	p.LedgerClosed = p.ledgerClosed
+	if p.client.Admin.Configured() {
+		p.LedgerClosed = p.ledgerClosed
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.partitions[n] = p

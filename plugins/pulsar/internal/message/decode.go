@@ -28,6 +28,7 @@ type Source struct {
 	LedgerClosed func(ledger int64) (_ time.Time, known bool)
 
 	references map[writer]string
+	forgetAt   time.Time // set while a reference lacks its ledger's time
 }
 
 // NewSource returns the source for partition n, whose messages are delivered under name.

@@ -3,6 +3,7 @@
 package message
 
 import (
+	"cmp"
 	"encoding/binary"
 	"hash/crc32"
 	"strconv"
@@ -16,9 +17,11 @@ import (
 const (
 	// ClockSkew is how long after a reference's time its version may have been registered.
 	ClockSkew = time.Minute
-	// maxClockLag is how slow a producer's clock may be. It is limited because an open ledger can
-	// also hold messages of a deleted schema, if the topic was not unloaded.
-	maxClockLag = 5 * time.Minute
+	// maxClockLag is how much slower still a producer's clock may be. It is short because an open
+	// ledger can also hold messages of a deleted schema, if the topic was not unloaded.
+	maxClockLag = 2 * time.Minute
+	// LedgerInterval is the least time between requests for a partition's ledgers. It is well below ClockSkew.
+	LedgerInterval = 20 * time.Second
 )
 
 // maxWriters limits the writers that a Source remembers. Forgetting them only costs lookups.
@@ -46,6 +49,10 @@ func (s *Source) schemaOf(m lib.Message) string {
 		return ""
 	}
 	w := writer{m.ProducerName(), int64(binary.BigEndian.Uint64(m.SchemaVersion())), m.ID().LedgerID()}
+	if !s.forgetAt.IsZero() && time.Now().After(s.forgetAt) {
+		s.forgetAt = time.Time{}
+		clear(s.references)
+	}
 	if reference, ok := s.references[w]; ok || w.version < 0 {
 		return reference
 	}
@@ -70,6 +77,7 @@ func (s *Source) inUse(m lib.Message) time.Time {
 	}
 	closed, known := s.LedgerClosed(m.ID().LedgerID())
 	if !known {
+		s.forgetAt = cmp.Or(s.forgetAt, latest.Add(LedgerInterval))
 		return published
 	}
 	if !closed.IsZero() {
