@@ -30,7 +30,7 @@ func optionalCases() []Case {
 		{
 			ID: "setup/find-source", Section: sectionCalls,
 			Claim:   "FindDestination agrees with Subscribe on whether a source exists, and consumes nothing.",
-			Fix:     "Ask the broker without receiving. Return NOT_FOUND unless the source exists or subscribing would create it.",
+			Fix:     "Ask the broker without receiving. Return NOT_FOUND unless the source exists or would be created on first use.",
 			Applies: allConditions(ifSubscribes, ifHasBroker), Needs: needFeed, SkipsCreate: true, Run: caseFindSource,
 		},
 		{
@@ -67,7 +67,9 @@ func caseAbortPublishes(t *Trial) {
 
 	heal := t.proxy.Hold()
 	aborted := pub.publishBatch()
-	backoff.Sleep(t.Ctx, t.Subject.Quiet)
+	if len(keysOfConfirmed(pub.answeredWithin(t.Subject.Quiet, aborted))) > 0 {
+		t.Skipf("messages were confirmed without passing the suite's proxy")
+	}
 	ctx, cancel := context.WithTimeout(t.Ctx, time.Second+scaleByLoad(t.Subject.Late))
 	defer cancel()
 	switch _, err := p.link.AbortPublishes(ctx, &transportpb.AbortPublishesRequest{LastId: aborted[len(aborted)-1].ID}); {
@@ -111,6 +113,9 @@ func caseFindSource(t *Trial) {
 		t.mustCreate(nil)
 	case answer != nil:
 		t.Skipf("%s%s", cannot, faultSuffix(answer))
+	case t.Info.Loopback: // some brokers create a topic only for a publish
+		pub := p.Publisher()
+		pub.answeredWithin(t.Subject.Late, pub.Publish(Outgoing(t.Messages(t.Destination(), 1, 0)...)...))
 	}
 	s := p.Open(t.registration())
 	t.mustCreate(nil)                   // the destination may have another name
@@ -189,7 +194,7 @@ func caseBacklogCountsUnacked(t *Trial) {
 	if !p.awaitStats(t.statsTimeout(), isDated) {
 		t.Skipf("the subscription reports no backlog with counted_at")
 	}
-timeout := t.Subject.Wait/2
+	timeout := t.Subject.Wait / 2
 	var counted bool
 	nonzero := p.awaitStats(timeout, func(stats *transportpb.SubscriptionStats) bool {
 		counted = isDated(stats) && stats.GetCountedAt() > delivered

@@ -150,10 +150,12 @@ func (t *Trial) callHook(ctx context.Context, hook func() error) error {
 		return err
 	case <-ctx.Done():
 	}
+	grace := time.NewTimer(t.Subject.Wait)
+	defer grace.Stop()
 	select {
 	case err := <-result:
 		return err
-	case <-time.After(t.Subject.Wait):
+	case <-grace.C:
 		return errors.New("it did not return after its context ended")
 	}
 }

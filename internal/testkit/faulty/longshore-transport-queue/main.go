@@ -152,7 +152,9 @@ func (s *session) AbortPublishes(context.Context) error {
 	if s.Defect != "aborts-without-reset" {
 		_ = s.conn.SetLinger(0) // it fails only if the connection is closed already
 	}
-	_ = s.conn.Close()
+	if err := s.conn.Close(); !errors.Is(err, net.ErrClosed) {
+		return err
+	}
 	return nil
 }
 
