@@ -119,6 +119,7 @@ func TestLockADirectoryOfPlugins(t *testing.T) {
 	u.wrapPipe(": one")
 	u.expect(0, "pipe 0.1.0 for", "plugin", "lock", u.data)
 	u.wrapPipe(": two")
+	u.expect(0, "Wrote", "plugin", "lock", u.data, "--keep")
 	u.expect(3, "longshore plugin lock "+u.data, "plugin", "verify", u.data)
 }
 
@@ -138,6 +139,9 @@ func TestStoredVersionsAreListedAndRemoved(t *testing.T) {
 	u.expect(0, old[0][1], "plugin", "remove", "pipe@"+old[0][1])
 	u.expect(0, old[1][1], "plugin", "remove", "pipe", "--old")
 	u.expect(0, "Removed the stored copy of pipe 0.1.0", "plugin", "remove", "pipe@v0.1.0")
+	u.expect(0, "is found first", "plugin", "install", u.wrapPipe(": two"))
+	u.expect(3, "would leave no stored version", "plugin", "remove", "pipe", "--old")
+	u.expect(0, "Removed the stored copy", "plugin", "remove", "pipe", "--all-stored")
 }
 
 func TestSyncFillsADirectoryForAnImage(t *testing.T) {

@@ -50,7 +50,7 @@ subscriptions: [{from: q, name: jobs, exec: {command: [cat]}}]' | tee old/servic
 	mate.sh("longshore plugin sync old/service.yaml", "Installed harbour 0.1.0")
 	mate.sh("cd new; longshore plugin sync", "Installed harbour 0.2.0")
 	mate.runBothVersions()
-	mate.sh(`diff -r old "$AUTHOR/old"; diff -r new "$AUTHOR/new"; ! longshore plugin describe harbour 2>&1`, "not found")
+	mate.sh(`diff -r old "$AUTHOR/old"; diff -r new "$AUTHOR/new"; ! longshore plugin describe harbour 2>&1`, "only for locked services")
 
 	u.sh(`cd site/v0.1.0; read -r _ archive < SHA256SUMS; plugin=` + harbour + `
 		printf '#!/bin/sh\ntouch "$HOME/started"\n' > $plugin; chmod +x $plugin; tar -czf "$archive" $plugin`)

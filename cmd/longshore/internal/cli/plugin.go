@@ -76,6 +76,11 @@ func (a *App) describe(ctx context.Context, o process.Options, output string) er
 	description, err := process.Describe(ctx, o)
 	var missing *process.StartError
 	if errors.As(err, &missing) && missing.Stage == process.StageLocate && o.Path == "" {
+		if stored := storedVersions().Of(o.Name); len(stored) > 0 {
+			b := stored[len(stored)-1]
+			missing.Reason = "it is installed only for locked services"
+			missing.Fix = fmt.Sprintf("for version %s, add --path %s", versionOf(b), term.ShellQuote(b.Path))
+		}
 		return fmt.Errorf("%w; run longshore plugin list to see the installed plugins", err)
 	}
 	if err != nil {

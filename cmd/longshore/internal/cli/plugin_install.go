@@ -38,7 +38,8 @@ Locked services keep their versions. To install those, use plugin sync.
   NAME    ` + process.BundledNames + `
           (at longshore's version, or add @VERSION)
   MODULE  a Go main package, built with -trimpath and without cgo, so that plugin
-          sync can reproduce it. To use cgo, set CGO_ENABLED=1.
+          sync can reproduce it. cgo is used if the package does not compile
+          without it, or if you set CGO_ENABLED=1.
   PATH    an executable, a Go source directory or a .tar.gz archive
   URL     an executable or .tar.gz archive over HTTPS; needs --sha256
 

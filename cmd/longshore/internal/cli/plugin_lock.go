@@ -29,6 +29,7 @@ var errNoLock = errors.New("there is no " + lockfile.Name)
 
 func (a *App) pluginLockCommand() *cobra.Command {
 	var add []string
+	var keep bool
 	cmd := &cobra.Command{
 		Use:   "lock " + lockfile.Target,
 		Short: "Pin a service's plugins in longshore.lock",
@@ -49,7 +50,7 @@ one lock file.`,
 			if err != nil {
 				return err
 			}
-			before, after, err := target.update(ctx, add, a.Err)
+			before, after, err := target.update(ctx, add, keep, a.Err)
 			if err != nil {
 				return target.wrapError(err)
 			}
@@ -57,6 +58,7 @@ one lock file.`,
 			return err
 		}),
 	}
+	cmd.Flags().BoolVar(&keep, "keep", false, "keep the builds that are already locked, even if other versions are installed")
 	cmd.Flags().StringArrayVar(&add, "add", nil, "add another platform from the archive or executable at this `URL|FILE` (repeatable)")
 	return cmd
 }
@@ -122,10 +124,13 @@ func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
 }
 
 // update rewrites the lock file and returns its old and new entries.
-func (t lockTarget) update(ctx context.Context, platformFiles []string, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
+func (t lockTarget) update(ctx context.Context, platformFiles []string, keep bool, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
 	err = install.EditLock(ctx, t.path, process.DataDir(), progress, func(lock *lockfile.File) error {
 		before, after = maps.Clone(lock.Plugins), lock.Plugins
-		if err := install.Lock(ctx, lock, t.plugins, storedVersions(), progress); err != nil {
+		plugins := slices.DeleteFunc(slices.Clone(t.plugins), func(o process.Options) bool {
+			return keep && lock.Plugins[o.Name].Checksums[lockfile.Platform] != ""
+		})
+		if err := install.Lock(ctx, lock, plugins, storedVersions(), progress); err != nil {
 			return err
 		}
 		for _, arg := range platformFiles {

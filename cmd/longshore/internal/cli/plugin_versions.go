@@ -105,7 +105,7 @@ func (a *App) printPlugins(found []process.Installed, stored []install.Build) er
 }
 
 func (a *App) pluginRemoveCommand() *cobra.Command {
-	var old bool
+	var old, all bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME[@VERSION|@CHECKSUM]",
 		Short: "Remove an installed plugin or a stored version",
@@ -117,12 +117,12 @@ A service that is locked to it then needs plugin sync before its plugin restarts
 	}
 	cmd.RunE = a.storeAction(func(_ context.Context, store *install.Store, arg string) (err error) {
 		switch name, id, versioned := strings.Cut(arg, "@"); {
-		case versioned && old:
-			return &usageError{cmd.CommandPath(), errors.New("give either a version or --old")}
+		case versioned && (old || all), old && all:
+			return &usageError{cmd.CommandPath(), errors.New("give only one of a version, --old and --all-stored")}
 		case versioned:
 			err = a.removeVersion(name, id)
-		case old:
-			err = a.removeOldVersions(name)
+		case old, all:
+			err = a.removeVersions(name, all)
 		default:
 			err = a.removeCurrent(store, name)
 		}
@@ -132,6 +132,7 @@ A service that is locked to it then needs plugin sync before its plugin restarts
 		return nil
 	})
 	cmd.Flags().BoolVar(&old, "old", false, "remove every stored version except the one that unlocked services use")
+	cmd.Flags().BoolVar(&all, "all-stored", false, "remove every stored version")
 	return cmd
 }
 
@@ -141,7 +142,7 @@ func (a *App) removeCurrent(store *install.Store, name string) error {
 	}
 	_, err := fmt.Fprintln(a.Out, "Removed", name)
 	if len(storedVersions().Of(name)) > 0 {
-		_, _ = fmt.Fprintf(a.Err, "Its versions for locked services stay. To remove them, run: longshore plugin remove %s --old\n", name)
+		_, _ = fmt.Fprintf(a.Err, "Its versions for locked services stay. To remove them, run: longshore plugin remove %s --all-stored\n", name)
 	}
 	return err
 }
@@ -157,12 +158,17 @@ func (a *App) removeVersion(name, id string) error {
 	return fmt.Errorf("%d builds have that version; use a checksum from longshore plugin list", len(builds))
 }
 
-func (a *App) removeOldVersions(name string) error {
-	builds := slices.DeleteFunc(storedVersions().Of(name), install.Build.Current)
-	if len(builds) == 0 {
-		_, _ = fmt.Fprintf(a.Err, "No old version of %q is stored.\n", name)
+func (a *App) removeVersions(name string, all bool) error {
+	builds := storedVersions().Of(name)
+	switch {
+	case len(builds) == 0:
+		return errors.New("no version is stored; see longshore plugin list")
+	case all:
+		return a.removeBuilds(builds)
+	case !slices.ContainsFunc(builds, install.Build.Current):
+		return errors.New("--old would leave no stored version; name a version, or use --all-stored")
 	}
-	return a.removeBuilds(builds)
+	return a.removeBuilds(slices.DeleteFunc(builds, install.Build.Current))
 }
 
 func (a *App) removeBuilds(builds []install.Build) error {

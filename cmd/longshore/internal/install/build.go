@@ -50,6 +50,9 @@ func reproducibleBuild(pkg string, env ...string) fetcher {
 	return goInstall{pkg: pkg, flags: []string{"-trimpath"}, env: append(env, noCgo)}.fetch
 }
 
+// compileError matches the output of a build that may lack cgo, but not that of a failed download.
+var compileError = regexp.MustCompile(`(?m)^# |build constraints exclude|cgo`)
+
 // thirdPartyBuild is a reproducible build, unless the user asks for cgo or the package needs it.
 func thirdPartyBuild(pkg string) fetcher {
 	withCgo := goInstall{pkg: pkg}.fetch
@@ -60,8 +63,9 @@ func thirdPartyBuild(pkg string) fetcher {
 		return withCgo
 	}
 	return func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error) {
-		origin, err := reproducibleBuild(pkg)(ctx, dir, progress)
-		if err == nil || errors.Is(err, errNoGo) || ctx.Err() != nil {
+		var output strings.Builder
+		origin, err := reproducibleBuild(pkg)(ctx, dir, io.MultiWriter(progress, &output))
+		if err == nil || !compileError.MatchString(output.String()) {
 			return origin, err
 		}
 		_, _ = fmt.Fprintln(progress, "Trying again with cgo. Other machines cannot reproduce such a build.")

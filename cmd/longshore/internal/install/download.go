@@ -57,7 +57,7 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		stall := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("no data for %v", stallTimeout)) })
 		defer stall.Stop()
 
-		_, _ = fmt.Fprintf(progress, "Downloading from %s\n", u.Host)
+		_, _ = fmt.Fprintf(progress, "Downloading from %q\n", u.Host)
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 		if err != nil {
 			return origin, err

@@ -48,7 +48,15 @@ type Synced struct {
 func (s Sync) IntoStore(ctx context.Context, store *Store) ([]Synced, error) {
 	builds, err := s.run(ctx, store.dir, func(b Build) string { return process.VersionPath(store.dir, b.Name, b.Checksum) })
 	for _, b := range builds {
-		err = errors.Join(err, store.versions().note(b.Name, b.Checksum, record{b.Version, s.origin(b.Name)}))
+		// The record can end up in other lock files, so it must not get a token that was added by hand.
+		origin := s.origin(b.Name)
+		if u, err := parseHTTPS(origin.URL); err == nil {
+			origin.URL = publicURL(u)
+		} else {
+			origin.URL = ""
+		}
+		origin = store.versions().read(b.Name, b.Checksum).Origin.Or(origin)
+		err = errors.Join(err, store.versions().note(b.Name, b.Checksum, record{b.Version, origin}))
 	}
 	return builds, err
 }

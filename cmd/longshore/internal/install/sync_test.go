@@ -79,8 +79,12 @@ func TestSyncDownloadsOnceAndRepairsOnlyDamagedBuilds(t *testing.T) {
 		}
 		return got
 	}
+	r.pin("a", "sha256:"+digest("a"), lockfile.Origin{URL: r.url + "?token=secret", SHA256: digest(r.archive)})
 	sync(true, true, 1)
 	builds := sync(false, false, 1)
+	if got := store.versions().read("a", builds[0].Checksum).Origin.URL; got != r.url {
+		t.Errorf("stored the origin %q, want it without the token", got)
+	}
 	check(t, os.WriteFile(builds[1].Path, []byte("damaged"), 0o600))
 	sync(false, true, 2)
 }
@@ -148,7 +152,7 @@ func TestMirrorReplacesTheNetwork(t *testing.T) {
 // fakeGo replaces the go command with a script that prints its settings, and fails without cgo.
 func fakeGo(t *testing.T) {
 	dir := t.TempDir()
-	check(t, os.WriteFile(dir+"/go", []byte("#!/bin/sh\necho \"$GOTOOLCHAIN cgo=$CGO_ENABLED $*\"; [ \"$CGO_ENABLED\" != 0 ]\n"), 0o700))
+	check(t, os.WriteFile(dir+"/go", []byte("#!/bin/sh\necho \"# $GOTOOLCHAIN cgo=$CGO_ENABLED $*\"; [ \"$CGO_ENABLED\" != 0 ]\n"), 0o700))
 	t.Setenv("PATH", dir)
 	t.Setenv("CGO_ENABLED", "")
 }
