@@ -106,8 +106,8 @@ func TestWrittenModule(t *testing.T) {
 }
 
 // inapplicableCases need features that the queue lacks: a stalled destination, delivery
-// identities, or a connection to break.
-var inapplicableCases = []string{"publish/stalled", "settle/identity", "unsettled/disconnect", "unsettled/void"}
+// identities, a source lookup, permissions, or a connection to break.
+var inapplicableCases = []string{"publish/stalled", "settle/identity", "setup/find-source", "stats/problem", "unsettled/disconnect", "unsettled/void"}
 
 // passSuite runs the module's own test and checks that every applicable case passes.
 func passSuite(t *testing.T, dir string) {
