@@ -6,7 +6,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"reflect"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,33 +18,45 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 )
 
-// labelChecker refuses Avro that the publish option "schema" would make other clients
-// misread, because that option labels a payload without converting it.
+// maxDefinitionBytes limits the schemas that are parsed, because they may come from any producer.
+const maxDefinitionBytes = 1 << 20
+
+// labelChecker refuses Avro that the publish option "schema" would make other clients misread,
+// because that option labels a payload without converting it.
 type labelChecker struct {
 	find func(ctx context.Context, reference string) (format, definition string, err error)
 	log  *slog.Logger
 
-	mu      sync.Mutex
-	parsed  map[string]*avro.Schema // by definition; nil if it does not parse
-	writers map[string]writerSchema // by reference
-	warned  time.Time
+	labels map[lib.Schema]*avro.Schema // nil if it does not parse; owned by checkFor
+
+	mu       sync.Mutex
+	compared map[relabeling]comparison
+	warnedAt time.Time
 }
 
-// writerSchema is the result of looking up a reference.
-type writerSchema struct {
-	schema  *avro.Schema // nil if it is unknown or not Avro
-	retryAt time.Time    // set if the lookup failed
+// relabeling is a forward of a writer's schema under a label.
+type relabeling struct {
+	reference string
+	label     *avro.Schema
 }
 
-// checkFor returns the check for a message that is published under label, or nil if it needs none.
-func (c *labelChecker) checkFor(m *lib.ProducerMessage, label lib.Schema) func(context.Context) *core.Fault {
-	reference, payload := m.Properties[core.SchemaHeader], m.Payload
-	if label == nil || label.GetSchemaInfo().Type != lib.AVRO || len(payload) == 0 {
+type comparison struct {
+	differs bool
+	retryAt time.Time // set if the writer's schema is unknown
+}
+
+// checkFor returns the check for a message that is published under schema, or nil if it needs
+// none. Calls must not overlap, but the checks may.
+func (c *labelChecker) checkFor(m *lib.ProducerMessage, schema lib.Schema) func(context.Context) *core.Fault {
+	if schema == nil || schema.GetSchemaInfo().Type != lib.AVRO || len(m.Payload) == 0 {
+		return nil
+	}
+	r, payload := relabeling{m.Properties[core.SchemaHeader], c.label(schema)}, m.Payload
+	if r.label == nil {
 		return nil
 	}
 	return func(ctx context.Context) *core.Fault {
-		declared := c.parse(label.GetSchemaInfo().Schema)
-		if declared == nil || readsAlike(payload, declared, c.writer(ctx, reference)) {
+		if fits(payload, r.label) && !c.writerDiffers(ctx, r) {
 			return nil
 		}
 		return fault.Permanent(core.FaultInvalid, "the payload was not written with the publish option's schema, so consumers would misread it; "+
@@ -51,63 +64,85 @@ func (c *labelChecker) checkFor(m *lib.ProducerMessage, label lib.Schema) func(c
 	}
 }
 
-// readsAlike reports whether payload is exactly one value of the declared schema, and the one that
-// its writer meant. writer is nil if it is unknown.
-func readsAlike(payload []byte, declared, writer *avro.Schema) bool {
-	if declared == writer {
-		return true
+func (c *labelChecker) label(schema lib.Schema) *avro.Schema {
+	if label, ok := c.labels[schema]; ok {
+		return label
 	}
-	var read, meant any
-	if rest, err := declared.Decode(payload, &read); err != nil || len(rest) > 0 {
-		return false
-	}
-	if writer == nil {
-		return true
-	}
-	_, err := writer.Decode(payload, &meant)
-	return err == nil && (reflect.DeepEqual(read, meant) || fmt.Sprint(read) == fmt.Sprint(meant)) // NaN equals only as text
-}
-
-func (c *labelChecker) parse(definition string) *avro.Schema {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, ok := c.parsed[definition]; !ok {
-		if c.parsed == nil || len(c.parsed) >= maxCached {
-			c.parsed = map[string]*avro.Schema{}
-		}
-		schema, err := avro.Parse(definition)
-		if err != nil {
-			c.log.Warn("Avro is not checked against a schema that does not parse", "error", err)
-		}
-		c.parsed[definition] = schema
-	}
-	return c.parsed[definition]
-}
-
-// writer returns nil if the lookup fails, because forwards must also work without the admin API.
-func (c *labelChecker) writer(ctx context.Context, reference string) *avro.Schema {
-	c.mu.Lock()
-	w, ok := c.writers[reference]
-	c.mu.Unlock()
-	if reference == "" || ok && (w.retryAt.IsZero() || time.Now().Before(w.retryAt)) {
-		return w.schema
-	}
-	w = writerSchema{}
-	format, definition, err := c.find(ctx, reference)
+	label, err := parseAsField(schema.GetSchemaInfo().Schema)
 	if err != nil {
-		w.retryAt = time.Now().Add(schemaPause)
-	} else if format == "avro" {
-		w.schema = c.parse(definition)
+		c.log.Warn("payloads cannot be checked against the publish option's schema", "error", err)
 	}
+	if c.labels == nil || len(c.labels) >= maxCached {
+		c.labels = map[lib.Schema]*avro.Schema{}
+	}
+	c.labels[schema] = label
+	return label
+}
+
+// writerDiffers returns false if the lookup fails, because forwards must work without the admin API.
+func (c *labelChecker) writerDiffers(ctx context.Context, r relabeling) bool {
+	c.mu.Lock()
+	known, ok := c.compared[r]
+	c.mu.Unlock()
+	if r.reference == "" || ok && (known.retryAt.IsZero() || time.Now().Before(known.retryAt)) {
+		return known.differs
+	}
+	var writer *avro.Schema
+	format, definition, err := c.find(ctx, r.reference)
+	if err == nil && format == "avro" {
+		writer, err = parseAsField(definition)
+	}
+	result := comparison{differs: writer != nil && !sameLayout(writer.Root(), r.label.Root())}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil && time.Since(c.warned) >= time.Hour {
-		c.warned = time.Now()
-		c.log.Warn("the schema of forwarded Avro is unknown, so reordered fields would go unnoticed", "error", err)
+	if err != nil {
+		result.retryAt = time.Now().Add(schemaPause)
+		if time.Since(c.warnedAt) >= time.Hour {
+			c.warnedAt = time.Now()
+			c.log.Warn("the schema of forwarded Avro is unknown, so reordered fields would go unnoticed", "error", err)
+		}
 	}
-	if c.writers == nil || len(c.writers) >= maxCached {
-		c.writers = map[string]writerSchema{}
+	if c.compared == nil || len(c.compared) >= maxCached {
+		c.compared = map[relabeling]comparison{}
 	}
-	c.writers[reference] = w
-	return w.schema
+	c.compared[r] = result
+	return result.differs
 }
+
+// parseAsField wraps a schema in a record, which has the same encoding. The library can skip a
+// field, while a decoded value could take thousands of times the size of its payload.
+func parseAsField(definition string) (*avro.Schema, error) {
+	if len(definition) > maxDefinitionBytes {
+		return nil, fmt.Errorf("the schema has more than %d bytes", maxDefinitionBytes)
+	}
+	anyName := avro.WithLaxNames(func(string) error { return nil }) // Java puts "$" in namespaces
+	return avro.Parse(`{"type": "record", "name": "longshore_payload", "fields": [{"name": "value", "type": `+definition+`}]}`, anyName)
+}
+
+// fits reports whether payload is exactly one value of a schema from parseAsField.
+func fits(payload []byte, schema *avro.Schema) bool {
+	rest, err := schema.Decode(payload, new(struct{}), avro.SkipUnknown())
+	return err == nil && len(rest) == 0
+}
+
+// sameLayout reports whether the label gives each of the writer's values the same meaning. It may
+// have other type names, wider integers, and further symbols or branches.
+func sameLayout(writer, label *avro.SchemaNode) bool {
+	if writer == nil || label == nil {
+		return writer == label
+	}
+	sameField := func(w, l avro.SchemaField) bool {
+		return (w.Name == l.Name || slices.Contains(l.Aliases, w.Name)) && sameLayout(&w.Type, &l.Type)
+	}
+	sameBranch := func(w, l avro.SchemaNode) bool { return sameLayout(&w, &l) }
+	sameType := withoutNamespace(writer.Type) == withoutNamespace(label.Type) || writer.Type == "int" && label.Type == "long"
+	sameUnit := writer.LogicalType == "" || label.LogicalType == "" || writer.LogicalType == label.LogicalType && writer.Scale == label.Scale
+	return sameType && sameUnit && writer.Size == label.Size &&
+		slices.EqualFunc(writer.Fields, label.Fields, sameField) &&
+		slices.Equal(writer.Symbols, label.Symbols[:min(len(writer.Symbols), len(label.Symbols))]) &&
+		slices.EqualFunc(writer.Branches, label.Branches[:min(len(writer.Branches), len(label.Branches))], sameBranch) &&
+		sameLayout(writer.Items, label.Items) && sameLayout(writer.Values, label.Values)
+}
+
+func withoutNamespace(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }

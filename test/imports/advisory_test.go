@@ -46,7 +46,7 @@ func TestOnlyThePulsarPluginLinksHambaAvro(t *testing.T) {
 	}
 }
 
-func TestThePulsarPluginDecodesNoAvro(t *testing.T) {
+func TestThePulsarPluginNeverCallsHambasDecoder(t *testing.T) {
 	files := token.NewFileSet()
 	err := filepath.WalkDir("../../plugins/pulsar", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

@@ -128,6 +128,9 @@ func TestOnlyItsUsersLinkTheSchemaRegistry(t *testing.T) {
 	}
 	private := regexp.MustCompile(`^` + registry + `|twmb/avro|franz-go/pkg/sr|bufbuild/protocompile`)
 	for pkg, imported := range all {
+		if pkg == pulsarPlugin { // it checks Avro payloads, and must not use its client's decoder for that
+			imported = slices.DeleteFunc(slices.Clone(imported), func(dep string) bool { return dep == "github.com/twmb/avro" })
+		}
 		if i := slices.IndexFunc(imported, private.MatchString); i >= 0 && !private.MatchString(pkg) {
 			t.Errorf("%s imports %s", pkg, imported[i])
 		}
