@@ -18,8 +18,8 @@ const (
 	// counts as hung. It matches a real host's timeout. The suite extends it on a busy
 	// machine.
 	heartbeatTimeout = 5 * time.Second
-	// statsDelay allows for several of the one-second intervals at which stats are sent.
-	statsDelay = 5 * time.Second
+	// statsDelay allows for a second count of the backlog, which package driver makes after five seconds.
+	statsDelay = 8 * time.Second
 )
 
 // supervision is the Supervise stream of a process.
