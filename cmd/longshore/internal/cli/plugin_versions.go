@@ -93,7 +93,7 @@ func (a *App) printPlugins(found []process.Installed, stored []install.Build) er
 	}
 	for _, b := range stored {
 		users := "locked services"
-		if b.Current() {
+		if b.Current {
 			users = "locked and unlocked services"
 		}
 		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", b.Name, versionOf(b), b.ShortChecksum(), users)
@@ -160,15 +160,16 @@ func (a *App) removeVersion(name, id string) error {
 
 func (a *App) removeVersions(name string, all bool) error {
 	builds := storedVersions().Of(name)
+	isCurrent := func(b install.Build) bool { return b.Current }
 	switch {
 	case len(builds) == 0:
 		return errors.New("no version is stored; see longshore plugin list")
 	case all:
 		return a.removeBuilds(builds)
-	case !slices.ContainsFunc(builds, install.Build.Current):
+	case !slices.ContainsFunc(builds, isCurrent):
 		return errors.New("--old would leave no stored version; name a version, or use --all-stored")
 	}
-	return a.removeBuilds(slices.DeleteFunc(builds, install.Build.Current))
+	return a.removeBuilds(slices.DeleteFunc(builds, isCurrent))
 }
 
 func (a *App) removeBuilds(builds []install.Build) error {

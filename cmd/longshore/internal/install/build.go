@@ -22,8 +22,6 @@ import (
 
 const noCgo = "CGO_ENABLED=0"
 
-var errNoGo = errors.New("the go command is not on PATH; install Go, or install the plugin from a binary or release archive")
-
 // goInstall is a run of "go install", with the user's proxy, checksum and build settings.
 type goInstall struct {
 	workDir, pkg string
@@ -38,7 +36,7 @@ func (g goInstall) fetch(ctx context.Context, dir string, progress io.Writer) (n
 	cmd.WaitDelay = 10 * time.Second // a compiler can outlive a cancelled go command
 	switch err := cmd.Run(); {
 	case errors.Is(err, exec.ErrNotFound):
-		return none, errNoGo
+		return none, errors.New("the go command is not on PATH; install Go, or install the plugin from a binary or release archive")
 	case err != nil:
 		return none, fmt.Errorf("go install: %w; see its output above", err)
 	}

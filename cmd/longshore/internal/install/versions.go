@@ -31,6 +31,7 @@ type Versions struct {
 type Build struct {
 	Name, Checksum, Path string
 	Version              string // empty if unknown
+	Current              bool   // services without a lock file use it too; set by Versions
 }
 
 // record describes a stored build. It is optional, because the checksum identifies the build.
@@ -51,12 +52,6 @@ func (b Build) Matches(id string) bool {
 	return sameVersion || len(digits) >= shortDigits && strings.HasPrefix(b.digits(), digits)
 }
 
-// Current reports whether services without a lock file use this build too.
-func (b Build) Current() bool {
-	path, err := process.Locate(b.Name, "")
-	return err == nil && hasChecksum(path, b.Checksum)
-}
-
 // Remove deletes the build.
 func (b Build) Remove() error { return os.RemoveAll(filepath.Dir(b.Path)) }
 
@@ -72,11 +67,15 @@ func (v Versions) All() (builds []Build) {
 // Of returns the stored builds of one plugin.
 func (v Versions) Of(name string) (builds []Build) {
 	entries, _ := os.ReadDir(filepath.Join(v.Dir, process.VersionsDir, name))
+	var current string
+	if path, err := process.Locate(name, ""); err == nil {
+		current, _ = process.Checksum(path) // an unreadable file matches no build
+	}
 	for _, e := range entries {
 		sum := "sha256:" + e.Name()
 		path := process.VersionPath(v.Dir, name, sum)
 		if _, err := os.Stat(path); err == nil {
-			builds = append(builds, Build{Name: name, Checksum: sum, Path: path, Version: v.read(name, sum).Version})
+			builds = append(builds, Build{Name: name, Checksum: sum, Path: path, Version: v.read(name, sum).Version, Current: sum == current})
 		}
 	}
 	slices.SortStableFunc(builds, func(a, b Build) int { return cmp.Compare(a.Version, b.Version) })
@@ -141,13 +140,12 @@ func replaceFile(path string, write func(temp string) error) error {
 	return moveInto(path, temp)
 }
 
-func hasChecksum(path, sum string) bool {
-	got, err := process.Checksum(path)
-	return err == nil && strings.EqualFold(got, sum)
-}
-
 // isInstalled reports whether path is an executable with the given checksum.
 func isInstalled(path, sum string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 && hasChecksum(path, sum)
+	if err != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 {
+		return false
+	}
+	got, err := process.Checksum(path)
+	return err == nil && strings.EqualFold(got, sum)
 }
