@@ -24,7 +24,7 @@ func optionalCases() []Case {
 			ID: "publish/abort", Section: sectionAborting,
 			Claim:   "After AbortPublishes, no earlier publish reaches the broker. Each gets its receipt, and publishing resumes.",
 			Fix:     "Close the sockets with SO_LINGER 0, and make the client library fail its pending messages instead of resending them.",
-			Applies: allConditions(ifPublishes, ifHasBroker, ifRetained, ifConfirmsStorage), Needs: needBroker,
+			Applies: ifStoresAtBroker, Needs: needBroker,
 			Proxied: true, ReadsBacklog: true, Run: caseAbortPublishes,
 		},
 		{

@@ -294,15 +294,13 @@ func caseAnswersHeartbeats(t *Trial) {
 
 func caseReportsLinkUp(t *Trial) {
 	p := t.StartConnected()
-	ctx, cancel := t.stepContext()
-	defer cancel()
 	up := func() bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		n := len(p.linkStates)
 		return n > 0 && p.linkStates[n-1].GetUp()
 	}
-	if !eventually(ctx, p.nextChange, up) {
+	if !p.waitUpTo(t.Subject.Wait, up) {
 		p.mu.Lock()
 		reports := fmt.Sprint(p.linkStates)
 		p.mu.Unlock()

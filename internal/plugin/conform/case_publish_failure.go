@@ -14,21 +14,24 @@ import (
 const failingBatch = 10
 
 func publishFailureCases() []Case {
-	applies := allConditions(ifPublishes, ifHasBroker, ifRetained, ifConfirmsStorage)
 	return []Case{
 		{
 			ID: "publish/broker-down", Section: sectionPublishing,
 			Claim:   "While the broker is down, no message is confirmed or blamed for the outage. Publishing resumes afterwards.",
 			Fix:     "Send CONFIRMED only after the broker's answer. If the connection fails, use a transient UNAVAILABLE fault, with UNKNOWN if the message may have been sent.",
-			Applies: applies, Needs: needBroker, Proxied: true, ReadsBacklog: true, Run: casePublishWhileBrokerDown,
+			Applies: ifStoresAtBroker, Needs: needBroker, Proxied: true, ReadsBacklog: true, Run: casePublishWhileBrokerDown,
 		},
 		{
 			ID: "publish/partial-batch", Section: sectionPublishing,
 			Claim:   "If the broker refuses messages of a batch, only those that it stored are confirmed.",
 			Fix:     "Check the broker's result for each message, even if the request as a whole succeeded.",
-			Applies: applies, Needs: needRefuse, ReadsBacklog: true, Run: casePartlyRefusedBatch,
+			Applies: ifStoresAtBroker, Needs: needRefuse, ReadsBacklog: true, Run: casePartlyRefusedBatch,
 		},
 	}
+}
+
+func ifStoresAtBroker(info *PluginInfo) string {
+	return allConditions(ifPublishes, ifHasBroker, ifRetained, ifConfirmsStorage)(info)
 }
 
 func ifConfirmsStorage(info *PluginInfo) string {

@@ -16,19 +16,18 @@ import (
 const neverMissing = "the destination was created on first use; turn that off if you can, and use --create"
 
 func missingDestinationCases() []Case {
-	applies := allConditions(ifPublishes, ifHasBroker, ifRetained, ifConfirmsStorage)
 	return []Case{
 		{
 			ID: "publish/missing", Section: sectionPublishing,
 			Claim:   "Messages for a missing destination are neither lost silently nor blamed. Publishing resumes once it exists.",
 			Fix:     "Refuse each message for a missing destination with NOT_FOUND, and ask the broker again at the next publish.",
-			Applies: applies, Needs: needOwnDestination, SkipsCreate: true, ReadsBacklog: true, Run: casePublishToMissing,
+			Applies: ifStoresAtBroker, Needs: needOwnDestination, SkipsCreate: true, ReadsBacklog: true, Run: casePublishToMissing,
 		},
 		{
 			ID: "publish/find-destination", Section: sectionCalls,
 			Claim:   "FindDestination answers NOT_FOUND for a missing destination, and succeeds once it exists.",
 			Fix:     "Ask the broker each time. Return NOT_FOUND unless the destination exists or a publish would create it.",
-			Applies: applies, Needs: needOwnDestination, SkipsCreate: true, Run: caseFindDestination,
+			Applies: ifStoresAtBroker, Needs: needOwnDestination, SkipsCreate: true, Run: caseFindDestination,
 		},
 	}
 }

@@ -13,20 +13,19 @@ type Switch func(ctx context.Context, at Place, on bool) error
 
 // refusalCases are exclusive, because their hooks may affect the whole broker.
 func refusalCases() []Case {
-	stores := allConditions(ifPublishes, ifHasBroker, ifRetained, ifConfirmsStorage)
 	return []Case{
 		{
 			ID: "publish/denied", Section: sectionPublishing,
 			Claim:   "While the broker denies publishes, no message is lost or blamed. Publishing resumes afterwards.",
 			Fix:     "Refuse a message with DENIED if the client lacks a permission. Use INVALID only if the message itself is wrong.",
-			Applies: stores, Needs: needDeny, Exclusive: true, ReadsBacklog: true,
+			Applies: ifStoresAtBroker, Needs: needDeny, Exclusive: true, ReadsBacklog: true,
 			Run: func(t *Trial) { casePublishWhileRefused(t, t.Subject.Deny, "while the broker denied publishes") },
 		},
 		{
 			ID: "publish/full", Section: sectionPublishing,
 			Claim:   "While the broker is full, no message is lost or blamed. Publishing resumes afterwards.",
 			Fix:     "Refuse a message with EXHAUSTED if the broker has no room. Use TOO_LARGE only if it would never fit.",
-			Applies: stores, Needs: needFill, Exclusive: true, ReadsBacklog: true,
+			Applies: ifStoresAtBroker, Needs: needFill, Exclusive: true, ReadsBacklog: true,
 			Run: func(t *Trial) { casePublishWhileRefused(t, t.Subject.Fill, "while the broker was full") },
 		},
 		{

@@ -60,7 +60,7 @@ func caseMessagesSentDuringOutage(t *Trial) {
 	}
 	t.proxy.Restore()
 
-	// Nothing is acked, so a new process must get them all.
+	// Ack nothing here, so that the next process shows whether the broker kept the unsettled messages.
 	if lost := s.awaitAll(sent, t.redeliveryTimeout(unsettled), func(*Delivery) {}); len(lost) > 0 {
 		t.Fatalf("%d of %d messages that were sent during the outage did not arrive after it: %s%s", len(lost), len(sent), abbreviate(lost), s.stateSuffix())
 	}
