@@ -130,6 +130,7 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	os.WriteFile(file, []byte(b.Token("shop")), 0o600)
 	s.put("t", texts("x")...)
 	s.handled(1, "x")
+	s.left(0) // the broker would deliver x again if the revocation overtook its ack
 	b.Revoke(s.namespace(), "shop")
 	s.AwaitDown(s.topic("t"), "AuthorizationError")
 	s.put("t", texts("y")...)
