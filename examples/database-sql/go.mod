@@ -3,7 +3,9 @@ module github.com/longshore-go/longshore/examples/database-sql
 go 1.26.0
 
 require (
+	entgo.io/ent v0.14.5 // v0.14.6 raises fatih/color above the main module, so CI would compile the host twice
 	github.com/jackc/pgx/v5 v5.13.0
+	github.com/jmoiron/sqlx v1.4.0
 	github.com/longshore-go/longshore v0.0.0
 	gorm.io/driver/postgres v1.6.3
 	gorm.io/gorm v1.31.2

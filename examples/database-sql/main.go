@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command database-sql keeps a ledger in the inbox's transactions. It books payments with GORM,
-// and refunds with code from sqlc. To try it, leave "make servers" running and enter this in
+// refunds with sqlc, deposits with sqlx and corrections with ent. The file gorm_outbox.go shows
+// GORM with the outbox. To try the service, leave "make servers" running and enter this in
 // another terminal:
 //
 //	make build
@@ -11,7 +12,8 @@
 //	longshore pub -t file -s path=ledger.ss payments '{"Account": "ada", "Cents": 500}'
 //	go run .
 //
-// After changing schema.sql or queries.sql, run "sqlc generate" in this directory.
+// After changing schema.sql or queries.sql, run "sqlc generate" in this directory. After changing
+// ent/schema, see ent/generate.go.
 package main
 
 import (
@@ -46,7 +48,10 @@ type Entry struct {
 	Cents   int64
 }
 
-type ledger struct{ orm *gorm.DB }
+type ledger struct {
+	orm     *gorm.DB
+	journal *pgjournal.Journal
+}
 
 func main() {
 	l := new(ledger)
@@ -61,6 +66,9 @@ func (l *ledger) setup(ctx context.Context, app *service.App) error {
 	if _, err := db.ExecContext(ctx, schema); err != nil {
 		return err
 	}
+	if _, l.journal, err = app.Postgres(); err != nil {
+		return err
+	}
 	l.orm, err = gorm.Open(postgres.New(postgres.Config{Conn: db}))
 	return err
 }
@@ -68,11 +76,16 @@ func (l *ledger) setup(ctx context.Context, app *service.App) error {
 func (l *ledger) register(h *host.Host) {
 	host.Handle(subscribe(h, "payments"), l.bookWithGORM, host.Inbox())
 	host.Handle(subscribe(h, "refunds"), refundWithSqlc, host.Inbox())
+	host.Handle(subscribe(h, "deposits"), depositWithSqlx, host.Inbox())
+	host.Handle(subscribe(h, "corrections"), correctWithEnt, host.Inbox())
+}
+
+func endpoint(h *host.Host, name string) *host.Endpoint {
+	return h.Endpoint(name, host.Plugin{InProcess: file.New()}, settings.Settings{Path: "ledger.ss"})
 }
 
 func subscribe(h *host.Host, name string) *host.Subscription {
-	stream := h.Endpoint(name, host.Plugin{InProcess: file.New()}, settings.Settings{Path: "ledger.ss"})
-	return stream.Subscription(name, host.Options(settings.Subscription{Group: name}))
+	return endpoint(h, name).Subscription(name, host.Options(settings.Subscription{Group: name}))
 }
 
 func (l *ledger) bookWithGORM(ctx context.Context, m *host.Message[Transfer]) error {

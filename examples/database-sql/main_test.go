@@ -60,7 +60,7 @@ func count(t *testing.T, pool *pgxpool.Pool, from string, args ...any) (rows int
 	return rows
 }
 
-// usages has further ways to use the two libraries. Each handler must leave one row.
+// usages has further ways to use the libraries. Each handler must leave one row.
 type usages struct {
 	ledger
 	preparing *gorm.DB
@@ -89,11 +89,12 @@ func (u *usages) handlers() map[string]host.Handler[Transfer] {
 		"gorm":              u.bookWithGORM,
 		"gorm-transactions": u.nestTransactions,
 		"gorm-prepared": func(ctx context.Context, m *host.Message[Transfer]) error {
-			return (&ledger{u.preparing}).bookWithGORM(ctx, m)
+			return (&ledger{orm: u.preparing}).bookWithGORM(ctx, m)
 		},
 		"gorm-prepared-session": func(ctx context.Context, m *host.Message[Transfer]) error {
 			return inInbox(ctx, u.preparing).Session(&gorm.Session{PrepareStmt: true}).Create(&Entry{Account: m.Value.Account}).Error
 		},
+		"sqlx": depositWithSqlx,
 		"sqlc": refundWithSqlc,
 		"sqlc-prepared": func(ctx context.Context, m *host.Message[Transfer]) error {
 			return u.prepared.WithTx(pgjournal.InboxSQLTx(ctx)).AddRefund(ctx, queries.AddRefundParams(m.Value))

@@ -41,6 +41,10 @@ var (
 // Prepare does not contact the server, so a mistake in a statement shows when it runs. The pool's
 // query mode decides what the server prepares. [sql.Tx.Stmt] accepts the statements of
 // App.SQLDB in package service.
+//
+// The libraries sqlx and ent each need a short adapter, which you can copy from
+// examples/database-sql. Without it, sqlx's NamedExec causes a syntax error, and ent's UpdateOne
+// panics.
 func InboxSQLTx(ctx context.Context) *sql.Tx {
 	if noSQL := shared.NoSQLFrom(ctx); noSQL != nil {
 		return noSQLTx{report: noSQL.Report}.sqlTx(noSQL.Ended)
