@@ -25,7 +25,7 @@ export RAPID_SEED ?= 1
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
 PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres sqs)
 # Separate Go modules.
-TESTED_MODULES := ./examples/custom-transport ./examples/database-sql ./examples/redis-transport ./test/thirdparty
+TESTED_MODULES := ./examples/database-sql ./examples/redis-transport ./test/thirdparty
 MODULES        := ./bench/river ./bench/watermill $(TESTED_MODULES)
 
 TESTFLAGS := -vet=off -count=1 -timeout 30m

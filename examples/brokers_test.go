@@ -21,32 +21,28 @@ func init() {
 	programs = append(programs, "./plugins/mqtt/longshore-transport-mqtt", "./plugins/pulsar/longshore-transport-pulsar")
 	programs = append(programs, "./plugins/kafka/longshore-transport-kafka", "./plugins/postgres/longshore-transport-postgres")
 	programs = append(programs, "./internal/testkit/longshore-shop")
-	for _, name := range []string{"telemetry", "shared-workers", "request-reply", "counted-jobs", "keyed-order", "bridge", "shop", "shipping"} {
+	for _, name := range []string{"shared-workers", "keyed-order", "shop", "shipping"} {
 		programs = append(programs, "./examples/"+name)
 	}
 }
 
 func TestExamplesOverBrokers(t *testing.T) {
 	t.Parallel()
-	b := pulsarbroker.Start(t, pulsarbroker.Config{})
-	sea := mosquitto.Start(t, mosquitto.Config{})
+	pulsar := pulsarbroker.Start(t, pulsarbroker.Config{})
+	mqtt := mosquitto.Start(t, mosquitto.Config{})
 	for _, tt := range []struct {
 		name string
 		args []string
 	}{
-		{"telemetry", []string{sea.URL()}},
-		{"shared-workers", []string{sea.URL()}},
-		{"request-reply", []string{sea.URL()}},
-		{"counted-jobs", []string{b.URL()}},
-		{"keyed-order", []string{b.URL()}},
-		{"bridge", []string{sea.URL(), b.URL()}},
+		{"shared-workers", []string{mqtt.URL()}},
+		{"keyed-order", []string{pulsar.URL()}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			out, log := run(t, "..", "", append([]string{tt.name}, tt.args...)...)
 			compare(t, tt.name, out, log)
 		})
 	}
-	t.Run("first steps of the guide", func(t *testing.T) { pulsarFirstSteps(t, b.URL()) })
+	t.Run("first steps of the guide", func(t *testing.T) { pulsarFirstSteps(t, pulsar.URL()) })
 }
 
 // pulsarFirstSteps sends an order to the guide's service file.

@@ -27,7 +27,7 @@ var bin string
 // programs are built into bin. The integration tier adds those that need a broker.
 var programs = []string{
 	"./cmd/longshore", "./plugins/pipe/longshore-transport-pipe", "./plugins/file/longshore-transport-file", "./plugins/zmq/longshore-transport-zmq",
-	"./examples/quickstart", "./examples/replay-a-day", "./examples/audit-log", "./examples/queue-workers", "./examples/fan-out", "./examples/rpc",
+	"./examples/quickstart", "./examples/audit-log", "./examples/queue-workers",
 }
 
 // TestMain builds the programs into one directory, as make build does.
@@ -113,20 +113,6 @@ func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/guides/testing.md"), -1) {
 		if !strings.Contains(tests, m[2]) {
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
-		}
-	}
-}
-
-func TestCustomTransportImportsOnlyThePublicSDK(t *testing.T) {
-	source, err := os.ReadFile("custom-transport/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range regexp.MustCompile(`"(github\.com/[^"]+)"`).FindAllStringSubmatch(string(source), -1) {
-		switch m[1] {
-		case "github.com/longshore-go/longshore/core", "github.com/longshore-go/longshore/pluginapi":
-		default:
-			t.Errorf("it imports %s", m[1])
 		}
 	}
 }

@@ -3,7 +3,6 @@
 package examples
 
 import (
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,22 +13,10 @@ func TestQuickstartProgram(t *testing.T) {
 	compare(t, "quickstart", out, log)
 }
 
-func TestExamples(t *testing.T) {
+func TestQueueWorkers(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name string
-		args []string
-	}{
-		{"replay-a-day", []string{"replay-a-day", "examples/replay-a-day/harbour.ss", "2026-11-29"}},
-		{"queue-workers", []string{"queue-workers"}},
-		{"fan-out", []string{"fan-out"}},
-		{"rpc", []string{"rpc"}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			out, log := run(t, "..", "", tt.args...)
-			compare(t, tt.name, out, log)
-		})
-	}
+	out, log := run(t, "..", "", "queue-workers")
+	compare(t, "queue-workers", out, log)
 }
 
 // In expected.txt, lines that start with $ are commands and the rest is their output.
@@ -50,14 +37,4 @@ func TestAuditLog(t *testing.T) {
 		logs.WriteString(line + log)
 	}
 	compare(t, "audit-log", got.String(), logs.String())
-}
-
-func TestCustomTransport(t *testing.T) {
-	build := exec.CommandContext(t.Context(), "go", "build", "-C", "custom-transport", "-ldflags=-s", "-o", bin+"/")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0") // share the build cache with make build
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	out, log := run(t, "..", "", "longshore", "run", "examples/custom-transport/service.yaml")
-	compare(t, "custom-transport", out, log)
 }

@@ -203,6 +203,46 @@ func ExampleForward_bridge() {
 	// ["warm"]
 }
 
+// A two-way bridge receives the messages that it forwards. To prevent a loop, mark
+// each forwarded message with a header, and skip the messages that have it.
+// Use PublishWith, because the host refuses a cycle of Forward rules.
+func Example_twoWayBridge() {
+	east, west := hosttest.NewBroker(), hosttest.NewBroker()
+	h := host.New(hosttest.ReplaceEach(map[string]*hosttest.Broker{"east": east, "west": west}), quiet())
+	a := h.Endpoint("east", host.Plugin{Name: "nats"}, nil)
+	b := h.Endpoint("west", host.Plugin{Name: "pulsar"}, nil)
+	skipped := make(chan string, 2)
+	bridge := func(from, to *host.Endpoint) {
+		out := host.To[[]byte](h, to.To("weather"))
+		host.Handle(from.Subscription("weather"), func(_ context.Context, m *host.Message[[]byte]) error {
+			if m.Header("bridged-from") != "" {
+				skipped <- fmt.Sprintf("%q stays in the %s", m.Value, from.Name())
+				return nil
+			}
+			return out.PublishWith(m, m.Value, host.WithHeader("bridged-from", from.Name()))
+		}, host.Publishes(out))
+	}
+	bridge(a, b)
+	bridge(b, a)
+
+	stop, err := hosttest.Serve(h)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	east.Deliver("weather", hosttest.Text("fog"))
+	fmt.Println(<-skipped)
+	west.Deliver("weather", hosttest.Text("rain"))
+	fmt.Println(<-skipped)
+	fmt.Println(stop())
+	fmt.Println(west.Published("weather"), east.Published("weather"))
+	// Output:
+	// "fog" stays in the west
+	// "rain" stays in the east
+	// <nil>
+	// ["fog"] ["rain"]
+}
+
 // The handler's result goes to the request's reply-to address, or to ReplyTo,
 // before the request is acked.
 func ExampleHandleReply() {

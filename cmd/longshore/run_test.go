@@ -46,6 +46,35 @@ func TestLastLineNeedsNoNewline(t *testing.T) {
 	}
 }
 
+func TestDeadLetterOnAnotherTransportIsReadBackWithItsCause(t *testing.T) {
+	endpoints := fmt.Sprintf(`
+endpoints:
+  pipe: {transport: pipe, stdio: true, settings: {loopback: true, plain_output: true}}
+  file: {transport: file, settings: {path: %q}}
+subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
+	worker := service(t, endpoints+`
+  - from: pipe
+    name: orders
+    exec: [sh, -c, 'echo no stock >&2; exit 75']
+    max_attempts: 3
+    dead_letter: {to: file, name: dead.orders, causes: true}
+`)
+	if r := run(t, worker, "[orders] one\n"); r.status != 0 {
+		t.Fatalf("got status %d:\n%s", r.status, r.err)
+	}
+	reader := service(t, endpoints+`
+  - from: file
+    name: dead.*
+    options: {group: reader, replay: true}
+    exec: [sh, -c, 'printf %s "$LONGSHORE_NAME $(cat) $LONGSHORE_HEADER_X_LONGSHORE_ATTEMPTS ${LONGSHORE_HEADER_X_LONGSHORE_REASON##*: }"']
+    forward: {to: pipe, name: out}
+`)
+	const want = "dead.orders one 3 no stock\n"
+	if r := run(t, reader, ""); r.status != 0 || r.out != want {
+		t.Errorf("got status %d and %q, want %q:\n%s", r.status, r.out, want, r.err)
+	}
+}
+
 // The form as the documentation shows it runs.
 func TestDocumentedForm(t *testing.T) {
 	r := run(t, "internal/config/testdata/good/pipe.yaml", "[orders] one\n[returns] two\nthree\n")
@@ -235,7 +264,9 @@ func TestRefusedStart(t *testing.T) {
 			"subscription twice",
 			"endpoints:\n  in: {transport: pipe, stdio: true, settings: {loopback: true}}\nsubscriptions:\n" +
 				"  - {from: in, name: orders, forward: {to: in, name: x}}\n  - {from: in, name: orders, forward: {to: in, name: y}}\n",
-			"service.yaml:5:16: subscription orders of endpoint in: name: declared twice on its endpoint; keep one of them; to give each type of message its own handler, use the types field",
+			"service.yaml:5:16: subscription orders of endpoint in: name: declared twice on its endpoint; " +
+				"to read it in two groups, copy its entry in endpoints under another name, and subscribe once on each endpoint; " +
+				"to give each type of message its own handler, use the types field",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

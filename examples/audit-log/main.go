@@ -4,6 +4,13 @@
 //
 //	audit-log record FILE < ACTIONS   append each action, and print it once it is on disk
 //	audit-log read FILE GROUP         print the group's unread actions and exit
+//
+// To try it:
+//
+//	make build
+//	export LONGSHORE_PLUGIN_DIR=$PWD/bin
+//	go run ./examples/audit-log record /tmp/audit.ss < examples/audit-log/actions.txt
+//	go run ./examples/audit-log read /tmp/audit.ss mail
 package main
 
 import (

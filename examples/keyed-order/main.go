@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command keyed-order shows per-key ordering on a Pulsar KeyShared subscription. Two
-// desks handle ships concurrently, but each ship's reports reach one desk, in order.
+// consumers handle ships concurrently, but each ship's reports reach one consumer, in order.
 // It needs a Pulsar broker:
 //
 //	make build
-//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/keyed-order pulsar://127.0.0.1:6650 2>log
+//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/keyed-order pulsar://127.0.0.1:6650
 //
-// The desks share this process, but each has its own plugin.
+// The consumers share this process, but each has its own plugin.
 package main
 
 import (
@@ -29,8 +29,8 @@ import (
 // reports is the topic.
 const reports = "keyed-order-reports"
 
-// Entry is a report that a desk has handled.
-type Entry struct{ Ship, Desk, Step string }
+// Entry is a report that a consumer has handled.
+type Entry struct{ Ship, Consumer, Step string }
 
 func main() {
 	url := "pulsar://127.0.0.1:6650"
@@ -50,7 +50,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 	entries := make(chan Entry)
 	for _, name := range []string{"north", "south"} {
 		h := host.New()
-		desk(h, url, name, entries)
+		consumer(h, url, name, entries)
 		stop, err := serve(ctx, h)
 		if err != nil {
 			return err
@@ -59,7 +59,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 	}
 	h := host.New()
 	fleet := h.Endpoint("fleet", host.Plugin{Name: "pulsar"}, pulsar.Settings{URL: url})
-	say := host.To[string](h, fleet.To(reports))
+	publisher := host.To[string](h, fleet.To(reports))
 	stop, err := serve(ctx, h)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 	defer stop()
 	for _, step := range steps {
 		for _, ship := range ships { // interleave the ships
-			if _, err := say.Publish(ctx, step, host.WithOptions(pulsar.PublishOptions{Key: ship})); err != nil {
+			if _, err := publisher.Publish(ctx, step, host.WithOptions(pulsar.PublishOptions{Key: ship})); err != nil {
 				return err
 			}
 		}
@@ -89,35 +89,31 @@ func run(ctx context.Context, url pulsar.URL, ships []string, steps ...string) e
 
 // line summarises a ship's handled reports.
 func line(es []Entry) string {
-	var desks, steps []string
+	var consumers, steps []string
 	for _, e := range es {
-		if !slices.Contains(desks, e.Desk) {
-			desks = append(desks, e.Desk)
+		if !slices.Contains(consumers, e.Consumer) {
+			consumers = append(consumers, e.Consumer)
 		}
 		steps = append(steps, e.Step)
 	}
-	where := "at one desk"
-	if len(desks) > 1 {
-		where = "at " + strings.Join(desks, " and ")
+	where := "at one consumer"
+	if len(consumers) > 1 {
+		where = "at " + strings.Join(consumers, " and ")
 	}
 	return fmt.Sprintf("%s, %s: %s", es[0].Ship, where, strings.Join(steps, ", "))
 }
 
-// desk registers one consumer of the shared subscription.
-func desk(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
+// consumer registers one consumer of the shared subscription.
+func consumer(h *host.Host, url pulsar.URL, name string, entries chan<- Entry) {
 	broker := h.Endpoint("broker", host.Plugin{Name: "pulsar"}, pulsar.Settings{URL: url})
 	in := broker.Subscription(reports, host.Options(pulsar.SubscribeOptions{
-		Subscription: "desks",
+		Subscription: "consumers",
 		Type:         pulsar.TypeKeyShared, // each key goes to one consumer, in order
 	}))
 	host.Handle(in, func(ctx context.Context, m *host.Message[string]) error {
+		time.Sleep(rand.N(5 * time.Millisecond)) // simulate work
 		select {
-		case <-time.After(rand.N(5 * time.Millisecond)): // some take longer
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		select {
-		case entries <- Entry{Ship: m.Header("partition-key"), Desk: name, Step: m.Value}:
+		case entries <- Entry{Ship: m.Key(), Consumer: name, Step: m.Value}:
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command queue-workers distributes jobs round-robin over ZeroMQ PUSH/PULL. A
-// ventilator binds an address and workers connect to it.
+// producer binds an address and workers connect to it.
 //
 //	make build
-//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/queue-workers 2>log
+//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/queue-workers
 //
 // The hosts share this process. Separate services would use a fixed address, such as
-// tcp://ventilator:5557.
+// tcp://producer:5557.
 package main
 
 import (
@@ -44,11 +44,11 @@ func main() {
 // run sends jobs to the workers and prints how many each completed.
 func run(ctx context.Context, jobs int, workers ...string) error {
 	h := host.New()
-	bench := h.Endpoint("bench", host.Plugin{Name: "zmq"}, settings.Settings{
+	queue := h.Endpoint("queue", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue,
 		Bind:    "tcp://127.0.0.1:0", // a free port
 	})
-	give := host.To[Job](h, bench.To("jobs"))
+	publisher := host.To[Job](h, queue.To("jobs"))
 	stop, err := serve(ctx, h)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func run(ctx context.Context, jobs int, workers ...string) error {
 	done := make(chan report)
 	for _, name := range workers {
 		w := host.New()
-		work(w, name, bench.Addresses()[0], done)
+		work(w, name, queue.Addresses()[0], done)
 		stop, err := serve(ctx, w)
 		if err != nil {
 			return err
@@ -66,22 +66,22 @@ func run(ctx context.Context, jobs int, workers ...string) error {
 		defer stop()
 	}
 	// Wait for all workers, or the first to connect would get more jobs.
-	if err := greet(ctx, give, done, len(workers)); err != nil {
+	if err := awaitWorkers(ctx, publisher, done, len(workers)); err != nil {
 		return err
 	}
-	return share(ctx, give, done, jobs, workers)
+	return distribute(ctx, publisher, done, jobs, workers)
 }
 
-// work declares a worker that dials the ventilator.
+// work declares a worker that connects to the producer.
 func work(h *host.Host, name, address string, done chan<- report) {
 	jobs := h.Endpoint("jobs", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Connect: []string{address},
 	})
-	// The ventilator only sends, so each worker has its own queue for retries.
-	again := h.Endpoint("again", host.Plugin{Name: "zmq"}, settings.Settings{
+	// The producer only sends, so each worker has its own queue for retries.
+	retries := h.Endpoint("retries", host.Plugin{Name: "zmq"}, settings.Settings{
 		Pattern: settings.PatternQueue, Bind: "tcp://127.0.0.1:0",
 	})
-	do := func(ctx context.Context, m *host.Message[Job]) error {
+	handle := func(ctx context.Context, m *host.Message[Job]) error {
 		if m.Value.Number == 7 && m.Attempt() == 1 {
 			return errors.New("the tool broke") // a plain error is a retry
 		}
@@ -92,34 +92,34 @@ func work(h *host.Host, name, address string, done chan<- report) {
 			return ctx.Err()
 		}
 	}
-	host.Handle(jobs.Subscription("jobs"), do, host.MaxAttempts(3), host.RetryTo(again.To("jobs")))
-	host.Handle(again.Subscription("jobs"), do, host.MaxAttempts(3))
+	host.Handle(jobs.Subscription("jobs"), handle, host.MaxAttempts(3), host.RetryTo(retries.To("jobs")))
+	host.Handle(retries.Subscription("jobs"), handle, host.MaxAttempts(3))
 }
 
-// greet waits until the given number of workers have answered a probe.
-func greet(ctx context.Context, give *host.Publisher[Job], done <-chan report, workers int) error {
-	for there := map[string]bool{}; len(there) < workers; {
-		if _, err := give.Publish(ctx, Job{}); err != nil {
+// awaitWorkers waits until the given number of workers have answered a probe.
+func awaitWorkers(ctx context.Context, publisher *host.Publisher[Job], done <-chan report, workers int) error {
+	for connected := map[string]bool{}; len(connected) < workers; {
+		if _, err := publisher.Publish(ctx, Job{}); err != nil {
 			return err
 		}
 		r, err := next(ctx, done)
 		if err != nil {
 			return err
 		}
-		there[r.worker] = true
+		connected[r.worker] = true
 	}
 	return nil
 }
 
-// share sends jobs to the workers and prints the results.
-func share(ctx context.Context, give *host.Publisher[Job], done <-chan report, jobs int, workers []string) error {
+// distribute sends jobs to the workers and prints the results.
+func distribute(ctx context.Context, publisher *host.Publisher[Job], done <-chan report, jobs int, workers []string) error {
 	for n := range jobs {
-		if _, err := give.Publish(ctx, Job{Number: n + 1}); err != nil {
+		if _, err := publisher.Publish(ctx, Job{Number: n + 1}); err != nil {
 			return err
 		}
 	}
 	did := map[string]int{}
-	var again []report
+	var retries []report
 	for range jobs {
 		r, err := next(ctx, done)
 		if err != nil {
@@ -127,13 +127,13 @@ func share(ctx context.Context, give *host.Publisher[Job], done <-chan report, j
 		}
 		did[r.worker]++
 		if r.attempts > 1 {
-			again = append(again, r)
+			retries = append(retries, r)
 		}
 	}
 	for _, name := range workers {
 		fmt.Printf("%s did %d jobs\n", name, did[name])
 	}
-	for _, r := range again {
+	for _, r := range retries {
 		fmt.Printf("job %d took %d attempts\n", r.job, r.attempts)
 	}
 	return nil

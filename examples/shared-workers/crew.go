@@ -52,7 +52,7 @@ func (c *crew) hire(name string) error {
 			if c.ctx.Err() != nil {
 				return
 			}
-			log.Printf("%s has ended: %v", name, err)
+			log.Printf("%s exited: %v", name, err)
 			if w, err = c.start(name); err != nil {
 				select {
 				case c.failed <- err:
@@ -82,7 +82,7 @@ func (c *crew) start(name string) (*exec.Cmd, error) {
 		return nil, fmt.Errorf("start the worker %s: %w", name, err)
 	}
 	if line, err := bufio.NewReader(out).ReadString('\n'); line != ready+"\n" {
-		return nil, fmt.Errorf("the worker %s does not get ready: %w", name, errors.Join(err, w.Wait()))
+		return nil, fmt.Errorf("wait for the worker %s: %w", name, errors.Join(err, w.Wait()))
 	}
 	return w, nil
 }

@@ -4,7 +4,7 @@
 // killed during a job, restarts, and receives that job again. It needs an MQTT broker:
 //
 //	make build
-//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/shared-workers mqtt://127.0.0.1:1883 2>log
+//	LONGSHORE_PLUGIN_DIR=$PWD/bin go run ./examples/shared-workers mqtt://127.0.0.1:1883
 package main
 
 import (
@@ -30,16 +30,16 @@ type Job struct{ Number int }
 
 // Report describes a completed job.
 type Report struct {
-	Worker   string
-	Job      int
-	Attempts uint64
-	Again    bool // the job was redelivered
+	Worker      string
+	Job         int
+	Attempts    uint64
+	Redelivered bool
 }
 
 // Jobs that simulate failures.
 const (
-	deadly = 5 // kills the first worker that gets it
-	hard   = 7 // fails at its first attempt
+	crashingJob = 5 // kills the first worker that gets it
+	flakyJob    = 7 // fails at its first attempt
 )
 
 func main() {
@@ -64,7 +64,7 @@ func main() {
 func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 	h := host.New()
 	done := make(chan Report)
-	give := office(h, url, done)
+	publisher := producer(h, url, done)
 	stop, err := serve(ctx, h)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func run(ctx context.Context, url mqtt.URL, jobs int, workers ...string) error {
 		}
 	}
 	for n := range jobs {
-		if _, err := give.Publish(ctx, Job{Number: n + 1}); err != nil {
+		if _, err := publisher.Publish(ctx, Job{Number: n + 1}); err != nil {
 			return err
 		}
 	}
@@ -104,16 +104,16 @@ func show(reports map[int]Report) {
 		by[r.Worker] = true
 	}
 	fmt.Printf("%d jobs are done, by %s\n", len(reports), strings.Join(slices.Sorted(maps.Keys(by)), " and "))
-	if reports[deadly].Again {
-		fmt.Printf("job %d came again after it had killed its worker\n", deadly)
+	if reports[crashingJob].Redelivered {
+		fmt.Printf("job %d was redelivered after it killed its worker\n", crashingJob)
 	}
-	fmt.Printf("job %d took %d attempts\n", hard, reports[hard].Attempts)
+	fmt.Printf("job %d took %d attempts\n", flakyJob, reports[flakyJob].Attempts)
 }
 
-// office registers the job publisher and the report handler.
-func office(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Job] {
+// producer registers the job publisher and the report handler.
+func producer(h *host.Host, url mqtt.URL, done chan<- Report) *host.Publisher[Job] {
 	broker := h.Endpoint("broker", host.Plugin{Name: "mqtt"}, mqtt.Settings{
-		URL: url, ClientID: "shared-workers-office",
+		URL: url, ClientID: "shared-workers-producer",
 	})
 	host.Handle(broker.Subscription("jobs/done"), func(ctx context.Context, m *host.Message[Report]) error {
 		select {
@@ -152,15 +152,15 @@ func work(h *host.Host, url mqtt.URL, name string, die func()) {
 	jobs := broker.Subscription("jobs", host.Options(mqtt.SubscribeOptions{Group: "workers"}))
 	done := host.To[Report](h, broker.To("jobs/done"))
 	host.Handle(jobs, func(_ context.Context, m *host.Message[Job]) error {
-		again := m.Header("mqtt-redelivered") == "true"
+		redelivered := m.Header("mqtt-redelivered") == "true"
 		switch {
-		case m.Value.Number == deadly && !again:
+		case m.Value.Number == crashingJob && !redelivered:
 			die()
-		case m.Value.Number == hard && m.Attempt() == 1:
+		case m.Value.Number == flakyJob && m.Attempt() == 1:
 			return errors.New("the tool broke") // a plain error is a retry
 		}
 		// The broker confirms the report before the job is acked.
-		return done.PublishWith(m, Report{name, m.Value.Number, m.Attempt(), again})
+		return done.PublishWith(m, Report{name, m.Value.Number, m.Attempt(), redelivered})
 	}, host.MaxAttempts(3), host.Publishes(done))
 }
 

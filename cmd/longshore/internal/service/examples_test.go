@@ -33,21 +33,6 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 			wantOut: []string{"hoist", "jetty", "port"},
 		},
 		{
-			file: "examples/custom-transport/service.yaml", subscription: "numbers", source: hosttest.DelayQueue(),
-			in: []string{"1", "2", "3"}, out: "squares",
-			wantOut: []string{"1 squared is 1", "2 squared is 4", "3 squared is 9"},
-		},
-		{
-			file: "examples/tail-to-pipe/tail.yaml", subscription: "cranes.*", source: withoutAddress(hosttest.Group()),
-			in: []string{"crane 4 moves", "crane 7 moves"}, out: "cranes",
-			wantOut: []string{"crane 4 moves", "crane 7 moves"},
-		},
-		{
-			file: "examples/tail-to-pipe/append.yaml", subscription: "gate", source: hosttest.Stream(),
-			in: []string{"gate 3 is open"}, out: "gates",
-			wantOut: []string{"gate 3 is open"},
-		},
-		{
 			file: "examples/redis-transport/service.yaml", subscription: "orders", source: withNativeRetries(hosttest.Lease()),
 			in: []string{"three loaves\n", "no bread\n"}, out: "orders.done", dead: "orders.dead",
 			wantOut: []string{"three loaves, attempt 1"}, wantDead: []string{"no bread\n"},
@@ -56,7 +41,6 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 		t.Run(tt.file, func(t *testing.T) {
 			t.Chdir("../../../..")
 			t.Setenv("REDIS_ADDRESS", "nowhere:6379")
-			t.Setenv("LOG", "harbour.ss")
 			f, err := config.Load(tt.file, os.LookupEnv)
 			if err != nil {
 				t.Fatal(err)
@@ -80,13 +64,6 @@ func TestServiceFilesOfTheExamples(t *testing.T) {
 			}
 		})
 	}
-}
-
-// withoutAddress makes a source act as a wildcard subscription, which has no address of
-// its own.
-func withoutAddress(c core.Capabilities) core.Capabilities {
-	c.Address = ""
-	return c
 }
 
 // withNativeRetries gives a source delivery counts and delayed requeues.
