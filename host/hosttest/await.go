@@ -87,7 +87,7 @@ func (s *Service) Ready() {
 	case inTime:
 		s.tb.Fatalf("hosttest: waited for the host to be ready: %s%s", s.state(), s.reports())
 	default:
-		s.tb.Fatalf("hosttest: waited %v for the host to be ready: %s%s", s.waitTimeout(), s.state(), s.reports())
+		s.tb.Fatalf("hosttest: waited %v for the host to be ready: %s%s%s", s.waitTimeout(), s.state(), waitLimitHint, s.reports())
 	}
 }
 

@@ -24,7 +24,8 @@
 //
 // With testing/synctest, everything uses the bubble's fake clock, so an hour of
 // backoff or a plugin restart takes no real time. Create the broker and the host
-// inside the bubble. To skip days until a scheduled message is due, use [Service.Sleep].
+// inside the bubble. To skip days of retries, or days until a scheduled message is due, use
+// [Service.Sleep].
 //
 // Startup and delivery take no fake time, so handlers run exactly when the policy
 // says. Waits poll, however. They can return a microsecond late, or a fraction of

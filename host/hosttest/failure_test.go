@@ -47,7 +47,7 @@ func TestLimitsHoldOutsideOfBubbles(t *testing.T) {
 	text := fails(t, func(tb testing.TB) {
 		hosttest.NewBroker(hosttest.WaitLimit(10*time.Millisecond)).WaitVerdicts(tb, "orders", 1)
 	})
-	has(t, text, `for 1 verdict on "orders": 0 verdicts came`, "no host was started on this broker with Start")
+	has(t, text, `for 1 verdict on "orders": 0 verdicts came`, "WaitLimit", "no host was started on this broker with Start")
 }
 
 // A host that ends fails waits at once, not at their limit.

@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 const (
@@ -17,6 +18,9 @@ const (
 	// sleepStep is how often Sleep checks whether the service is idle. It is also the time that a new
 	// host gets before a message is due.
 	sleepStep = 5 * time.Second
+	// longSleep is the shortest Sleep that also skips retry delays. A shorter one keeps the host
+	// running, so that tests of circuit breakers and rate limits keep their state.
+	longSleep = 24 * time.Hour
 	// readTimeout limits one look at the scheduled messages.
 	readTimeout = 5 * time.Second
 )
@@ -29,6 +33,9 @@ const (
 // is quick because it shuts the host down whenever it would be idle for over a minute. It then starts
 // a new host on the same broker and journal. That calls the service's Register again, so use the
 // publishers from the latest call.
+//
+// If d is 24 hours or more, Sleep also skips the delays of local retries. Each restart resets the
+// circuit breakers and rate limits. Sleep cannot skip a retry that waits in the broker.
 func (s *Service) Sleep(d time.Duration) {
 	s.tb.Helper()
 	s.requireJournal("Sleep")
@@ -38,7 +45,7 @@ func (s *Service) Sleep(d time.Duration) {
 	end := time.Now().Add(d)
 	for time.Now().Before(end) && !s.ended() {
 		awaitIdle()
-		if idle := s.idleTime(end); idle > minSkip {
+		if idle := s.idleTime(end, d >= longSleep); idle > minSkip {
 			s.restartAfter(idle - sleepStep)
 		}
 		time.Sleep(min(sleepStep, time.Until(end)))
@@ -47,12 +54,34 @@ func (s *Service) Sleep(d time.Duration) {
 }
 
 // idleTime returns how long the service has nothing to do, up to end.
-func (s *Service) idleTime(end time.Time) time.Duration {
-	if s.activeWork() != "" || !s.host.Ready() {
+func (s *Service) idleTime(end time.Time, skipRetries bool) time.Duration {
+	ignored := 0
+	if waiting, _ := s.journal.Pending(); skipRetries && waiting > 0 {
+		retries := s.journal.Contents().LocalRetries
+		ignored = len(retries)
+		end = clock.Earliest(end, nextRetry(retries))
+	}
+	if s.activeWork(ignored) != "" || !s.host.Ready() {
 		return 0
 	}
 	scheduled := s.scheduled()
 	return time.Until(clock.Earliest(end, clock.Earliest(scheduled.NextNamed, scheduled.NextCopy)))
+}
+
+// nextRetry returns the earliest due time, or zero. It ignores messages that are held behind an
+// earlier one with the same key.
+func nextRetry(retries []localretry.Entry) (due time.Time) {
+	type line struct{ endpoint, subscription, key string }
+	seen := make(map[line]bool)
+	for i := range retries {
+		r := &retries[i]
+		l := line{r.Endpoint, r.Subscription, r.OrderKey}
+		if r.OrderKey == "" || !seen[l] {
+			due = clock.Earliest(due, r.Due)
+		}
+		seen[l] = true
+	}
+	return due
 }
 
 func (s *Service) restartAfter(downtime time.Duration) {

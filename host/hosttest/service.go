@@ -160,6 +160,8 @@ func (s *Service) awaitCrashNoticed(endpoint string, generation uint64) {
 //
 // Wait also waits for delayed publishes, except those with a [host.WithScheduleName] that are
 // not yet due. Use [Service.Sleep] to reach their time.
+//
+// Wait fails the test after [WaitLimit]. If retries last for days, call [Service.Sleep] first.
 func (s *Service) Wait() {
 	s.tb.Helper()
 	pending := ""
@@ -177,20 +179,29 @@ func (s *Service) Wait() {
 	case ok || inTime:
 		s.tb.Fatalf("hosttest: the host has ended, and there is still %s%s", pending, s.reports())
 	default:
-		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s", s.waitTimeout(), pending, s.reports())
+		s.tb.Fatalf("hosttest: waited %v for everything to be settled, and there is still %s%s%s", s.waitTimeout(), pending, s.timeoutHint(), s.reports())
 	}
+}
+
+// timeoutHint says what to do after Wait has timed out.
+func (s *Service) timeoutHint() string {
+	if s.journal == nil || !inBubble() {
+		return waitLimitHint
+	}
+	return waitLimitHint + ", or skip ahead with Service.Sleep first"
 }
 
 // pendingWork describes the unfinished work, or returns "" if the service is idle.
 func (s *Service) pendingWork() string {
-	if work := s.activeWork(); work != "" {
+	if work := s.activeWork(0); work != "" {
 		return work
 	}
 	return s.scheduledWork()
 }
 
-// activeWork is like pendingWork, without the scheduled messages.
-func (s *Service) activeWork() string {
+// activeWork is like pendingWork, without the scheduled messages. It also leaves out the given
+// number of waiting retries.
+func (s *Service) activeWork(ignoredRetries int) string {
 	var parts []string
 	add := func(n uint64, one, many, suffix string) {
 		switch {
@@ -212,7 +223,7 @@ func (s *Service) activeWork() string {
 	if s.journal != nil {
 		h.Waiting, h.Outbox = s.journal.Pending() // the host's counts lag by a heartbeat
 	}
-	add(uint64(h.Waiting), "copy", "copies", " waiting in the host")
+	add(uint64(max(h.Waiting-ignoredRetries, 0)), "copy", "copies", " waiting in the host")
 	add(uint64(h.Outbox), "message", "messages", " in the outbox")
 	for _, e := range h.Endpoints {
 		add(e.Published.Missing, "receipt", "receipts", " missing on endpoint "+e.Name)
@@ -250,7 +261,7 @@ func (s *Service) Stop() error {
 func (s *Service) Ended() error {
 	s.tb.Helper()
 	if _, inTime := s.poll(s.waitTimeout(), s.ended); !inTime {
-		s.tb.Fatalf("hosttest: waited %v for the host to end by itself: %s%s", s.waitTimeout(), s.state(), s.reports())
+		s.tb.Fatalf("hosttest: waited %v for the host to end by itself: %s%s%s", s.waitTimeout(), s.state(), waitLimitHint, s.reports())
 	}
 	s.errReported.Store(true)
 	return s.err

@@ -19,6 +19,8 @@ const (
 	waitLimitBubble = 24 * time.Hour
 )
 
+const waitLimitHint = "; to wait longer, pass hosttest.WaitLimit to NewBroker"
+
 // fakeTimeCutoff distinguishes fake time from real time. A synctest clock starts in
 // 2000 and stays before the cutoff, while a real clock is past it.
 var fakeTimeCutoff = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC) //nolint:gochecknoglobals // a constant
@@ -111,6 +113,8 @@ func (w *wait) fail(tb testing.TB, actual string) {
 		why = ", and the host has ended"
 	case errors.Is(cause, context.Canceled):
 		why = ", and the test has ended"
+	case errors.Is(cause, context.DeadlineExceeded):
+		actual += waitLimitHint
 	}
 	tb.Fatalf("hosttest: waited %v for %s%s: %s\n%s", time.Since(w.began).Round(time.Microsecond), w.description, why, actual, w.broker.report())
 }
