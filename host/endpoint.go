@@ -177,6 +177,9 @@ func Options(v any) SubscriptionOption {
 
 // Subscription declares a topic, key, queue or filter to read. The transport
 // interprets name. Every subscription needs a handler; see [Handle].
+//
+// An endpoint can subscribe to each name once. To read a topic in two consumer groups, attach
+// the broker as two endpoints with different names, and subscribe on each with its own group.
 func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscription {
 	e.beginRegistration("Endpoint.Subscription")
 	s := &Subscription{endpoint: e, name: name, location: caller()}
@@ -202,7 +205,7 @@ func (e *Endpoint) Subscription(name string, opts ...SubscriptionOption) *Subscr
 		if former.name == name {
 			e.host.addFinding(Finding{
 				Endpoint: e.name, Subscription: name, Option: "Subscription", Message: "declared twice on its endpoint",
-				Fix: routeByTypeHint, Places: locationStrings(former.location, s.location),
+				Fix: secondHandlerHint, Places: locationStrings(former.location, s.location),
 			})
 			return s
 		}

@@ -42,7 +42,10 @@ func Handle[T any](s *Subscription, f Handler[T], rules ...Rule) {
 	reg.runner = &runner[T]{outcomeMapper: reg.outcomeMapper(s), handler: f}
 }
 
-const routeByTypeHint = "keep one of them; to give each type of message its own handler, use HandleTypes"
+// secondHandlerHint is the fix for a topic with two subscriptions or handlers. A second group needs
+// its own endpoint, because the journal identifies a subscription by its endpoint and name.
+const secondHandlerHint = "to read it in two groups, call Host.Endpoint again with another name, and subscribe once on each endpoint; " +
+	"to give each type of message its own handler, use HandleTypes"
 
 // registration is a handler with its rules.
 type registration struct {
@@ -86,7 +89,7 @@ func register(s *Subscription, funcName string, at location, rules []Rule) *regi
 	if s.handler != nil {
 		s.endpoint.host.addFinding(Finding{
 			Endpoint: s.endpoint.name, Subscription: s.name, Option: funcName,
-			Message: "has two handlers", Fix: routeByTypeHint, Places: locationStrings(s.handler.location, at),
+			Message: "has two handlers", Fix: secondHandlerHint, Places: locationStrings(s.handler.location, at),
 		})
 		return nil
 	}

@@ -281,6 +281,29 @@ func TestRefusedStart(t *testing.T) {
 	}
 }
 
+// This follows the advice of the error for a subscription that is declared twice.
+func TestTwoEndpointsReadOneTopicInTwoGroups(t *testing.T) {
+	endpoints := fmt.Sprintf(`
+endpoints:
+  pipe: {transport: pipe, stdio: true}
+  first: {transport: file, settings: {path: %[1]q}}
+  second: {transport: file, settings: {path: %[1]q}}
+subscriptions:`, filepath.Join(t.TempDir(), "orders.ss"))
+	writer := service(t, endpoints+`
+  - {from: pipe, name: orders, retry: local, forward: {to: first, name: orders}}
+`)
+	if r := run(t, writer, "[orders] one\n"); r.status != 0 {
+		t.Fatalf("got status %d:\n%s", r.status, r.err)
+	}
+	r := run(t, service(t, endpoints+`
+  - {from: first, name: orders, options: {group: billing, replay: true}, forward: {to: pipe, name: billed}}
+  - {from: second, name: orders, options: {group: shipping, replay: true}, forward: {to: pipe, name: shipped}}
+`), "")
+	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["billed"]) != 1 || len(got["shipped"]) != 1 {
+		t.Errorf("got status %d and %v, want one message from each group:\n%s", r.status, got, r.err)
+	}
+}
+
 // One mistake is told once.
 func TestOneMistakeOneFinding(t *testing.T) {
 	t.Parallel()

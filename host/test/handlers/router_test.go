@@ -142,7 +142,7 @@ func TestRoutingMistakesFailStartup(t *testing.T) {
 			host.On(r, "x", rig.Acks)
 			host.On(r, "x", rig.Acks)
 		},
-		"its own handler, use HandleTypes": func(e *host.Endpoint) {
+		"call Host.Endpoint again with another name, and subscribe once on each endpoint; to give each type of message its own handler, use HandleTypes": func(e *host.Endpoint) {
 			host.Handle(e.Subscription("a"), rig.Acks)
 			host.Handle(e.Subscription("a"), rig.Acks)
 		},

@@ -86,6 +86,7 @@ var yamlNames = map[string]string{
 	"ByKeyFunc":       "by_key",
 	"ByKey":           "by_key",
 	"RateLimit":       "rate_limit",
+	"SharedRateLimit": "shared_rate_limit",
 	"CircuitBreaker":  "circuit_breaker",
 	"NoDefaults":      "no_defaults",
 	"Window":          "window",
@@ -111,6 +112,8 @@ var yamlNames = map[string]string{
 	"retry locally, with LocalRetries or a journal, or set": "set retry: local, add journal: {path: FILE}, or set",
 
 	"name with RetryToFunc": "name with keep_name: true in place of retry_to.name",
+
+	"call Host.Endpoint again with another name": "copy its entry in endpoints under another name",
 
 	"RetryTo or RetryToFunc": "retry_to",
 
