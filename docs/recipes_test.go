@@ -4,6 +4,7 @@ package docs_test
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	cron "github.com/netresearch/go-cron"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
@@ -69,12 +71,13 @@ func TestRecipes(t *testing.T) {
 			code += strings.Join(codeBlocks(t, readFile(t, "guides/"+page), "go"), "")
 		}
 		dir := newModule(t, code)
-		scheduled := codeBlocks(t, readFile(t, "guides/scheduled-messages.md"), "go")
-		writeFile(t, dir, "guide_test.go", scheduledImports+strings.Join(scheduled, ""))
 		if err := os.CopyFS(dir, os.DirFS("testdata/recipes")); err != nil {
 			t.Fatal(err)
 		}
 		run(t, dir, "go test -vet=off -cpu 1", "PASS") // hours of fake time pass faster on one thread
+	})
+	t.Run("scheduled messages", func(t *testing.T) {
+		run(t, newScheduledModule(t), "go test -vet=off -cpu 1", "PASS")
 	})
 	t.Run("watermill handler compiles", func(t *testing.T) {
 		dir := t.TempDir()
@@ -90,4 +93,20 @@ func TestRecipes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// newScheduledModule returns a module with the code of scheduled-messages.md and its tests. The cron
+// parser's version comes from test/thirdparty, so that the main module does not require it.
+func newScheduledModule(t *testing.T) string {
+	t.Helper()
+	dir := newModule(t, "package recipes\n")
+	blocks := codeBlocks(t, readFile(t, "guides/scheduled-messages.md"), "go")
+	writeFile(t, dir, "guide_test.go", scheduledImports+strings.Join(blocks, ""))
+	if err := os.CopyFS(dir, os.DirFS("testdata/scheduled")); err != nil {
+		t.Fatal(err)
+	}
+	parser := regexp.MustCompile(`github\.com/netresearch/go-cron \S+`).FindString(readFile(t, "../test/thirdparty/go.mod"))
+	writeFile(t, dir, "go.mod", readFile(t, dir+"/go.mod")+"require "+parser+"\n")
+	writeFile(t, dir, "go.sum", readFile(t, "../go.sum")+readFile(t, "../test/thirdparty/go.sum"))
+	return dir
 }
