@@ -109,13 +109,8 @@ func failOnce(s *sample, workers int, replicas ...*service) {
 
 // idleReplica reports the load on the database from a replica without messages.
 func idleReplica(s *sample, url string, relay bool) {
-	config, err := pgxpool.ParseConfig(url)
-	s.check(err)
 	var transactions acquireCounter
-	config.ConnConfig.Tracer = &transactions
-	pool, err := pgxpool.NewWithConfig(s.ctx, config)
-	s.check(err)
-	s.Cleanup(pool.Close)
+	pool := s.countedPool(url, &transactions)
 	j := s.pgJournal(pool)
 	if relay { // a service polls its outbox only once it has used it
 		s.fillOutbox(pool, j, 1, "orders")
@@ -127,6 +122,16 @@ func idleReplica(s *sample, url string, relay bool) {
 	time.Sleep(period)
 	s.ReportMetric(float64(transactions.Load()-before)/period.Seconds(), "tx/s")
 	s.ReportMetric(float64(serverCPU()-cpu)/period.Seconds(), "postgres-cpu-ns/s")
+}
+
+func (s *sample) countedPool(url string, transactions *acquireCounter) *pgxpool.Pool {
+	config, err := pgxpool.ParseConfig(url)
+	s.check(err)
+	config.ConnConfig.Tracer = transactions
+	pool, err := pgxpool.NewWithConfig(s.ctx, config)
+	s.check(err)
+	s.Cleanup(pool.Close)
+	return pool
 }
 
 // acquireCounter counts how often a pool lends a connection. The journal takes one for each transaction.

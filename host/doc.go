@@ -70,7 +70,7 @@
 //   - Handlers: [HandleBatch] for batches, [HandleTypes] and [On] for several types.
 //   - Retries: [MaxElapsed], [Snooze], [OnError], [OnPanic], [OnUndecodable],
 //     [LocalRetries], [RetryTo], [DeadLetterTo], [StoreDeadLetters].
-//   - Flow control: [Window], [RateLimit], [CircuitBreaker], [Subscription.Pause].
+//   - Flow control: [Window], [RateLimit], [SharedRateLimit], [CircuitBreaker], [Subscription.Pause].
 //   - Publishing: [WithKey], [Publisher.PublishAsync], [Publisher.PublishWith], [Forward],
 //     [Request], [HandleReply].
 //   - Customizing: [WithDefaults], [Middleware], [AfterSettle], [OnFinalFailure].

@@ -224,7 +224,7 @@ type SubscriptionHealth struct {
 	// messages that the broker holds until their time, which are not part of Backlog.
 	QueuedRetries int `json:"queued_retries,omitempty"`
 	QueuedDelayed int `json:"queued_delayed,omitempty"`
-	// RateLimited means that messages are waiting for the [RateLimit].
+	// RateLimited means that messages are waiting for a [RateLimit] or a [SharedRateLimit].
 	RateLimited bool `json:"rate_limited,omitempty"`
 	// OldestHandler is when the oldest running handler started, up to 5 s late. It is zero if
 	// none is running, and may be zero if all started in the last 5 s.

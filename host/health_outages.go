@@ -70,5 +70,5 @@ func (s *servedSubscription) hasInbox() bool { return s.rules().inbox != nil }
 
 // needsJournal reports whether the subscription stops while the journal fails.
 func (s *servedSubscription) needsJournal() bool {
-	return s.hasInbox() || s.rules().keepOrder || s.endpoint.sharesJournalServer || s.consumer.State().StaysAway
+	return s.hasInbox() || s.rules().keepOrder || s.isPacedByJournal() || s.endpoint.sharesJournalServer || s.consumer.State().StaysAway
 }

@@ -4,13 +4,13 @@ package host
 
 import (
 	"fmt"
-	"math"
 	"time"
 
 	"golang.org/x/time/rate"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
 	"github.com/longshore-go/longshore/internal/base/guard"
 )
 
@@ -26,6 +26,7 @@ type dispatchRules struct {
 	keyHeader    string     // the header that holds the ordering key
 	rateLimit    rate.Limit // 0 for no rate limit
 	burst        int
+	sharedRate   *shared.Bucket
 	circuit      *dispatch.Circuit
 	reuseBuffers bool // set by ReuseBuffers
 }
@@ -75,21 +76,6 @@ func ByKeyFunc(f func(m core.Message) string) Rule {
 			return key, nil
 		}
 		return nil
-	}}
-}
-
-// RateLimit starts at most perSecond deliveries per second on average, in bursts of
-// up to burst. Redeliveries count. Waiting messages stay unsettled in the
-// subscription's [Window]. To share a limit between subscriptions, use package
-// middleware.
-func RateLimit(perSecond float64, burst int) Rule {
-	return Rule{"RateLimit", caller(), func(s *ruleSet) *problem {
-		s.rateLimit, s.burst = rate.Limit(perSecond), burst
-		return joinProblems(
-			require(perSecond > 0 && !math.IsInf(perSecond, 0), fmt.Sprintf("invalid rate %v per second", perSecond),
-				"use a number above 0, or omit the rule for no limit"),
-			require(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more"),
-		)
 	}}
 }
 
@@ -164,39 +150,4 @@ func (s *servedSubscription) unusedKeyFindings() []Finding {
 	f.Fix = "add Workers, or remove this rule"
 	f.Places = locationStrings(s.locationOf(f.Option))
 	return []Finding{f}
-}
-
-// pacer returns a function that tells dispatch how long to wait before the next
-// delivery, because of the rate limit or a full hook queue. It returns nil without
-// either rule. Each run gets its own limiter.
-func (s *servedSubscription) pacer() func(now time.Time) time.Duration {
-	limited := s.rules().limiter()
-	switch {
-	case s.hooks == nil:
-		return limited
-	case limited == nil:
-		return func(time.Time) time.Duration { return s.hooks.backpressure() }
-	}
-	return func(now time.Time) time.Duration {
-		if wait := s.hooks.backpressure(); wait > 0 {
-			return wait
-		}
-		return limited(now)
-	}
-}
-
-// limiter returns the wait function for RateLimit, or nil without that rule.
-func (d *dispatchRules) limiter() func(now time.Time) time.Duration {
-	if d.rateLimit == 0 {
-		return nil
-	}
-	l := rate.NewLimiter(d.rateLimit, d.burst)
-	return func(now time.Time) time.Duration {
-		r := l.ReserveN(now, 1)
-		wait := r.DelayFrom(now)
-		if wait > 0 {
-			r.CancelAt(now) // dispatch reserves again after the wait
-		}
-		return wait
-	}
 }

@@ -97,14 +97,15 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o := engine.Options{
 		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
 		Window: s.declaredWindow(), Broken: s.endpoint.supervisor.StreamBroken, Changed: r.notifyChanged,
-		DrainLimit: r.opts.drainLimit,
+		DrainLimit: r.opts.drainLimit, PacedByJournal: s.isPacedByJournal(),
 	}
 	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(hostlink.Repeatable)
 	o.Config = dispatch.Config{
 		Handle: s.config.handler.runner.handle, Exited: s.config.handler.runner.exited, Batch: s.config.handler.runner.batch(),
-		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(), Rate: float64(rules.rateLimit),
+		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(),
 		KeepOrder: rules.keepOrder,
 	}
+	o.Rate, _ = rules.lowestRate()
 	if rules.inbox != nil && rules.keepOrder {
 		o.GivingUp = s.config.handler.runner.markGivenUp
 	}

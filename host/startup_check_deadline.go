@@ -30,13 +30,14 @@ func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (
 		f.Fix = "shorten the wait, or raise the ack deadline"
 		found = append(found, f)
 	}
-	if limit := float64(s.rules().rateLimit); limit > 0 {
+	limit, rule := s.rules().lowestRate()
+	if limit > 0 {
 		// Under a rate limit, an automatic window stays close to the number of
 		// deliveries that the workers handle at once.
 		window := cmp.Or(s.config.window.messages, s.concurrencyConfig().Concurrency())
 		if wait := float64(window) / limit; wait >= deadline.Seconds() {
 			f := s.newFinding()
-			f.Option, f.Warning = "RateLimit", true
+			f.Option, f.Warning = rule, true
 			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
 				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), suffix)
 			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*deadline.Seconds()/2)))

@@ -17,8 +17,8 @@ type Limiter interface {
 }
 
 // RateLimit waits for l before each delivery, blocking the worker. Subscriptions
-// may share a limiter. If l returns an error, the delivery is retried. For a single
-// subscription prefer [host.RateLimit], which does not occupy a worker.
+// may share a limiter. If l returns an error, the delivery is retried. Prefer
+// [host.RateLimit] or [host.SharedRateLimit], which do not occupy a worker.
 func RateLimit(l Limiter) func(host.Next) host.Next {
 	if l == nil {
 		return failSetup("middleware.RateLimit: the limiter is nil; pass one")

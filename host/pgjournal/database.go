@@ -50,6 +50,8 @@ type database struct {
 	writeLock    contextMutex // held by writes that call lockMessages
 	searchLock   contextMutex // held by admin queries
 	scheduleLock contextMutex // held by the other uses of named messages
+
+	bucketLock contextMutex // keeps all rate limits to one connection
 }
 
 func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database, error) {
@@ -65,7 +67,10 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 		c.ConnConfig.Tracer = nil
 	}
 	pgclient.ReserveDescriptionCache(c.ConnConfig)
-	d := &database{service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1), scheduleLock: make(contextMutex, 1)}
+	d := &database{
+		service: service, writeLock: make(contextMutex, 1), searchLock: make(contextMutex, 1),
+		scheduleLock: make(contextMutex, 1), bucketLock: make(contextMutex, 1),
+	}
 	d.locks.reportAfter, d.locks.began = reportLockAfter, map[txTag]time.Time{}
 	var err error
 	if d.pool, err = newPrimaryPool(ctx, c, &d.primary); err != nil {

@@ -40,6 +40,8 @@ var (
 	scheduledSchema string
 	//go:embed schema/5_sources.sql
 	sourcesSchema string
+	//go:embed schema/6_rate_limits.sql
+	rateLimitsSchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -54,11 +56,11 @@ type migration struct {
 // migrations[n] upgrades version n to n+1.
 var migrations = []migration{
 	{replicasSchema + messagesSchema, 1}, {editsSchema, 1}, {primaryKeySchema, 1},
-	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1},
+	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1}, {rateLimitsSchema, 1},
 }
 
 // minSchema is the oldest schema that this program works with. It can do without the later steps,
-// unless a message is scheduled by name.
+// unless a message is scheduled by name or a rate limit is shared.
 const minSchema = 2
 
 // Migrate creates or updates the schema "longshore", which all services in the database share,

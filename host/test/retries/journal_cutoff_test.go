@@ -133,6 +133,7 @@ func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testi
 		replicas, consumers, gaveWay int
 	}{
 		"inbox":                {hosttest.Kafka(), []host.Rule{host.Inbox()}, 2, 1, 1},
+		"shared rate limit":    {hosttest.Kafka(), []host.Rule{host.SharedRateLimit("mail", 10, 1)}, 2, 1, 1},
 		"quorum queue":         {hosttest.RabbitMQ(), ordered, 2, 2, 1},
 		"locked keys":          {keyed, ordered, 2, 1, 1},
 		"needs no journal":     {hosttest.Kafka(), nil, 2, 2, 0},

@@ -13,12 +13,13 @@ type Policy struct {
 	Floor       *Duration   `json:"floor" doc:"Upper bound of the growing delay before native requeues that have no attempt limit. 0s disables it." min:"0s"`
 	Snooze      *Snooze     `json:"snooze" doc:"Retry later without counting an attempt when the outcome is snooze, as for exit status 69."`
 
-	Workers        int32           `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
-	ByKey          string          `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
-	KeepOrder      *KeepOrder      `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key, and implies retry: local."`
-	Window         *Window         `json:"window" doc:"Limit on in-flight messages."`
-	RateLimit      *RateLimit      `json:"rate_limit" doc:"Limit on handler calls per second."`
-	CircuitBreaker *CircuitBreaker `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. Use {} for the defaults."`
+	Workers         int32            `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
+	ByKey           string           `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
+	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key, and implies retry: local."`
+	Window          *Window          `json:"window" doc:"Limit on in-flight messages."`
+	RateLimit       *RateLimit       `json:"rate_limit" doc:"Limit on handler calls per second, for this subscription in one process."`
+	SharedRateLimit *SharedRateLimit `json:"shared_rate_limit" doc:"Limit on handler calls per second that subscriptions share by name. With a PostgreSQL journal it covers all replicas."`
+	CircuitBreaker  *CircuitBreaker  `json:"circuit_breaker" doc:"Pause the subscription when too many messages fail. Use {} for the defaults."`
 
 	OnUndecodable string `json:"on_undecodable" doc:"Outcome for messages that cannot be decoded or routed. Default: drop, or dead_letter with types or cloudevents." enum:"drop,retry,dead_letter,ack,fail_fast"`
 }
@@ -79,6 +80,12 @@ type Window struct {
 type RateLimit struct {
 	PerSecond float64 `json:"per_second" required:"true" doc:"Messages per second (0.1 is one every ten seconds)." min:"0.000001"`
 	Burst     int32   `json:"burst" doc:"Number of messages allowed at once after an idle period. Default: 1." min:"1" without:"one"`
+}
+
+// SharedRateLimit is a RateLimit that subscriptions and replicas share.
+type SharedRateLimit struct {
+	Name string `json:"name" required:"true" doc:"Name of the limit, such as the provider that it protects."`
+	RateLimit
 }
 
 // CircuitBreaker stops reading while too many messages fail.

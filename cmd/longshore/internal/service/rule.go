@@ -140,6 +140,9 @@ func dispatchRules(p *config.Policy) []host.Rule {
 	if r := p.RateLimit; r != nil {
 		rs = append(rs, host.RateLimit(r.PerSecond, orElse(int(r.Burst), 1)))
 	}
+	if r := p.SharedRateLimit; r != nil {
+		rs = append(rs, host.SharedRateLimit(r.Name, r.PerSecond, orElse(int(r.Burst), 1)))
+	}
 	if c := p.CircuitBreaker; c != nil {
 		rs = append(rs, host.CircuitBreaker(host.Circuit{
 			Share: c.Share, Of: int(c.Of), Pause: time.Duration(c.Pause), Longest: time.Duration(c.Longest), Probes: int(c.Probes),

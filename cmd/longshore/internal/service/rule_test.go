@@ -24,6 +24,7 @@ func TestTimingFieldsReachTheHost(t *testing.T) {
 		want                      time.Duration
 	}{
 		{"rate limit", "rate_limit: {per_second: 2, burst: 5}, window: {messages: 8, bytes: 4096}", "out", 15, 5 * time.Second},
+		{"shared rate limit", "shared_rate_limit: {name: mail, per_second: 2, burst: 5}", "out", 15, 5 * time.Second},
 		{"elapsed time", failing + "max_elapsed: 35s, backoff: {kind: constant, first: 10s, jitter: 0}", "dead", 1, 40 * time.Second},
 		{"circuit breaker", failing + "max_attempts: 1, circuit_breaker: {share: 0.5, of: 4, pause: 7s, longest: 20s, probes: 2}", "dead", 5, 7 * time.Second},
 	} {

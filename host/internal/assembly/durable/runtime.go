@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/host/internal/store/ratelimit"
 	"github.com/longshore-go/longshore/host/internal/store/relay"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
@@ -83,6 +84,7 @@ type Runtime struct {
 	targets   map[core.Destination]replay.Target
 
 	copies *copies.Scheduler
+	limits *ratelimit.Limits
 	// A component is nil if the journal cannot support it, and the replayer also before Start.
 	// The methods of a nil component do nothing.
 	feeder   *local.Feeder
@@ -105,6 +107,7 @@ func New(o Options) *Runtime {
 		Messages: o.WaitingMessages, Bytes: o.WaitingBytes, Store: r.newCopyStore(), Route: o.Route, Reader: o.Reader,
 	})
 	j := &o.Journal
+	r.limits = ratelimit.New(j.parts.Shared, o.Log)
 	if j.StoresLocalRetries() {
 		r.feeder = local.NewFeeder(j.parts.Local, j.parts.Shared, o.Log)
 		r.guard = crash.NewGuard(j.parts.Local, j.parts.Shared, o.Log)
@@ -169,6 +172,9 @@ func (r *Runtime) AddSubscription(s Subscription) (*local.Queue, *crash.Watch) {
 // Copies returns the scheduler of delayed copies.
 func (r *Runtime) Copies() *copies.Scheduler { return r.copies }
 
+// RateLimits returns the named rate limits.
+func (r *Runtime) RateLimits() *ratelimit.Limits { return r.limits }
+
 // Window returns the publish window of an endpoint, or nil if there is no such endpoint.
 func (r *Runtime) Window(endpoint string) *publish.Window { return r.endpoints[endpoint].Window }
 
@@ -189,6 +195,9 @@ func (r *Runtime) Load(ctx context.Context) error {
 		defer cancel()
 	}
 	if err := r.member.join(ctx); err != nil {
+		return err
+	}
+	if err := r.limits.Start(ctx); err != nil {
 		return err
 	}
 	if err := r.feeder.Load(ctx); err != nil {
@@ -219,6 +228,7 @@ func (r *Runtime) Start() {
 
 // Stop takes no more work from the journal. ctx ends at the drain limit.
 func (r *Runtime) Stop(ctx context.Context) {
+	r.limits.Stop()
 	r.replayer.Stop()
 	r.feeder.Stop()
 	r.copies.Stop(ctx)
@@ -243,6 +253,7 @@ func (r *Runtime) Release(ctx context.Context) {
 
 // Close abandons the remaining copies, and waits for their journal calls until ctx ends.
 func (r *Runtime) Close(ctx context.Context) {
+	r.limits.Close()
 	r.relay.Close()
 	r.copies.Close(ctx)
 	r.named.close(ctx)

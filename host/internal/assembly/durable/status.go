@@ -89,7 +89,7 @@ func hasEndpoint(view *shared.View, endpoint string) bool {
 
 // Err returns why the journal does not work, or nil.
 func (r *Runtime) Err() error {
-	return cmp.Or(r.relay.Err(), r.copies.Status().Err, r.feeder.Status().Err)
+	return cmp.Or(r.relay.Err(), r.copies.Status().Err, r.feeder.Status().Err, r.limits.Err())
 }
 
 // Busy reports whether there is work that will run without an operator's help.

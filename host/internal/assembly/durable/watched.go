@@ -31,6 +31,13 @@ func (w watchedShared) CrashCount(ctx context.Context, key string, within time.D
 	return count, certain, err
 }
 
+func (w watchedShared) TakeTokens(ctx context.Context, b shared.Bucket, n int) (float64, bool, error) {
+	w.calls.takeTokens.begin()
+	balance, taken, err := w.Store.TakeTokens(ctx, b, n)
+	w.calls.takeTokens.end(err)
+	return balance, taken, err
+}
+
 func (w watchedShared) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) ([][]stored.Outgoing, bool, error) {
 	w.calls.readOutbox.begin()
 	lanes, more, err := w.Store.ReadOutbox(ctx, endpoint, busy, n)

@@ -39,6 +39,7 @@ var ErrConflict = errors.New("the inbox transaction conflicted with another")
 type Store interface {
 	Membership
 	Outbox
+	Buckets
 	Clock
 	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)

@@ -46,6 +46,7 @@ type Database struct {
 
 	replicas   []*shared.Replica
 	pauses     map[core.Destination]shared.Pause
+	buckets    map[string]bucket
 	crashMarks []*crashMark
 	relays     map[string]int64     // the replica that publishes each endpoint's outbox, or 0
 	inbox      map[string]time.Time // when each committed mark expires
@@ -90,6 +91,7 @@ type Contents struct {
 func New() *Database {
 	return &Database{
 		pauses:      make(map[core.Destination]shared.Pause),
+		buckets:     make(map[string]bucket),
 		named:       make(map[string]stored.Outgoing),
 		lockedNames: make(map[string]*nameTx),
 		relays:      make(map[string]int64),

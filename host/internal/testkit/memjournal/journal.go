@@ -42,6 +42,7 @@ const (
 	CallCrashMark    Call = "crash-mark"
 	CallWriteNamed   Call = "write-named" // schedules and cancels, also in an inbox transaction
 	CallReadNamed    Call = "read-named"
+	CallTakeTokens   Call = "take-tokens"
 	CallOther        Call = "other"
 )
 

@@ -168,7 +168,7 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	case l.last-l.published < s.MaxHold/2:
 		return false
 	}
-	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond && w.endless.Message == "" && !w.Breaker && w.Rate == 0
+	quick := w.load.Slow == 0 && w.load.Snoozes == 0 && w.load.Longest < 100*time.Millisecond && w.endless.Message == "" && !w.Breaker && w.Rate+w.SharedRate == 0
 	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
 }
 

@@ -154,6 +154,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
+	w.checkSharedRate(r.name)
 	if ctx.Err() == nil {
 		w.owners.checkStart(p, r.name)
 	}

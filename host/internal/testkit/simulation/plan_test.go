@@ -317,6 +317,9 @@ func (c config) drawTrigger(d dice) memjournal.Call {
 	if c.Outbox {
 		calls = append(calls, memjournal.CallSettleOutbox)
 	}
+	if c.SharedRate > 0 && c.Journal == "shared" {
+		calls = append(calls, memjournal.CallTakeTokens)
+	}
 	return pick(d, calls...)
 }
 

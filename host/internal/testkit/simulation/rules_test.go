@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
 // undrawnRules are the rules of package host that no seed selects, with the reason.
@@ -29,6 +31,8 @@ var undrawnRules = map[string]string{
 // longestCircuitPause is the longest time for which a drawn circuit breaker stays open.
 const longestCircuitPause = 4 * time.Second
 
+const rateBurst = 2
+
 // rareRules are the rules that only some seeds have, so that most runs stay easy to read.
 type rareRules struct {
 	Timeout     time.Duration
@@ -37,6 +41,7 @@ type rareRules struct {
 	Floor       time.Duration
 	Breaker     bool
 	Rate        float64
+	SharedRate  float64
 
 	// Some of a handler's failures are special. They have their own reaction.
 	Special  string // none, error or panic
@@ -70,6 +75,9 @@ func (c config) drawRareRules(d dice) rareRules {
 	}
 	if d.of("limits rate").chance(0.1) {
 		r.Rate = pick(d.of("rate"), 5.0, 50)
+	}
+	if d.of("shares rate").chance(0.1) {
+		r.SharedRate = pick(d.of("shared rate"), 5.0, 50)
 	}
 	// In a batch, a panic fails every message, and under the inbox an error may cost none an attempt.
 	if c.Batch == 0 && d.of("has special").chance(0.3) {
@@ -122,7 +130,8 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
 	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
 	add(c.Breaker, host.CircuitBreaker(host.Circuit{Of: 4, Pause: 500 * time.Millisecond, Longest: longestCircuitPause}))
-	add(c.Rate > 0, host.RateLimit(c.Rate, 2))
+	add(c.Rate > 0, host.RateLimit(c.Rate, rateBurst))
+	add(c.SharedRate > 0, host.SharedRateLimit("provider", c.SharedRate, rateBurst))
 
 	add(c.Routing == "header", host.TypeHeader(typeHeader))
 	add(c.Routing == "field", host.TypeField("type"))
@@ -148,6 +157,24 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 	add(c.Hooks, host.OnFinalFailure(p.checkFinalFailure))
 	add(c.NoDefaults, host.NoDefaults())
 	return rules
+}
+
+// checkSharedRate checks the handler runs of all replicas in the last ten seconds. The caller holds w.mu.
+func (w *world) checkSharedRate(name string) {
+	// A batch, an inbox transaction or a freeze can delay a run after its turn. A shutdown may do without the journal.
+	excused := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == freeze || s.kind == restart })
+	if w.SharedRate == 0 || w.Journal != "shared" || w.Batch > 0 || w.Inbox || excused {
+		return
+	}
+	runs := 0
+	for _, e := range w.events {
+		if e.Kind == history.Started && e.At > w.now()-10*time.Second {
+			runs++
+		}
+	}
+	if runs > int(10*w.SharedRate)+rateBurst {
+		w.fail(name, fmt.Sprintf("%d runs within ten seconds exceed the shared rate limit", runs))
+	}
 }
 
 // checkSettled checks that a hook hears of a success only if the message has been handled.

@@ -1,0 +1,224 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ratelimit
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/base/monitor"
+)
+
+const (
+	// queryInterval keeps a replica to 25 queries a second for each limit.
+	queryInterval = 40 * time.Millisecond
+	queryTimeout  = 5 * time.Second
+	// retryInterval is the longest pause after a query that got no tokens.
+	retryInterval = time.Second
+	// minValidity lets a replica spread a batch of permits over two query intervals.
+	minValidity = 100 * time.Millisecond
+	// exactOver is the shortest period in which late permits cannot add to the burst.
+	exactOver = 10 * time.Second
+)
+
+// permit allows one delivery to start. It expires, or replicas could save up more than the burst.
+type permit struct{ from, until time.Time }
+
+func (p permit) expired(now time.Time) bool { return !now.Before(p.until) }
+
+// limit is one host's part of a named limit.
+type limit struct {
+	bucket   shared.Bucket
+	validity time.Duration  // of a permit
+	store    shared.Buckets // nil if the limit is for this host alone
+	local    *rate.Limiter  // takes the place of store
+	log      *slog.Logger
+	wake     chan struct{} // the demand may have risen
+	stopping atomic.Bool
+
+	roundTrip time.Duration // of the previous query; only reserve uses it
+
+	mu        sync.Mutex
+	spare     []permit // earliest first
+	waiting   []*Pacer // in the order in which they get permits
+	used      int      // permits, since the previous call of demand
+	nextQuery time.Time
+	err       error // of the latest query
+}
+
+func newLimit(b shared.Bucket, store shared.Buckets, log *slog.Logger) *limit {
+	period := seconds(1 / b.PerSecond)
+	l := &limit{
+		bucket: b, validity: max(period, minValidity), store: store, local: rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst),
+		log: log.With("limit", b.Name), wake: make(chan struct{}, 1),
+	}
+	// A permit that outlives its period can be used together with later ones. A rate that is
+	// up to 1% lower makes up for that.
+	l.bucket.PerSecond *= float64(exactOver) / float64(exactOver+l.validity-period)
+	return l
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+// Pacer gives one subscription its turns. It is safe for concurrent use.
+type Pacer struct {
+	limit *limit
+	next  permit // guarded by the limit's lock
+}
+
+// Take returns 0 if a delivery may start now, or else how long to wait before asking again.
+func (p *Pacer) Take(now time.Time) time.Duration {
+	l := p.limit
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer monitor.Signal(l.wake)
+	if p.next.expired(now) {
+		p.next = l.nextPermit(now)
+	}
+	switch {
+	case p.next.expired(now):
+		return l.enqueue(p, now)
+	case now.Before(p.next.from):
+		return p.next.from.Sub(now)
+	default:
+		p.next = permit{}
+		l.used++
+		return 0
+	}
+}
+
+// nextPermit returns an expired permit if there is none. It needs the lock.
+func (l *limit) nextPermit(now time.Time) (p permit) {
+	if l.store == nil || l.err != nil && l.stopping.Load() {
+		from := now.Add(l.local.ReserveN(now, 1).DelayFrom(now))
+		return permit{from, from.Add(l.validity)}
+	}
+	for len(l.spare) > 0 && p.expired(now) {
+		p, l.spare = l.spare[0], l.spare[1:]
+	}
+	return p
+}
+
+// enqueue makes p wait for the next query, and returns when to look for the result. It needs the lock.
+func (l *limit) enqueue(p *Pacer, now time.Time) time.Duration {
+	if !slices.Contains(l.waiting, p) {
+		l.waiting = append(l.waiting, p)
+	}
+	if l.nextQuery.IsZero() {
+		l.nextQuery = now
+	}
+	if now.Before(l.nextQuery) {
+		return l.nextQuery.Sub(now) + time.Millisecond
+	}
+	return min(now.Sub(l.nextQuery)/2+time.Millisecond, minValidity/4) // less often while the query is slow
+}
+
+// run reserves permits whenever they are needed, until ctx ends.
+func (l *limit) run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.wake:
+		}
+		next := time.Now().Add(queryInterval)
+		if n := l.demand(); n > 0 && !l.refill(ctx, n) {
+			// The jitter keeps one replica from getting every token of a slow limit.
+			next = time.Now().Add(retryInterval - rand.N(retryInterval/2)) //nolint:gosec // not for security
+			monitor.Signal(l.wake)
+		}
+		l.setNextQuery(next)
+		monitor.AwaitFor(ctx, nil, time.Until(next))
+		l.setNextQuery(time.Time{})
+	}
+}
+
+func (l *limit) setNextQuery(at time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.nextQuery = at
+}
+
+// demand returns how many permits to reserve. It aims to have enough for two query intervals, but
+// reserves none in advance for a single delivery, because other replicas would miss them.
+func (l *limit) demand() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.spare = slices.DeleteFunc(l.spare, func(p permit) bool { return p.expired(now) })
+	wanted := 2 * (l.used + len(l.waiting) - 1)
+	l.used = 0
+	largestBatch := int(l.bucket.PerSecond * minValidity.Seconds())
+	return max(min(wanted, largestBatch)-len(l.spare), len(l.waiting))
+}
+
+// refill reserves n permits and hands them out. It reports whether the journal gave any.
+func (l *limit) refill(ctx context.Context, n int) bool {
+	queryCtx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	permits, err := l.reserve(queryCtx, n)
+	if ctx.Err() != nil {
+		return false
+	}
+	l.mu.Lock()
+	previous := l.err
+	l.spare, l.err = append(l.spare, permits...), err
+	for len(l.waiting) > 0 && len(l.spare) > 0 {
+		l.waiting[0].next = l.spare[0]
+		l.waiting, l.spare = l.waiting[1:], l.spare[1:]
+	}
+	l.mu.Unlock()
+
+	switch {
+	case err != nil && previous == nil:
+		lograte.Log(l.log, slog.LevelWarn, core.LogJournal,
+			"cannot reach a shared rate limit; its subscriptions wait, and a shutdown applies it to this replica alone", "error", err)
+	case err == nil && previous != nil:
+		lograte.Log(l.log, slog.LevelInfo, core.LogJournal, "shared rate limit works again")
+	}
+	return len(permits) > 0
+}
+
+// reserve takes n tokens from the journal, or none if the next one is not due soon.
+func (l *limit) reserve(ctx context.Context, n int) ([]permit, error) {
+	sent := time.Now()
+	balance, taken, err := l.store.TakeTokens(ctx, l.bucket, n)
+	if err != nil {
+		return nil, fmt.Errorf("rate limit %q: %w", l.bucket.Name, err)
+	}
+	// An unusually slow reply may be old. The usual delay does not count, or a distant
+	// database would give only expired permits.
+	now := time.Now()
+	age := max(now.Sub(sent)-l.roundTrip, 0)
+	l.roundTrip = now.Sub(sent)
+	if !taken {
+		return nil, nil
+	}
+	permits := make([]permit, n)
+	for i := range permits {
+		debt := -balance - float64(n-1-i)
+		from := now.Add(seconds(max(debt, 0) / l.bucket.PerSecond))
+		permits[i] = permit{from, from.Add(l.validity - age)}
+	}
+	return permits, nil
+}
+
+func (l *limit) failure() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.waiting) == 0 {
+		return nil
+	}
+	return l.err
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/host/internal/store/shared"
+)
+
+// refilledSQL is a bucket's balance at the time now. The clock can go back, as in a failover.
+const refilledSQL = "least($4, b.tokens + $3 * greatest(extract(epoch FROM now - b.updated)::float8, 0))"
+
+// takeTokensSQL reads the clock after it has locked the row.
+const takeTokensSQL = `
+	INSERT INTO longshore.rate_limits AS b VALUES ($1, $2, $4::float8 - $5, clock_timestamp())
+	ON CONFLICT (service, name) DO UPDATE
+	SET (tokens, updated) = (SELECT ` + refilledSQL + ` - $5, now FROM clock_timestamp() now)
+	WHERE (SELECT ` + refilledSQL + ` FROM clock_timestamp() now) >= $6
+	RETURNING tokens`
+
+// TakeTokens implements shared.Buckets.
+func (s sharedStore) TakeTokens(ctx context.Context, bucket shared.Bucket, n int) (balance float64, taken bool, err error) {
+	d := s.j.db
+	args := []any{d.service, bucket.Name, bucket.PerSecond, bucket.Burst, n, bucket.MinBalance()}
+	err = d.bucketLock.with(ctx, func() error {
+		return d.transact(ctx, 0, func(b *pgx.Batch) {
+			b.Queue(asyncCommit) // a crash forgets only the latest reservations
+			queueEach(b, takeTokensSQL, args, []any{&balance}, func() { taken = true })
+		})
+	})
+	if hasSQLState(err, "42P01") { // undefined table
+		err = fmt.Errorf(`%w: a shared rate limit needs version 6: run "longshore journal migrate"`, ErrNeedsMigration)
+	}
+	return balance, taken, d.wrapError(err)
+}
