@@ -40,6 +40,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 					output.WriteString(line)
 				}
 			}
+		case "text": // checked against the output of the sh blocks
 		case "go":
 			if !strings.HasSuffix(readText(t, "shipping/main.go"), body) {
 				t.Errorf("%s: the Go example differs from shipping/main.go", page)
@@ -49,6 +50,18 @@ func pageScript(t *testing.T, page string) (script, want string) {
 		}
 	}
 	return commands.String(), output.String()
+}
+
+// checkExcerpts checks that each line of a page's text blocks is in output.
+func checkExcerpts(t *testing.T, page, output string) {
+	t.Helper()
+	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, page), -1) {
+		for line := range strings.Lines(m[2]) {
+			if m[1] == "text" && !strings.Contains(output, line) {
+				t.Errorf("no command printed %q", line)
+			}
+		}
+	}
 }
 
 func TestReadmeAndQuickstartRun(t *testing.T) {
@@ -66,6 +79,7 @@ func TestReadmeAndQuickstartRun(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%v:\n%s", err, &log)
 			}
+			checkExcerpts(t, page, log.String())
 			if diff := cmp.Diff(stamp.ReplaceAllString(want, "["), stamp.ReplaceAllString(string(got), "[")); diff != "" {
 				t.Errorf("output (-want +got):\n%s\n%s", diff, &log)
 			}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package file is the transport for stream files (.ss), which RustStream can also read
-// and write. Each record has a stream key, a sequence number, a timestamp, a payload
+// Package file is the transport for stream files (.ss), in RustStream's
+// format. Each record has a stream key, a sequence number, a timestamp, a payload
 // and optional headers.
 //
 // A subscription reads one key, a key prefix ("orders.*") or all keys ("*"). A live

@@ -5,11 +5,13 @@ package recipes
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
@@ -74,4 +76,35 @@ func TestOutage(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFailingTenantHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failed, delivered atomic.Int64
+		recovery, broker := time.Now().Add(10*time.Minute), hosttest.NewBroker()
+		webhooks := billing
+		webhooks.Register = func(h *host.Host) {
+			sub := h.Endpoint("kafka", host.Plugin{Name: "kafka"}, nil).Subscription("webhooks")
+			registerWebhooks(sub, func(_ context.Context, m *host.Message[[]byte]) error {
+				if string(m.Value) == "broken" && time.Now().Before(recovery) {
+					failed.Add(1)
+					return errors.New("the tenant's API is down")
+				}
+				delivered.Add(1)
+				return nil
+			})
+		}
+		running := hosttest.StartService(t, webhooks, broker)
+		for _, tenant := range slices.Repeat([]string{"broken", "broken", "healthy"}, 50) {
+			broker.Deliver("webhooks", hosttest.Text(tenant).With("tenant", tenant))
+		}
+		time.Sleep(time.Second)
+		if got := delivered.Load(); got != 50 {
+			t.Errorf("delivered %d during the outage, want the healthy tenant's 50", got)
+		}
+		running.Wait()
+		if delivered.Load() != 150 || failed.Load() > 12 {
+			t.Errorf("got %d deliveries and %d failures, want 150 and at most 12", delivered.Load(), failed.Load())
+		}
+	})
 }
