@@ -32,6 +32,7 @@ const (
 // then stops changing, so the sign of it is that many listed brokers stay silent.
 type pinger struct {
 	listed      []kmsg.MetadataResponseBroker // from the latest answer, by ID
+	total       int                           // brokers in that answer, including those beyond maxPinged
 	silentSince time.Time                     // since when half of the brokers are silent; zero if fewer are
 }
 
@@ -50,6 +51,9 @@ func (s *session) Ping(ctx context.Context) error {
 		}
 		return nil
 	}
+	producers := s.producers.Load()
+	producers.normal.refreshBrokers(ctx, p.total-len(silent))
+	producers.large.refreshBrokers(ctx, p.total-len(silent))
 	if 2*len(silent) < asked {
 		p.silentSince = time.Time{}
 		return nil
@@ -90,6 +94,7 @@ func (p *pinger) askListed(ctx context.Context, s *session) (silent []string) {
 
 func (p *pinger) setListed(answer *kmsg.MetadataResponse) {
 	slices.SortFunc(answer.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	p.total = len(answer.Brokers)
 	p.listed = answer.Brokers[:min(len(answer.Brokers), maxPinged)]
 }
 

@@ -6,10 +6,14 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+// refreshTimeout is short, because the request may go to a frozen broker and delays the next ping.
+const refreshTimeout = time.Second
 
 // producers are the clients that publish, until AbortPublishes replaces them.
 type producers struct {
@@ -103,6 +107,21 @@ func (p *producer) forget(topic string) {
 	if client != nil {
 		client.PurgeTopicsFromProducing(topic)
 	}
+}
+
+// refreshBrokers updates the client's list of brokers if it has more than the working ones. That ends
+// its requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
+// broker several times in a row, and waits ten seconds each time.
+func (p *producer) refreshBrokers(ctx context.Context, working int) {
+	p.mu.Lock()
+	client := p.client
+	p.mu.Unlock()
+	if client == nil || len(client.DiscoveredBrokers()) <= working {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	defer cancel()
+	_, _ = brokersRequest().RequestWith(ctx, client) // after a failure, the next ping asks another broker
 }
 
 func (p *producer) close() {
