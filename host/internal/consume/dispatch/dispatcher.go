@@ -250,7 +250,7 @@ func (d *Dispatcher) rationed() bool {
 
 // admit takes a delivery's share of the quota or the rate limit. It may release the lock.
 func (d *Dispatcher) admit(keys *ownedKeys) bool {
-	if !d.moving && d.c.Pace != nil && !d.permit(keys) {
+	if !d.moving && d.c.Pace != nil && !d.limiter.lifted && !d.permit(keys) {
 		return false
 	}
 	return !d.moving || !d.running() || (d.queue.ready() || keys.hasBacklog()) && d.quota.Take(1) > 0

@@ -12,6 +12,7 @@ import (
 type limiter struct {
 	permits   int  // granted and not yet used
 	throttled bool // until the alarm fires
+	lifted    bool // shutdown is storing deliveries, which needs no permit
 	alarm     clock.Alarm
 }
 
@@ -29,11 +30,11 @@ func (d *Dispatcher) permit(keys *ownedKeys) bool {
 		if wait <= 0 {
 			l.permits++
 		} else {
-			l.throttled = true
+			l.throttled = !l.lifted
 			d.executor.Clock.Set(&l.alarm, now.Add(wait))
 		}
 	}
-	return l.permits > 0 && !d.blocked()
+	return (l.permits > 0 || l.lifted) && !d.blocked()
 }
 
 func (d *Dispatcher) endThrottle() {

@@ -61,6 +61,9 @@ func (d *Dispatcher) markRescues() {
 	newest := make(map[*key]uint64)
 	each(func(j job) {
 		j.item.Rescued = j.item.Rescued || d.executor.NeedsRescue(j.item)
+		if j.item.Rescued {
+			d.limiter.lifted, d.limiter.throttled = true, false
+		}
 		if j.item.Rescued && j.key != nil {
 			newest[j.key] = max(newest[j.key], j.item.ID)
 		}

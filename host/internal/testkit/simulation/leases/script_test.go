@@ -160,6 +160,23 @@ func TestShutdownStoresMessagesThatWereOnTheirWayFromThePlugin(t *testing.T) {
 	})
 }
 
+func TestShutdownStoresMessagesWithoutWaitingForARateLimit(t *testing.T) {
+	for _, limit := range []host.Rule{host.RateLimit(0.001, 1), host.SharedRateLimit("mail", 0.001, 1)} {
+		simulate(t, limited, func(w *world) {
+			w.journal, w.workers, w.rules = memjournal.New(), 16, []host.Rule{limit}
+			w.publish("k", 3)
+			w.useUpDeliveries()
+			r := w.add("a")
+			time.Sleep(time.Second)
+			r.stop()
+			w.wantRuns("k", "1")
+			if w.count(anyMessage) != 0 || w.stored() != 2 {
+				w.t.Errorf("the broker has %d messages and the journal %d, want two in the journal", w.count(anyMessage), w.stored())
+			}
+		})
+	}
+}
+
 func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		w.journal, w.workers = memjournal.New(), 16

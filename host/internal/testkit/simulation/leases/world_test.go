@@ -30,6 +30,7 @@ type world struct {
 	workers int
 	batches bool
 	byKey   host.Rule
+	rules   []host.Rule
 	// work is the body of the handler. A success is recorded as a run.
 	work func(ctx context.Context, r *replica, m string) error
 
@@ -98,7 +99,7 @@ func (r *replica) start() {
 	if w.batches {
 		host.HandleBatch(r.sub, 4, time.Millisecond, r.handleBatch, host.LocalRetries())
 	} else {
-		host.Handle(r.sub, r.handle, w.byKey, host.KeepOrder(), host.Workers(w.workers))
+		host.Handle(r.sub, r.handle, append([]host.Rule{w.byKey, host.KeepOrder(), host.Workers(w.workers)}, w.rules...)...)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
