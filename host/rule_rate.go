@@ -42,15 +42,20 @@ func RateLimit(perSecond float64, burst int) Rule {
 // SharedRateLimit is like [RateLimit], but all subscriptions of the service that use the
 // same name share one limit. They must give the same rate and burst. With a PostgreSQL
 // journal, the limit covers all replicas, and a lone busy replica gets the whole rate.
-// Otherwise it covers this host. If a subscription has a RateLimit too, both apply.
+// With SQLite or no journal, it covers this host. If a subscription has a RateLimit too,
+// both apply.
 //
-// A waiting message uses no attempt, worker or transaction. While the database is down,
-// the subscriptions wait, and [Host.Health] says why. A shutdown during that time applies
-// the limit to this host alone, to finish the messages that would otherwise be lost.
+// A waiting message uses no attempt, worker or transaction. A broker with a fixed ack
+// deadline can still redeliver it and count that, so keep the [Window] small there.
 //
-// Replicas reserve their turns in batches, with up to 25 queries a second for each name.
-// Above 10 a second, a delivery may start up to 100 ms after its turn, and so add to a
-// later burst. The rate is up to 1% lower, so that the limit holds over ten seconds.
+// While the database is down, the subscriptions wait, and [Host.Health] says why. A
+// shutdown during that time applies the limit to this host alone, to finish the messages
+// that would otherwise be lost.
+//
+// Replicas reserve permits in batches, with up to 25 queries a second for each name, so a
+// large burst starts gradually. Above 10 a second, a permit may be used up to 100 ms late.
+// The rate is then up to 1% lower, so that the limit holds over ten seconds. A subscription
+// that takes a permit just as it pauses or runs out of messages keeps it for its next one.
 func SharedRateLimit(name string, perSecond float64, burst int) Rule {
 	return Rule{"SharedRateLimit", caller(), func(s *ruleSet) *problem {
 		s.sharedRate = &shared.Bucket{Name: name, PerSecond: perSecond, Burst: burst}
@@ -69,12 +74,31 @@ func requireBurst(burst int) *problem {
 	return require(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more")
 }
 
-// lowestRate returns the stricter of the rate limits and its rule's name. The rate is 0 without a limit.
-func (d *dispatchRules) lowestRate() (perSecond float64, rule string) {
+// highestRate returns the subscription's rate while all others are idle, or 0 without a limit.
+func (d *dispatchRules) highestRate() float64 {
 	if b := d.sharedRate; b != nil && (d.rateLimit == 0 || b.PerSecond < float64(d.rateLimit)) {
-		return b.PerSecond, "SharedRateLimit"
+		return b.PerSecond
 	}
-	return float64(d.rateLimit), "RateLimit"
+	return float64(d.rateLimit)
+}
+
+// lowestRate returns the subscription's rate while all others of this host are busy, and the name of
+// the rule that sets it. The rate is 0 without a limit.
+func (s *servedSubscription) lowestRate() (perSecond float64, rule string) {
+	own, bucket := float64(s.rules().rateLimit), s.rules().sharedRate
+	if bucket == nil {
+		return own, "RateLimit"
+	}
+	sharers := 0
+	for _, other := range s.endpoint.run.subs {
+		if b := other.rules().sharedRate; b != nil && b.Name == bucket.Name {
+			sharers++
+		}
+	}
+	if share := bucket.PerSecond / float64(sharers); own == 0 || share < own {
+		return share, "SharedRateLimit"
+	}
+	return own, "RateLimit"
 }
 
 // sharedRateFindings checks a shared limit against the subscriptions that were assembled earlier.

@@ -105,7 +105,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 		Workers: rules.workers, Key: rules.keyFunc, KeyHeader: rules.keyHeader, Circuit: rules.circuit, Pace: s.pacer(),
 		KeepOrder: rules.keepOrder,
 	}
-	o.Rate, _ = rules.lowestRate()
+	o.Rate = rules.highestRate()
 	if rules.inbox != nil && rules.keepOrder {
 		o.GivingUp = s.config.handler.runner.markGivenUp
 	}

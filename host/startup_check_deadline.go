@@ -30,7 +30,7 @@ func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (
 		f.Fix = "shorten the wait, or raise the ack deadline"
 		found = append(found, f)
 	}
-	limit, rule := s.rules().lowestRate()
+	limit, rule := s.lowestRate()
 	if limit > 0 {
 		// Under a rate limit, an automatic window stays close to the number of
 		// deliveries that the workers handle at once.
@@ -41,6 +41,9 @@ func (s *servedSubscription) ackDeadlineFindings(profiles []core.Capabilities) (
 			f.Message = fmt.Sprintf("at %v per second the last message in a full window of %d starts after %v, %s",
 				limit, window, time.Duration(wait*float64(time.Second)).Round(time.Millisecond), suffix)
 			f.Fix = fmt.Sprintf("set Window to at most %d messages", max(1, int(limit*deadline.Seconds()/2)))
+			if s.isPacedByJournal() {
+				f.Fix += ", divided by the number of replicas"
+			}
 			found = append(found, f)
 		}
 	}

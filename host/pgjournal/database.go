@@ -51,7 +51,9 @@ type database struct {
 	searchLock   contextMutex // held by admin queries
 	scheduleLock contextMutex // held by the other uses of named messages
 
-	bucketLock contextMutex // keeps all rate limits to one connection
+	// bucketLock keeps all rate limits to one connection. That may be the last one, so their
+	// queries have a short timeout.
+	bucketLock contextMutex
 }
 
 func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database, error) {

@@ -15,6 +15,7 @@ import (
 )
 
 // ErrNeedsMigration means that [Open] with [WithoutMigration] found the schema missing or too old.
+// A feature that needs a later version, such as a shared rate limit, also returns it.
 var ErrNeedsMigration = errors.New("the schema needs a migration")
 
 const emptyMigrations = "the table longshore.migrations is empty, as after pg_dump --schema-only: " +

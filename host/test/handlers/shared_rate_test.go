@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
@@ -125,6 +126,21 @@ func TestSharedRateLimitWithoutAJournalWarns(t *testing.T) {
 		s.Serve(t)
 		if got := s.Log.Lines("level=WARN", "covers only this process"); len(got) != 1 {
 			t.Errorf("got warnings %q, want one", got)
+		}
+	})
+}
+
+func TestAckDeadlineWarningCountsTheSubscriptionsOfALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", nil)))
+		q.Source = hosttest.Lease()
+		in := rig.Attach(s.Host, "in", q)
+		for _, name := range []string{"receipts", "offers"} {
+			host.Handle(in.Subscription(name), rig.Acks, host.SharedRateLimit("mail", 1, 1), host.Workers(16))
+		}
+		s.Serve(t)
+		if got := s.Log.Lines("option=SharedRateLimit", "starts after 32s", "number of replicas"); len(got) != 2 {
+			t.Errorf("want a warning for each subscription, got:\n%s", s.Log.String())
 		}
 	})
 }

@@ -49,7 +49,7 @@ func newCalls() *calls {
 	c.writeCopies = add("write retries and dead letters", repeatedSoon)
 	c.writeNamed = add("store or cancel scheduled messages", repeatedSoon)
 	c.lookUpKeys = add("look up ordering keys", repeatedSoon)
-	c.takeTokens = add("reserve turns under a shared rate limit", repeatedSoon)
+	c.takeTokens = add("query a shared rate limit", repeatedSoon)
 	c.beginInbox = add("begin an inbox transaction", repeatedInbox)
 	c.commitInbox = add("commit an inbox transaction", repeatedInbox)
 	c.settleOutbox = add("remove published messages from the outbox", repeatedSoon)

@@ -28,7 +28,9 @@ const (
 	retryInterval = time.Second
 	// minValidity lets a replica spread a batch of permits over two query intervals.
 	minValidity = 100 * time.Millisecond
-	// exactOver is the shortest period in which late permits cannot add to the burst.
+	// maxValidity keeps the deliveries of a slow limit apart.
+	maxValidity = time.Second
+	// exactOver is the period over which the rate and the burst hold.
 	exactOver = 10 * time.Second
 )
 
@@ -44,7 +46,7 @@ type limit struct {
 	store    shared.Buckets // nil if the limit is for this host alone
 	local    *rate.Limiter  // takes the place of store
 	log      *slog.Logger
-	wake     chan struct{} // the demand may have risen
+	wake     chan struct{} // a pacer has begun to wait
 	stopping atomic.Bool
 
 	roundTrip time.Duration // of the previous query; only reserve uses it
@@ -53,25 +55,27 @@ type limit struct {
 	spare     []permit // earliest first
 	waiting   []*Pacer // in the order in which they get permits
 	used      int      // permits, since the previous call of demand
-	nextQuery time.Time
-	err       error // of the latest query
+	lastUse   time.Time
+	nextQuery time.Time // in the past while a pacer waits for a running query
+	err       error     // of the latest query
 }
 
 func newLimit(b shared.Bucket, store shared.Buckets, log *slog.Logger) *limit {
 	period := seconds(1 / b.PerSecond)
 	l := &limit{
-		bucket: b, validity: max(period, minValidity), store: store, local: rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst),
+		bucket: b, validity: min(max(period, minValidity), maxValidity),
+		store: store, local: rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst),
 		log: log.With("limit", b.Name), wake: make(chan struct{}, 1),
 	}
 	// A permit that outlives its period can be used together with later ones. A rate that is
 	// up to 1% lower makes up for that.
-	l.bucket.PerSecond *= float64(exactOver) / float64(exactOver+l.validity-period)
+	l.bucket.PerSecond *= float64(exactOver) / float64(exactOver+max(l.validity-period, 0))
 	return l
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
-// Pacer gives one subscription its turns. It is safe for concurrent use.
+// Pacer gives one subscription its permits. It is safe for concurrent use.
 type Pacer struct {
 	limit *limit
 	next  permit // guarded by the limit's lock
@@ -82,7 +86,6 @@ func (p *Pacer) Take(now time.Time) time.Duration {
 	l := p.limit
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	defer monitor.Signal(l.wake)
 	if p.next.expired(now) {
 		p.next = l.nextPermit(now)
 	}
@@ -93,7 +96,7 @@ func (p *Pacer) Take(now time.Time) time.Duration {
 		return p.next.from.Sub(now)
 	default:
 		p.next = permit{}
-		l.used++
+		l.used, l.lastUse = l.used+1, now
 		return 0
 	}
 }
@@ -114,6 +117,7 @@ func (l *limit) nextPermit(now time.Time) (p permit) {
 func (l *limit) enqueue(p *Pacer, now time.Time) time.Duration {
 	if !slices.Contains(l.waiting, p) {
 		l.waiting = append(l.waiting, p)
+		monitor.Signal(l.wake)
 	}
 	if l.nextQuery.IsZero() {
 		l.nextQuery = now
@@ -124,23 +128,29 @@ func (l *limit) enqueue(p *Pacer, now time.Time) time.Duration {
 	return min(now.Sub(l.nextQuery)/2+time.Millisecond, minValidity/4) // less often while the query is slow
 }
 
-// run reserves permits whenever they are needed, until ctx ends.
+// run reserves permits whenever they are needed, until ctx ends. After a failure it queries
+// without a need too, to notice the recovery.
 func (l *limit) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-l.wake:
+	for ctx.Err() == nil {
+		n, hasSpare := l.demand()
+		switch {
+		case n > 0 || l.failure() != nil:
+			next := time.Now().Add(queryInterval)
+			if !l.refill(ctx, n) {
+				// The jitter keeps one replica from getting every token of a slow limit.
+				next = time.Now().Add(retryInterval - rand.N(retryInterval/2)) //nolint:gosec // not for security
+			}
+			l.setNextQuery(next)
+			monitor.AwaitFor(ctx, nil, time.Until(next))
+			l.setNextQuery(time.Time{})
+		case hasSpare:
+			monitor.AwaitFor(ctx, l.wake, queryInterval)
+		default:
+			select {
+			case <-ctx.Done():
+			case <-l.wake:
+			}
 		}
-		next := time.Now().Add(queryInterval)
-		if n := l.demand(); n > 0 && !l.refill(ctx, n) {
-			// The jitter keeps one replica from getting every token of a slow limit.
-			next = time.Now().Add(retryInterval - rand.N(retryInterval/2)) //nolint:gosec // not for security
-			monitor.Signal(l.wake)
-		}
-		l.setNextQuery(next)
-		monitor.AwaitFor(ctx, nil, time.Until(next))
-		l.setNextQuery(time.Time{})
 	}
 }
 
@@ -150,17 +160,20 @@ func (l *limit) setNextQuery(at time.Time) {
 	l.nextQuery = at
 }
 
-// demand returns how many permits to reserve. It aims to have enough for two query intervals, but
-// reserves none in advance for a single delivery, because other replicas would miss them.
-func (l *limit) demand() int {
+// demand returns how many permits to reserve. It aims to have enough for two query intervals. After
+// a single delivery it reserves none in advance, because unused permits lower the other replicas' rate.
+func (l *limit) demand() (n int, hasSpare bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.spare = slices.DeleteFunc(l.spare, func(p permit) bool { return p.expired(now) })
+	if now.Sub(l.lastUse) > minValidity {
+		l.used = 0
+	}
 	wanted := 2 * (l.used + len(l.waiting) - 1)
 	l.used = 0
-	largestBatch := int(l.bucket.PerSecond * minValidity.Seconds())
-	return max(min(wanted, largestBatch)-len(l.spare), len(l.waiting))
+	largestBatch := max(int(l.bucket.PerSecond*minValidity.Seconds()), 1)
+	return max(min(wanted, largestBatch)-len(l.spare), min(len(l.waiting), largestBatch)), len(l.spare) > 0
 }
 
 // refill reserves n permits and hands them out. It reports whether the journal gave any.
@@ -197,8 +210,8 @@ func (l *limit) reserve(ctx context.Context, n int) ([]permit, error) {
 	if err != nil {
 		return nil, fmt.Errorf("rate limit %q: %w", l.bucket.Name, err)
 	}
-	// An unusually slow reply may be old. The usual delay does not count, or a distant
-	// database would give only expired permits.
+	// Shorten the permits by the time that this query took beyond the previous one. Counting
+	// all of its time would leave no valid permit if the database is distant.
 	now := time.Now()
 	age := max(now.Sub(sent)-l.roundTrip, 0)
 	l.roundTrip = now.Sub(sent)
@@ -217,8 +230,5 @@ func (l *limit) reserve(ctx context.Context, n int) ([]permit, error) {
 func (l *limit) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.waiting) == 0 {
-		return nil
-	}
 	return l.err
 }

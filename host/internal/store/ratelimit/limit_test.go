@@ -68,6 +68,7 @@ func TestReplicasUseTheRateWithoutExceedingIt(t *testing.T) {
 		"three at 1000":             {1000, 1, each{0, 0, 0}, ms, 0, 970, 200},
 		"large burst":               {1000, 500, each{0, 0, 0}, ms, 0, 980, 200},
 		"slower than the limit":     {1000, 1, each{4 * ms}, ms, 0, 240, 240},
+		"slower than the queries":   {1000, 1, each{45 * ms}, ms, 0, 20, 20},
 		"three that barely suffice": {1000, 1, each{2 * ms, 2 * ms, 2 * ms}, ms, 0, 900, 200},
 		"beside light traffic":      {100, 1, each{0, 300 * ms, 300 * ms}, ms, 0, 95, 2},
 		"distant database":          {1000, 1, each{0}, 20 * ms, 0, 950, 950},
@@ -116,7 +117,10 @@ func TestRestartsDoNotPutOffTheNextTurn(t *testing.T) {
 		var got []time.Duration
 		for range 10 {
 			limits := ratelimit.New(db.Open("", nil), slog.New(slog.DiscardHandler))
-			pacer := limits.NewPacer(shared.Bucket{Name: "mail", PerSecond: 1 / time.Hour.Seconds(), Burst: 1})
+			hourly := shared.Bucket{Name: "mail", PerSecond: 1 / time.Hour.Seconds(), Burst: 1}
+			pacer := limits.NewPacer(hourly)
+			pacer.Take(time.Now())
+			limits.NewPacer(hourly).Take(time.Now()) // a second subscription waits behind it
 			if err := limits.Start(t.Context()); err != nil {
 				t.Fatal(err)
 			}

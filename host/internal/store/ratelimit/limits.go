@@ -56,7 +56,7 @@ func (ls *Limits) Start(ctx context.Context) error {
 	return nil
 }
 
-// Err returns the journal's error, if a subscription waits because of it.
+// Err returns the error of a limit's latest query, if one has failed.
 func (ls *Limits) Err() error {
 	for _, l := range ls.all {
 		if err := l.failure(); err != nil {
