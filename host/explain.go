@@ -68,6 +68,9 @@ func (s *servedSubscription) explain(found []Finding) core.Table {
 
 // describeShortestOutage says how long a handler must keep failing before a message can run out
 // of attempts. It returns "" if there are no retries, or no limit on them.
+//
+// It adds up the shortest possible backoff delays, up to MaxElapsed. It leaves out the handler's
+// run time and any delays that the handler requests.
 func (s *ruleSet) describeShortestOutage() string {
 	if s.maxAttempts == 1 || s.maxAttempts == 0 && s.maxElapsed == 0 {
 		return ""

@@ -73,8 +73,13 @@ type Problem = journaltype.Problem
 // breaker, a rate limit, a backoff or a long handler is not a stall. The host looks for stalls
 // every 5 s while it is serving.
 type Stall struct {
-	// WaitsFor is "broker", "destination", "journal", "pool" (the journal's connection pool) or
-	// "registry" (a schema registry).
+	// WaitsFor names the cause:
+	//   - "broker": the broker is down, does not complete acks, or delivers nothing despite a
+	//     backlog. Or too many retries wait unacked.
+	//   - "destination": a topic or queue does not accept messages.
+	//   - "journal": database calls fail or hang, or due retries or the outbox make no progress.
+	//   - "pool": the journal's connection pool has no free connection.
+	//   - "registry": a schema registry does not supply a schema.
 	WaitsFor string `json:"waits_for"`
 	// Endpoint, Subscription and Destination say where the work waits. Each is empty if the
 	// stall is not limited to one.

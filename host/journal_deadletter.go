@@ -17,6 +17,8 @@ import (
 //
 // It needs [WithJournal] with a [BatchJournal] that is a [dlq.Store], such as that of
 // journal.Open.
+//
+// Logs and hooks call this destination "dead-letters@journal".
 func StoreDeadLetters() Rule {
 	return Rule{"StoreDeadLetters", caller(), func(s *ruleSet) *problem {
 		s.storeDeadLetters = true

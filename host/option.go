@@ -63,6 +63,16 @@ const defaultConnectLimit = 30 * time.Second
 
 // WithLogger sets the host's logger. The default is slog.Default(). The host cuts each attribute at
 // 16 KiB.
+//
+// A record about a message can have these attributes:
+//
+//   - endpoint, subscription: where the message was read.
+//   - name: its topic, if that differs from the subscription's name.
+//   - generation: how many times the plugin has been started.
+//   - delivery: the delivery's sequence number in the subscription.
+//   - attempt: the attempt number, or 0 if it is unknown.
+//   - message_id, type: the message's ID and type.
+//   - trace_id, span_id: the attempt's span, if tracing is on.
 func WithLogger(l *slog.Logger) Option {
 	return Option{name: "WithLogger", location: caller(), set: func(o *options) *problem {
 		if l == nil || l.Handler() == nil {

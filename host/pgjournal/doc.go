@@ -14,9 +14,16 @@
 // ends its open transactions and releases its claims. If it was only stalled, it starts no more of
 // those, its late results are ignored, and it joins again.
 //
+// A failover to an asynchronous standby can undo a handler's commit. A retry's result therefore
+// counts only on the server that it was claimed from, which is recognized by its start time. As a
+// consequence, a plain restart of the database also repeats the retries that were in flight.
+//
 // # Caveats
 //
 // All replicas of a service must use one database role, or roles with pg_signal_backend, so that
 // they can end each other's transactions. Services that share a database are kept apart by name,
 // not by privileges. Messages are not encrypted.
+//
+// A backup or another long transaction does not slow the outbox, unless over 4,096 destinations or
+// keys have a backlog.
 package pgjournal

@@ -15,6 +15,12 @@
 // 10 seconds. If the registry does not know an ID, its messages wait for 5 seconds, once, and are
 // then undecodable.
 //
+// # Avro unions
+//
+// A published value gets the branch that is named like its Go type, or else the branch that fits it
+// best. If several fit equally, the publish fails. To choose one, wrap the value as in
+// map[string]any{"shop.Closed": value}. See [TaggedUnions] for decoding.
+//
 // # Limits
 //
 // A received message whose schema or value exceeds a limit is undecodable.

@@ -54,7 +54,8 @@
 // verdict without reaching the host. Other sources never get an ack twice.
 //
 // With OrdersKeys, an ack is instead passed to Settle only within its lease, and waits for the earlier
-// ones of its key. If it never succeeds, its message and the key's later ones run again.
+// ones of its key. If it never succeeds, its message and the key's later ones run again. Another
+// replica may have repeated an older message by then, so a late ack could leave a wrong final value.
 //
 // [Subscription.OnHandBack] returns leased messages at shutdown, and [Subscription.OnUnacked] sorts
 // redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches]. For
@@ -63,7 +64,8 @@
 // # Caveats
 //
 // A subscription has one capability set. Several sets, Rewinds, cumulative acks with
-// UnsettledOnTimeout, listening addresses and stdio need the interfaces of [pluginapi].
+// UnsettledOnTimeout, listening addresses and stdio need the interfaces of [pluginapi]. So do resume
+// state, reused buffers and [pluginapi.SchemaFinder].
 //
 // With cumulative acks, one slow message holds back the commits behind it. To limit the duplicates
 // after a crash, reading pauses at 4,096 uncommitted messages, or four times the host's largest

@@ -34,6 +34,9 @@
 // never confirmed. Publishing fails while the disk is full, and resumes when there is space. No
 // partial record remains.
 //
+// If the file is replaced, a live reader finishes the old file and then reads the new one from its
+// beginning. If the file is deleted, the reader waits for a new one.
+//
 // Concurrent publishes share one sync, so combine "fsync: each" with Workers or PublishAsync.
 //
 // A group's position is in <groups>/<group>/<subscription>.pos, with "*" written as "+". With over

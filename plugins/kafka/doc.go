@@ -49,6 +49,12 @@
 // The reported backlog is the group's lag in offsets. It can exceed the number of unread messages,
 // because compacted records and transaction markers have offsets too.
 //
+// # Hosted services
+//
+// For Aiven, set tls_ca, tls_cert and tls_key to the service's ca.pem, service.cert and
+// service.key. Redpanda Cloud needs TLS and SCRAM. For a password login to Amazon MSK, use port
+// 9096, TLS and "sasl: scram-sha-512". These settings are untested.
+//
 // # Caveats
 //
 // After a crash or a rebalance, all records after the last committed offset are delivered again,

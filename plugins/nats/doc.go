@@ -57,10 +57,17 @@
 //  4. Import $JS.EVENT.ADVISORY.>, so that the service can log the messages that the server gives
 //     up on.
 //
+// # Synadia Cloud
+//
+// Use tls://connect.ngs.global and credentials_file. Set max_payload, stream_max_bytes and
+// stream_replicas to fit your plan. These settings are untested.
+//
 // # Failover
 //
 // Reading resumes once the cluster has elected new leaders. Each request that was lost during the
 // election adds up to ten seconds.
+//
+// The plugin pings the server every second, and detects a dead connection within 11 seconds.
 //
 // # Caveats
 //

@@ -3,6 +3,8 @@
 // Package postgres is the transport that keeps topics and consumer groups in PostgreSQL 14 or later.
 // Its manual is docs/reference/transports/postgres.md.
 //
+// Database calls time out after 20 seconds, which also detects a dead connection.
+//
 // # Design
 //
 // The queue is a set of SQL functions in the schema longshore_queue. The directory schema has each

@@ -62,6 +62,10 @@
 //
 // All routing keys of an exchange are published on one channel, to keep their order.
 //
+// # Connections
+//
+// With the default heartbeat, the plugin detects a dead connection within 15 seconds.
+//
 // # OAuth 2
 //
 // When the token in password_file is replaced, open connections switch to it within two seconds and

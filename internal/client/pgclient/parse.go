@@ -30,6 +30,8 @@ func (e *ParseError) Error() string { return "invalid connection string: " + e.P
 
 // Parse returns the configuration of a pool. Each new connection reads the password file again. All
 // errors have type *ParseError.
+//
+// The setting tcp_user_timeout is sent to the server, so it applies only to the server's end.
 func Parse(url string) (*pgxpool.Config, error) {
 	url = Trim(url)
 	c, err := pgxpool.ParseConfig(url)
