@@ -65,7 +65,7 @@ func TestIntegrationTierAdaptsToEachPackage(t *testing.T) {
 	script, err := filepath.Abs("testexec.sh")
 	check(t, err)
 	for dir, want := range map[string]string{
-		"docs":       `^run -test.run \^\(Test\w*Debezium\w*\)\$\n$`,
+		"docs":       `^run -test.run \^\(Test\w*Debezium\w*\|TestRecipesOnPostgres\)\$\n$`,
 		"host":       `^run -test.cpu 1\n$`,
 		"test/crash": `^run\n$`,
 	} {
