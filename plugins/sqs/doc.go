@@ -10,6 +10,7 @@
 //
 // AWS can hand messages to a long poll that its client has closed. They then stay invisible, and use
 // up a receive. The transport closes a poll only after a failure, or to shut down an idle subscription.
+// With KeepOrder on a FIFO queue, a poll lasts at most two thirds of the visibility timeout.
 //
 // There is no connection to watch. Dial makes one request, and the session fails when SQS stops
 // answering or refuses the credentials. Dialing again reloads them. An outage of SNS or of another

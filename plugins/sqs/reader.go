@@ -98,8 +98,8 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 		handles[i] = deliveries[i].Handle
 	}
 	// Key order relies on fresh leases, and a long wait looks the same as a response that was held up.
-	if lease := r.sub.Capabilities.MaxHold; r.sub.KeepOrder && r.queue.isFIFO() && time.Since(began) > lease/10 {
-		switch err := r.hide(ctx, handles, lease); {
+	if r.keepsOrder() && time.Since(began) > r.sub.Capabilities.MaxHold/10 {
+		switch err := r.renew(ctx, handles, began); {
 		case errors.Is(err, driver.ErrStale):
 			r.session.log.Warn("messages arrived after their visibility timeout; SQS will redeliver them", "subscription", r.sub.Name)
 			return nil
@@ -111,12 +111,31 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 	return nil
 }
 
+func (r *reader) keepsOrder() bool { return r.sub.KeepOrder && r.queue.isFIFO() }
+
+// renew extends the leases from a poll, and returns ErrStale if they may have expired first. Success
+// alone proves nothing: a server may accept an old receipt handle while another replica has the message.
+func (r *reader) renew(ctx context.Context, handles []any, polledAt time.Time) error {
+	lease := r.sub.Capabilities.MaxHold
+	if time.Since(polledAt) >= lease {
+		return driver.ErrStale
+	}
+	err := r.hide(ctx, handles, lease)
+	if err == nil && time.Since(polledAt) >= lease {
+		return driver.ErrStale
+	}
+	return err
+}
+
 func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	wait, grace := maxPoll, time.Duration(0)
 	if r.sub.Unsettled() > 0 || r.pace.lastSecond() > 0 {
 		wait, grace = busyPoll, 2*busyPoll
+	}
+	if r.keepsOrder() { // leave time for renew
+		wait = min(wait, (r.sub.Capabilities.MaxHold * 2 / 3).Truncate(time.Second))
 	}
 	closer := time.AfterFunc(grace, func() {
 		select {

@@ -249,6 +249,33 @@ func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
 	servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(s.subscribe("q.fifo", 9*time.Second))), "q.fifo held")
 }
 
+func TestResponseOlderThanItsLeaseIsNotDeliveredEvenIfAnExtensionSucceeds(t *testing.T) {
+	t.Parallel()
+	const lease = 6 * time.Second
+	for _, late := range []string{pollAction, hideAction} {
+		t.Run(late, func(t *testing.T) {
+			t.Parallel()
+			s := newStub(t)
+			delays := map[string]time.Duration{pollAction: time.Second}
+			delays[late] = lease
+			for action, delay := range delays {
+				s.on(action, func(c call) any {
+					if len(s.seen(action)) == 1 {
+						time.Sleep(delay)
+					}
+					return s.succeed(c)
+				})
+			}
+			s.offer("stale")
+			s.offer("fresh")
+			servicetest.Expect(t, "deliveries", servicetest.Texts(s.receive(s.subscribe("q.fifo", lease))), "q.fifo fresh")
+			if got := s.await(pollAction, 1).WaitTimeSeconds; got != 4 {
+				t.Errorf("a poll waits for %d s, want 4", got)
+			}
+		})
+	}
+}
+
 func TestSubscriptionDoesNotOpenWithoutPermissionToExtendLeases(t *testing.T) {
 	s := newStub(t)
 	s.always(hideAction, apiError{403, "AccessDenied"})
