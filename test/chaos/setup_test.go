@@ -55,7 +55,7 @@ func TestInboxHasEachEffectOnceInEveryDatabaseSetup(t *testing.T) {
 			if s.only == nil || s.only == b {
 				t.Run(b.String()+"/"+s.name, func(t *testing.T) {
 					t.Parallel()
-					tr := &setupTrial{T: t, broker: b}
+					tr := &setupTrial{T: t, broker: b, workers: inboxWorkers}
 					s.run(tr)
 					tr.checkEffects()
 				})
@@ -108,12 +108,14 @@ func failOverToALaggingStandby(tr *setupTrial) {
 }
 
 func exhaustThePooler(tr *setupTrial) {
+	tr.workers = 24 // some brokers give all messages to one replica, which must exhaust the pool alone
 	var server postgres.Shared
 	tr.Cleanup(server.Close)
 	tr.publish(server.PgBouncer(tr)+"&default_query_exec_mode=cache_describe", 100)
 	tr.startReplicas(12 * time.Second)
 	tr.await("health names the pool", func() bool {
-		return slices.ContainsFunc(tr.hosts[0].Health().Problems, func(p host.Problem) bool { return strings.Contains(p.Advice, "default_pool_size") })
+		problems := slices.Concat(tr.hosts[0].Health().Problems, tr.hosts[1].Health().Problems)
+		return slices.ContainsFunc(problems, func(p host.Problem) bool { return strings.Contains(p.Advice, "default_pool_size") })
 	})
 }
 
@@ -126,6 +128,7 @@ type setupTrial struct {
 	url       string // of the database
 	pool      *pgxpool.Pool
 	messages  int
+	workers   int // of each replica
 	hosts     []*host.Host
 	runs      atomic.Int64 // of the handler
 	failures  atomic.Int64 // runs that were not a message's first attempt
@@ -136,7 +139,7 @@ type setupTrial struct {
 // publish creates the backlog. PostgresQueue keeps it in the same database.
 func (tr *setupTrial) publish(url string, messages int) {
 	tr.url, tr.brokerURL, tr.messages = url, url, messages
-	tr.pool = postgres.Pool(tr, fmt.Sprint(url, "&target_session_attrs=read-write&pool_max_conns=", inboxWorkers))
+	tr.pool = postgres.Pool(tr, fmt.Sprint(url, "&target_session_attrs=read-write&pool_max_conns=", tr.workers))
 	_, err := tr.pool.Exec(tr.Context(), "CREATE TABLE effects (version int NOT NULL)")
 	check(tr.T, err)
 	if tr.broker != (postgresBroker{}) {
@@ -173,7 +176,7 @@ func (tr *setupTrial) startReplicas(handlerTime time.Duration) {
 		check(tr.T, err)
 		h := host.New(host.WithServiceDefaults(), host.WithJournal(journal), host.WithLogger(log))
 		sub := h.Endpoint(endpointName, buildPlugin(tr.T, tr.broker), settings).Subscription(setupTopic, host.Options(tr.broker.orderedOptions(setupTopic)))
-		host.Handle(sub, handle, host.Inbox(), host.LocalRetries(), host.Workers(inboxWorkers))
+		host.Handle(sub, handle, host.Inbox(), host.LocalRetries(), host.Workers(tr.workers))
 		tr.hosts = append(tr.hosts, h)
 		var running sync.WaitGroup
 		running.Go(func() {
