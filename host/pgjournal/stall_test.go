@@ -115,7 +115,11 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 		})
 	}
 	b.broker.Deliver("orders", hosttest.Text("other"))
-	seen.await(t, "other")
+	waittest.Until(t, "a retry has run", func() bool { // a can time out, and run its own right afterwards
+		seen.mu.Lock()
+		defer seen.mu.Unlock()
+		return len(seen.all) > 0
+	})
 	waiting.Wait()
 	for conn := range network.conns.Range {
 		if c := conn.(*lossyConn); c.dropped.Load() {
