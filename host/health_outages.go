@@ -68,7 +68,12 @@ func (r *run) subscriptions(match func(*servedSubscription) bool) (all []core.De
 
 func (s *servedSubscription) hasInbox() bool { return s.rules().inbox != nil }
 
+// rulesNeedJournal reports whether a rule makes each message depend on the journal.
+func (s *servedSubscription) rulesNeedJournal() bool {
+	return s.hasInbox() || s.rules().keepOrder || s.isPacedByJournal()
+}
+
 // needsJournal reports whether the subscription stops while the journal fails.
 func (s *servedSubscription) needsJournal() bool {
-	return s.hasInbox() || s.rules().keepOrder || s.isPacedByJournal() || s.endpoint.sharesJournalServer || s.consumer.State().StaysAway
+	return s.rulesNeedJournal() || s.endpoint.sharesJournalServer || s.consumer.State().StaysAway
 }

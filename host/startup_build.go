@@ -97,7 +97,7 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 	o := engine.Options{
 		Endpoint: s.endpoint.config.name, Subscription: s.config.name, Clock: r.clock,
 		Window: s.declaredWindow(), Broken: s.endpoint.supervisor.StreamBroken, Changed: r.notifyChanged,
-		DrainLimit: r.opts.drainLimit, PacedByJournal: s.isPacedByJournal(),
+		DrainLimit: r.opts.drainLimit, NeedsJournal: s.rulesNeedJournal(),
 	}
 	_, o.FixedWindow = s.endpoint.config.plugin.InProcess.(hostlink.Repeatable)
 	o.Config = dispatch.Config{

@@ -44,8 +44,8 @@ type Options struct {
 	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
 	FixedWindow  bool          // an automatic window stays at the size that waiting deliveries can fill
 	DrainLimit   time.Duration // bounds a handover; 0 for none
-	// PacedByJournal means that Pace allows no delivery while the journal fails.
-	PacedByJournal bool
+	// NeedsJournal means that no message can be handled while the journal fails.
+	NeedsJournal bool
 	// Broken is stream.Options.Broken.
 	Broken func(generation uint64, cause error)
 	// Changed is called when State may have changed. It must not block.

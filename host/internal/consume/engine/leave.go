@@ -12,7 +12,7 @@ import (
 // SetCutOff tells the consumer whether this replica has lost a journal that other replicas may still
 // reach. If each of its messages needs the journal, it then leaves them to those replicas, once.
 func (c *Consumer) SetCutOff(cutOff bool) {
-	if !c.o.KeepOrder && !c.o.Inbox && !c.o.PacedByJournal || c.o.DropsOverflow {
+	if !c.o.NeedsJournal || c.o.DropsOverflow {
 		return
 	}
 	c.mu.Lock()

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
+	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
@@ -141,7 +142,7 @@ func (l *limit) run(ctx context.Context) {
 				next = time.Now().Add(retryInterval - rand.N(retryInterval/2)) //nolint:gosec // not for security
 			}
 			l.setNextQuery(next)
-			monitor.AwaitFor(ctx, nil, time.Until(next))
+			backoff.Sleep(ctx, time.Until(next))
 			l.setNextQuery(time.Time{})
 		case hasSpare:
 			monitor.AwaitFor(ctx, l.wake, queryInterval)
