@@ -15,6 +15,9 @@ import (
 // maxSpareProbes bounds the messages that wait in the host, unhandled, through a long outage.
 const maxSpareProbes = 32
 
+// maxProbeLead is how long before a pause ends the broker may be asked for the next probe.
+const maxProbeLead = 2 * time.Second
+
 // Circuit configures a circuit breaker. It opens when at least Share of the last Of
 // results were failures, and pauses for Pause. Then Probes deliveries run one by one.
 // If all succeed it closes; otherwise the pause doubles, up to Longest.
@@ -45,6 +48,9 @@ type breaker struct {
 	epoch uint64 // changes with state, so that late probes are ignored
 	trips int    // since it was last closed
 	alarm clock.Alarm
+
+	fetchAlarm clock.Alarm
+	fetching   bool // the circuit is open, but the source already has credit for the next probe
 
 	recent   fifo[bool] // whether each result was a failure
 	failures int
@@ -103,7 +109,7 @@ func (b *breaker) record(probe uint64, r *settlement.HandlerResult) CircuitState
 }
 
 func (b *breaker) enter(state CircuitState) {
-	b.state = state
+	b.state, b.fetching = state, false
 	b.epoch++
 	b.recent, b.failures, b.probing, b.passed = fifo[bool]{}, 0, 0, 0
 }
@@ -138,7 +144,11 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	case CircuitOpen:
 		pause := backoff.Delay(b.Pause, b.Longest, b.trips)
 		b.trips++
-		d.executor.Clock.Set(&b.alarm, time.Now().Add(pause))
+		end := time.Now().Add(pause)
+		d.executor.Clock.Set(&b.alarm, end)
+		if b.state == CircuitHalfOpen && d.queue.newTurns == 0 { // the probe was a retry
+			d.executor.Clock.Set(&b.fetchAlarm, end.Add(-min(pause/2, maxProbeLead)))
+		}
 		d.mu.After(func() { log.Warn("circuit breaker has opened; consumption is paused", "pause", pause) })
 	default:
 		b.trips = 0
@@ -146,6 +156,17 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	}
 	b.enter(next)
 	d.UpdateCredit()
+}
+
+// fetchProbe gives a new message time to arrive before the pause ends. Otherwise a retry that is due
+// could fail every probe, and end the credit before the broker had used it.
+func (d *Dispatcher) fetchProbe() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.closed() && d.breaker.state == CircuitOpen {
+		d.breaker.fetching = true
+		d.UpdateCredit()
+	}
 }
 
 func (d *Dispatcher) halfOpen() {

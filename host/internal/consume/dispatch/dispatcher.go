@@ -97,7 +97,8 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 		breaker: breaker{Circuit: c.Circuit},
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
-	d.limiter.alarm.Fire, d.breaker.alarm.Fire = d.endThrottle, d.halfOpen
+	d.limiter.alarm.Fire = d.endThrottle
+	d.breaker.alarm.Fire, d.breaker.fetchAlarm.Fire = d.halfOpen, d.fetchProbe
 	d.queue.newFirst = executor.DropsOverflow()
 	executor.Dispatcher = d
 	if c.Circuit != nil {
@@ -223,7 +224,7 @@ func (d *Dispatcher) suspended() bool {
 
 // stopped reports whether something other than shutdown keeps deliveries from starting.
 func (d *Dispatcher) stopped() bool {
-	return d.withheld() || d.halted || d.executor.Source.Seeking()
+	return d.withheld() || d.breaker.fetching && !d.moving || d.halted || d.executor.Source.Seeking()
 }
 
 // blocked reports whether no delivery may be taken from the queue.
@@ -236,7 +237,7 @@ func (d *Dispatcher) withheld() bool {
 	if d.moving {
 		return !d.storing() || d.quota.Exhausted()
 	}
-	return d.paused || d.breaker.state == CircuitOpen
+	return d.paused || d.breaker.state == CircuitOpen && !d.breaker.fetching
 }
 
 // rationed reports whether deliveries must wait for their turn. The few that shutdown starts could be lost

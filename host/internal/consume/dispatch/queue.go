@@ -136,16 +136,6 @@ func (q *queue) storedInBacklogs() (n int) {
 	return n
 }
 
-// seenArrivals counts the jobs in arrived that have run before.
-func (q *queue) seenArrivals() (n int) {
-	for _, j := range q.arrived.items[q.arrived.head:] {
-		if j.extra != nil && j.extra.seen {
-			n++
-		}
-	}
-	return n
-}
-
 // dueIsNext reports whether the first job in due has waited for its turn. A retry in memory never
 // yields more than one, because it uses credit that a new message could use.
 func (q *queue) dueIsNext() bool {

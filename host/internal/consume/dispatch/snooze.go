@@ -90,9 +90,12 @@ func (d *Dispatcher) endEarly(z *snooze) {
 }
 
 func (d *Dispatcher) requeue(z *snooze) {
-	if z.retry || z.stored && d.queue.newFirst { // as an arrival, it would go before the other stored ones
+	switch {
+	case z.retry,
+		z.stored && d.queue.newFirst,                  // as an arrival, it would go before the other stored ones
+		d.breaker.state != CircuitClosed && !d.moving: // it takes turns with new messages as the probe
 		d.queue.pushDue(z.job)
-	} else {
+	default:
 		d.queue.arrived.push(z.job)
 	}
 	d.Wake()

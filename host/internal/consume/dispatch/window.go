@@ -108,7 +108,6 @@ func (d *Dispatcher) resize() {
 	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
 	if d.breaker.state != CircuitClosed { // probes run one by one, and other messages would only age
 		concurrency, ahead = max(d.pace.running-d.breaker.probing, 0)+1, d.breaker.spareProbes()
-		waiting += d.queue.seenArrivals() // or a message that keeps snoozing would be every probe
 	}
 	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)
 	if d.queue.newFirst && fromJournal > 0 {

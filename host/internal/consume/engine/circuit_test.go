@@ -108,6 +108,32 @@ func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
 	})
 }
 
+// A broker needs time to use credit, and a probe that is already in the host can fail at once.
+func TestNewMessageIsFetchedInTimeToFollowARetryAsTheProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start, runs := time.Now(), make(chan string, 10)
+		x := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
+			runs <- fmt.Sprintf("%v %s", time.Since(start), d.Message.Payload)
+			return settlement.HandlerResult{Outcome: later(time.Millisecond), Snooze: true}
+		}, breaker, snoozable, func(s *setup) { s.o.Circuit.Of = 1 })
+		deliverAll(x.p, "old")
+		time.Sleep(27 * time.Second)
+		if got := creditOf(x.p).Messages; got != 0 {
+			t.Errorf("got credit for %d messages early in the second pause, want none", got)
+		}
+		time.Sleep(2 * time.Second)
+		if got := creditOf(x.p).Messages; got < 2 {
+			t.Fatalf("got credit for %d messages as the second pause ends, want room for a new one", got)
+		}
+		deliverAll(x.p, "new")
+		for _, want := range []string{"0s old", "10s old", "30s new", "1m0s old"} {
+			if got := <-runs; got != want {
+				t.Errorf("got the run %q, want %q", got, want)
+			}
+		}
+	})
+}
+
 // What is no failure opens nothing: drops, and errors that no retry cures.
 func TestCircuitCountsFailuresAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
