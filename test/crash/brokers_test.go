@@ -86,10 +86,6 @@ func TestGuaranteesHoldOnPostgresQueue(t *testing.T) {
 	}).testAloneAndInGroups(t, server)
 }
 
-// takeover is how long a broker waits for a killed consumer. It is far below the defaults,
-// because every kill costs that long.
-const takeover = "6s"
-
 // testWithGroups starts a broker and runs all tests on it.
 func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.T, address string) source) {
 	t.Parallel()

@@ -5,6 +5,7 @@ package crash
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
@@ -20,6 +22,10 @@ import (
 )
 
 const defaultKills = 24
+
+// takeover is how long a broker waits for a killed consumer. It is far below the defaults,
+// because every kill costs that long.
+const takeover = "6s"
 
 var (
 	killCount = flag.Int("kills", defaultKills, "kills for each transport")
@@ -147,6 +153,9 @@ func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
 	config.Source.Topic = fmt.Sprint("jobs", s.topics.Add(1))
 	if create := config.Source.create; create != nil {
 		config.Source.Topic = create(config.Source.Topic, config.Mode)
+	}
+	if config.Victim == core.PartyTargetPlugin { // no consumer dies, so the default lease costs no time
+		maps.DeleteFunc(config.Source.Options, func(_ string, value any) bool { return value == takeover })
 	}
 	r := newRound(t, config)
 	defer func() {
