@@ -195,7 +195,7 @@ UNKNOWN_TRANSPORTS = $(filter-out Pipe File ZeroMQ $(SERVERS),$(or $(TRANSPORTS)
 crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and replicas across TRANSPORTS and check the guarantees
 	$(if $(UNKNOWN_TRANSPORTS),$(error unknown transport $(UNKNOWN_TRANSPORTS): use any of Pipe File ZeroMQ $(SERVERS)))
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -v -run "On($$(echo $(TRANSPORTS) | tr ' ' '|'))" ./test/crash \
-		-seed $(or $(SEED),1) -burst $(BURST) -timers 10000 -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep -v -e '^=== ' -e '^ .*--- PASS'
+		-seed $(or $(SEED),1) -burst $(BURST) -timers 10000 -faults $(FAULTS) -kills $$(($(KILLS) / $(words $(or $(filter-out PostgreSQL,$(TRANSPORTS)),one)))) | grep --line-buffered -v -e '^=== ' -e '^ .*--- PASS'
 
 CLUSTERS ?= all
 # How many partitions are tested at once. Each needs about a sixth of a core.
