@@ -104,7 +104,7 @@ func capped[T int | time.Duration](value, limit T) T {
 }
 
 func (s *session) consumer(ctx context.Context, stream, name string) (jetstream.Consumer, error) {
-	return call(ctx, s, "INFO."+stream+"."+name, func(ctx context.Context) (jetstream.Consumer, error) { return s.js.Consumer(ctx, stream, name) })
+	return query(ctx, s, "INFO."+stream+"."+name, func(ctx context.Context) (jetstream.Consumer, error) { return s.js.Consumer(ctx, stream, name) })
 }
 
 func (s *session) createConsumer(ctx context.Context, stream string, config jetstream.ConsumerConfig) (jetstream.Consumer, error) {

@@ -92,7 +92,7 @@ func noStream(subject string) *core.Fault {
 }
 
 func (s *session) stream(ctx context.Context, name string) (jetstream.Stream, error) {
-	stream, err := call(ctx, s, "STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.Stream(ctx, name) })
+	stream, err := query(ctx, s, "STREAM.INFO."+name, func(ctx context.Context) (jetstream.Stream, error) { return s.js.Stream(ctx, name) })
 	return stream, s.classifyRequest("look up stream "+name, err)
 }
 
@@ -104,7 +104,7 @@ func (s *session) streamNames(ctx context.Context, subject string) ([]string, er
 
 // listStreams is like streamNames, but returns the client's error, or the fault of a denial.
 func (s *session) listStreams(ctx context.Context, subject string) ([]string, error) {
-	return call(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
+	return query(ctx, s, "STREAM.NAMES", func(ctx context.Context) (names []string, err error) {
 		list := s.js.StreamNames(ctx, jetstream.WithStreamListSubject(subject))
 		for name := range list.Name() {
 			names = append(names, name)
