@@ -89,7 +89,7 @@ func (c *consumer) read(ctx context.Context) (err error) {
 		return err
 	}
 	defer c.client.Close()
-	c.addPartitions(c.topic.partitions, first)
+	c.addPartitions(len(c.topic.partitions), first)
 	return c.poll(ctx)
 }
 
@@ -159,12 +159,25 @@ func (c *consumer) watchTopic(ctx context.Context) {
 			missing++
 		case err == nil:
 			missing = 0
+			c.followLeaders(t)
 			if c.options.Temporary {
-				c.addPartitions(t.partitions, starts{})
+				c.addPartitions(len(t.partitions), starts{})
 			}
 		}
 	}
 	c.session.log.Error("the topic was deleted, with any unread records", "topic", c.sub.Name)
 	c.sub.SourceLost()
 	c.sub.Fail(&core.Fault{Code: core.FaultNotFound, Message: "the topic was deleted; create it again", Transient: true})
+}
+
+// followLeaders refreshes the client's metadata if t has a newer leader. A leader that is cut off from
+// its cluster answers fetches without an error, and the client's own refresh may keep asking that broker.
+func (c *consumer) followLeaders(t topic) {
+	for i := range t.partitions {
+		p := &t.partitions[i]
+		if leader, epoch, err := c.client.PartitionLeader(c.sub.Name, p.Partition); err == nil && leader >= 0 && epoch < p.LeaderEpoch {
+			c.client.ForceMetadataRefresh()
+			return
+		}
+	}
 }

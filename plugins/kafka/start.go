@@ -74,7 +74,7 @@ func (c *consumer) findStarts(ctx context.Context, at pluginapi.Position) (start
 	}
 	first := starts{offsets: found, times: make(map[int32]time.Time)}
 	var leaderless []int32
-	for id := range int32(c.topic.partitions) {
+	for id := range int32(len(c.topic.partitions)) {
 		if !first.has(id) {
 			first.times[id] = since
 			leaderless = append(leaderless, id)
@@ -99,7 +99,7 @@ func (m *member) commitStart(ctx context.Context, client *kgo.Client) error {
 	}
 	var commits []kmsg.OffsetCommitRequestTopicPartition
 	var readWhole []int32
-	for id := range int32(m.topic.partitions) {
+	for id := range int32(len(m.topic.partitions)) {
 		switch {
 		case existing.has(id), !m.first.has(id):
 		case existing.empty(), m.options.StartUncommitted:

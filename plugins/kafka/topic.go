@@ -18,7 +18,7 @@ import (
 // topic is what a broker reports about a topic.
 type topic struct {
 	id         [16]byte // changes if the topic is recreated; zero before Kafka 2.8
-	partitions int
+	partitions []kmsg.MetadataResponseTopicPartition
 	operations int32 // a bit for each kmsg.ACLOperation that this user may perform
 }
 
@@ -40,7 +40,7 @@ func (s *session) describe(ctx context.Context, name string) (topic, error) {
 		return topic{}, kerr.UnknownTopicOrPartition
 	}
 	t := response.Topics[0]
-	return topic{id: t.TopicID, partitions: len(t.Partitions), operations: t.AuthorizedOperations}, kerr.ErrorForCode(t.ErrorCode)
+	return topic{id: t.TopicID, partitions: t.Partitions, operations: t.AuthorizedOperations}, kerr.ErrorForCode(t.ErrorCode)
 }
 
 // openTopic checks that a topic exists and that the user may perform op on it. If auto_create is
