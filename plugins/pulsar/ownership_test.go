@@ -290,3 +290,23 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 	s.Cancel()
 	s.ExpectCleanExit()
 }
+
+func TestFailoverConsumerThatOnlyTheAdminAPICallsActiveIsReplaced(t *testing.T) {
+	t.Parallel()
+	b := broker.Broker(t)
+	p := proxy.StartChanging(t, b.Address(), func(kind int, frame []byte) {
+		if kind == proxy.ActiveChange {
+			frame[len(frame)-1] = 0 // is_active
+		}
+	})
+	p.Drop(proxy.ToClient, proxy.Message, 1)
+	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.AdminURL = settings.URL(b.WebURL()) }})
+	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
+	s.b.CreateSubscription(s.topic("t"), sub)
+	s.put("t", texts("stuck")...)
+	s.Start()
+	s.logs("Pulsar consumer is being recreated", "lists this consumer as active")
+	s.b.AwaitBacklog(s.topic("t"), sub, 0)
+	s.Cancel()
+	s.ExpectCleanExit()
+}

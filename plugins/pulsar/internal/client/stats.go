@@ -24,6 +24,19 @@ type Subscription struct {
 		Name    string `json:"consumerName"`
 		Blocked bool   `json:"blockedConsumerOnUnackedMsgs"`
 	} `json:"consumers"`
+	// Active is the name of a failover subscription's active consumer.
+	Active string `json:"activeConsumerName"`
+}
+
+// IsActive reports whether the active consumer, and no other, has this name.
+func (s *Subscription) IsActive(name string) bool {
+	named := 0
+	for _, c := range s.Consumers {
+		if c.Name == name {
+			named++
+		}
+	}
+	return s.Active == name && named == 1
 }
 
 // Subscriptions returns the subscriptions of a partition, or of a topic without partitions, by name.

@@ -50,6 +50,9 @@ type consumer struct {
 	passing   sync.Mutex // held while a message moves from prefetch to the lane
 	arrivals  arrivals
 	asking    atomic.Bool // for the topic's last message, which also calls reconnecting
+
+	active     atomic.Bool // the broker's latest notice has made it the active failover consumer
+	overlooked bool        // at the latest measurement; see replaceIfOverlooked
 }
 
 func (p *partition) subscribe(ctx context.Context) error {

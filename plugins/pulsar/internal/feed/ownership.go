@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
+	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 )
 
 // OwnershipTime is how long a confirmation of the consumers lasts. By default, a broker waits
@@ -25,13 +26,17 @@ const OwnershipTime = 9 * time.Second
 // well above the broker's default failover delay of one second.
 const activationCheck = 5 * time.Second
 
-var errUnannounced = errors.New("the broker delivers messages, but has not made this consumer active")
+var (
+	errUnannounced = errors.New("the broker delivers messages, but has not made this consumer active")
+	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
+)
 
 // onFailover is called when the broker has chosen a partition's active consumer. Whichever that is,
 // the broker has gone back to the first unacked message, so it redelivers what is dropped here. The
 // library calls onFailover between the old messages and the new ones.
 func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
+		c.active.Store(active)
 		c.partition.unannounced.Store(false)
 		c.prefetch.setStandby(!active && c.partition.awaitsActivation())
 		c.startOver(c.partition.lane.Reassign)
@@ -57,6 +62,22 @@ func (c *consumer) watchActivation() {
 		}
 		wasDropping = dropping
 	}
+}
+
+// replaceIfOverlooked replaces a consumer that the admin API has listed as active twice in a row, while
+// it had neither a notice nor messages. Pulsar 4.0 sends neither if the previous consumer has left just
+// as it became active. remote is nil if the admin API has not answered.
+func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
+	config := &c.partition.feed.config
+	if !config.Intake.Failover || config.Options.Temporary {
+		return
+	}
+	idle := !c.active.Load() && c.partition.lane.Unacked() == intake.Unacked{}
+	overlooked := idle && remote != nil && remote.Backlog > 0 && remote.IsActive(config.Options.ConsumerName)
+	if overlooked && c.overlooked {
+		c.cancel(errOverlooked)
+	}
+	c.overlooked = overlooked
 }
 
 // unannounced returns a stall while the consumer drops messages that it gets before it is active.

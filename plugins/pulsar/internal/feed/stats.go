@@ -62,6 +62,7 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 		}
 		if c := p.consumer.Load(); c != nil {
 			stats.Stall = max(stats.Stall, c.withheld(remote), c.unannounced()) // the same partition each time
+			c.replaceIfOverlooked(remote)
 		}
 	}
 	if !stats.HasBacklog {
