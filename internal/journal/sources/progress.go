@@ -175,7 +175,7 @@ func (s *State) addDrain(p *Progress, source *Source, halted bool) {
 		fix = "if that lasts, check the broker yourself, deploy, and finish with --force"
 	case c.total() > 0:
 		remains = fmt.Sprintf("has %d unread, %d unacked and %d delayed messages", c.Unread, c.Unacked, c.Delayed)
-	case !source.drained():
+	case !source.drained(), s.hasCrashedPublisher(source):
 		remains, fix = "may have received messages since the last count", "wait, and stop any publishers outside the outbox"
 	case halted:
 		d.State = Drained

@@ -3,6 +3,7 @@
 package sources
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -100,21 +101,32 @@ func (s *Source) noteActivity(at time.Time) {
 	}
 }
 
-// removeGone removes the members that are no longer live. One that has crashed may have published until
-// then, unless a move had halted it.
+// removeGone removes the members that are no longer live.
 func (s *State) removeGone() {
+	for _, source := range s.Sources {
+		if s.hasCrashedPublisher(source) {
+			source.noteActivity(s.Now())
+		}
+	}
+	maps.DeleteFunc(s.Members, func(id int64, _ *Member) bool { return s.isGone(id) })
+}
+
+// hasCrashedPublisher reports whether a member has crashed before a move could halt it. It may have
+// published to source until now, so only a count after its removal is valid.
+func (s *State) hasCrashedPublisher(source *Source) bool {
 	for id, m := range s.Members {
-		if slices.ContainsFunc(s.Live, func(r Replica) bool { return r.ID == id }) {
+		if !s.isGone(id) || m.Left || m.Parts[source.Endpoint].Halted {
 			continue
 		}
-		for _, source := range s.Sources {
-			reached := m.has(source) || source.Old && slices.ContainsFunc(s.oldSources(source.Endpoint), m.has)
-			if reached && !m.Left && !m.Parts[source.Endpoint].Halted {
-				source.noteActivity(s.Now())
-			}
+		if m.has(source) || source.Old && slices.ContainsFunc(s.oldSources(source.Endpoint), m.has) {
+			return true
 		}
-		delete(s.Members, id)
 	}
+	return false
+}
+
+func (s *State) isGone(member int64) bool {
+	return !slices.ContainsFunc(s.Live, func(r Replica) bool { return r.ID == member })
 }
 
 // trim removes the oldest former sources beyond maxFormer. It starts with those that have no messages.

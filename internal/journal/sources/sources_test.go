@@ -217,6 +217,7 @@ func TestStepsOfAMoveAreRefusedUntilTheyAreSafe(t *testing.T) {
 		{"late message", drained + "receive 1, " + deploy, "since the last count"},
 		{"late publish of another program", drained + "start 3 pg, publish 3, stop 3, " + deploy, "since the last count"},
 		{"relay crashes before it halts", running + "start 3 pg, begin, busy 3, empty 1, kill 3, " + deploy, "since the last count"},
+		{"no replica has reported since that crash", running + "start 3 pg, begin, busy 3, empty 1, start 2 kafka orders/a, stop 1, check, kill 3, finish", "since the last count"},
 		{"stopped program", running + "start 3 pg mails/a, stop 3, begin, empty 1, " + deploy, `subscription "mails" has an unknown`},
 		{"missing subscription", drained + "start 2 kafka, stop 1, check, finish", `no new replica has the subscription "orders"`},
 		{"closed subscription", deployed + "down 2, check, finish", "is not open"},
