@@ -102,6 +102,10 @@
 // KeepOrder those of any ordered type. With KeepOrder, messages whose acks were not yet confirmed
 // then run again, in order.
 //
+// A broker can send a failover partition's newest messages to its new replica before it rewinds to
+// the older ones. With KeepOrder, the replica drops them. If none precedes the broker's notice of the
+// failover, only the rewind reveals them, so the replica waits half a second for it.
+//
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.
 //

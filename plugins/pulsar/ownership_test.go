@@ -214,6 +214,61 @@ func TestScaleInKeepsKeyOrder(t *testing.T) {
 	})
 }
 
+// The broker's rewind races with its reads, so only some failovers deliver messages out of order.
+func TestFailoverDuringPublishesKeepsKeyOrder(t *testing.T) {
+	t.Parallel()
+	for round := range 15 {
+		t.Run(strconv.Itoa(round), failOverDuringPublishes)
+	}
+}
+
+func failOverDuringPublishes(t *testing.T) {
+	const total, beforeFailover = 1000, 200
+	s := newService(t, serviceOptions{})
+	s.b.CreatePartitioned(s.topic("t"), 1)
+	first, err := s.raw.Subscribe(lib.ConsumerOptions{Topic: s.topic("t"), SubscriptionName: sub, Type: lib.Failover, Name: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var next, early atomic.Int64
+	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"}), func(m *host.Message[[]byte]) error {
+		n, err := strconv.ParseInt(string(m.Value), 10, 64)
+		if n > next.Load() {
+			early.Add(1)
+		}
+		next.CompareAndSwap(n, n+1)
+		return err
+	}, host.ByKey(), host.KeepOrder(), host.LocalRetries())
+	s.Start()
+	go func() {
+		defer first.Close()
+		for range beforeFailover {
+			if _, err := first.Receive(t.Context()); err != nil {
+				return
+			}
+		}
+	}()
+
+	producer, err := s.raw.CreateProducer(lib.ProducerOptions{Topic: s.topic("t"), DisableBatching: true, SendTimeout: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	pace := time.Tick(time.Millisecond)
+	for i, m := range numbered(total, "key") {
+		if i%3 == 0 {
+			<-pace
+		}
+		producer.SendAsync(t.Context(), m, func(lib.MessageID, *lib.ProducerMessage, error) {})
+	}
+	s.Eventually("all messages are handled", func() bool { return next.Load() == total || early.Load() > 0 })
+	if early.Load() > 0 {
+		t.Error("a message overtook an older one")
+	}
+	s.Cancel()
+	s.ExpectCleanExit()
+}
+
 func TestUnloadKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
 	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {

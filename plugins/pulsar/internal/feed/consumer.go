@@ -51,15 +51,14 @@ type consumer struct {
 	arrivals  arrivals
 	asking    atomic.Bool // for the topic's last message, which also calls reconnecting
 
-	active     atomic.Bool // the broker's latest notice has made it the active failover consumer
-	overlooked bool        // at the latest measurement; see replaceIfOverlooked
+	activation activation
+	overlooked bool // at the latest measurement; see replaceIfOverlooked
 }
 
 func (p *partition) subscribe(ctx context.Context) error {
 	o := &p.feed.config.Options
 	c := &consumer{partition: p, reconnect: make(chan struct{})}
 	c.prefetch.size, c.prefetch.maxSize = p.queueSize, p.pace.limit
-	c.prefetch.setStandby(p.awaitsActivation())
 	c.ctx, c.cancel = context.WithCancelCause(p.ctx)
 	options := lib.ConsumerOptions{
 		Topic: p.Scope, SubscriptionName: o.Subscription, Type: types[o.Type], Name: o.ConsumerName,
@@ -156,6 +155,9 @@ func (c *consumer) signalReconnect() {
 func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 	f := c.partition.feed
 	c.arrivals.add(m.Message)
+	if c.partition.awaitsActivation() && !c.admit(m.ID()) {
+		return
+	}
 	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
 	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary position
 		c.cancel(err)

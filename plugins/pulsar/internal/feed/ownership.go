@@ -27,35 +27,46 @@ const OwnershipTime = 9 * time.Second
 const activationCheck = 5 * time.Second
 
 var (
-	errUnannounced = errors.New("the broker delivers messages, but has not made this consumer active")
+	errUnannounced = errors.New("the broker delivers messages, but has not completed the failover")
 	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
 )
 
 // onFailover is called when the broker has chosen a partition's active consumer. Whichever that is,
-// the broker has gone back to the first unacked message, so it redelivers what is dropped here. The
-// library calls onFailover between the old messages and the new ones.
+// the broker has gone back to the first unacked message, so it redelivers what is dropped here.
 func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
-		c.active.Store(active)
+		c.activation.notify(active)
 		c.partition.unannounced.Store(false)
-		c.prefetch.setStandby(!active && c.partition.awaitsActivation())
 		c.startOver(c.partition.lane.Reassign)
 	}
 }
 
-// awaitsActivation reports whether a consumer must drop messages until the broker says that it is
-// active. A broker can send the newest messages to its next active consumer during the failover
-// delay, before it goes back to the older ones.
+// awaitsActivation reports whether a consumer's messages must pass its [activation].
 func (p *partition) awaitsActivation() bool {
 	return p.feed.config.Intake.KeepOrder && p.feed.config.Intake.Failover
 }
 
-// watchActivation replaces a consumer that keeps dropping messages on standby. A broker can omit its
-// notice when the previous consumer has just died. With a new consumer, it chooses again and rewinds.
+// admit reports whether to keep an arrival. It starts over if the broker has rewound.
+func (c *consumer) admit(id lib.MessageID) bool {
+	keep, rewound := c.activation.admit(id)
+	if rewound && c.ctx.Err() == nil {
+		c.startOver(c.partition.lane.Reassign)
+	}
+	return keep
+}
+
+// awaitRewind waits while older messages may follow the first ones. It reports false if c ends first.
+func (c *consumer) awaitRewind() bool {
+	hold := c.activation.hold()
+	return hold == 0 || backoff.Sleep(c.ctx, hold)
+}
+
+// watchActivation replaces a consumer that keeps dropping messages, because the broker has omitted
+// its notice or its rewind. With a new consumer, the broker chooses again and rewinds.
 func (c *consumer) watchActivation() {
 	wasDropping := false
 	for backoff.Sleep(c.ctx, activationCheck) {
-		dropping := c.prefetch.hasDroppedOnStandby()
+		dropping := c.activation.isDropping()
 		if dropping && wasDropping {
 			c.partition.unannounced.Store(true)
 			c.cancel(errUnannounced)
@@ -72,7 +83,7 @@ func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	if !config.Intake.Failover || config.Options.Temporary {
 		return
 	}
-	idle := !c.active.Load() && c.partition.lane.Unacked() == intake.Unacked{}
+	idle := !c.activation.isActive() && c.partition.lane.Unacked() == intake.Unacked{}
 	overlooked := idle && remote != nil && remote.Backlog > 0 && remote.IsActive(config.Options.ConsumerName)
 	if overlooked && c.overlooked {
 		c.cancel(errOverlooked)
@@ -80,13 +91,13 @@ func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	c.overlooked = overlooked
 }
 
-// unannounced returns a stall while the consumer drops messages that it gets before it is active.
+// unannounced returns a stall while the consumer drops messages that may be out of order.
 // That normally ends within the failover delay.
 func (c *consumer) unannounced() string {
-	if !c.prefetch.hasDroppedOnStandby() && !c.partition.unannounced.Load() {
+	if !c.activation.isDropping() && !c.partition.unannounced.Load() {
 		return ""
 	}
-	return c.partition.Scope + " delivers messages, but the broker has not made this consumer active; unload the topic, or use the type key_shared"
+	return c.partition.Scope + " delivers messages, but the broker has not completed the failover; unload the topic, or use the type key_shared"
 }
 
 // startOver drops the prefetched messages, and calls end to deal with those that the lane has.

@@ -169,7 +169,7 @@ func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 
 // consume passes messages to the lane until c ends.
 func (p *partition) consume(c *consumer) {
-	if p.awaitsActivation() && !p.feed.config.Options.Temporary { // a new consumer would lose a temporary position
+	if p.awaitsActivation() {
 		var watching sync.WaitGroup
 		watching.Go(c.watchActivation)
 		defer watching.Wait()
@@ -183,6 +183,9 @@ func (p *partition) consume(c *consumer) {
 		}
 		select {
 		case m := <-messages:
+			if p.awaitsActivation() && !c.awaitRewind() {
+				continue
+			}
 			// The stand-in consumer is durable, so it cannot join a temporary subscription.
 			if p.pass(c, m.Message, &entry) && p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
 				p.followPace(c)

@@ -31,8 +31,6 @@ type prefetch struct {
 	size, maxSize int // the queue's capacity, and its limit
 
 	mu                    sync.Mutex
-	standby               bool  // arrivals are not current
-	early                 bool  // there have been such arrivals
 	messages, bytes       int64 // in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
@@ -43,16 +41,12 @@ type prefetch struct {
 func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.standby {
-		p.early = true
-		return nil
-	}
 	id, size := m.ID(), sizeOf(m)
 	if p.next == nil {
 		p.next = map[lib.MessageID]lib.MessageID{}
 	}
-	if last := p.last; last != nil && id.BatchIdx() > last.BatchIdx() && id.EntryID() == last.EntryID() && id.LedgerID() == last.LedgerID() {
-		p.next[last] = id
+	if continuesBatch(id, p.last) {
+		p.next[p.last] = id
 	}
 	p.last, p.next[id] = id, nil
 	p.messages++
@@ -75,7 +69,7 @@ func (p *prefetch) add(m lib.Message, budget int64) error {
 }
 
 // take records that m left the queue. It returns the next message of its batch, or nil. current is
-// false if m arrived before the last call of clear, or on standby.
+// false if m arrived before the last call of clear, or was not added.
 func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,18 +79,6 @@ func (p *prefetch) take(m lib.Message) (next lib.MessageID, current bool) {
 		delete(p.next, m.ID())
 	}
 	return next, current
-}
-
-func (p *prefetch) setStandby(standby bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.standby, p.early = standby, false
-}
-
-func (p *prefetch) hasDroppedOnStandby() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.early
 }
 
 func (p *prefetch) len() int {
@@ -110,6 +92,11 @@ func (p *prefetch) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.messages, p.bytes, p.last, p.next = 0, 0, nil, nil
+}
+
+// continuesBatch reports whether id comes later in the same entry as earlier, which may be nil.
+func continuesBatch(id, earlier lib.MessageID) bool {
+	return earlier != nil && id.BatchIdx() > earlier.BatchIdx() && id.EntryID() == earlier.EntryID() && id.LedgerID() == earlier.LedgerID()
 }
 
 func sizeOf(m lib.Message) int64 {

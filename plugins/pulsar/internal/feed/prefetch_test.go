@@ -46,19 +46,3 @@ func TestQueueSizeFollowsMessageSize(t *testing.T) {
 		}
 	}
 }
-
-func TestMessagesThatArriveOnStandbyAreDropped(t *testing.T) {
-	var p prefetch
-	for _, standby := range []bool{true, false} {
-		p.setStandby(standby)
-		if err := p.add(sized{}, 1); err != nil {
-			t.Fatal(err)
-		}
-		if _, current := p.take(sized{}); current == standby {
-			t.Errorf("on standby %t: got current %t, want %t", standby, current, !standby)
-		}
-		if got := p.hasDroppedOnStandby(); got != standby {
-			t.Errorf("on standby %t: got dropped %t", standby, got)
-		}
-	}
-}
