@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lib "github.com/apache/pulsar-client-go/pulsar"
-
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
@@ -83,7 +81,7 @@ func (e *endpoint) retainDeadLetters(ctx context.Context, c *client.Client) {
 			partitions, err := c.Partitions(ctx, n)
 			check(n, err)
 			for _, p := range partitions {
-				all.Go(func() { check(p, c.CreateSubscription(ctx, p, name, lib.Shared, lib.SubscriptionPositionEarliest)) })
+				all.Go(func() { check(p, c.CreateSubscription(ctx, p, name)) })
 			}
 		})
 	}

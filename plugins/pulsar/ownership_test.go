@@ -316,6 +316,23 @@ func TestUnloadDoesNotWaitForAnIgnoredAck(t *testing.T) {
 	s.stop(0)
 }
 
+// Pulsar 4.0 can overlook a consumer that joins while it makes an earlier one active.
+func TestFailoverStartsWithOneConsumerAtTheLatestMessage(t *testing.T) {
+	t.Parallel()
+	p := proxy.Start(t, broker.Broker(t).Address())
+	s := newService(t, serviceOptions{url: p.URL()})
+	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
+	s.b.CreateSubscription(s.topic("t"), "other") // keeps the old message
+	s.put("t", texts("old")...)
+	s.Start()
+	s.put("t", texts("new")...)
+	s.handled(1, "new")
+	if n := p.Count(proxy.ToServer, proxy.Subscribe); n != 1 {
+		t.Errorf("got %d consumers, want 1", n)
+	}
+	s.stop(0)
+}
+
 func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 	t.Parallel()
 	var delivered, replaced atomic.Bool

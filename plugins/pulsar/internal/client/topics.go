@@ -83,10 +83,10 @@ func (l *listing) observe(command proto.Message) {
 	}
 }
 
-// CreateSubscription creates a subscription on one partition unless it exists. It
+// CreateSubscription creates a subscription at the start of one partition, unless it exists. It
 // receives no messages.
-func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name string, kind lib.SubscriptionType, at lib.SubscriptionInitialPosition) error {
-	consumer, err := c.Join(ctx, n, name, kind, at)
+func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name string) error {
+	consumer, err := c.Join(ctx, n, name)
 	if err == nil {
 		c.Dispose(ctx, consumer)
 	} else if Explain("subscribe", err).Code != core.FaultConflict { // a busy subscription exists
@@ -95,13 +95,13 @@ func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name stri
 	return nil
 }
 
-// Join adds a consumer that receives no messages to a subscription.
-func (c *Client) Join(ctx context.Context, n topic.Name, name string, kind lib.SubscriptionType, at lib.SubscriptionInitialPosition) (lib.Consumer, error) {
+// Join adds a consumer that receives no messages to a shared subscription.
+func (c *Client) Join(ctx context.Context, n topic.Name, name string) (lib.Consumer, error) {
 	return Call(ctx, func() (lib.Consumer, error) {
 		return c.Subscribe(lib.ConsumerOptions{
-			Topic: n.String(), SubscriptionName: name, Type: kind, SubscriptionInitialPosition: at,
+			Topic: n.String(), SubscriptionName: name, Type: lib.Shared, SubscriptionInitialPosition: lib.SubscriptionPositionEarliest,
 			EnableZeroQueueConsumer: true,
-			PriorityLevel:           math.MaxInt32, // the lowest, so that no failover consumer is displaced
+			PriorityLevel:           math.MaxInt32, // the lowest
 		})
 	})
 }

@@ -55,7 +55,7 @@ type consumer struct {
 	overlooked bool // at the latest measurement; see replaceIfOverlooked
 }
 
-func (p *partition) subscribe(ctx context.Context) error {
+func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 	o := &p.feed.config.Options
 	c := &consumer{partition: p, reconnect: make(chan struct{})}
 	c.prefetch.size, c.prefetch.maxSize = p.queueSize, p.pace.limit
@@ -81,11 +81,12 @@ func (p *partition) subscribe(ctx context.Context) error {
 	if p.feed.config.Intake.Profile.Counts == core.CountNative { // the others never nack
 		options.NackRedeliveryDelay, options.NackPrecisionBit = nackDelay, new(int64(nackPrecision))
 	}
+	// After startup, a durable subscription must miss nothing on a new or recreated topic.
+	if o.InitialPosition != settings.PositionEarliest && (atStartup || o.Temporary) {
+		options.SubscriptionInitialPosition = lib.SubscriptionPositionLatest
+	}
 	if o.Temporary {
 		options.SubscriptionMode = lib.NonDurable
-		if o.InitialPosition != settings.PositionEarliest {
-			options.SubscriptionInitialPosition = lib.SubscriptionPositionLatest
-		}
 	} else {
 		// The partition reconnects with a new consumer. The library would not report why it
 		// fails, and would send old acks on the new connection.

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"time"
 
-	lib "github.com/apache/pulsar-client-go/pulsar"
-
 	"github.com/longshore-go/longshore/internal/base/backoff"
 )
 
@@ -66,7 +64,7 @@ func (p *partition) followPace(c *consumer) {
 	// The library sends nacks a little later, and would forget them.
 	if p.awaitSettled(c) && backoff.Sleep(c.ctx, nackDelay) {
 		// The broker forgets redelivery counts when a subscription's last consumer leaves.
-		standIn, err := p.client.Join(c.ctx, p.Topic, p.feed.config.Options.Subscription, lib.Shared, lib.SubscriptionPositionEarliest)
+		standIn, err := p.client.Join(c.ctx, p.Topic, p.feed.config.Options.Subscription)
 		if err == nil {
 			p.standIn, p.pace.limit, p.queueSize = standIn, limit, limit
 			c.cancel(errPace)

@@ -64,15 +64,9 @@ func newPartition(f *Feed, s *message.Source) *partition {
 	return p
 }
 
-// open subscribes at startup. Consumers always ask for the earliest position, so that
-// they miss nothing on a recreated topic. Starting at the latest takes a separate step.
+// open subscribes at startup.
 func (p *partition) open(ctx context.Context) error {
-	if o := &p.feed.config.Options; o.InitialPosition != settings.PositionEarliest && !p.Topic.NonPersistent && !o.Temporary {
-		if err := p.client.CreateSubscription(ctx, p.Topic, o.Subscription, types[o.Type], lib.SubscriptionPositionLatest); err != nil {
-			return client.Explain(p.Scope, err)
-		}
-	}
-	if err := p.subscribe(ctx); err != nil {
+	if err := p.subscribe(ctx, true); err != nil {
 		return client.Explain(p.Scope, err)
 	}
 	return nil
@@ -109,7 +103,7 @@ func (p *partition) resubscribe() bool {
 	defer p.feed.problems.remove(p)
 	delays, rejections, warned, began := client.Backoff(), 0, false, time.Now()
 	for p.client.Link.Await(p.ctx, true) {
-		err := p.subscribe(p.ctx)
+		err := p.subscribe(p.ctx, false)
 		if err == nil {
 			p.lane.Reset()
 			return true
