@@ -104,7 +104,8 @@
 //
 // A broker can send a failover partition's newest messages to its new replica before it rewinds to
 // the older ones. With KeepOrder, the replica drops them. If none precedes the broker's notice of the
-// failover, only the rewind reveals them, so the replica waits half a second for it.
+// failover, only the rewind reveals them, so the replica waits up to three seconds for it, or half
+// a second if it has just subscribed.
 //
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.

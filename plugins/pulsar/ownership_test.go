@@ -326,7 +326,7 @@ func TestFailoverStartsWithOneConsumerAtTheLatestMessage(t *testing.T) {
 	s.put("t", texts("old")...)
 	s.Start()
 	s.put("t", texts("new")...)
-	s.handled(1, "new")
+	s.handled(0, "new") // failover counts no attempts
 	if n := p.Count(proxy.ToServer, proxy.Subscribe); n != 1 {
 		t.Errorf("got %d consumers, want 1", n)
 	}

@@ -9,8 +9,16 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 )
 
-// rewindTime is how long a newly active consumer holds its messages, in case older ones follow.
-const rewindTime = 500 * time.Millisecond
+// A newly active consumer holds its first messages for up to this long, in case older ones follow.
+// The risk is small if it has just joined, because the broker then had no permits to read for it.
+const (
+	takeoverHold = 3 * time.Second
+	joinHold     = 500 * time.Millisecond
+	holdCheck    = 10 * time.Millisecond // how often it checks for an early end
+)
+
+// maxRead is the most entries that a broker reads at once, by default.
+const maxRead = 100
 
 // activation finds where a failover consumer's messages start to be in order.
 //
@@ -19,9 +27,11 @@ const rewindTime = 500 * time.Millisecond
 // moment arrives after the notice, and can even undo the rewind.
 type activation struct {
 	mu        sync.Mutex
+	notified  bool
 	active    bool          // according to the latest notice
 	dropping  bool          // messages were dropped, and the broker has yet to send them again
 	last      lib.MessageID // the latest arrival
+	entries   int           // arrivals since the latest notice
 	holdUntil time.Time
 }
 
@@ -29,11 +39,17 @@ type activation struct {
 func (a *activation) notify(active bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active = active
-	if active {
-		a.holdUntil = time.Now().Add(rewindTime)
-	} else {
+	hold := joinHold
+	if a.notified {
+		hold = takeoverHold
+	}
+	a.notified, a.active = true, active
+	a.entries, a.holdUntil = 0, time.Now().Add(hold)
+	if !active {
 		a.dropping = false // another consumer gets those messages
+	}
+	if !a.dropping {
+		a.last = nil
 	}
 }
 
@@ -42,8 +58,14 @@ func (a *activation) notify(active bool) {
 func (a *activation) admit(id lib.MessageID) (keep, rewound bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	rewound = !follows(id, a.last) && !continuesBatch(id, a.last)
+	if !continuesBatch(id, a.last) {
+		rewound = !follows(id, a.last)
+		a.entries++
+	}
 	a.last = id
+	if rewound || a.entries > maxRead { // only one read can be in flight
+		a.holdUntil = time.Time{}
+	}
 	switch {
 	case !a.active:
 		a.dropping = true
@@ -53,11 +75,11 @@ func (a *activation) admit(id lib.MessageID) (keep, rewound bool) {
 	return !a.dropping, rewound
 }
 
-// hold returns how much longer the messages that were kept must wait.
-func (a *activation) hold() time.Duration {
+// isHolding reports whether older messages may still follow those that were kept.
+func (a *activation) isHolding() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return max(time.Until(a.holdUntil), 0)
+	return a.active && !a.dropping && time.Now().Before(a.holdUntil)
 }
 
 func (a *activation) isActive() bool {

@@ -51,15 +51,33 @@ func TestActivationKeepsOnlyTheMessagesAfterTheRewind(t *testing.T) {
 	}
 }
 
-func TestOnlyTheFirstMessagesAfterANoticeWaitForARewind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := consumer{ctx: t.Context()}
-		c.activation.notify(true)
-		for _, want := range []time.Duration{rewindTime, 0} {
-			began := time.Now()
-			if ok := c.awaitRewind(); !ok || time.Since(began) != want {
-				t.Errorf("got %t after %v, want true after %v", ok, time.Since(began), want)
+func TestFirstMessagesWaitOnlyWhileOlderOnesMayFollow(t *testing.T) {
+	for name, tt := range map[string]struct {
+		standby  bool
+		from, to int64 // the entries that arrive a second after entry 8
+		want     time.Duration
+	}{
+		"new consumer": {want: joinHold},
+		"one read":     {standby: true, from: 9, to: 8 + maxRead, want: takeoverHold},
+		"second read":  {standby: true, from: 9, to: 9 + maxRead, want: time.Second},
+		"rewind":       {standby: true, from: 1, to: 2, want: time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := consumer{ctx: t.Context()}
+			if tt.standby {
+				c.activation.notify(false)
 			}
-		}
-	})
+			c.activation.notify(true)
+			c.activation.admit(lib.NewMessageID(1, 8, 0, 0))
+			time.AfterFunc(time.Second-time.Millisecond, func() {
+				for entry := tt.from; entry < tt.to; entry++ {
+					c.activation.admit(lib.NewMessageID(1, entry, 0, 0))
+				}
+			})
+			began := time.Now()
+			if ok := c.awaitRewind(); !ok || time.Since(began) != tt.want {
+				t.Errorf("%s: got %t after %v, want true after %v", name, ok, time.Since(began), tt.want)
+			}
+		})
+	}
 }

@@ -57,8 +57,12 @@ func (c *consumer) admit(id lib.MessageID) bool {
 
 // awaitRewind waits while older messages may follow the first ones. It reports false if c ends first.
 func (c *consumer) awaitRewind() bool {
-	hold := c.activation.hold()
-	return hold == 0 || backoff.Sleep(c.ctx, hold)
+	for c.activation.isHolding() {
+		if !backoff.Sleep(c.ctx, holdCheck) {
+			return false
+		}
+	}
+	return true
 }
 
 // watchActivation replaces a consumer that keeps dropping messages, because the broker has omitted
