@@ -30,7 +30,8 @@ run_part() {
 	volume)
 		make needs &&
 			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&
-			go_test -tags integration ./plugins/mqtt
+			go_test -tags integration ./plugins/mqtt &&
+			go_test -tags integration ./plugins/pulsar -run FailoverDuringPublishes -parallel 8 -failovers 100
 		;;
 	planted) make needs && (cd examples/redis-transport && go_test -tags integration -run Planted -planted) ;;
 	replica) make needs && go_test -tags integration,history -run Replica ./test/compat ;;

@@ -105,7 +105,8 @@
 // A broker can send a failover partition's newest messages to its new replica before it rewinds to
 // the older ones. With KeepOrder, the replica drops them. If none precedes the broker's notice of the
 // failover, only the rewind reveals them, so the replica waits up to three seconds for it, or half
-// a second if it has just subscribed.
+// a second if it has just subscribed. Order breaks if the rewind then comes later, or not at all. That
+// can happen when a read takes longer than the broker's failover delay.
 //
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.

@@ -7,6 +7,7 @@ package pulsar_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -214,15 +215,22 @@ func TestScaleInKeepsKeyOrder(t *testing.T) {
 	})
 }
 
+var failovers = flag.Int("failovers", 0, "how many failovers to run during publishes")
+
 // The broker's rewind races with its reads, so only some failovers deliver messages out of order.
+// This can fail on an overloaded broker, through the limit that the package's doc describes.
 func TestFailoverDuringPublishesKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
-	for round := range 15 {
+	if *failovers == 0 {
+		t.Skip("make release-check PARTS=volume runs this with -failovers")
+	}
+	for round := range *failovers {
 		t.Run(strconv.Itoa(round), failOverDuringPublishes)
 	}
 }
 
 func failOverDuringPublishes(t *testing.T) {
+	t.Parallel()
 	const total, beforeFailover = 1000, 200
 	s := newService(t, serviceOptions{})
 	s.b.CreatePartitioned(s.topic("t"), 1)
