@@ -48,9 +48,13 @@ func (p *partition) awaitsActivation() bool {
 
 // admit reports whether to keep an arrival. It starts over if the broker has rewound.
 func (c *consumer) admit(id lib.MessageID) bool {
+	// A rewind ends the hold, so no held message may pass until it has been dropped.
+	c.passing.Lock()
+	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)
 	if rewound && c.ctx.Err() == nil {
-		c.startOver(c.partition.lane.Reassign)
+		c.prefetch.clear()
+		c.partition.lane.Reassign()
 	}
 	return keep
 }
