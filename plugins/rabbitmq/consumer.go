@@ -102,7 +102,7 @@ func (c *consumer) consume() error {
 	c.mu.Lock()
 	c.generation++
 	c.firstTag = c.lastTag + 1
-	c.pace.fit = 0
+	c.pace.fit, c.pace.buffered = 0, 0
 	c.pace.restartRound()
 	generation, prefetch := c.generation, c.prefetch
 	c.mu.Unlock()
@@ -249,19 +249,27 @@ func (c *consumer) startOnDemand(ctx context.Context, room pluginapi.Room) error
 
 // put passes buffered deliveries to the host, and reports whether there were any.
 func (c *consumer) put(room pluginapi.Room) bool {
-	c.mu.Lock()
-	n := min(len(c.buffer), room.Messages)
-	batch := c.buffer[:n]
-	c.buffer = c.buffer[n:]
-	c.demand = demand{}
-	if n == 0 {
-		c.demand = demand{room.Messages, time.Now()}
-	}
-	c.reviewPrefetch()
-	c.mu.Unlock()
+	batch := c.take(room.Messages)
 	c.sub.Put(batch...)
 	clear(batch)
-	return n > 0
+	return len(batch) > 0
+}
+
+// take removes up to room deliveries from the buffer, and records whether they or the host had to wait.
+func (c *consumer) take(room int) []pluginapi.Delivery {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := min(len(c.buffer), room)
+	if n == 0 {
+		c.demand, c.pace.buffered = demand{room, time.Now()}, 0
+	} else {
+		first := c.unacked[max(len(c.unacked)-len(c.buffer), 0)]
+		c.demand, c.pace.buffered = demand{}, time.Since(first.arrived)
+	}
+	batch := c.buffer[:n]
+	c.buffer = c.buffer[n:]
+	c.reviewPrefetch()
+	return batch
 }
 
 // close closes the channel, so that the broker requeues the unacked messages. It does not cancel the

@@ -32,9 +32,10 @@ const (
 
 // pace measures the time from the arrival of messages to their acks.
 type pace struct {
-	last    time.Duration // of the latest ack
-	slowest time.Duration // of all acks
-	fit     int           // the prefetch that holds readAhead of work; 0 if unknown
+	last     time.Duration // of the latest ack
+	slowest  time.Duration // of all acks
+	fit      int           // the prefetch that holds readAhead of work; 0 if unknown
+	buffered time.Duration // how long the first message of the latest fetch had waited in the buffer
 
 	// The current round, which lasts for one prefetch of acks.
 	acks    int
@@ -119,12 +120,9 @@ func (c *consumer) nextPrefetch() (size int, early bool) {
 	switch {
 	case usedUp && c.mustTakeReturned() && len(c.unacked) < limit:
 		size = len(c.unacked)
-	case len(c.buffer) > 0:
-		first := c.unacked[max(len(c.unacked)-len(c.buffer), 0)]
-		if c.prefetch > c.minPrefetch && time.Since(first.arrived) > staleReadAheads*c.readAhead() {
-			size = c.minPrefetch
-		}
-	case c.demand.room == 0:
+	case c.prefetch > c.minPrefetch && c.pace.buffered > staleReadAheads*c.readAhead():
+		size = c.minPrefetch
+	case len(c.buffer) > 0 || c.demand.room == 0:
 	case usedUp:
 		size, early = c.prefetchForRoom()
 	default:

@@ -108,7 +108,8 @@ func TestThePrefetchFollowsThePaceOfAcks(t *testing.T) {
 	}
 	f.inject("", queue, numbered(50)...) // a backlog that outlasts the work
 	waittest.Until(t, "the prefetch has grown", func() bool { return !work(0) })
-	waittest.Until(t, "the prefetch has shrunk", func() bool { return work(2 * slowJob) })
+	// On a busy machine it grows only to two, so one job must be enough to make the next message stale.
+	waittest.Until(t, "the prefetch has shrunk", func() bool { return work(3 * slowJob) })
 }
 
 func TestKeyOrderSurvivesAConsumerThatEndsAmongReturnedMessages(t *testing.T) {
