@@ -22,7 +22,7 @@ func (s *session) checkFilter(ctx context.Context, stream jetstream.Stream, subj
 		return nil
 	}
 	// The stream may still hold messages for a subject that was removed from it.
-	info, err := call(ctx, s, "STREAM.INFO."+config.Name, func(ctx context.Context) (*jetstream.StreamInfo, error) {
+	info, err := query(ctx, s, "STREAM.INFO."+config.Name, func(ctx context.Context) (*jetstream.StreamInfo, error) {
 		return stream.Info(ctx, jetstream.WithSubjectFilter(subject))
 	})
 	if err != nil || len(info.State.Subjects) > 0 {
