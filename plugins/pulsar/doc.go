@@ -103,10 +103,9 @@
 // then run again, in order.
 //
 // A broker can send a failover partition's newest messages to its new replica before it rewinds to
-// the older ones. With KeepOrder, the replica drops them. If none precedes the broker's notice of the
-// failover, only the rewind reveals them, so the replica waits up to three seconds for it, or half
-// a second if it has just subscribed. Order breaks if the rewind then comes later, or not at all. That
-// can happen when a read takes longer than the broker's failover delay.
+// the older ones. With KeepOrder, the replica therefore checks that its first message directly follows
+// the acked ones. If not, it subscribes again, which costs the broker's failover delay of one second.
+// That can also happen at the start of a ledger, after compaction, or at a chunked message.
 //
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.

@@ -215,15 +215,50 @@ func TestScaleInKeepsKeyOrder(t *testing.T) {
 	})
 }
 
-var failovers = flag.Int("failovers", 0, "how many failovers to run during publishes")
+func TestFailoverConsumerIsReplacedOnceIfItStartsAfterAGap(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		skipFirst, chunked bool
+		wantReplacements   int
+	}{
+		"no gap":          {},
+		"skipped message": {skipFirst: true, wantReplacements: 1},
+		"lasting gap":     {chunked: true, wantReplacements: 1}, // the message has its last chunk's position
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := proxy.Start(t, broker.Broker(t).Address())
+			if tt.skipFirst {
+				p.Drop(proxy.ToClient, proxy.Message, 1)
+			}
+			s := newService(t, serviceOptions{url: p.URL()})
+			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: tt.chunked, ChunkMaxMessageSize: 3}, "t", texts("first", "second")...)
+			o := settings.SubscribeOptions{Type: settings.TypeFailover, InitialPosition: settings.PositionEarliest, TrustChunks: true}
+			handled := make(chan string, 2)
+			s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
+				handled <- string(m.Value)
+				return nil
+			}, host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder(), host.LocalRetries())
+			s.Start()
+			for _, want := range []string{"first", "second"} {
+				if got := waittest.Receive(t, handled); got != want {
+					t.Fatalf("got %q, want %q", got, want)
+				}
+			}
+			s.Cancel()
+			s.ExpectCleanExit()
+			if got := len(s.Log.Lines("may have skipped older messages")); got != tt.wantReplacements {
+				t.Errorf("got %d replacements, want %d", got, tt.wantReplacements)
+			}
+		})
+	}
+}
+
+var failovers = flag.Int("failovers", 4, "how many failovers to run during publishes")
 
 // The broker's rewind races with its reads, so only some failovers deliver messages out of order.
-// This can fail on an overloaded broker, through the limit that the package's doc describes.
 func TestFailoverDuringPublishesKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
-	if *failovers == 0 {
-		t.Skip("make release-check PARTS=volume runs this with -failovers")
-	}
 	for round := range *failovers {
 		t.Run(strconv.Itoa(round), failOverDuringPublishes)
 	}

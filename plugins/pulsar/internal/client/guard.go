@@ -101,11 +101,7 @@ func (g *guard) onChunkRemoval(chunk string, fields liblog.Fields) {
 // all entries. A redelivery may be intact, or another client may have the codec.
 func (g *guard) onCorruptEntry(fields liblog.Fields) {
 	reason := fmt.Sprintf("it is corrupt (%v)", fields["validationError"])
-	id, ok := fields["msgID"].(interface {
-		proto.Message
-		GetLedgerId() uint64
-		GetEntryId() uint64
-	})
+	id, ok := fields["msgID"].(entryID)
 	if !ok {
 		g.discarded(fields, fields["msgID"], reason, fixVersion)
 		return

@@ -43,6 +43,7 @@ type observer struct {
 	producers       sync.Map // by ID: the topic of each open producer
 	consumers       sync.Map // by *consumerWatch; see Client.OnDisconnect
 	closedConsumers sync.Map // by ID: those that a broker has closed, until onDisconnect
+	cursorQueries   sync.Map // by *cursorQuery; see Client.MarkDeletePosition
 	onForbidden     atomic.Pointer[func(topic.Name, *core.Fault)]
 }
 
@@ -201,6 +202,8 @@ func (l *logger) Debugf(format string, args ...any) {
 		l.guard.onEntry(command, entry)
 	} else if e, ok := subcommand(command, "send_error").(sendError); ok {
 		l.onSendError(e)
+	} else if answer, ok := subcommand(command, "getLastMessageIdResponse").(proto.Message); ok {
+		l.onLastMessageID(answer)
 	} else if listing := l.listing.Load(); listing != nil {
 		listing.observe(command)
 	}

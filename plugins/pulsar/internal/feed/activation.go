@@ -4,21 +4,9 @@ package feed
 
 import (
 	"sync"
-	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 )
-
-// A newly active consumer holds its first messages for up to this long, in case older ones follow.
-// The risk is small if it has just joined, because the broker then had no permits to read for it.
-const (
-	takeoverHold = 3 * time.Second
-	joinHold     = 500 * time.Millisecond
-	holdCheck    = 10 * time.Millisecond // how often it checks for an early end
-)
-
-// maxRead is the most entries that a broker reads at once, by default.
-const maxRead = 100
 
 // activation finds where a failover consumer's messages start to be in order.
 //
@@ -26,30 +14,20 @@ const maxRead = 100
 // then rewinds to the first unacked message, and sends its notice. A read that is in flight at that
 // moment arrives after the notice, and can even undo the rewind.
 type activation struct {
-	mu        sync.Mutex
-	notified  bool
-	active    bool          // according to the latest notice
-	dropping  bool          // messages were dropped, and the broker has yet to send them again
-	last      lib.MessageID // the latest arrival
-	entries   int           // arrivals since the latest notice
-	holdUntil time.Time
+	mu       sync.Mutex
+	active   bool          // according to the latest notice
+	dropping bool          // the latest arrival was dropped, so the broker must send it again
+	last     lib.MessageID // the latest arrival since the notice
+	start    lib.MessageID // the first arrival since the notice, until it is verified or the broker rewinds
 }
 
 // notify records the broker's notice.
 func (a *activation) notify(active bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	hold := joinHold
-	if a.notified {
-		hold = takeoverHold
-	}
-	a.notified, a.active = true, active
-	a.entries, a.holdUntil = 0, time.Now().Add(hold)
+	a.active, a.last, a.start = active, nil, nil
 	if !active {
 		a.dropping = false // another consumer gets those messages
-	}
-	if !a.dropping {
-		a.last = nil
 	}
 }
 
@@ -58,28 +36,35 @@ func (a *activation) notify(active bool) {
 func (a *activation) admit(id lib.MessageID) (keep, rewound bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !continuesBatch(id, a.last) {
-		rewound = !follows(id, a.last)
-		a.entries++
+	a.dropping = !a.active
+	switch {
+	case a.dropping:
+		return false, false
+	case a.last == nil:
+		a.start = id
+	case !follows(id, a.last) && !continuesBatch(id, a.last):
+		a.start, rewound = nil, true
 	}
 	a.last = id
-	if rewound || a.entries > maxRead { // only one read can be in flight
-		a.holdUntil = time.Time{}
-	}
-	switch {
-	case !a.active:
-		a.dropping = true
-	case rewound:
-		a.dropping = false
-	}
-	return !a.dropping, rewound
+	return true, rewound
 }
 
-// isHolding reports whether older messages may still follow those that were kept.
-func (a *activation) isHolding() bool {
+// unverified returns the first kept message if it may have overtaken older ones, or else nil.
+func (a *activation) unverified() lib.MessageID {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.active && !a.dropping && time.Now().Before(a.holdUntil)
+	return a.start
+}
+
+// resolve ends the verification of start. It reports false if a notice or a rewind has ended it first.
+func (a *activation) resolve(start lib.MessageID) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.start != start {
+		return false
+	}
+	a.start = nil
+	return true
 }
 
 func (a *activation) isActive() bool {

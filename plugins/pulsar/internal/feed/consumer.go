@@ -102,6 +102,21 @@ func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 	return nil
 }
 
+// lastMessageID asks the broker for the partition's last message. It returns nil if that fails.
+func (c *consumer) lastMessageID() lib.MessageID {
+	ctx, cancel := context.WithTimeout(c.ctx, statsInterval)
+	defer cancel()
+	last, err := client.Call(ctx, func() ([]lib.TopicMessageID, error) {
+		c.asking.Store(true)
+		defer c.asking.Store(false)
+		return c.GetLastMessageIDs()
+	})
+	if err != nil || len(last) != 1 {
+		return nil
+	}
+	return last[0]
+}
+
 func (c *consumer) onDisconnect(byBroker bool) {
 	if c.ctx.Err() != nil { // its own seek disconnects it too
 		return

@@ -28,6 +28,7 @@ const activationCheck = 5 * time.Second
 
 var (
 	errUnannounced = errors.New("the broker delivers messages, but has not completed the failover")
+	errGap         = errors.New("the broker may have skipped older messages in a failover")
 	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
 )
 
@@ -35,9 +36,11 @@ var (
 // the broker has gone back to the first unacked message, so it redelivers what is dropped here.
 func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
-		c.activation.notify(active)
 		c.partition.unannounced.Store(false)
-		c.startOver(c.partition.lane.Reassign)
+		c.startOver(func() {
+			c.activation.notify(active)
+			c.partition.lane.Reassign()
+		})
 	}
 }
 
@@ -48,7 +51,7 @@ func (p *partition) awaitsActivation() bool {
 
 // admit reports whether to keep an arrival. It starts over if the broker has rewound.
 func (c *consumer) admit(id lib.MessageID) bool {
-	// A rewind ends the hold, so no held message may pass until it has been dropped.
+	// A rewind ends verifyStart, so no earlier arrival may pass until it has been dropped.
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)
@@ -59,14 +62,31 @@ func (c *consumer) admit(id lib.MessageID) bool {
 	return keep
 }
 
-// awaitRewind waits while older messages may follow the first ones. It reports false if c ends first.
-func (c *consumer) awaitRewind() bool {
-	for c.activation.isHolding() {
-		if !backoff.Sleep(c.ctx, holdCheck) {
-			return false
-		}
+// verifyStart checks that the first message after a failover is the oldest unacked one. If that is in
+// doubt, it reports false and has c replaced, which makes the broker rewind again.
+//
+// A new ledger, compaction or a chunked message also leaves a gap in the positions. Unlike a race,
+// these give the next consumer the same start, which it then accepts.
+func (c *consumer) verifyStart() bool {
+	start := c.activation.unverified()
+	if start == nil {
+		return true
+	}
+	p := c.partition
+	verified := sameEntry(start, p.doubtedStart) || c.isAckedBefore(start)
+	if c.activation.resolve(start) && !verified {
+		p.doubtedStart = start
+		c.cancel(errGap)
+		return false
 	}
 	return true
+}
+
+// isAckedBefore reports whether all entries before id are known to be acked.
+func (c *consumer) isAckedBefore(id lib.MessageID) bool {
+	acked := c.partition.client.MarkDeletePosition(c.lastMessageID)
+	previous := lib.NewMessageID(id.LedgerID(), id.EntryID()-1, -1, 0)
+	return !follows(previous, acked)
 }
 
 // watchActivation replaces a consumer that keeps dropping messages, because the broker has omitted

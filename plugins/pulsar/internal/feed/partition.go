@@ -46,11 +46,12 @@ type partition struct {
 	unannounced atomic.Bool
 
 	// Owned by run.
-	queueSize int
-	pace      pace
-	standIn   lib.Consumer // keeps the subscription in use between two consumers
-	warnedAt  time.Time
-	ledgers   ledgerTimes
+	queueSize    int
+	pace         pace
+	standIn      lib.Consumer // keeps the subscription in use between two consumers
+	warnedAt     time.Time
+	ledgers      ledgerTimes
+	doubtedStart lib.MessageID // see verifyStart
 }
 
 func newPartition(f *Feed, s *message.Source) *partition {
@@ -177,7 +178,7 @@ func (p *partition) consume(c *consumer) {
 		}
 		select {
 		case m := <-messages:
-			if p.awaitsActivation() && !c.awaitRewind() {
+			if p.awaitsActivation() && !c.verifyStart() {
 				continue
 			}
 			// The stand-in consumer is durable, so it cannot join a temporary subscription.

@@ -96,7 +96,7 @@ func (p *prefetch) clear() {
 
 // continuesBatch reports whether id comes later in the same entry as earlier, which may be nil.
 func continuesBatch(id, earlier lib.MessageID) bool {
-	return earlier != nil && id.BatchIdx() > earlier.BatchIdx() && id.EntryID() == earlier.EntryID() && id.LedgerID() == earlier.LedgerID()
+	return sameEntry(id, earlier) && id.BatchIdx() > earlier.BatchIdx()
 }
 
 func sizeOf(m lib.Message) int64 {

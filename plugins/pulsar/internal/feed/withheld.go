@@ -3,7 +3,6 @@
 package feed
 
 import (
-	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -63,6 +62,11 @@ func follows(id, earlier lib.MessageID) bool {
 	return id.LedgerID() == earlier.LedgerID() && id.EntryID() > earlier.EntryID()
 }
 
+// sameEntry reports whether id is in the entry of other, which may be nil.
+func sameEntry(id, other lib.MessageID) bool {
+	return other != nil && id.LedgerID() == other.LedgerID() && id.EntryID() == other.EntryID()
+}
+
 // withheld returns why the broker sends c no new messages, if waiting messages have reached its
 // limit of unacked ones. remote is nil if the admin API has not answered.
 func (c *consumer) withheld(remote *client.Subscription) string {
@@ -117,12 +121,6 @@ func reachedLimit(s *client.Subscription, name string) string {
 
 // topicHasMore reports whether the partition is known to have entries after id.
 func (c *consumer) topicHasMore(id lib.MessageID) bool {
-	ctx, cancel := context.WithTimeout(c.ctx, statsInterval)
-	defer cancel()
-	last, err := client.Call(ctx, func() ([]lib.TopicMessageID, error) {
-		c.asking.Store(true)
-		defer c.asking.Store(false)
-		return c.GetLastMessageIDs()
-	})
-	return err == nil && len(last) == 1 && follows(last[0], id)
+	last := c.lastMessageID()
+	return last != nil && follows(last, id)
 }
