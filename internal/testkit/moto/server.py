@@ -2,9 +2,10 @@
 """Runs moto's server, with corrections for concurrent SQS clients.
 
 moto changes a queue without a lock, so it can lose a message or deliver it twice. It also
-misjudges which FIFO groups are locked: a long poll misses changes, and a group whose
-messages all time out resumes at the last one. And it forgets a deduplication ID when the
-message is deleted, while SQS remembers it for five minutes.
+misjudges which FIFO groups are locked: a long poll misses changes, a group whose messages
+all time out resumes at the last one, and a late extension hides a message without locking
+its group. And it forgets a deduplication ID when the message is deleted, while SQS
+remembers it for five minutes.
 
 It is also made fast enough for deep queues, at the price of ignoring retention periods.
 """
@@ -45,8 +46,11 @@ def short_poll(self, queue_name, count, *args):
     now = clock()
     models.unix_time_millis = lambda: now  # no message may time out during the scan
     try:
-        pending = self.get_queue(queue_name).pending_messages
+        queue = self.get_queue(queue_name)
+        pending = queue.pending_messages
         pending -= {message for message in pending if message.visible}
+        if queue.fifo_queue:
+            pending |= {message for message in queue._messages if not message.visible}
         return receive_once(self, queue_name, count, 0, *args)
     finally:
         models.unix_time_millis = clock
