@@ -12,7 +12,8 @@ const peerGroup = "peer"
 // clusterBroker is how the test uses the broker of a cluster. The functions that return one also
 // configure the replicas for it.
 type clusterBroker struct {
-	peerOptions object // deliver in the order of publishing
+	peerOptions object      // deliver in the order of publishing
+	peerRules   []host.Rule // likewise
 	withKey     func(key string) host.SendOption
 	awaitEmpty  func(topic, group string) // waits until a group has acked all messages
 	crashes     bool                      // with the database, so a publish can fail
@@ -39,10 +40,13 @@ func onPostgresQueue(c *cluster) clusterBroker {
 	c.config.Plugin, c.config.Settings = plugin(c.t, "postgres"), object{"url": c.config.Database}
 	c.config.JobOptions = object{"group": serviceName, "lease": takeover}
 	c.config.PaymentOptions = c.config.JobOptions
+	c.config.OutboxKey = "books"
 	return clusterBroker{
 		peerOptions: object{"group": peerGroup},
-		withKey:     host.WithKey,
-		awaitEmpty:  func(topic, group string) { check(c.t, c.poll(isEmpty, topic, group)) },
-		crashes:     true,
+		// A crash can lose the answer to a claim. Without KeepOrder, later messages pass the leased ones.
+		peerRules:  []host.Rule{host.ByKey(), host.KeepOrder()},
+		withKey:    host.WithKey,
+		awaitEmpty: func(topic, group string) { check(c.t, c.poll(isEmpty, topic, group)) },
+		crashes:    true,
 	}
 }

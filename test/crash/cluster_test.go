@@ -136,7 +136,7 @@ func (c *cluster) startPeer() {
 			c.payments.add(history.Event{Kind: history.Arrived, Message: messageName(m.Value), ID: m.Header(core.IDHeader)})
 		})
 		return nil
-	})
+	}, c.broker.peerRules...)
 	host.Handle(e.Subscription(c.config.topic(receiptsTopic), inOrder), func(_ context.Context, m *host.Message[receipt]) error {
 		c.locked(func() {
 			c.payments.add(history.Event{Kind: history.Arrived, Message: m.Value.name(), ID: m.Header(core.IDHeader)})
@@ -144,7 +144,7 @@ func (c *cluster) startPeer() {
 			delete(c.unbooked, m.Value.Payment)
 		})
 		return nil
-	})
+	}, c.broker.peerRules...)
 	c.tasks.Go(func() { c.cancel(h.Run(c.ctx)) })
 	c.await("the peer", h.Ready)
 }
