@@ -45,9 +45,14 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 	recordDescriptions(t, release)
 	writeJSON(t, filepath.Join(release, "kafka.json"), newKafkaCluster(t).leaveCommits())
 	recordSQS(t, release)
+	t.Run("plugins", func(t *testing.T) {
+		recordPlugins(t, filepath.Join(release, "plugins"))
+		checkPlugins(t, filepath.Join(release, "plugins"))
+	})
 	t.Run("SQLite", func(t *testing.T) {
 		recordSQLite(t, release)
 		checkSQLite(t, release)
+		checkSources(t, release)
 		checkExport(t, release)
 		recordNamedSQLite(t, release)
 		checkNamedSQLite(t, release)
@@ -61,6 +66,8 @@ func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 		recordNamedPostgres(t, server, release)
 		checkNamedPostgres(t, server, release)
 		recordQueue(t, server, release)
+		recordMove(t, server, release)
+		checkMove(t, server, release)
 	})
 }
 
@@ -121,6 +128,7 @@ func recordSQLite(t *testing.T, release string) {
 	s := newShop(t, j, admin)
 	s.leaveWork(func() {})
 	commands := s.listingCommands()
+	writeJSON(t, filepath.Join(release, "sources.json"), readSources(t, j.Sources()))
 	check(t, admin.Close())
 	check(t, j.Close()) // the last writer moves the write-ahead log into the file
 	write(t, filepath.Join(release, "sqlite.db"), read(t, path))

@@ -23,8 +23,17 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// previousRelease is the tag or commit of the latest baseline.
-const previousRelease = "e1704c4b"
+// earlierRelease is a release whose replicas must run beside today's.
+type earlierRelease struct {
+	name         string // its tag or commit
+	queueSchema  int
+	ignoresMoves bool
+}
+
+var earlierReleases = []earlierRelease{
+	{name: "e1704c4b", queueSchema: 1, ignoresMoves: true},
+	{name: "2fb84b73", queueSchema: 2},
+}
 
 // rolloutFile is a replica whose journal and queue share a database. Its small window leaves
 // messages for the other replica. Its retries wait until the test runs them.
@@ -45,10 +54,16 @@ subscriptions:
     dead_letter: {store: true}
 `
 
+func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
+	for _, release := range earlierReleases {
+		t.Run(release.name, func(t *testing.T) { checkRollout(t, release) })
+	}
+}
+
 // Each round attempts all remaining orders once. Some succeed, and the others wait in the journal.
-func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
+func checkRollout(t *testing.T, release earlierRelease) {
 	const rounds, ordersPerRound = 4, 10
-	programs := buildRelease(t, previousRelease, "postgres")
+	programs := buildRelease(t, release.name, "postgres")
 	url := postgres.New(t, "fsync=off").Database(t)
 	handler := new(roundHandler)
 	server := httptest.NewServer(handler)
@@ -69,7 +84,7 @@ func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	}
 	publish(want[:ordersPerRound])
 	waittest.Until(t, "the previous release has leases", func() bool { return q.rows("SELECT count(lease) FROM longshore_queue.deliveries") != "(0)" })
-	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", "(1)")
+	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", release.queueSchema))
 	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", "(2)")
 	admin := openPostgres(t, q.pool).Admin()
@@ -89,9 +104,11 @@ func TestReplicaOfThePreviousReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 		awaitRound(round)
 	}
 
-	out, err := exec.Command(filepath.Join(bin, "longshore"), "move", "begin", url).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "would ignore the move") {
-		t.Fatalf("move begin: got %v and %q, want a refusal because of the previous release", err, out)
+	if release.ignoresMoves {
+		out, err := exec.Command(filepath.Join(bin, "longshore"), "move", "begin", url).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "would ignore the move") {
+			t.Fatalf("move begin: got %v and %q, want a refusal because of the previous release", err, out)
+		}
 	}
 
 	// Both replicas read the queue, and then both run retries.

@@ -51,16 +51,22 @@ type shop struct {
 	calls map[string][]string // by partition key, or else by subscription
 }
 
-func newShop(t *testing.T, j host.Journal, admin journal.Inspector) *shop {
-	s := &shop{
+// newEmptyShop returns a shop that has no endpoint yet.
+func newEmptyShop(t *testing.T, j host.Journal, admin journal.Inspector, opts ...host.Option) *shop {
+	return &shop{
 		t:      t,
-		broker: hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout)),
+		host:   host.New(append(opts, host.WithJournal(j), hosttest.Logger(t))...),
 		admin:  admin,
 		result: func(string) error { return nil },
 		calls:  make(map[string][]string),
 	}
-	s.broker.Source(hosttest.Rest, hosttest.Session())
-	s.host = host.New(s.broker.Replace(), host.WithJournal(j), hosttest.Logger(t))
+}
+
+func newShop(t *testing.T, j host.Journal, admin journal.Inspector) *shop {
+	broker := hosttest.NewBroker(hosttest.WaitLimit(waittest.Timeout))
+	broker.Source(hosttest.Rest, hosttest.Session())
+	s := newEmptyShop(t, j, admin, broker.Replace())
+	s.broker = broker
 	s.bus = s.host.Endpoint("bus", host.Plugin{Name: "mqtt"}, nil)
 	s.reminders = host.To[[]byte](s.host, s.bus.To("reminders"))
 
