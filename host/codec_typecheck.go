@@ -100,11 +100,25 @@ func hasCustomJSON(t reflect.Type) bool {
 }
 
 func isJSONKey(t reflect.Type) bool {
+	if hasCustomJSON(t) {
+		return true
+	}
 	switch t.Kind() {
 	case reflect.String,
 		reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64, reflect.Uintptr:
 		return true
+	case reflect.Float32, reflect.Float64, reflect.Interface:
+		return jsonAllowsKeyType(t)
+	case reflect.Pointer:
+		return t.Elem().Kind() != reflect.Pointer && isJSONKey(t.Elem()) && jsonAllowsKeyType(t)
 	}
-	return hasCustomJSON(t)
+	return false
+}
+
+// jsonAllowsKeyType asks encoding/json about a kind of map key that it refused before Go 1.27.
+func jsonAllowsKeyType(t reflect.Type) bool {
+	empty := reflect.MakeMap(reflect.MapOf(t, reflect.TypeFor[int]()))
+	_, err := json.Marshal(empty.Interface())
+	return err == nil
 }

@@ -45,13 +45,33 @@ func TestTypesWithoutJSONEncodingAreRejected(t *testing.T) {
 		"map of those":    {checkEncodable[map[string]func()](nil), true},
 		"pointer to such": {checkEncodable[*func()](nil), true},
 		"keys of those":   {checkEncodable[map[chan int]string](nil), true},
-		"other keys":      {checkEncodable[map[float64]string](nil), true},
+		"other keys":      {checkEncodable[map[bool]string](nil), true},
 		"keys as text":    {checkEncodable[map[time.Time]string](nil), false},
 		"numbers as keys": {checkEncodable[map[uint8]string](nil), false},
 	} {
 		if (c.got != nil) != c.refused {
 			t.Errorf("%s: got %+v, want that it is refused: %t", name, c.got, c.refused)
 		}
+	}
+}
+
+func TestMapKeysAreRefusedOnlyIfThisGoCannotEncodeThem(t *testing.T) {
+	checkMapKey(t, 1.5)
+	checkMapKey(t, float32(1.5))
+	checkMapKey[any](t, "a")
+	checkMapKey(t, new("a"))
+	checkMapKey(t, new(true))
+	checkMapKey(t, &time.Time{})
+	checkMapKey(t, [2]byte{})
+	checkMapKey(t, struct{ ID int }{})
+}
+
+func checkMapKey[K comparable](t *testing.T, key K) {
+	t.Helper()
+	value := map[K]int{key: 1}
+	_, err := json.Marshal(value)
+	if got := checkEncodable[map[K]int](nil); (got != nil) != (err != nil) {
+		t.Errorf("%T: got the problem %+v, but the error of encoding/json is %v", value, got, err)
 	}
 }
 
@@ -103,7 +123,7 @@ type (
 	hidden  struct{ Done chan int }
 	lowered struct{ hidden }
 	shaped  struct{ Done signalled }
-	keyed   struct{ Stock map[float64]int }
+	keyed   struct{ Stock map[bool]int }
 	split   struct{ Z complex64 }
 )
 
@@ -134,7 +154,7 @@ func TestTypeCheckFollowsJSONFieldRules(t *testing.T) {
 		"two, one with a tag":     {checkEncodable[tagWins](nil), tagWins{e, Tagged{func() {}}}, "Tagged.Call is a func()"},
 		"of an unexported type":   {checkEncodable[lowered](nil), lowered{hidden{done}}, "hidden.Done is a chan int"},
 		"own form":                {checkEncodable[shaped](nil), shaped{signalled(done)}, ""},
-		"keys":                    {checkEncodable[keyed](nil), keyed{map[float64]int{1: 1}}, "Stock is a map[float64]int"},
+		"keys":                    {checkEncodable[keyed](nil), keyed{map[bool]int{true: 1}}, "Stock is a map[bool]int"},
 		"complex":                 {checkEncodable[split](nil), split{1}, "Z is a complex64"},
 	} {
 		message := ""
