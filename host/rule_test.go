@@ -16,6 +16,7 @@ import (
 func TestRulesThatAreRefused(t *testing.T) {
 	fn := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, nil }
 	q := core.Destination{Name: "q"}
+	largest := math.MaxInt32 // not a constant, because adding 1 overflows a 32-bit int
 	for name, c := range map[string]struct {
 		rules  []Rule
 		want   []string // the options of the findings
@@ -24,7 +25,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 		"none":                        {nil, nil, 0},
 		"a cap of 0":                  {[]Rule{MaxAttempts(0)}, []string{"MaxAttempts"}, 1},
 		"a cap of -1":                 {[]Rule{MaxAttempts(-1)}, []string{"MaxAttempts"}, 1},
-		"a cap of 2^31":               {[]Rule{MaxAttempts(math.MaxInt32 + 1)}, []string{"MaxAttempts"}, 1},
+		"a cap of 2^31":               {[]Rule{MaxAttempts(largest + 1)}, []string{"MaxAttempts"}, 1},
 		"cap twice":                   {[]Rule{MaxAttempts(3), MaxAttempts(4)}, []string{"MaxAttempts"}, 2},
 		"to twice":                    {[]Rule{RetryTo(q), RetryTo(q)}, []string{"RetryTo"}, 2},
 		"to and fn":                   {[]Rule{RetryTo(q), RetryToFunc(fn)}, []string{"RetryTo"}, 2},

@@ -42,7 +42,7 @@ func validateSettings(s *settings.Settings) []core.Diagnostic {
 	}
 	if i := s.BeaconInterval; i <= 0 || i%beaconUnit != 0 || i > math.MaxUint32 {
 		add("beacon_interval", fmt.Sprintf("use a positive multiple of %d, such as 1048576", beaconUnit), "%d is not a multiple of %d between %d and %d",
-			i, beaconUnit, beaconUnit, math.MaxUint32/beaconUnit*beaconUnit)
+			i, beaconUnit, beaconUnit, int64(math.MaxUint32/beaconUnit*beaconUnit))
 	}
 	if s.Rotate.Keep > 0 && s.Rotate.Bytes == 0 && s.Rotate.Age == 0 {
 		add("rotate.keep", "set rotate.bytes or rotate.age too", "has no effect without rotation")

@@ -353,7 +353,7 @@ func caseVerdictsWhileHostNotReading(t *Trial) {
 		for range frames {
 			rs := make([]frame.VerdictRun, runs)
 			for i := range rs {
-				rs[i] = frame.VerdictRun{First: uint64(1<<40 + i), Kind: core.VerdictRelease}
+				rs[i] = frame.VerdictRun{First: 1<<40 + uint64(i), Kind: core.VerdictRelease}
 			}
 			s.Settle(rs...)
 		}
