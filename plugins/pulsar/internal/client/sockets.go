@@ -45,9 +45,9 @@ func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID,
 	if s.found == nil {
 		s.found = map[int]socketID{}
 	}
-	files, err := os.ReadDir("/dev/fd")
-	for _, file := range files {
-		if fd, bad := strconv.Atoi(file.Name()); bad == nil && identify(fd) == id {
+	names, err := descriptorNames()
+	for _, name := range names {
+		if fd, bad := strconv.Atoi(name); bad == nil && identify(fd) == id {
 			s.found[fd] = id
 			s.err = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 			return fd, id, true
@@ -55,6 +55,17 @@ func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID,
 	}
 	s.err = err // nil if the broker has already ended the connection
 	return 0, id, false
+}
+
+// descriptorNames lists the process's file descriptors. It avoids os.ReadDir, which on macOS
+// calls stat on each entry and stops at the runtime's kqueue: go.dev/issue/80143.
+func descriptorNames() ([]string, error) {
+	dir, err := os.Open("/dev/fd")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = dir.Close() }()
+	return dir.Readdirnames(0)
 }
 
 // reset ends the input of all connections, so that the library closes them.
