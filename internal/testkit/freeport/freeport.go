@@ -7,10 +7,16 @@ package freeport
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net"
 	"os"
+	"runtime"
 	"syscall"
 	"testing"
 )
+
+// unboundEnv names the variable that makes Linux reserve ports as other systems do.
+const unboundEnv = "FREEPORT_UNBOUND"
 
 // Hold reserves a TCP port on 127.0.0.1 until the test ends. The kernel will not assign
 // it as an ephemeral port to any listener or dialer. A server can listen on it with
@@ -27,32 +33,74 @@ func Hold(tb testing.TB) int {
 
 // Reserve is like Hold, but keeps the port until release is called.
 func Reserve() (port int, release func() error, err error) {
-	// A socket that is bound but not listening reserves its port. SO_REUSEADDR is set
-	// only after binding, or the kernel could pick a port that is already reserved this
-	// way.
-	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		return 0, nil, fmt.Errorf("hold a port: %w", os.NewSyscallError("socket", err))
+	reserve := reserveUnbound
+	if runtime.GOOS == "linux" && os.Getenv(unboundEnv) == "" {
+		reserve = reserveBound
 	}
-	syscall.CloseOnExec(s)
-	release = func() error { return syscall.Close(s) }
-	if port, err = bind(s); err != nil {
-		return 0, nil, fmt.Errorf("hold a port: %w", errors.Join(err, release()))
+	port, release, err = reserve()
+	if err != nil {
+		return 0, nil, fmt.Errorf("hold a port: %w", err)
 	}
 	return port, release, nil
 }
 
-// bind binds a socket to a free port and then sets SO_REUSEADDR.
-func bind(s int) (port int, err error) {
-	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
-		return 0, os.NewSyscallError("bind", err)
+// reserveBound keeps a socket bound to the port. Only Linux lets a server listen beside it.
+func reserveBound() (port int, release func() error, err error) {
+	s, err := bind(0)
+	if err != nil {
+		return 0, nil, err
 	}
+	release = func() error { return syscall.Close(s) }
+	// If this were set before binding, the kernel could pick a port that is already reserved.
 	if err := syscall.SetsockoptInt(s, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
-		return 0, os.NewSyscallError("setsockopt", err)
+		return 0, nil, errors.Join(os.NewSyscallError("setsockopt", err), release())
 	}
 	at, err := syscall.Getsockname(s)
 	if err != nil {
-		return 0, os.NewSyscallError("getsockname", err)
+		return 0, nil, errors.Join(os.NewSyscallError("getsockname", err), release())
 	}
-	return at.(*syscall.SockaddrInet4).Port, nil
+	return at.(*syscall.SockaddrInet4).Port, release, nil
+}
+
+// reserveUnbound leaves the TCP port free. It picks one below the default ephemeral ranges of
+// Linux and macOS, and holds the UDP port of that number as a lock against other tests.
+func reserveUnbound() (port int, release func() error, err error) {
+	const first, count, attempts = 10_000, 10_000, 100
+	for range attempts {
+		port = first + rand.IntN(count)
+		var lock *net.UDPConn
+		lock, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+		if err != nil {
+			continue
+		}
+		if err = checkFree(port); err == nil {
+			return port, lock.Close, nil
+		}
+		_ = lock.Close()
+	}
+	return 0, nil, err
+}
+
+func checkFree(port int) error {
+	// A child that is forked now would keep the port bound until its exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	s, err := bind(port)
+	if err != nil {
+		return err
+	}
+	return syscall.Close(s)
+}
+
+// bind returns a TCP socket that is bound to a port of 127.0.0.1. With 0, the kernel picks the port.
+func bind(port int) (socket int, err error) {
+	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return 0, os.NewSyscallError("socket", err)
+	}
+	syscall.CloseOnExec(s)
+	if err := syscall.Bind(s, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}); err != nil {
+		return 0, errors.Join(os.NewSyscallError("bind", err), syscall.Close(s))
+	}
+	return s, nil
 }

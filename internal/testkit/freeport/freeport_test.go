@@ -3,17 +3,22 @@
 package freeport
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"sync"
-	"syscall"
 	"testing"
 )
 
-// A server listens on a held port as often as it likes, and nobody else gets it:
-// all that are held at a time differ, whoever is given one by the system.
-func TestHold(t *testing.T) {
+func TestHeldPortsAreUniqueAndServersCanRestartOnThem(t *testing.T) {
+	for name, value := range map[string]string{"default": "", "unbound": "1"} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(unboundEnv, value)
+			checkHeldPorts(t)
+		})
+	}
+}
+
+func checkHeldPorts(t *testing.T) {
 	const n = 200
 	var mu sync.Mutex
 	held := map[int]bool{}
@@ -62,16 +67,11 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// Who binds to a held port by its number, and does not share it, is refused.
-func TestHoldKeepsOthersOut(t *testing.T) {
-	port := Hold(t)
-	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer syscall.Close(s)
-	if err := syscall.Bind(s, &syscall.SockaddrInet4{Port: port, Addr: [4]byte{127, 0, 0, 1}}); !errors.Is(err, syscall.EADDRINUSE) {
-		t.Errorf("got %v", err)
+// Without SO_REUSEADDR, Linux refuses a second bind as macOS does.
+func TestUnboundPortNeedsNoSharing(t *testing.T) {
+	t.Setenv(unboundEnv, "1")
+	if err := checkFree(Hold(t)); err != nil {
+		t.Error(err)
 	}
 }
 
