@@ -22,7 +22,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/file/settings"
-	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
 // patternedMessage builds a message in which every byte depends on its identity.
@@ -173,9 +172,6 @@ func TestMessagesStayInProcess(t *testing.T) {
 // With a plugin process, whose memory is overwritten as soon as it is given back,
 // handlers are given what was written, however slow they are.
 func TestMessagesOfAProcessAreWhatWasWritten(t *testing.T) {
-	if !poison.On {
-		t.Skip("runs with the race detector, or the tag poison")
-	}
 	plugin := filepath.Join(t.TempDir(), "longshore-transport-file")
 	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "poison", "-ldflags=-s -w", "-o", plugin, "./longshore-transport-file")
 	build.Env = append(build.Environ(), "CGO_ENABLED=0") // else all of it is compiled once more

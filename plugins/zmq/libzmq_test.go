@@ -114,7 +114,7 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	}
 }
 
-func init() { peerFactories["libzmq"] = libzmqFactory{} }
+func TestServiceWithLibzmqPeers(t *testing.T) { testWithPeers(t, libzmqFactory{}) }
 
 // libzmqFactory opens sockets of libzmq, each in a process of its own.
 type libzmqFactory struct{}

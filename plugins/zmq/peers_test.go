@@ -30,13 +30,22 @@ type testPeer interface {
 	close()
 }
 
-// peerFactories are the peers to test against. The integration tier adds libzmq.
-var peerFactories = map[string]peerFactory{"longshore": nativeFactory{}}
+func TestServiceWithLongshorePeers(t *testing.T) { testWithPeers(t, nativeFactory{}) }
 
-// forEachPeerKind runs f against each kind of peer, in parallel.
-func forEachPeerKind(t *testing.T, f func(t *testing.T, p peerFactory)) {
+// testWithPeers runs the tests that the integration tier repeats against libzmq.
+func testWithPeers(t *testing.T, p peerFactory) {
 	t.Parallel()
-	for name, p := range peerFactories {
+	for name, f := range map[string]func(*testing.T, peerFactory){
+		"SubscriptionReconnects":                      testSubscriptionReconnects,
+		"PublisherReconnects":                         testPublisherReconnects,
+		"RequesterReconnects":                         testRequesterReconnects,
+		"RetriesReturnToBoundQueueUntilDeadLettered":  testRetriesReturnToBoundQueueUntilDeadLettered,
+		"RetryCountFromPeerCountsTowardsAttemptLimit": testRetryCountFromPeerCountsTowardsAttemptLimit,
+		"FanOutRetryReturnsUnderTheSubscriptionName":  testFanOutRetryReturnsUnderTheSubscriptionName,
+		"RetryGoesToAnotherEndpoint":                  testRetryGoesToAnotherEndpoint,
+		"ReplyToDisconnectedRequesterIsLogged":        testReplyToDisconnectedRequesterIsLogged,
+		"CrashLosesMessagesInFlightAndFreesThePort":   testCrashLosesMessagesInFlightAndFreesThePort,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f(t, p)

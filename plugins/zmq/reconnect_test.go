@@ -43,8 +43,8 @@ func (s *service) lostTwice() {
 	}
 }
 
-func TestSubscriptionReconnects(t *testing.T) {
-	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, p peerFactory, from source) {
+func testSubscriptionReconnects(t *testing.T, p peerFactory) {
+	each(t, []source{queueDialing, fanOutDialing, rpcDialing}, func(t *testing.T, from source) {
 		s := newService(t, p, from)
 		other := s.attach("other", binds(settings.PatternQueue, anyPort)) // nobody reads it
 		s.says(host.Leave(), host.RetryTo(other.To("t")))
@@ -61,64 +61,60 @@ func TestSubscriptionReconnects(t *testing.T) {
 	})
 }
 
-func TestPublisherReconnects(t *testing.T) {
-	t.Parallel()
+func testPublisherReconnects(t *testing.T, p peerFactory) {
 	for _, tt := range []struct{ pattern, far string }{{settings.PatternQueue, "PULL"}, {settings.PatternFanOut, "SUB"}} {
 		t.Run(tt.pattern, func(t *testing.T) {
-			forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-				s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
-				s.q = p.open(t, tt.far, peerOptions{bind: heldPort(t), prefix: "news"})
-				news := host.To[[]byte](s.Host, s.attach("out", dials(tt.pattern, s.q.address())).To("news"))
-				s.Start()
-				for i := range 3 {
-					if i > 0 {
-						s.q = s.again(s.q, tt.far, "news")
-					}
-					payload := fmt.Sprint(i)
-					s.Eventually("somebody wants it", func() bool {
-						r, err := news.Publish(t.Context(), []byte(payload))
-						if err != nil {
-							t.Fatal(err)
-						}
-						return !r.Unrouted
-					})
-					servicetest.Expect(t, "sent", s.q.got(1), "news "+payload)
+			t.Parallel()
+			s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
+			s.q = p.open(t, tt.far, peerOptions{bind: heldPort(t), prefix: "news"})
+			news := host.To[[]byte](s.Host, s.attach("out", dials(tt.pattern, s.q.address())).To("news"))
+			s.Start()
+			for i := range 3 {
+				if i > 0 {
+					s.q = s.again(s.q, tt.far, "news")
 				}
-				s.Stop()
-				s.lostTwice()
-			})
+				payload := fmt.Sprint(i)
+				s.Eventually("somebody wants it", func() bool {
+					r, err := news.Publish(t.Context(), []byte(payload))
+					if err != nil {
+						t.Fatal(err)
+					}
+					return !r.Unrouted
+				})
+				servicetest.Expect(t, "sent", s.q.got(1), "news "+payload)
+			}
+			s.Stop()
+			s.lostTwice()
 		})
 	}
 }
 
-func TestRequesterReconnects(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
-		s.q = p.open(t, "ROUTER", peerOptions{bind: heldPort(t)})
-		ask := s.attach("out", dials(settings.PatternRPC, s.q.address())).To("ask")
-		s.Start()
-		for i := range 3 {
-			if i > 0 {
-				s.q = s.again(s.q, "ROUTER", "")
-			}
-			answers := make(chan string, 1)
-			go func() {
-				reply, err := host.Request[[]byte, []byte](context.Background(), s.Host, ask, fmt.Append(nil, i), host.WithTimeout(servicetest.Timeout/3))
-				if err != nil {
-					reply = []byte(err.Error())
-				}
-				answers <- string(reply)
-			}()
-			got := s.q.got(1)[0]
-			_, id, _ := strings.Cut(got, "correlation-id=")
-			id, _, _ = strings.Cut(id, " ")
-			if !strings.HasPrefix(got, fmt.Sprintf("ask %d ", i)) || id == "" {
-				t.Errorf("the request is %q", got)
-			}
-			s.q.put("reply", fmt.Sprint("to ", i), "correlation-id", id)
-			servicetest.Expect(t, "the reply", []string{<-answers}, fmt.Sprint("to ", i))
+func testRequesterReconnects(t *testing.T, p peerFactory) {
+	s := &service{Service: servicetest.New(t, host.StayUp()), t: t, p: p}
+	s.q = p.open(t, "ROUTER", peerOptions{bind: heldPort(t)})
+	ask := s.attach("out", dials(settings.PatternRPC, s.q.address())).To("ask")
+	s.Start()
+	for i := range 3 {
+		if i > 0 {
+			s.q = s.again(s.q, "ROUTER", "")
 		}
-		s.Stop()
-		s.lostTwice()
-	})
+		answers := make(chan string, 1)
+		go func() {
+			reply, err := host.Request[[]byte, []byte](context.Background(), s.Host, ask, fmt.Append(nil, i), host.WithTimeout(servicetest.Timeout/3))
+			if err != nil {
+				reply = []byte(err.Error())
+			}
+			answers <- string(reply)
+		}()
+		got := s.q.got(1)[0]
+		_, id, _ := strings.Cut(got, "correlation-id=")
+		id, _, _ = strings.Cut(id, " ")
+		if !strings.HasPrefix(got, fmt.Sprintf("ask %d ", i)) || id == "" {
+			t.Errorf("the request is %q", got)
+		}
+		s.q.put("reply", fmt.Sprint("to ", i), "correlation-id", id)
+		servicetest.Expect(t, "the reply", []string{<-answers}, fmt.Sprint("to ", i))
+	}
+	s.Stop()
+	s.lostTwice()
 }

@@ -34,12 +34,12 @@ var (
 	rpcDialing    = source{"rpc dialing", settings.PatternRPC, false, "DEALER", "ask"}
 )
 
-// each runs a test with each source and each kind of far end.
-func each(t *testing.T, sources []source, f func(t *testing.T, p peerFactory, from source)) {
-	t.Parallel()
+// each runs a test with each source, in parallel.
+func each(t *testing.T, sources []source, f func(t *testing.T, from source)) {
 	for _, from := range sources {
 		t.Run(from.name, func(t *testing.T) {
-			forEachPeerKind(t, func(t *testing.T, p peerFactory) { f(t, p, from) })
+			t.Parallel()
+			f(t, from)
 		})
 	}
 }

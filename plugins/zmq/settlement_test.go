@@ -52,24 +52,22 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 	}
 }
 
-func TestRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		s := withOther(t, p, queueBound)
-		var seen []string
-		s.Handle(s.sub, func(m *host.Message[[]byte]) error {
-			seen = append(seen, servicetest.Text(m.Name(), m.Payload(), m.Headers()))
-			return host.Retry(nil)
-		}, host.MaxAttempts(3), host.DeadLetterTo(s.other.To("q")))
-		s.begin()
-		s.put("x", "Tenant", "a", "tenant", "b")
-		servicetest.Expect(t, "runs", s.AwaitRuns(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
-		const sent = "x Tenant=a tenant=b"
-		servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter(sent, 3))
-		s.Stop()
-		servicetest.Expect(t, "deliveries", seen, "jobs "+sent, copied("jobs", sent, 1), copied("jobs", sent, 2))
-		servicetest.Expect(t, "further dead letters", s.q.rest())
-		s.codes(map[string]int{"L-CAP-DL": 1})
-	})
+func testRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T, p peerFactory) {
+	s := withOther(t, p, queueBound)
+	var seen []string
+	s.Handle(s.sub, func(m *host.Message[[]byte]) error {
+		seen = append(seen, servicetest.Text(m.Name(), m.Payload(), m.Headers()))
+		return host.Retry(nil)
+	}, host.MaxAttempts(3), host.DeadLetterTo(s.other.To("q")))
+	s.begin()
+	s.put("x", "Tenant", "a", "tenant", "b")
+	servicetest.Expect(t, "runs", s.AwaitRuns(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
+	const sent = "x Tenant=a tenant=b"
+	servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter(sent, 3))
+	s.Stop()
+	servicetest.Expect(t, "deliveries", seen, "jobs "+sent, copied("jobs", sent, 1), copied("jobs", sent, 2))
+	servicetest.Expect(t, "further dead letters", s.q.rest())
+	s.codes(map[string]int{"L-CAP-DL": 1})
 }
 
 // deadLetter is how shape shows a dead letter of queueBound that was sent to q.
@@ -77,16 +75,14 @@ func deadLetter(payload string, attempts int) string {
 	return fmt.Sprintf("%s x-longshore-endpoint=in x-longshore-subscription=jobs x-longshore-attempts=%d", copied("q", payload, attempts), attempts)
 }
 
-func TestRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		s := newService(t, p, queueBound)
-		s.says(host.Retry(nil), host.MaxAttempts(3))
-		s.begin()
-		s.put("x", "X-RustStream-Retry-Count", "2")
-		servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 3 x")
-		s.Stop()
-		s.codes(map[string]int{"L-CAP-RJ": 1})
-	})
+func testRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T, p peerFactory) {
+	s := newService(t, p, queueBound)
+	s.says(host.Retry(nil), host.MaxAttempts(3))
+	s.begin()
+	s.put("x", "X-RustStream-Retry-Count", "2")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 3 x")
+	s.Stop()
+	s.codes(map[string]int{"L-CAP-RJ": 1})
 }
 
 func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
@@ -105,21 +101,19 @@ func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 	s.codes(nil)
 }
 
-func TestFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		s := newService(t, p, fanOutBound)
-		s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
-		s.begin()
-		s.far.put("events.eu", "x")
-		servicetest.Expect(t, "runs", s.AwaitRuns(2), "events.eu 1 x", "events 2 x")
-		s.Stop()
-		s.codes(nil)
-	})
+func testFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T, p peerFactory) {
+	s := newService(t, p, fanOutBound)
+	s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+	s.begin()
+	s.far.put("events.eu", "x")
+	servicetest.Expect(t, "runs", s.AwaitRuns(2), "events.eu 1 x", "events 2 x")
+	s.Stop()
+	s.codes(nil)
 }
 
 // The copy of a request keeps its reply-to and correlation-id headers.
-func TestRetryGoesToAnotherEndpoint(t *testing.T) {
-	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, p peerFactory, from source) {
+func testRetryGoesToAnotherEndpoint(t *testing.T, p peerFactory) {
+	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, from source) {
 		s := withOther(t, p, from)
 		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
 		s.begin()
@@ -160,28 +154,26 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 	s.codes(map[string]int{"L-CAP-DL": 1})
 }
 
-func TestReplyToDisconnectedRequesterIsLogged(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		s := withOther(t, p, rpcBound)
-		asked, gone := make(chan string, 10), make(chan struct{})
-		host.HandleReply(s.sub, func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
-			asked <- strings.Clone(m.Header("reply-to"))
-			<-gone
-			return []byte("too late"), nil
-		}, host.RetryTo(s.other.To("t")))
-		s.begin()
-		s.put("x")
-		to := waittest.Receive(t, asked)
-		s.far.close()
-		s.Eventually("the disconnect is seen", func() bool { return len(s.Log.Lines("endpoint=in", "peer disconnected")) > 0 })
-		close(gone)
-		s.Eventually("the failed reply is logged", func() bool { return len(s.Log.Lines("code=L-REPLY", to)) > 0 })
-		s.Stop()
-		if n := len(asked); n > 0 {
-			t.Errorf("%d more runs", n)
-		}
-		s.codes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
-	})
+func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
+	s := withOther(t, p, rpcBound)
+	asked, gone := make(chan string, 10), make(chan struct{})
+	host.HandleReply(s.sub, func(_ context.Context, m *host.Message[[]byte]) ([]byte, error) {
+		asked <- strings.Clone(m.Header("reply-to"))
+		<-gone
+		return []byte("too late"), nil
+	}, host.RetryTo(s.other.To("t")))
+	s.begin()
+	s.put("x")
+	to := waittest.Receive(t, asked)
+	s.far.close()
+	s.Eventually("the disconnect is seen", func() bool { return len(s.Log.Lines("endpoint=in", "peer disconnected")) > 0 })
+	close(gone)
+	s.Eventually("the failed reply is logged", func() bool { return len(s.Log.Lines("code=L-REPLY", to)) > 0 })
+	s.Stop()
+	if n := len(asked); n > 0 {
+		t.Errorf("%d more runs", n)
+	}
+	s.codes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
 }
 
 func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
@@ -284,57 +276,55 @@ func serveUntilKilled(address, plugin string) {
 
 // What a host had when it was killed is gone, and its plugin with it: the next
 // one on the same port reads what is sent from then on.
-func TestCrashLosesMessagesInFlightAndFreesThePort(t *testing.T) {
-	forEachPeerKind(t, func(t *testing.T, p peerFactory) {
-		self, err := os.Executable()
-		if err != nil {
-			t.Fatal(err)
-		}
-		child := exec.Command(self)
-		child.Env = append(os.Environ(), hostChild+"="+heldPort(t)+" "+pluginPath(t))
-		out, err := child.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := child.Start(); err != nil {
-			t.Fatal(err)
-		}
-		kill := sync.OnceFunc(func() {
-			_ = child.Process.Kill()
-			_ = child.Wait()
-		})
-		defer kill()
-		defer time.AfterFunc(servicetest.Timeout, kill).Stop()
-		lines := bufio.NewScanner(out)
-		next := func() string {
-			if !lines.Scan() {
-				t.Fatal("the child has ended")
-			}
-			return lines.Text()
-		}
-		address := next()
-		far := p.open(t, "PUSH", peerOptions{connect: []string{address}})
-		far.put("jobs", "x")
-		servicetest.Expect(t, "runs of the child", []string{next()}, "x")
-		kill()
-		far.loses()
-		waittest.Until(t, "its plugin is gone", func() bool {
-			nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
-			if err == nil {
-				nc.Close()
-			}
-			return err != nil
-		})
-
-		s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, far: far}
-		s.in = s.attach("in", settings.Settings{Pattern: settings.PatternQueue, Bind: address})
-		s.sub = s.in.Subscription("jobs")
-		s.says(host.Leave(), host.MaxAttempts(2))
-		s.Start()
-		far.put("jobs", "next")
-		servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 1 next")
-		servicetest.Expect(t, "sent back", far.rest())
-		s.Stop()
-		s.Log.ExpectNoWarnings(t)
+func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	child := exec.Command(self)
+	child.Env = append(os.Environ(), hostChild+"="+heldPort(t)+" "+pluginPath(t))
+	out, err := child.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := child.Start(); err != nil {
+		t.Fatal(err)
+	}
+	kill := sync.OnceFunc(func() {
+		_ = child.Process.Kill()
+		_ = child.Wait()
 	})
+	defer kill()
+	defer time.AfterFunc(servicetest.Timeout, kill).Stop()
+	lines := bufio.NewScanner(out)
+	next := func() string {
+		if !lines.Scan() {
+			t.Fatal("the child has ended")
+		}
+		return lines.Text()
+	}
+	address := next()
+	far := p.open(t, "PUSH", peerOptions{connect: []string{address}})
+	far.put("jobs", "x")
+	servicetest.Expect(t, "runs of the child", []string{next()}, "x")
+	kill()
+	far.loses()
+	waittest.Until(t, "its plugin is gone", func() bool {
+		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
+		if err == nil {
+			nc.Close()
+		}
+		return err != nil
+	})
+
+	s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, far: far}
+	s.in = s.attach("in", settings.Settings{Pattern: settings.PatternQueue, Bind: address})
+	s.sub = s.in.Subscription("jobs")
+	s.says(host.Leave(), host.MaxAttempts(2))
+	s.Start()
+	far.put("jobs", "next")
+	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 1 next")
+	servicetest.Expect(t, "sent back", far.rest())
+	s.Stop()
+	s.Log.ExpectNoWarnings(t)
 }
