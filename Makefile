@@ -14,7 +14,7 @@ FUZZTIME ?= 15s
 PURE := CGO_ENABLED=0
 # Compiling and linking are faster with fewer garbage collections.
 LESS_GC := GOGC=400
-# The Pulsar client in the integration tests has C code that is slow to optimise.
+# The Pulsar client under the race detector has C code that is slow to optimise.
 export CGO_CFLAGS ?= -O0
 # A race-enabled program sleeps for a second at exit to catch late goroutines.
 # The tests leave none running.
@@ -38,7 +38,7 @@ UNOPTIMISED := github.com/twmb/franz-go github.com/aws github.com/AthenZ k8s.io 
 	github.com/bufbuild buf.build cel.dev github.com/tetratelabs github.com/quic-go
 # make lint runs vet.
 CHECK_FLAGS := -ldflags=-s -vet=off $(shell $(GO) env GOFLAGS) $(foreach library,$(UNOPTIMISED),'-gcflags=$(library)/...=-N -l -dwarf=false')
-test test-integration needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
+test test-integration test-race needs reports check lint bench-smoke: export GOFLAGS := $(CHECK_FLAGS)
 
 # $(call tool,NAME[,MODULE]) is the path of a pinned tool. Go keeps it in its build
 # cache, which all checkouts share. actionlint has a module of its own, so that its
@@ -65,7 +65,7 @@ install: ## install the CLI and the transport plugins into GOBIN (default ~/go/b
 
 DIST      ?= $(BIN)/dist
 DISTFLAGS ?= -trimpath -buildvcs=true
-PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+PLATFORMS ?= linux/amd64 linux/arm linux/arm64 darwin/amd64 darwin/arm64
 
 .PHONY: dist
 dist: ## build release archives and checksums for PLATFORMS into bin/dist/
@@ -101,12 +101,16 @@ TEST = GO='$(GO)' TESTED_MODULES='$(TESTED_MODULES)' ./tools/test.sh
 test: ## run the tests that need only Go; PKG=./plugins/kafka/... runs a part
 	$(if $(PKG),,$(PURE) $(GO) -C tools test $(TESTFLAGS) ./...)
 	@$(TEST) default $(PKG)
-	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports; the race detector.'
+	@echo 'Only make test-integration covers: PostgreSQL (journal, inbox, outbox, transport); real Kafka, Pulsar, RabbitMQ, MQTT and Redis servers; SQS and SNS on moto; programs in other languages; the console in a browser; installation and the tutorial; the conformance reports. make test-race adds the race detector.'
 
 .PHONY: test-integration
-test-integration: needs ## test with real servers and the race detector, then make reports; PKG=./plugins/mqtt/... runs a part
+test-integration: needs ## run the tests that need real servers, then make reports; PKG=./plugins/mqtt/... runs a part
 	@$(TEST) integration $(PKG)
 	$(if $(PKG),,@$(MAKE) --no-print-directory -o needs reports)
+
+.PHONY: test-race
+test-race: needs ## run both tiers under the race detector; PKG=./host/internal/... runs a part
+	@$(TEST) race $(PKG)
 
 .PHONY: needs
 needs: ## install the programs that integration tests need (uses apt-get and sudo)
@@ -166,7 +170,7 @@ baseline: ## record the API, protocol and stored files of RELEASE, a tag or comm
 
 .PHONY: release-check
 release-check: ## run the long checks and print one table; PARTS="crash chaos" runs some
-	@GO='$(GO)' ./tools/release-check.sh $(BIN)/release-check $(PARTS)
+	@GO='$(GO)' PLATFORMS='linux/386 $(filter-out linux/amd64,$(PLATFORMS))' ./tools/release-check.sh $(BIN)/release-check $(PARTS)
 
 RUNS ?= 50
 

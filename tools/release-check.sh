@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 logs=$1
 shift
 go=${GO:-go}
-all='simulate volume planted replica move postgres-14 postgres-18 crash chaos'
+all='race portable platforms simulate volume planted replica move postgres-14 postgres-18 crash chaos'
 not_installed=77 # the exit status of a part that cannot run on this machine
 
 go_test() {
@@ -25,8 +25,28 @@ on_postgres() { # VERSION
 		PATH=$bin:$PATH go_test -tags integration ./host/pgjournal ./plugins/postgres ./internal/client/pgprepare ./test/compat
 }
 
+# Compiles every package with its tests, and links the programs. Nothing runs, so it skips optimisation.
+compile_for() ( # OS/ARCH
+	echo "compiling for $1"
+	GOFLAGS="$("$go" env GOFLAGS) -ldflags=-s '-gcflags=all=-N -l -dwarf=false'"
+	export GOFLAGS GOOS=${1%/*} GOARCH=${1#*/} CGO_ENABLED=0 GOGC=400
+	"$go" list -test -export -tags integration ./... >/dev/null &&
+		make build BIN="$scratch/$1"
+)
+
+on_platforms() {
+	local platform
+	GOARCH=386 make demo BIN="$scratch/386" || return
+	for platform in $PLATFORMS; do
+		compile_for "$platform" || return
+	done
+}
+
 run_part() {
 	case $1 in
+	race) make test-race ;;
+	portable) ./tools/portable.sh "$scratch/portable" ;;
+	platforms) on_platforms ;;
 	volume)
 		make needs &&
 			go_test -tags integration ./host/schemaregistry -run AgreesWithPython -schemas 1000 &&
@@ -52,7 +72,7 @@ done
 mkdir -p "$logs"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-chmod a+rx "$scratch" # if the tests run as root, PostgreSQL runs as nobody
+chmod a+rx "$scratch" # if the tests run as root, PostgreSQL and portable.sh run as nobody
 
 row='%-12s  %-24s  %8s  %s'
 table=("$(printf "$row" Part Result Time Log)")

@@ -43,6 +43,16 @@ func TestReleaseCheckContinuesAfterAFailureAndReportsIt(t *testing.T) {
 	wantRun(t, 2, `unknown part "kaos"`, "./release-check.sh", logs, "chaos", "kaos")
 }
 
+func TestPlatformCheckFailsIfOnePlatformDoesNotCompile(t *testing.T) {
+	fakeProgram(t, "make", "true")
+	fakeProgram(t, "go", `[ "$GOARCH" != arm ]`)
+	t.Setenv("GO", "go")
+	t.Setenv("PLATFORMS", "linux/arm darwin/arm64")
+	wantRun(t, 1, `platforms +FAILED`, "./release-check.sh", t.TempDir(), "platforms")
+	t.Setenv("PLATFORMS", "darwin/arm64")
+	wantRun(t, 0, `platforms +passed`, "./release-check.sh", t.TempDir(), "platforms")
+}
+
 func TestTierFailsIfAnyModuleFails(t *testing.T) {
 	fakeProgram(t, "go", `if [ "$3" = . ]; then printf 'FAIL\tmain\t2.0s\n'; exit 1; fi; printf 'ok  \tnested\t10.0s\n'`)
 	t.Setenv("GO", "go")
@@ -51,27 +61,36 @@ func TestTierFailsIfAnyModuleFails(t *testing.T) {
 	wantRun(t, 0, `10 s  nested\n$`, "./test.sh", "default", "./nested")
 }
 
-func TestIntegrationTierLeavesOutPackagesWithoutConcurrency(t *testing.T) {
+func TestIntegrationTierLeavesOutPackagesWithoutTaggedTests(t *testing.T) {
 	fakeProgram(t, "go", `case $1 in
 		list) for dir in host internal/text/settingvalue docs; do echo "$PWD/$dir"; done ;;
 		test) echo "$@" ;;
 		esac`)
 	t.Setenv("GO", "go")
 	t.Setenv("TESTED_MODULES", "")
-	wantRun(t, 0, `=false \./host \./docs\n`, "./test.sh", "integration")
+	wantRun(t, 0, ` integration \./docs\n`, "./test.sh", "integration")
 }
 
-func TestIntegrationTierAdaptsToEachPackage(t *testing.T) {
+func TestIntegrationTierRunsOnlyTaggedTests(t *testing.T) {
+	script, err := filepath.Abs("testexec.sh")
+	check(t, err)
+	t.Chdir(t.TempDir())
+	write(t, "a_test.go", "//go:build integration && linux\nfunc TestBroker(t *testing.T) {}\nfunc Example() {}")
+	write(t, "b_test.go", "func TestBrokerURL(t *testing.T) {}")
+	write(t, "c_test.go", "//go:build integration\nfunc FuzzPeer(f *testing.F) {}")
+	wantRun(t, 0, regexp.QuoteMeta("run -test.run ^(TestBroker|Example|FuzzPeer)$\n"), script, "integration", "echo", "run")
+}
+
+func TestRaceDetectorRunsFakeTimersOnOneThread(t *testing.T) {
 	script, err := filepath.Abs("testexec.sh")
 	check(t, err)
 	for dir, want := range map[string]string{
-		"docs":       `^run -test.run \^\(Test\w*Debezium\w*\|TestRecipesOnPostgres\)\$\n$`,
 		"host":       `^run -test.cpu 1\n$`,
 		"test/crash": `^run\n$`,
 	} {
 		t.Run(dir, func(t *testing.T) {
 			t.Chdir("../" + dir)
-			wantRun(t, 0, want, script, "echo", "run")
+			wantRun(t, 0, want, script, "race", "echo", "run")
 		})
 	}
 }

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# test.sh default|integration [PACKAGE...] runs one tier of the tests, and prints its ten slowest
+# test.sh default|integration|race [PACKAGE...] runs one tier of the tests, and prints its ten slowest
 # packages. A package may also be one of the nested modules in $TESTED_MODULES. Run it through make.
 set -euo pipefail
 cd -P "$(dirname "$0")/.."
-root=$PWD
 tier=$1
 shift
 go=${GO:-go}
@@ -16,15 +15,21 @@ flags=(-count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
 # The packages that take longest, or mostly wait, start first so that none is left to run alone.
 if [ "$tier" = default ]; then
 	everything=(./host/test/... ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
-	export CGO_ENABLED=0 LINK_CACHE=$PWD/.cache/tests
+	export LINK_CACHE=$PWD/.cache/tests
 else
 	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./examples/... ./test/... ./host/... ./...)
-	flags+=(-tags integration -race -short -exec "'$PWD/tools/testexec.sh'")
+	flags+=(-tags integration -short -exec "'$PWD/tools/testexec.sh' $tier")
+fi
+
+if [ "$tier" = race ]; then
+	flags+=(-race)
 	# SQLite is translated from C, and is many times slower with the detector's checks.
 	# Its driver and the journal keep them.
 	for library in sqlite/lib libc/... memory; do
 		flags+=("-gcflags=modernc.org/$library=-race=false -d=checkptr=0 -dwarf=false")
 	done
+else
+	export CGO_ENABLED=0
 fi
 
 log=$(mktemp)
@@ -32,12 +37,12 @@ trap 'rm -f "$log"' EXIT
 export PROGRAMTEST_RUN=$log.$$ # see package programtest
 status=0
 
-# The race detector has nothing to find in a package without concurrency, and the default tier has run its tests.
+# Linking a package's tests takes time, even if none of them then runs.
 integration_packages() {
-	local dir concurrency='^[[:space:]]*go [[:alpha:](]|<-|"(sync|sync/atomic|context)"|\.Context\(\)|\.Go\(|AfterFunc'
-	"$go" list -tags integration,race -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' "$@" | while read -r dir; do
-		if grep -qE "^//go:build .*integration|$concurrency" "$dir"/*.go; then
-			echo ".${dir#"$root"}"
+	local dir
+	"$go" list -tags integration -f '{{.Dir}}' "$@" | while read -r dir; do
+		if grep -qs '^//go:build .*integration' "$dir"/*_test.go; then
+			echo ".${dir#"$PWD"}"
 		fi
 	done
 }
