@@ -1,30 +1,42 @@
 name: ci
 on:
   push:
-    branches: [main]
-    tags: ['v*']
   pull_request:
 permissions:
   contents: read
 jobs:
-  test:
-    runs-on: ubuntu-latest
-    timeout-minutes: 180
+  linux:
+    name: make ${{ matrix.targets }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - targets: check
+          - targets: demo test
+          - targets: test-integration bench-smoke
+            servers: true
+          - targets: test-race
+            servers: true
+    # Ubuntu 26.04 confines Mosquitto, which then cannot read the tests' configuration files.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.26'
           check-latest: true # the tools need a recent patch release
           cache-dependency-path: '**/go.sum'
-      - run: .ci/run
+      - uses: mamba-org/setup-micromamba@v3 # for RabbitMQ 4
+        if: matrix.servers
+      - run: make ${{ matrix.targets }}
 
   macos:
-    runs-on: macos-latest
+    runs-on: macos-26
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.26'
           check-latest: true
@@ -37,16 +49,16 @@ jobs:
 
   release:
     if: github.ref_type == 'tag'
-    needs: [test, release-check]
-    runs-on: ubuntu-latest
+    needs: [linux, macos, release-check]
+    runs-on: ubuntu-24.04
     timeout-minutes: 60
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # Go derives the version from the tags
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.26'
           check-latest: true
