@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"testing"
@@ -107,7 +108,7 @@ func TestDecoderLarge(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.Expect(1<<30, 1<<50)
+	d.Expect(1<<30, min(1<<50, math.MaxInt))
 	_, payload, err := d.Decode(envelope.Append(nil, headers("k", "v"), []byte("small")))
 	if err != nil {
 		t.Fatal(err)

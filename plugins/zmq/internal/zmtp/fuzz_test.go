@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"runtime"
 	"slices"
@@ -45,7 +46,7 @@ func (c *chunks) Read(p []byte) (int, error) {
 func FuzzReader(f *testing.F) {
 	f.Add(join(frames("a", "b", "c"), zmtp.AppendPing(nil, time.Second, []byte("c")), frames("", "d")), []byte{0, 3})
 	f.Add(join(frames("a", "")[:3], zmtp.AppendPong(nil, nil), frames("b")), []byte{1})
-	f.Add(zmtp.AppendHead(frames(strings.Repeat("a", 300)), 1<<40, false), []byte{200})
+	f.Add(zmtp.AppendHead(frames(strings.Repeat("a", 300)), min(1<<40, math.MaxInt), false), []byte{200})
 	f.Add([]byte("\x02\x7f\xff\xff\xff\xff\xff\xff\xff"), []byte{})
 	f.Add([]byte("GET / HTTP/1.1\r\n"), []byte{0})
 	f.Fuzz(func(t *testing.T, data, sizes []byte) {
