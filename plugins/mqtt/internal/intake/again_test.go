@@ -70,7 +70,7 @@ func TestSentAgainBehindPUBREC(t *testing.T) {
 	}{
 		"DUP":                               {false, q2(7, "a", "x", "a").again(), false},
 		"no DUP":                            {false, q2(7, "a", "x", "a"), false},
-		"another message before PUBREL":     {false, q2(7, "a", "y", "a"), false}, // none, whatever it says [MQTT-4.3.3-10]
+		"another message before PUBREL":     {false, q2(7, "a", "y", "a"), true},
 		"resumed, DUP":                      {true, q2(7, "a", "x", "a").again(), false},
 		"resumed, no DUP":                   {true, q2(7, "a", "x", "a"), false},
 		"resumed, another message":          {true, q2(7, "a", "y", "a"), true},

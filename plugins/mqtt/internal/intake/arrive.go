@@ -110,14 +110,14 @@ func (in *Intake) hash(p *packets.Publish) uint64 {
 func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	if old := in.ids[p.PacketID]; old != nil {
 		sameLink, same := old.link == in.number, old.hash == hash && old.qos == p.QoS
+		// Until PUBREL, a retransmission need not have the DUP flag (4.3.3).
+		resent := same && (p.Duplicate || old.state == stateReceived)
 		var repeat bool
 		switch {
-		case sameLink && in.reused(old, same && p.Duplicate):
+		case sameLink && in.reused(old, resent):
 			return in.follow(old, &entry{id: p.PacketID, qos: p.QoS, hash: hash})
 		case old.state == stateReceived:
-			// It is the same message until PUBREL (4.3.3), unless the broker discarded
-			// that one while we were disconnected.
-			repeat = same || sameLink
+			repeat = same // or else the broker discarded the old one while we were disconnected
 		case sameLink: // forbidden by 4.4, but some brokers do it
 			repeat = !old.released
 		default:
@@ -146,7 +146,7 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 // Mosquitto counts through the identifiers without skipping those in use. Beyond the
 // receive maximum that is common, and identical messages must not be taken for one.
 func (in *Intake) reused(old *entry, resent bool) bool {
-	return in.overrun || len(old.followers) > 0 || !resent && old.state != stateReceived
+	return in.overrun || len(old.followers) > 0 || !resent
 }
 
 // follow adds e behind the entries that have its identifier. It is delivered as usual,

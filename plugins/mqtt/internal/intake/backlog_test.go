@@ -122,6 +122,23 @@ func TestAckedMessageDoesNotReturnWithItsReusedIdentifier(t *testing.T) {
 	want(t, "returns", []bool{b.in.Returns(&first.carry), b.in.Returns(&second.carry)}, []bool{false, true})
 }
 
+func TestMessageThatReusesAnIdentifierBeforePUBRELIsDelivered(t *testing.T) {
+	b := newBench(t)
+	rc := b.open("a", 2)
+	b.up(intake.Session{})
+	first, second := q2(7, "a", "first", "a"), q1(7, "a", "second", "a")
+	b.send(first)
+	rc.done(rc.one())
+
+	b.again() // the broker has not received the PUBREC
+	b.send(first.again(), second.again())
+	rc.done(rc.one())
+	want(t, "answers", b.answers(), []string{"PUBREC 7"})
+	b.send(pubrel(7))
+	want(t, "answers after PUBREL", b.answers(), []string{"PUBCOMP 7", "PUBACK 7"})
+	want(t, "left behind", b.in.State(), intake.State{})
+}
+
 // The model is Mosquitto 2.0.11: it sends its whole queue with few identifiers, and
 // applies each ack to the oldest message with that identifier.
 func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
