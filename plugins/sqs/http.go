@@ -4,6 +4,7 @@ package sqs
 
 import (
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"time"
@@ -60,6 +61,11 @@ func newAttempts(transport *http.Transport, timeout time.Duration) *attempts {
 }
 
 func (a *attempts) Do(request *http.Request) (*http.Response, error) {
+	if request.ContentLength > 0 {
+		// Hide the body's WriteTo, which fails once the SDK has the response's headers. If net/http
+		// called it that late, it would close the connection, and the SDK would repeat the request.
+		request.Body = struct{ io.ReadCloser }{request.Body}
+	}
 	response, err := a.client.Do(request)
 	a.earlierUnsure = a.earlierUnsure || a.lastUnsure
 	a.lastStatus = 0

@@ -10,6 +10,7 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -123,7 +124,19 @@ func config(endpoint string) aws.Config {
 		BaseEndpoint:     &endpoint,
 		Region:           Region,
 		Credentials:      credentials.NewStaticCredentialsProvider(AccessKeyID, SecretAccessKey, ""),
-		HTTPClient:       &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
+		HTTPClient:       httpClient{},
 		RetryMaxAttempts: 1,
 	}
+}
+
+// httpClient hides the WriteTo of a request's body, as the plugin does. After a fast response that
+// method fails, and net/http then closes the connection.
+type httpClient struct{}
+
+func (httpClient) Do(request *http.Request) (*http.Response, error) {
+	if request.ContentLength > 0 {
+		request.Body = struct{ io.ReadCloser }{request.Body}
+	}
+	transport := &http.Transport{DisableKeepAlives: true}
+	return transport.RoundTrip(request)
 }
