@@ -219,7 +219,6 @@ HISTORY ?= false
 .PHONY: simulate
 simulate: ## run the simulation on SEEDS seeds, starting at SEED or at a random one
 	$(PURE) $(GO) test -C host/internal/testkit/simulation -vet=off -count=$(or $(REPEAT),1) -timeout 0 -run '^TestSimulation$$' -seed $(or $(SEED),0) -seeds $(SEEDS) -history=$(HISTORY)
-	$(PURE) $(GO) test -C host/internal/testkit/simulation/leases -vet=off -count=$(or $(REPEAT),1) -timeout 0 -run '^TestSimulation$$' -seed $(or $(SEED),0) -seeds $$((($(SEEDS) + 9) / 10))
 
 BENCH  ?= .
 ROUNDS ?= 6

@@ -26,7 +26,9 @@ func (w *world) startFrozenHost() frozenHost {
 			w.t.Fatal(err)
 		}
 	}
-	g, err := inproc.New((&link{broker: w.broker, excess: 2}).transport(), inproc.Options{})
+	session := w.queue.NewSession()
+	session.Excess = 2
+	g, err := inproc.New(session.Transport(), inproc.Options{})
 	check(nil, err)
 	w.t.Cleanup(g.Kill)
 	supervision, err := g.Link().Supervise(ctx)
@@ -93,7 +95,7 @@ func TestPluginKeepsLeasesOnlyWhileItsHostSendsHeartbeats(t *testing.T) {
 func TestPluginRefundsWhatItsHostHasNoRoomFor(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
 		w.startFrozenHost().beat(lease / 4)
-		if n := w.count(func(m *message) bool { return isLeased(m) || m.deliveries > 0 }); n != 1 {
+		if n := w.count(func(m *message) bool { return isLeased(m) || m.Deliveries > 0 }); n != 1 {
 			t.Errorf("%d messages are leased or have used an attempt, want only that of the host", n)
 		}
 	})

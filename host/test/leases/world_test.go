@@ -16,15 +16,21 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // world is a broker and the replicas of one service.
 type world struct {
-	t *testing.T
-	*broker
-	journal *memjournal.Database // nil for none
-	log     servicetest.Log
+	t        *testing.T
+	broker   *memory.Broker
+	queue    *leasetest.Queue
+	versions map[string]int       // the newest of each key
+	journal  *memjournal.Database // nil for none
+	log      servicetest.Log
 
 	// Set these before a replica starts.
 	workers int
@@ -50,7 +56,8 @@ type run struct {
 // simulate calls test under fake time, and then stops the replicas.
 func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, broker: &broker{caps: caps, versions: make(map[string]int)}, workers: 4, byKey: host.ByKey(), work: takes(0)}
+		w := &world{t: t, broker: memtest.Broker(t), versions: make(map[string]int), workers: 4, byKey: host.ByKey(), work: takes(0)}
+		w.queue = leasetest.NewQueue(w.broker, "in", caps)
 		defer func() {
 			for _, r := range w.replicas {
 				r.stop()
@@ -65,7 +72,7 @@ func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
 
 func takes(d time.Duration) func(context.Context, *replica, string) error {
 	return func(ctx context.Context, _ *replica, _ string) error {
-		sleep(ctx, d)
+		backoff.Sleep(ctx, d)
 		return ctx.Err()
 	}
 }
@@ -82,7 +89,7 @@ type replica struct {
 
 // add starts a replica.
 func (w *world) add(name string) *replica {
-	r := &replica{w: w, name: name, link: &link{broker: w.broker, until: make(map[fault]time.Time)}}
+	r := &replica{w: w, name: name, link: &link{until: make(map[leasetest.Fault]time.Time)}}
 	w.replicas = append(w.replicas, r)
 	r.start()
 	return r
@@ -94,8 +101,10 @@ func (r *replica) start() {
 	if w.journal != nil {
 		opts = append(opts, host.WithJournal(w.journal.Open(r.name, nil)))
 	}
+	session := w.queue.NewSession()
+	session.Call, session.Has = r.call, r.has
 	h := host.New(opts...)
-	r.sub = h.Endpoint("broker", host.Plugin{InProcess: r.transport(), Optional: true}, nil).Subscription("in")
+	r.sub = h.Endpoint("broker", host.Plugin{InProcess: session.Transport(), Optional: true}, nil).Subscription("in")
 	if w.batches {
 		host.HandleBatch(r.sub, 4, time.Millisecond, r.handleBatch, host.LocalRetries())
 	} else {
@@ -184,16 +193,10 @@ func (w *world) wantRuns(key, want string) {
 }
 
 // wantKeyOrder checks that each key has skipped no version, even after a repeat, and has ended on its
-// last. It leaves out the keys of which the broker has given up a message, and counts the others.
-func (w *world) wantKeyOrder() (checked int) {
+// last.
+func (w *world) wantKeyOrder() {
 	w.t.Helper()
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	for key, last := range w.versions {
-		if slices.ContainsFunc(w.givenUp, func(m *message) bool { return m.key == key }) {
-			continue
-		}
-		checked++
 		versions, previous, skipped := w.versionsRun(key), 0, false
 		for _, version := range versions {
 			skipped = skipped || version > previous+1
@@ -203,5 +206,4 @@ func (w *world) wantKeyOrder() (checked int) {
 			w.t.Errorf("key %s with %d versions ran %v", key, last, versions)
 		}
 	}
-	return checked
 }

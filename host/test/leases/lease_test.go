@@ -14,6 +14,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
 )
 
 func eachSource(t *testing.T, test func(*world)) {
@@ -43,19 +45,19 @@ func TestKeyEndsOnItsNewestMessageAfterAnotherReplicaRepeatsAnOlderOne(t *testin
 }
 
 func TestAcksOfAShortOutageAreSentAgain(t *testing.T) {
-	for _, f := range []fault{cutOff, losesAcks, losesReplies} {
+	for _, f := range []leasetest.Fault{cutOff, leasetest.LosesAcks, leasetest.LosesReplies} {
 		eachSource(t, func(w *world) {
 			var inject sync.Once
 			w.work = func(ctx context.Context, r *replica, _ string) error {
 				inject.Do(func() { r.inject(f, 8*time.Second) })
-				sleep(ctx, 3*time.Second)
+				backoff.Sleep(ctx, 3*time.Second)
 				return ctx.Err()
 			}
 			w.publish("k", 4)
 			w.add("a")
 			time.Sleep(lease / 2)
 			if n := w.count(anyMessage); n > 0 {
-				w.t.Errorf("a replica that %s still has %d messages", f, n)
+				w.t.Errorf("%s: %d messages are still unacked", f, n)
 			}
 			w.wantRuns("k", "1 2 3 4")
 		})
@@ -72,7 +74,7 @@ func TestHandlerOutlastsAFailedExtension(t *testing.T) {
 		w.publish("k", 1)
 		r := w.add("a")
 		time.Sleep(13 * time.Second)
-		r.inject(failsExtensions, 5*time.Second)
+		r.inject(leasetest.FailsExtensions, 5*time.Second)
 		w.drain()
 		if n := calls.Load(); n != 1 {
 			w.t.Errorf("the handler was called %d times", n)
@@ -97,7 +99,7 @@ func TestRestartsCostUnstartedAndSnoozedMessagesNoAttempt(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r.stop()
-		if n := w.count(func(m *message) bool { return !isLeased(m) && m.deliveries == map[string]uint32{"left": 12}[m.key] }); n != 4 {
+		if n := w.count(func(m *message) bool { return !isLeased(m) && m.Deliveries == map[string]uint32{"left": 12}[m.Key] }); n != 4 {
 			w.t.Errorf("%d of 4 messages are free with the right count", n)
 		}
 	})
@@ -135,9 +137,7 @@ func TestShutdownWithoutAJournalWarnsOfTheDeliveryLimit(t *testing.T) {
 
 // useUpDeliveries makes the next delivery of each message its fourth of five.
 func (w *world) useUpDeliveries() {
-	for _, m := range w.unacked {
-		m.deliveries = 3
-	}
+	w.queue.Each(func(m *message) { m.Deliveries = 3 })
 }
 
 func TestShutdownStoresMessagesThatWereOnTheirWayFromThePlugin(t *testing.T) {
@@ -193,7 +193,7 @@ func TestShutdownStoresNoMessageAheadOfAnUnfinishedOneOfItsKey(t *testing.T) {
 		r := w.add("a")
 		time.Sleep(time.Second)
 		r.stop()
-		if left := w.count(func(m *message) bool { return m.key == "left" }); left != 3 || w.stored() != 3 {
+		if left := w.count(func(m *message) bool { return m.Key == "left" }); left != 3 || w.stored() != 3 {
 			w.t.Errorf("the broker has %d of the left key, and the journal %d messages; want 3 each", left, w.stored())
 		}
 		w.work = takes(0)
@@ -245,7 +245,7 @@ func TestPausedReplicaReturnsItsMessagesAfterOneLease(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
 		w.prefetchMany(2 * time.Second).sub.Pause()
 		time.Sleep(lease)
-		if n := w.count(func(m *message) bool { return isLeased(m) || m.deliveries > 0 }); n > 0 {
+		if n := w.count(func(m *message) bool { return isLeased(m) || m.Deliveries > 0 }); n > 0 {
 			w.t.Errorf("%d messages are leased or have used an attempt", n)
 		}
 		w.add("b")
@@ -276,7 +276,7 @@ func TestPausedReplicaKeepsMessagesThatAReturnWouldCostADelivery(t *testing.T) {
 		r.sub.Pause()
 		w.add("b")
 		time.Sleep(10 * lease)
-		if n := w.count(isLeased); n < 100 || w.count(func(m *message) bool { return m.deliveries > 1 }) > 0 {
+		if n := w.count(isLeased); n < 100 || w.count(func(m *message) bool { return m.Deliveries > 1 }) > 0 {
 			w.t.Errorf("%d messages are leased, or some were delivered again", n)
 		}
 		r.sub.Resume()
