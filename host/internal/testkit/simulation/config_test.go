@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
@@ -37,6 +38,8 @@ const (
 
 // config is what a user would choose. Its fields are printed after a failure.
 type config struct {
+	Defaults bool // the durations are those of package service and of the real brokers
+
 	Source     string // a key of sources
 	Identities bool   // the source identifies redeliveries
 	Session    time.Duration
@@ -53,6 +56,8 @@ type config struct {
 	Workers     int
 	Batch       int
 	Window      int
+	WindowBytes int64 // if set, the messages have mixed sizes
+	NoKeyHeader bool  // only ByKeyFunc knows the keys
 
 	Output       string // none, forward, publish, template or reply
 	Inbox        bool
@@ -72,6 +77,7 @@ type source struct {
 	single bool // it allows only one reader
 	drops  bool // it discards new messages when its queue is full
 	pulled bool // a pullSession reads it
+	leased bool // a leaseSession reads it
 }
 
 var sources = map[string]source{
@@ -81,6 +87,9 @@ var sources = map[string]source{
 	"counting-queue": {Capabilities: hosttest.CountingQueue()},
 	"nats":           {Capabilities: shortLease(hosttest.NATS())},
 	"pulled":         {Capabilities: shortLease(hosttest.NATS()), single: true, pulled: true},
+	"postgres":       {Capabilities: leasetest.Refunding(), leased: true},
+	"sqs":            {Capabilities: leasetest.Limited(5), leased: true},
+	"tight-sqs":      {Capabilities: leasetest.Limited(2), leased: true},
 	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
 	"quorum":         {Capabilities: tightLimits(hosttest.RabbitMQ())},
 	"lease":          {Capabilities: hosttest.Lease()},
@@ -110,8 +119,22 @@ func tightLimits(c core.Capabilities) core.Capabilities {
 	return c
 }
 
-// drawConfig favours the configurations that promise the most. The host may refuse the result.
-func drawConfig(d dice) config {
+// drawConfig returns a configuration, which the host may refuse.
+func drawConfig(d dice) (c config) {
+	if d.of("defaults").chance(defaultsShare) {
+		c = drawDefaults(d)
+	} else {
+		c = drawShortDurations(d)
+	}
+	if c.source().Refunds {
+		c.WindowBytes = pick[int64](d.of("window bytes"), 0, 0, 0, 2*largePayload)
+		c.NoKeyHeader = c.KeyFunc && d.of("no key header").chance(0.7)
+	}
+	return c
+}
+
+// drawShortDurations favours the configurations that promise the most.
+func drawShortDurations(d dice) config {
 	c := config{
 		Source:       pick(d.of("source"), "kafka", "kafka", "keyed-queue", pick(d.of("other"), otherSources...), pick(d.of("other"), otherSources...)),
 		Identities:   d.of("identities").chance(0.8),
@@ -128,6 +151,9 @@ func drawConfig(d dice) config {
 	}
 	if d.of("pulled").chance(pulledShare) {
 		c.Source, c.Identities = "pulled", true
+	}
+	if d.of("leased").chance(leasedShare) {
+		c.Source, c.Identities = pick(d.of("lease"), "postgres", "postgres", "postgres", "sqs", "tight-sqs"), true
 	}
 	if c.source().group {
 		c.Session = pick(d.of("session"), 3*time.Second, 6*time.Second, 12*time.Second)
@@ -181,7 +207,16 @@ func (c config) drawDeadLetters(d dice) string {
 	return pick(d, "queue", "store")
 }
 
-func (c config) source() source { return sources[c.Source] }
+func (c config) source() source {
+	s := sources[c.Source]
+	if s.Refunds {
+		s.OrdersKeys = c.Order == "keep"
+	}
+	if s.pulled && c.Defaults {
+		s.Capabilities = hosttest.NATS()
+	}
+	return s
+}
 
 // hasFixedAckTimeout reports whether the source takes a message back after a time that a run can reach.
 func (s source) hasFixedAckTimeout() bool {
@@ -203,8 +238,8 @@ func (c config) settings(session string) settings.Settings {
 }
 
 func (c config) subscriptionOptions() []host.SubscriptionOption {
-	if c.Window == 0 {
+	if c.Window == 0 && c.WindowBytes == 0 {
 		return nil
 	}
-	return []host.SubscriptionOption{host.Window(c.Window, 0)}
+	return []host.SubscriptionOption{host.Window(c.Window, c.WindowBytes)}
 }

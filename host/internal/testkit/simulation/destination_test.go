@@ -102,6 +102,10 @@ type slowQueue struct {
 // would have discarded the message. Other faults cause redeliveries that no host can prevent.
 func (w *world) checkDeliveryLimit(x *excuses) {
 	limit := w.source().MaxDeliveries
+	if limit > 0 && w.source().leased {
+		w.checkGivenUp(x)
+		return
+	}
 	if limit == 0 || w.endless.Handler == hangs { // the messages that wait for its worker time out too
 		return
 	}

@@ -229,5 +229,5 @@ func (w *world) othersCanMove() bool {
 		}
 	}
 	staysUnacked := w.endless.Handler == hangs && w.Timeout == 0 || w.endless.Handler == snoozes
-	return w.Window == 0 || w.Journal != "none" && !staysUnacked
+	return w.Window == 0 && w.WindowBytes == 0 || w.Journal != "none" && !staysUnacked
 }

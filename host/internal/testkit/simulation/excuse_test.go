@@ -29,17 +29,19 @@ func (s span) overlaps(other span) bool { return s.from <= other.to && other.fro
 type strike struct {
 	fault
 	span
+	ended time.Duration // without the aftermath
 }
 
 // beginFault notes that a fault strikes now. The returned function notes its end.
 func (w *world) beginFault(f fault) (end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := &strike{f, span{w.now(), forever}}
+	s := &strike{f, span{w.now(), forever}, forever}
 	w.strikes = append(w.strikes, s)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
+		s.ended = w.now()
 		s.to = w.now() + aftermath
 		if f.queue != "" {
 			s.to = w.now() + destinationAftermath
@@ -111,7 +113,9 @@ func (x *excuses) isDisrupted(during span) bool {
 }
 
 // disrupts reports whether a fault does more than make messages wait or move.
-func (f fault) disrupts() bool { return f.queue == "" && f.kind != pause && f.kind != rebalance }
+func (f fault) disrupts() bool {
+	return f.queue == "" && !slices.Contains([]faultKind{pause, rebalance, hang, dependency}, f.kind)
+}
 
 func (f fault) breaksConnection() bool {
 	return slices.Contains([]faultKind{cutOff, disconnect, killPlugin, outage, lostAcks}, f.kind)

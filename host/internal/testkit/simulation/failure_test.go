@@ -57,6 +57,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 		w.failures[r.name] = f
 	}
 	f.count++
+	w.delayedUntil = max(w.delayedUntil, w.now()+w.longestDelay(int(m.Attempt())))
 	if r.snooze {
 		f.snoozed = true
 		w.quietUntil = max(w.quietUntil, w.now()+longestBackoff)

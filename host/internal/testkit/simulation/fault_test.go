@@ -35,6 +35,8 @@ func (w *world) inject(f fault) {
 		w.broker.Rebalance(inputQueue)
 	case f.kind == void:
 		w.broker.Void(inputQueue, true, nil)
+	case f.kind == dependency:
+		time.Sleep(f.length) // the handlers read the strikes
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.kind == lostAcks:
@@ -62,14 +64,26 @@ func (w *world) inject(f fault) {
 func (w *world) awaitTrigger(f *fault) {
 	timer := time.NewTimer(triggerWait)
 	defer timer.Stop()
-	select {
-	case p := <-w.calls[f.trigger]:
-		if f.replica != everyReplica {
-			f.replica = p.replica
-		}
-	case <-timer.C:
-	}
+	calls := w.calls[f.trigger]
 	f.trigger = ""
+	for range f.skips + 1 {
+		select {
+		case p := <-calls:
+			if f.replica != everyReplica {
+				f.replica = p.replica
+			}
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// trigger passes a call to a fault that waits for it, if there is one.
+func (p *process) trigger(call memjournal.Call) {
+	select {
+	case p.w.calls[call] <- p:
+	default:
+	}
 }
 
 func (w *world) takeBrokerDown(length time.Duration) {
@@ -83,6 +97,7 @@ func (w *world) takeBrokerDown(length time.Duration) {
 	w.broker.Down()
 	time.Sleep(length)
 	if count(-1) == 0 {
+		w.leases.Restart()
 		w.broker.Up()
 	}
 }
@@ -94,8 +109,6 @@ func (p *process) inject(f fault) {
 		p.stall(f)
 		time.Sleep(f.length)
 		p.awaitThaw()
-	case lostRequests, lostAnswers:
-		time.Sleep(f.length) // pullSession reads the strikes
 	case kill:
 		p.setDowntime(f.length)
 		p.kill("")
@@ -120,6 +133,8 @@ func (p *process) inject(f fault) {
 		if plugin != nil {
 			plugin.Kill()
 		}
+	default:
+		time.Sleep(f.length) // the sessions and handlers read the strikes
 	}
 }
 
@@ -171,10 +186,7 @@ func (p *process) journalFault(d dice, call memjournal.Call) fault {
 
 // callJournal implements memjournal.Link.
 func (p *process) callJournal(ctx context.Context, call memjournal.Call, transact func()) error {
-	select {
-	case p.w.calls[call] <- p:
-	default:
-	}
+	p.trigger(call)
 	d := p.dice.of(string(call)).at(int(p.w.now()))
 	f := p.journalFault(d.of("fault"), call)
 	var delay time.Duration

@@ -89,6 +89,8 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	if p.w.Timeout == 0 {
 		p.awaitThaw()
 	}
+	defer p.checkConcurrency(batch)()
+	p.trigger(handlerCall)
 	runs := make([]handlerRun, len(batch))
 	var length time.Duration
 	for i, m := range batch {
@@ -151,10 +153,12 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	if p.life.Err() != nil {
 		return r
 	}
+	w.checkResumed(r.name)
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
 	w.checkSharedRate(r.name)
+	p.checkProbe(r.name, m.Last())
 	if ctx.Err() == nil {
 		w.owners.checkStart(p, r.name)
 	}
@@ -168,6 +172,15 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	}
 	if r.hangs {
 		p.hanging++
+	}
+	for _, s := range w.strikes {
+		switch {
+		case s.ended < forever:
+		case s.kind == hang && s.replica == p.replica:
+			r.length = max(r.length, s.from+s.length-w.now())
+		case s.kind == dependency:
+			r.err = errHandler
+		}
 	}
 	return r
 }

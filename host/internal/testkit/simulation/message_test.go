@@ -19,6 +19,13 @@ const (
 	outputHeader = "next-stop" // names the destination of a forward with a template
 )
 
+const (
+	// backlogTime is when a service with the defaults gets its backlog.
+	backlogTime = time.Second
+	// largePayload is the padding of some messages, if the window has a byte limit.
+	largePayload = 2 << 10
+)
+
 // The types of message. No handler takes the last two.
 const (
 	placed     = "placed"
@@ -35,6 +42,7 @@ type message struct {
 	version   int
 	partition string
 	kind      string
+	padding   int
 }
 
 func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
@@ -58,14 +66,23 @@ func isOutput(name string) bool { return strings.Contains(name, "-") }
 // drawMessages returns bursts of messages, so that the hosts have some prefetched.
 func (c config) drawMessages(d dice) (messages []message) {
 	keys, partitions := d.of("keys").between(1, 6), d.of("partitions").between(1, 4)
+	add := func(at time.Duration, d dice) {
+		key := d.between(0, keys-1)
+		messages = append(messages, message{at: at, key: string(rune('a' + key)), partition: fmt.Sprint("p", key%partitions)})
+	}
+	if c.Defaults {
+		keys = pick(d.of("keys"), 4, 16)
+		for i := range d.of("backlog").between(100, 200) {
+			add(backlogTime+time.Duration(i), d.of("backlog key").at(i))
+		}
+	}
 	for burst := range d.of("bursts").between(4, 8) {
 		b := d.at(burst)
 		at := time.Duration(b.of("start").fraction() * float64(loadTime))
 		longestGap := pick(b.of("gap"), time.Millisecond, 20*time.Millisecond, 400*time.Millisecond)
 		for i := range b.of("size").between(2, 12) {
 			at += b.of("gap").at(i).duration(longestGap/20, longestGap)
-			key := b.of("key").at(i).between(0, keys-1)
-			messages = append(messages, message{at: at, key: string(rune('a' + key)), partition: fmt.Sprint("p", key%partitions)})
+			add(at, b.of("key").at(i))
 		}
 	}
 	slices.SortFunc(messages, func(a, b message) int { return cmp.Compare(a.at, b.at) })
@@ -74,6 +91,9 @@ func (c config) drawMessages(d dice) (messages []message) {
 		m := &messages[i]
 		versions[m.key]++
 		m.offset, m.version, m.kind = i, versions[m.key], c.drawType(d.of("type").at(i))
+		if c.WindowBytes > 0 {
+			m.padding = pick(d.of("padding").at(i), 0, 0, largePayload)
+		}
 	}
 	return messages
 }
@@ -90,11 +110,13 @@ func (c config) drawType(d dice) string {
 
 // encode returns a message as its producer sends it.
 func (c config) encode(m message) memory.Message {
-	out := memory.Message{Payload: fmt.Appendf(nil, `{"name":%q,"type":%q}`, m.name(), m.kind), Scope: m.partition}
+	out := memory.Message{Payload: fmt.Appendf(nil, `{"name":%q,"type":%q}%*s`, m.name(), m.kind, m.padding, ""), Scope: m.partition}
 	add := func(name, value string) {
 		out.Headers = append(out.Headers, core.Header{Name: name, Value: []byte(value)})
 	}
-	add("partition-key", m.key)
+	if !c.NoKeyHeader {
+		add("partition-key", m.key)
+	}
 	add(core.IDHeader, m.name())
 	switch c.Routing {
 	case "header", "func":

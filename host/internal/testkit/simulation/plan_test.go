@@ -61,6 +61,8 @@ const (
 	rebalance  faultKind = "rebalance"
 	void       faultKind = "void of all deliveries"
 	pause      faultKind = "pause"
+	hang       faultKind = "handlers hang"
+	dependency faultKind = "the handlers' dependency fails"
 
 	lostRequests faultKind = "acks and pulls are silently lost"
 	lostAnswers  faultKind = "deliveries and answers are silently lost"
@@ -81,6 +83,9 @@ var journalFaults = []faultKind{journalFails, journalFails, journalHangs, journa
 // everyReplica is the replica of a fault that affects all of them.
 const everyReplica = -1
 
+// handlerCall is the trigger of a fault that strikes as a handler starts.
+const handlerCall memjournal.Call = "handler"
+
 type fault struct {
 	kind       faultKind
 	at, length time.Duration
@@ -89,6 +94,7 @@ type fault struct {
 
 	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
 	trigger memjournal.Call
+	skips   int // how many such calls it lets pass first
 
 	// A journal fault affects a share of these calls, or of all calls if there are none. A
 	// destination's fault affects a share of the publishes.
@@ -122,6 +128,9 @@ func (f fault) String() string {
 func replicaName(replica int) string { return string(rune('A' + replica)) }
 
 func drawPlan(d dice, c config) plan {
+	if c.Defaults {
+		return drawEverydayPlan(d, c)
+	}
 	p := plan{messages: c.drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
 	p.load = load{
 		Longest:        pick(d.of("longest"), time.Millisecond, 30*time.Millisecond, 500*time.Millisecond),
@@ -156,6 +165,9 @@ func drawPlan(d dice, c config) plan {
 	}
 	if c.Outbox && c.Replicas > 1 && len(kinds) > 0 && d.of("isolates").chance(0.4) {
 		p.faults = append(p.faults, p.drawIsolation(d.of("isolation"), c)...)
+	}
+	if c.source().leased && slices.Contains(kinds, restart) {
+		p.faults = append(p.faults, p.drawDeploy(d.of("deploy"), c)...)
 	}
 	switch {
 	case d.of("is endless").chance(endlessShare):
@@ -209,7 +221,9 @@ func (p *plan) hasOnly(kinds ...faultKind) bool {
 }
 
 // onlyWaits reports whether the faults only make messages wait. No process or connection fails.
-func (p *plan) onlyWaits() bool { return p.hasOnly(missing, full, slow, leaderless, pause) }
+func (p *plan) onlyWaits() bool {
+	return p.hasOnly(missing, full, slow, leaderless, pause, hang, dependency)
+}
 
 // breaks reports whether a fault affects a destination.
 func (p *plan) breaks(queue string) bool {
@@ -229,6 +243,8 @@ func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
 		return nil
 	case d.of("pauses").chance(0.02):
 		return []faultKind{pause}
+	case c.source().leased && d.of("gentle").chance(0.35):
+		return pick(d.of("gentle kinds"), []faultKind{restart}, []faultKind{restart}, []faultKind{outage}, []faultKind{pause, hang})
 	case c.source().group && c.Replicas > 1 && d.of("calm").chance(0.2):
 		return []faultKind{rebalance}
 	case len(c.destinations()) > 0 && d.of("destinations").chance(0.25):
@@ -254,9 +270,12 @@ func (c config) faultKinds() []faultKind {
 			kinds = append(kinds, slices.Repeat([]faultKind{lostAcks}, 8)...)
 		}
 	}
-	if c.source().pulled {
+	switch s := c.source(); {
+	case s.pulled:
 		kinds = append(kinds, slices.Repeat([]faultKind{lostRequests, lostAnswers}, 6)...)
-	} else if !c.source().group {
+	case s.leased:
+		kinds = slices.Concat(kinds, leaseFaults, leaseFaults, []faultKind{lostRequests, lostRequests, lostRequests, lostAnswers, restart, restart, hang})
+	case !s.group:
 		kinds = append(kinds, void, void)
 	}
 	if c.Journal != "none" {
@@ -287,8 +306,11 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 	if c.Journal != "none" && !slices.Contains(journalFaults, kind) && d.of("triggered").chance(0.5) {
 		f.trigger = c.drawTrigger(d.of("trigger"))
 	}
+	if c.source().leased && !slices.Contains(journalFaults, kind) && d.of("in a handler").chance(0.3) {
+		f.trigger = handlerCall
+	}
 	switch {
-	case kind == rebalance || kind == void || kind == outage || kind == lostAcks:
+	case slices.Contains([]faultKind{rebalance, void, outage, lostAcks, dependency}, kind):
 		f.replica = everyReplica
 	case slices.Contains(destinationFaults, kind):
 		f.replica, f.queue = everyReplica, pick(d.of("queue"), c.destinations()...)
@@ -296,6 +318,8 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		if d.of("from the start").chance(0.2) {
 			f.at, f.trigger = 0, ""
 		}
+	case c.source().leased && kind != restart && !slices.Contains(journalFaults, kind) && d.of("past the lease").chance(0.4):
+		f.length = d.of("length").duration(c.source().MaxHold*2/3, 2*c.source().MaxHold)
 	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
 		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases
 	case slices.Contains(journalFaults, kind):

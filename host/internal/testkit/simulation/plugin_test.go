@@ -5,6 +5,7 @@ package simulation
 import (
 	"sync"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	plugins "github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
@@ -21,12 +22,16 @@ type plugin struct {
 var pluginSpec = sync.OnceValue(func() pluginapi.Spec {
 	spec := transport.New().Describe()
 	spec.Settings = pluginapi.Spec{}.Settings
+	for i := range spec.Ceilings {
+		c := &spec.Ceilings[i]
+		c.Refunds = c.Extend && c.Requeue != core.RequeueNone
+	}
 	return spec
 })
 
 func (p *process) newPlugin() host.Plugin {
 	options := []transport.Option{transport.Dial(p.dial)}
-	if p.w.source().pulled {
+	if s := p.w.source(); s.pulled || s.leased {
 		options = append(options, transport.SubscribeWith(p.subscribeThroughDriver))
 	}
 	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(options...), p}}

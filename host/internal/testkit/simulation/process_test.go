@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,8 +45,13 @@ type process struct {
 	hanging               int  // how many of them never return by themselves
 	pauses                int
 	loggedStall           bool
+	calls                 []*[]string // the keys of each running handler call
 	cables                []*cable
 	plugin                plugins.Generation
+
+	// While the circuit is not closed: its latest pause, and its probes. Guarded by w.mu.
+	openedAt, probeAt time.Duration
+	probes            []string
 }
 
 // newProcess declares a host, but does not run it.
@@ -55,8 +61,13 @@ func (w *world) newProcess(replica, number int) *process {
 	p.life, p.die = context.WithCancel(context.Background())
 	p.journal = w.db.Open(p.name, p.callJournal)
 	opts := []host.Option{
-		host.WithLogger(slog.New(&historyLog{p: p})), host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit),
+		host.WithLogger(slog.New(&historyLog{p: p})),
 		host.WithBreaker(maxFaults+1, time.Hour), // otherwise the host rightly gives up on a plugin that is killed often
+	}
+	if w.Defaults {
+		opts = append(opts, host.WithServiceDefaults())
+	} else {
+		opts = append(opts, host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit))
 	}
 	switch w.Journal {
 	case "shared":
@@ -205,18 +216,19 @@ func (p *process) awaitTime(ctx context.Context, until func() time.Duration) boo
 	}
 }
 
-// historyLog is a log handler that adds a host's warnings to the history, or with -history all
-// its logs but debug logs.
+// historyLog is a log handler that adds a host's warnings to the history, or all its logs but debug
+// logs with -history or a circuit breaker.
 type historyLog struct{ p *process }
 
 func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn || *showHistory && level >= slog.LevelInfo
+	return level >= slog.LevelWarn || (*showHistory || l.p.w.Breaker) && level >= slog.LevelInfo
 }
 
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
 	var code, id string
 	var attempt int
+	var pause time.Duration
 	var cause *core.Fault
 	r.Attrs(func(a slog.Attr) bool {
 		switch a.Key {
@@ -226,6 +238,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 			id = a.Value.String()
 		case "attempt":
 			attempt, _ = strconv.Atoi(a.Value.String())
+		case "pause":
+			pause, _ = a.Value.Any().(time.Duration)
 		case "error":
 			err, _ := a.Value.Any().(error)
 			cause, _ = errors.AsType[*core.Fault](err)
@@ -243,6 +257,13 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	}
 	w.record(history.Event{Kind: history.Note, Process: p.name, Text: text})
 	switch {
+	case strings.HasPrefix(r.Message, "circuit breaker has opened"):
+		p.openedAt, p.probeAt = w.now(), w.now()+pause
+		w.delayedUntil = max(w.delayedUntil, p.probeAt)
+	case strings.HasPrefix(r.Message, "circuit breaker has closed"):
+		p.probeAt, p.probes = 0, nil
+	case code == "L-NACK": // the retry waits for its lease
+		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
 	case code == "L-STALL":
 		p.loggedStall = true
 	case code == "L-CAP-DL":

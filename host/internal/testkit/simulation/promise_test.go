@@ -31,7 +31,15 @@ func (x *excuses) promises() history.Promises {
 // in order, to one replica at a time, and replicas that share their stored retries.
 func (w *world) keepsOrder() bool {
 	s := w.source()
-	return w.Order == "keep" && (s.Order != core.OrderNone || s.pulled) && (s.group || w.Replicas == 1)
+	switch {
+	case w.Order != "keep":
+		return false
+	case w.locksKeys():
+		return true
+	case s.leased:
+		return w.Replicas == 1 && !slices.ContainsFunc(w.faults, fault.disrupts)
+	}
+	return (s.Order != core.OrderNone || s.pulled) && (s.group || w.Replicas == 1)
 }
 
 // mayLose reports whether a message may end without a trace in the history.
@@ -39,7 +47,7 @@ func (x *excuses) mayLose(name string) bool {
 	w := x.w
 	discarded := !w.byName[name].hasHandler() && !w.deadLettersUndecodable()
 	discarded = discarded || w.discards && x.publishMayCostAttempts(name)
-	return discarded || x.mayLoseToCrash(name) || x.mayLoseToDestination(name)
+	return discarded || slices.Contains(w.givenUp, name) || x.mayLoseToCrash(name) || x.mayLoseToDestination(name)
 }
 
 // mayLoseToCrash applies the guarantees. The broker never loses what it has stored, so each
@@ -123,6 +131,9 @@ func (x *excuses) excuseOrder(events []history.Event) {
 	}
 	for i := range events {
 		e := &events[i]
+		if slices.ContainsFunc(w.givenUp, func(name string) bool { return keyOf(name) == e.Key }) {
+			e.Key = ""
+		}
 		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && (x.mayHaveTimedOut(e.Message) || x.seemsToCrash(e.Message)) {
 			e.Key = ""
 		}
@@ -132,13 +143,11 @@ func (x *excuses) excuseOrder(events []history.Event) {
 // checkHistory returns the history so far, the excuses for it, and its violations. The caller does
 // not hold w.mu.
 func (w *world) checkHistory() ([]history.Event, *excuses, []history.Violation) {
-	outputs, deliveries := append(w.outputs(), w.republishes()...), make(map[string]uint32)
-	for _, m := range w.broker.All(inputQueue) {
-		deliveries[nameIn(m.Payload)] = max(deliveries[nameIn(m.Payload)], m.Deliveries)
-	}
+	outputs := append(w.outputs(), w.republishes()...)
+	deliveries, givenUp := w.countDeliveries()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.deliveries = deliveries
+	w.deliveries, w.givenUp = deliveries, givenUp
 	events := slices.Concat(w.events, outputs)
 	w.markFinalFailures(events)
 	x := w.newExcuses(events)

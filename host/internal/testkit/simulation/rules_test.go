@@ -111,12 +111,12 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 			rules = append(rules, r)
 		}
 	}
-	add(c.Backoff > 0, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
+	add(c.Backoff > 0 && !c.Defaults, host.Backoff(host.Constant(c.Backoff).Jitter(0)))
 	add(c.Floor > 0, host.Floor(c.Floor))
 	add(c.Route == "local", host.LocalRetries())
 	add(c.Route == "copies", host.RetryTo(e.To(inputQueue)))
 	add(c.Route == "func", host.RetryToFunc(func(core.Message, uint64) (core.Destination, error) { return e.To(inputQueue), nil }))
-	add(c.MaxAttempts > 0, host.MaxAttempts(c.MaxAttempts))
+	add(c.MaxAttempts > 0 && c.MaxAttempts != defaultAttempts, host.MaxAttempts(c.MaxAttempts))
 	add(c.MaxElapsed > 0, host.MaxElapsed(c.MaxElapsed))
 	add(c.SnoozeTotal > 0, host.SnoozeLimit(c.Snoozes, c.SnoozeTotal))
 	add(c.Timeout > 0, host.Timeout(c.Timeout))
@@ -129,7 +129,7 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 	add(c.Order != "none" && c.KeyFunc, host.ByKeyFunc(func(m core.Message) string { return keyOf(nameIn(m.Payload)) }))
 	add(c.Order == "keep" && c.DeadLetters != "hold", host.KeepOrder())
 	add(c.DeadLetters == "hold", host.KeepOrder(host.HoldOnDeadLetter()))
-	add(c.Breaker, host.CircuitBreaker(host.Circuit{Of: 4, Pause: 500 * time.Millisecond, Longest: longestCircuitPause}))
+	add(c.Breaker, host.CircuitBreaker(c.circuit()))
 	add(c.Rate > 0, host.RateLimit(c.Rate, rateBurst))
 	add(c.SharedRate > 0, host.SharedRateLimit("provider", c.SharedRate, rateBurst))
 
@@ -197,6 +197,7 @@ func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
 	}
 }
 
+// Only the seeds with a leasing source count, so each rule also meets package driver.
 func TestEveryRuleIsDrawn(t *testing.T) {
 	const seeds = 400 // those of TestSimulation
 	drawn := make(map[string]bool)
@@ -204,6 +205,9 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 		for seed := 1; seed <= seeds; seed++ {
 			d := dice(0).at(seed)
 			c, _ := acceptedConfig(t, d)
+			if !c.source().leased {
+				continue
+			}
 			p := newWorld(d, c).newProcess(0, 0)
 			for _, r := range p.rules(p.endpoint) {
 				drawn[reflect.ValueOf(r).FieldByName("name").String()] = true

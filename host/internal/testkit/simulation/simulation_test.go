@@ -62,6 +62,8 @@ func simulate(t *testing.T, seed int) *world {
 	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
 
 	events, excuses, violations := w.checkHistory()
+	w.checkStartOrder(events, excuses)
+	w.checkRepeats(excuses)
 	w.checkDeliveryLimit(excuses)
 	w.owners.checkHandovers(excuses)
 	w.checkTimers(excuses)

@@ -17,7 +17,12 @@ const (
 	checkLoss        check = "no message is lost"
 	checkDuplicates  check = "no message ends twice"
 	checkLetters     check = "no dead letter without a cause"
-	checkKeyOrder    check = "key order"
+	checkRepeats     check = "a fault excuses few repeats"
+	checkProbes      check = "an open circuit spreads its probes"
+	checkResumes     check = "work resumes after a fault"
+	checkOneWorker   check = "one worker starts in order"
+	checkByKey       check = "ByKey starts each key in order"
+	checkKeyOrder    check = "KeepOrder holds through retries"
 	checkForwards    check = "forwards arrive"
 	checkInbox       check = "one effect under the inbox"
 	checkOutbox      check = "the outbox sends in order"
@@ -32,7 +37,8 @@ const (
 )
 
 var checks = []check{
-	checkLoss, checkDuplicates, checkLetters, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
+	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkProbes, checkResumes,
+	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
 }
 

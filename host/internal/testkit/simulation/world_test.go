@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
@@ -36,6 +37,7 @@ type world struct {
 	dice   dice
 	began  time.Time
 	broker *memory.Broker
+	leases *leasetest.Queue // only a leased source reads it
 	db     *memjournal.Database
 	owners *ownership
 	byName map[string]message
@@ -60,9 +62,11 @@ type world struct {
 	faultsEnded   time.Duration        // forever until the last fault has ended
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
 	quietUntil    time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
+	delayedUntil  time.Duration        // the latest end of a retry delay or of a circuit's pause
 	runs          map[string]int       // handler runs by message
 	failures      map[string]*failures // of the messages whose handler has failed or snoozed
 	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
+	givenUp       []string             // likewise, the messages that the source has discarded at its delivery limit
 	stored        map[string]bool      // the messages that have been in the journal
 	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
 	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
@@ -89,6 +93,7 @@ func newWorld(d dice, c config) *world {
 	for _, m := range w.messages {
 		w.byName[m.name()] = m
 	}
+	w.leases = leasetest.NewQueue(w.broker, inputQueue, c.source().Capabilities)
 	w.owners = &ownership{w: w, partitions: map[string]*tenure{}}
 	w.calls = make(map[memjournal.Call]chan *process)
 	for _, f := range w.faults {

@@ -28,6 +28,7 @@ type Profile struct {
 	MaxDeliveries uint32 `json:"max_deliveries,omitempty" doc:"Declared, but not enforced."`
 	FansOut       bool   `json:"fans_out,omitempty"`
 	OrdersKeys    bool   `json:"orders_keys,omitempty" doc:"One consumer at a time gets a key's messages."`
+	Refunds       bool   `json:"refunds,omitempty" doc:"Declared for a test that opens the subscriptions itself."`
 }
 
 // The names of the modes, indexed by core's constants.
@@ -58,7 +59,7 @@ func ProfileOf(c core.Capabilities) Profile {
 		Durable:   c.Durable,
 		Order:     orderModes[c.Order],
 
-		Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut, OrdersKeys: c.OrdersKeys,
+		Overcounts: c.Overcounts, MaxDeliveries: c.MaxDeliveries, FansOut: c.FansOut, OrdersKeys: c.OrdersKeys, Refunds: c.Refunds,
 	}
 }
 
@@ -79,7 +80,7 @@ func (p Profile) Capabilities(name, path string) (core.Capabilities, error) {
 		Durable:   p.Durable,
 		Order:     core.OrderMode(r.mode("order", p.Order, orderModes[:], 0)),
 
-		Overcounts: p.Overcounts, MaxDeliveries: p.MaxDeliveries, FansOut: p.FansOut, OrdersKeys: p.OrdersKeys,
+		Overcounts: p.Overcounts, MaxDeliveries: p.MaxDeliveries, FansOut: p.FansOut, OrdersKeys: p.OrdersKeys, Refunds: p.Refunds,
 	}
 	if c.Address == Own {
 		c.Address = name

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// repeatsPerFault is how often one fault may make a message run again, and as often again for each
+	// lease that the fault outlasts.
+	repeatsPerFault = 2
+	// resumeTime is how long all handlers may idle while a message waits, once nothing explains it.
+	resumeTime = 5 * time.Second
+	// takeoverTime is how long the journal takes to pass on the claims of a replica that has failed.
+	takeoverTime = 15 * time.Second
+	// republishTime is the longest time between two tries of a publish.
+	republishTime = time.Minute
+)
+
+// checkRepeats checks the runs that no failure of their own message explains.
+func (w *world) checkRepeats(x *excuses) {
+	if w.Inbox && w.Batch > 0 { // one message's failure repeats the others
+		return
+	}
+	copies := make(map[string]int) // a fault can repeat each of them
+	for _, m := range w.broker.Published(inputQueue) {
+		copies[nameIn(m.Payload)]++
+	}
+	for _, m := range w.messages {
+		name := m.name()
+		if x.publishMayCostAttempts(name) {
+			continue
+		}
+		w.tally.add(checkRepeats, name)
+		repeats := w.runs[name] - 1
+		if f := w.failures[name]; f != nil {
+			repeats -= f.count
+		}
+		if allowed := copies[name] * x.allowedRepeats(m); repeats > allowed {
+			w.fail(name, fmt.Sprintf("%s ran again %d times without having failed, and the faults excuse %d", name, repeats, allowed))
+		}
+	}
+}
+
+func (x *excuses) allowedRepeats(m message) (n int) {
+	w, name := x.w, m.name()
+	inFlight := span{x.lives[name].began, x.lives[name].last}
+	for _, s := range w.strikes {
+		if s.overlaps(inFlight) && s.disrupts() {
+			n += repeatsPerFault
+			if lease := w.source().MaxHold; lease > 0 {
+				n += repeatsPerFault * int(s.length/lease)
+			}
+		}
+	}
+	for _, h := range w.owners.handovers {
+		if h.mayHave(m) && h.handover().overlaps(inFlight) {
+			n++
+		}
+	}
+	if x.mayHaveTimedOut(name) || x.mayHaveBeenRepublished(name) {
+		n += 1 + int((inFlight.to-inFlight.from)/w.source().MaxHold)
+	}
+	return n
+}
+
+// checkProbe checks a run that may be the probe of an open circuit. While other messages have not
+// run, a probe must not use the last attempt of a retry. A message may be probed once more each time
+// that the number of probes doubles. The caller holds w.mu.
+func (p *process) checkProbe(name string, last bool) {
+	w := p.w
+	if p.probeAt == 0 || w.now() < p.probeAt {
+		return
+	}
+	p.probes = append(p.probes, name)
+	// Other messages may be out of reach: behind their keys or a full window, or in another replica.
+	reachable := w.Order != "keep" && !w.source().OrdersKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
+	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at < p.openedAt })
+	disrupted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.disrupts() })
+	if !reachable || !untried || disrupted {
+		return
+	}
+	w.tally.add(checkProbes, name)
+	times := 0
+	for _, probe := range p.probes {
+		if probe == name {
+			times++
+		}
+	}
+	switch {
+	case last && w.runs[name] > 1:
+		w.fail(name, "a probe uses the last attempt of "+name+", while other messages have not run")
+	case times > 1+bits.Len(uint(len(p.probes))):
+		w.fail(name, fmt.Sprintf("%s is %d of %d probes, while other messages have not run", name, times, len(p.probes)))
+	}
+}
+
+// checkResumed checks how long all handlers have idled before a message starts. The caller holds w.mu.
+func (w *world) checkResumed(name string) {
+	if slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current != nil && r.current.handlers > 0 }) {
+		return
+	}
+	since := max(w.byName[name].at, w.activeUntil, w.delayedUntil)
+	for _, s := range w.strikes {
+		since = max(since, s.ended+w.recoveryTime(s.fault))
+		if w.byName[name].at < s.ended && s.ended <= w.now() {
+			w.tally.add(checkResumes, "")
+		}
+	}
+	if idle := w.now() - since; idle > resumeTime {
+		w.fail(name, fmt.Sprintf("%s waited while all handlers idled, for %v longer than any fault or delay explains", name, idle))
+	}
+}
+
+// recoveryTime returns how long messages may still wait after a fault has ended.
+func (w *world) recoveryTime(f fault) (d time.Duration) {
+	s := w.source()
+	if f.kind == kill || f.kind == restart {
+		d = f.length // the replica's downtime
+	}
+	switch {
+	case f.queue != "":
+		return republishTime
+	case !f.disrupts(), s.Refunds && (f.kind == outage || f.kind == restart):
+		return d
+	case s.Unsettled == core.UnsettledOnTimeout:
+		return d + max(s.MaxHold, takeoverTime)
+	}
+	return d + max(w.Session, takeoverTime)
+}

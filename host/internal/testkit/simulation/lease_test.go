@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// leasedShare is the share of seeds whose source is a leasetest.Queue.
+const leasedShare = 0.2
+
+var leaseFaults = []faultKind{faultKind(leasetest.LosesAcks), faultKind(leasetest.LosesReplies), faultKind(leasetest.FailsExtensions)}
+
+// leaseSession reads world.leases over a connection that the faults can break.
+type leaseSession struct {
+	*leasetest.Session
+	conn *connection
+}
+
+func newLeaseSession(conn *connection) leaseSession {
+	s := leaseSession{conn.p.w.leases.NewSession(), conn}
+	s.Call = s.call
+	s.Has = func(f leasetest.Fault) bool { return conn.p.suffers(faultKind(f)) }
+	return s
+}
+
+// call makes a round trip. An outage is a clean restart, so the broker answers what it has done.
+func (s leaseSession) call(atBroker func()) error {
+	done := false
+	err := s.conn.call(func() {
+		atBroker()
+		done = true
+	})
+	if done && s.conn.p.suffers(outage) {
+		return nil
+	}
+	return err
+}
+
+func (s leaseSession) Read(ctx context.Context, sub *driver.Subscription) error {
+	defer context.AfterFunc(s.conn.open, func() { sub.Fail(errNoAnswer) })()
+	return s.Session.Read(ctx, sub)
+}
+
+func (s leaseSession) Close(ctx context.Context) error { return s.conn.Close(ctx) }
+
+// drawDeploy restarts all replicas twice, which uses deliveries of their prefetched messages.
+func (p *plan) drawDeploy(d dice, c config) (faults []fault) {
+	at := p.busyMoment(d.of("at"))
+	for i := range 2 * c.Replicas {
+		faults = append(faults, fault{kind: restart, at: at, length: time.Millisecond, replica: i % c.Replicas})
+		at += d.at(i).duration(100*time.Millisecond, 2*time.Second)
+	}
+	return faults
+}
+
+// countDeliveries returns the source's count for each message, and the messages that it has given up.
+func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
+	counts = make(map[string]uint32)
+	if !w.source().leased {
+		for _, m := range w.broker.All(inputQueue) {
+			name := nameIn(m.Payload)
+			counts[name] = max(counts[name], m.Deliveries)
+		}
+		return counts, nil
+	}
+	w.leases.Each(func(m *leasetest.Message) {
+		name := nameIn(m.Payload)
+		counts[name] = max(counts[name], m.Deliveries)
+		if m.GivenUp {
+			givenUp = append(givenUp, name)
+		}
+	})
+	return counts, givenUp
+}
+
+// checkGivenUp checks that only a failure has used up the deliveries of a leased message. With a
+// journal and local retries, a graceful restart must not.
+func (w *world) checkGivenUp(x *excuses) {
+	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Defaults)
+	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }
+	for _, m := range w.messages {
+		if x.struck(span{m.at, forever}, usesDelivery) {
+			continue
+		}
+		w.tally.add(checkDeliveries, m.name())
+		if slices.Contains(w.givenUp, m.name()) {
+			w.fail(m.name(), fmt.Sprintf("the source gave up %s after %d deliveries", m.name(), w.deliveries[m.name()]))
+		}
+	}
+}
