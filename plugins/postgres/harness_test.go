@@ -212,9 +212,14 @@ type subscription struct {
 
 func (f *fixture) subscribe(conn pluginapi.Conn, o options) subscription {
 	f.Helper()
+	return f.subscribeWithOrder(conn, o, true)
+}
+
+func (f *fixture) subscribeWithOrder(conn pluginapi.Conn, o options, keepOrder bool) subscription {
+	f.Helper()
 	encoded, err := pluginapi.EncodeOptions(o)
 	check(f, err)
-	sub, err := conn.Subscribe(f.Context(), pluginapi.Registration{Name: "t", Options: encoded, KeepOrder: true})
+	sub, err := conn.Subscribe(f.Context(), pluginapi.Registration{Name: "t", Options: encoded, KeepOrder: keepOrder})
 	check(f, err)
 	f.Cleanup(func() { _ = sub.Close(context.Background()) })
 	return subscription{sub, f.T}

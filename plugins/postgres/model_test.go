@@ -242,7 +242,7 @@ func (m *model) settleSome(t *rapid.T) {
 	for _, i := range rapid.SliceOfNDistinct(rapid.IntRange(0, len(m.deliveries)-1), 1, 6, rapid.ID).Draw(t, "deliveries") {
 		v := verdict{leased: m.deliveries[i], action: rapid.SampledFrom([]string{"a", "r", "e", "u"}).Draw(t, "action")}
 		switch v.action {
-		case "r":
+		case "r", "u":
 			v.after = hours(t, "delay", 0, 1)
 		case "e":
 			v.after = modelLease

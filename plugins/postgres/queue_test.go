@@ -158,6 +158,34 @@ func TestExpiredLeaseCannotBeExtendedOnceAnotherClaimHasItsKey(t *testing.T) {
 	}
 }
 
+func TestRefundedMessagesKeepTheirPlacesUnlessDelayed(t *testing.T) {
+	f := newFixture(t)
+	for name, keys := range map[string][]string{"unkeyed": make([]string, 6), "keyed": {"a", "b", "c", "d", "e", "f"}} {
+		q := newQueue(f.db, name)
+		q.publish(1, keys, 0)
+		all, _ := q.claim(true, 5, time.Hour)
+		q.settle(verdict{all[0], "r", 0})
+		q.settle(verdict{all[1], "u", time.Hour})
+		for _, l := range slices.Backward(all[2:]) {
+			q.settle(verdict{l, "u", 0})
+		}
+		q.expectDrained(1, "[3 4 5 1 6]")
+		q.advance(time.Hour)
+		q.expectDrained(1, "[2]")
+	}
+}
+
+// Two keys share the room of three evenly, which leaves room for one more message.
+func TestNewMessageDoesNotOvertakeARefundedOneBehindKeys(t *testing.T) {
+	q := newQueue(newFixture(t).db, "t")
+	q.publish(1, []string{"a", "a", "b", "", ""}, 0)
+	all, _ := q.claim(true, 4, time.Hour)
+	for _, l := range all {
+		q.settle(verdict{l, "u", 0})
+	}
+	q.expectDrained(3, "[1 3 2 4 5]")
+}
+
 func TestIdleClaimsRarelyWrite(t *testing.T) {
 	q := newQueue(newFixture(t).db, "t")
 	q.publish(1, []string{"k"}, 0)
@@ -173,7 +201,7 @@ func TestIdleClaimsRarelyWrite(t *testing.T) {
 func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing.T) {
 	const keys, perKey, consumers = 4, 200, 3
 	f := emptyFixture(t)
-	f.createVersion1()
+	f.createVersion(1)
 	var (
 		holders [keys]atomic.Int64 // the token of the claim that has each key
 		acked   [keys]atomic.Int64
@@ -242,7 +270,7 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing
 	}
 	running.Wait()
 	f.expectStored()
-	f.db.expectRows("SELECT max(version) FROM migrations", "(2)")
+	f.db.expectRows("SELECT max(version) FROM migrations", fmt.Sprintf("(%d)", latestVersion))
 }
 
 // From 1000 late messages, the cursor moves back instead of admitting them all at once.

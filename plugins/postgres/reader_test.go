@@ -8,6 +8,7 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -44,6 +45,49 @@ func TestLargeMessagesStayWithinTheByteWindowWithoutUsingAttempts(t *testing.T) 
 					if d.Attempt != 1 {
 						t.Errorf("got attempt %d, want 1", d.Attempt)
 					}
+				}
+				sub.ack(deliveries)
+				got += len(deliveries)
+			}
+		})
+	}
+}
+
+func TestMessagesOfMixedSizesArriveInOrderThroughASmallByteWindow(t *testing.T) {
+	t.Parallel()
+	const count = 200
+	for name, c := range map[string]struct {
+		keepOrder bool
+		keys      []string
+	}{
+		"no keys":              {false, []string{""}},
+		"keys":                 {false, []string{"a", "b", "c"}},
+		"KeepOrder, no keys":   {true, []string{""}},
+		"KeepOrder, keys":      {true, []string{"a", "b", "c"}},
+		"KeepOrder, some keys": {true, []string{"a", "b", ""}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			random := rand.New(rand.NewPCG(1, 1))
+			sizes := []int{10, 10, 500, 5000}
+			for n := range count {
+				size, key := sizes[random.IntN(len(sizes))], c.keys[random.IntN(len(c.keys))]
+				f.db.exec("SELECT publish('t', rpad($1, $2), $3::text)", fmt.Sprintf("%03d", n), size, key)
+			}
+			sub := f.subscribeWithOrder(f.connect(), options{Group: "g", Lease: longLease}, c.keepOrder)
+			latest := make(map[string]string)
+			for got := 0; got < count; {
+				deliveries := sub.receive(pluginapi.Room{Messages: 50, Bytes: 4000}).Deliveries
+				for _, d := range deliveries {
+					key := ""
+					if c.keepOrder { // other keys may overtake a locked one
+						key = d.Message.Headers.Value("partition-key")
+					}
+					number := string(d.Message.Payload[:3])
+					if number <= latest[key] || d.Attempt != 1 {
+						t.Fatalf("got attempt %d of message %s after message %s", d.Attempt, number, latest[key])
+					}
+					latest[key] = number
 				}
 				sub.ack(deliveries)
 				got += len(deliveries)

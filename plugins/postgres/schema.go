@@ -97,7 +97,8 @@ func (s *schema) checkUpgrade() error {
 	if version >= latestVersion() || s.mayMigrate.Load() {
 		return nil
 	}
-	return &pluginapi.Finding{Warning: true, Message: s.describe(version) + ", which is faster", Fix: s.migrateFix()}
+	const risk = "; before version 3, messages that a replica returns unstarted can run out of order"
+	return &pluginapi.Finding{Warning: true, Message: s.describe(version) + risk, Fix: s.migrateFix()}
 }
 
 // ensure migrates the schema unless it is current. Concurrent calls wait for each other in the

@@ -6,6 +6,7 @@ package postgres_test
 
 import (
 	"errors"
+	"fmt"
 	"net/url"
 	"strings"
 	"sync"
@@ -17,6 +18,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
+
+const latestVersion = 3
 
 // expectDialFault checks that connecting fails permanently, and returns the fault's text.
 func (f *fixture) expectDialFault(code core.FaultCode, text string) string {
@@ -75,27 +78,46 @@ func TestNewerSchemaWorksUnlessItNeedsANewerPlugin(t *testing.T) {
 	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (98, 1)")
 	f.roundTrip(f.connect())
 	f.db.exec("INSERT INTO migrations (version, oldest) VALUES (99, 99)")
-	f.expectDialFault(core.FaultUnsupported, "has version 99, but this plugin has version 2: upgrade the plugin")
+	f.expectDialFault(core.FaultUnsupported, fmt.Sprintf("has version 99, but this plugin has version %d: upgrade the plugin", latestVersion))
 }
 
-// createVersion1 creates the schema of the first release.
-func (f *fixture) createVersion1() {
-	f.db.exec(strings.Replace(postgres.MigrationSQL(), "IF actual < 2 THEN", "IF false THEN", 1))
+// createVersion creates the schema of an earlier release.
+func (f *fixture) createVersion(version int) {
+	f.db.exec("CREATE SCHEMA longshore_queue")
+	for v := 1; v <= version; v++ {
+		f.db.exec(stepSQL(v))
+	}
+}
+
+// stepSQL returns the statements of one version, without the rest of the migration script.
+func stepSQL(version int) string {
+	return strings.Split(postgres.MigrationSQL(), "$step$")[2*version-1]
+}
+
+// forEachOldVersion runs a subtest for each version before the latest.
+func forEachOldVersion(t *testing.T, test func(t *testing.T, version int)) {
+	t.Parallel()
+	for version := 1; version < latestVersion; version++ {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { test(t, version) })
+	}
 }
 
 func TestOldSchemaStaysInUseIfItCannotBeUpgraded(t *testing.T) {
-	t.Parallel()
+	forEachOldVersion(t, checkOldSchemaStaysInUse)
+}
+
+func checkOldSchemaStaysInUse(t *testing.T, version int) {
 	for name, prevent := range map[string]func(*fixture){
 		"skip_migration": func(f *fixture) { f.settings.SkipMigration = true },
 		"another owner": func(f *fixture) {
 			role := f.useNewRole()
 			f.db.exec("GRANT ALL ON SCHEMA longshore_queue TO " + role + "; GRANT ALL ON ALL TABLES IN SCHEMA longshore_queue TO " + role)
 		},
-		"refused": func(f *fixture) { f.db.exec("ALTER TABLE migrations ADD CHECK (version = 1)") },
+		"refused": func(f *fixture) { f.db.exec(fmt.Sprintf("ALTER TABLE migrations ADD CHECK (version <= %d)", version)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := emptyFixture(t)
-			f.createVersion1()
+			f.createVersion(version)
 			prevent(f)
 			f.settings.PollInterval = core.Duration(10 * time.Millisecond)
 			conn := f.connect()
@@ -104,8 +126,9 @@ func TestOldSchemaStaysInUseIfItCannotBeUpgraded(t *testing.T) {
 			f.subscribe(conn, options{Group: "g"}).expect("polled")
 			f.awaitLog("WARN", "--migrations")
 			err := conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"})
-			if found, ok := errors.AsType[*pluginapi.Finding](err); !ok || !strings.Contains(found.Message, "has version 1") {
-				t.Errorf("got %v, want a warning about the version", err)
+			found, ok := errors.AsType[*pluginapi.Finding](err)
+			if !ok || !strings.Contains(found.Message, fmt.Sprint("has version ", version)) || !strings.Contains(found.Message, "out of order") {
+				t.Errorf("got %v, want a warning about the version and its risk", err)
 			}
 		})
 	}
@@ -114,7 +137,7 @@ func TestOldSchemaStaysInUseIfItCannotBeUpgraded(t *testing.T) {
 // The open transaction has the locks of a backup, a publisher and a claim.
 func TestUpgradeWaitsForNoTransactionAndKeepsLeases(t *testing.T) {
 	f := emptyFixture(t)
-	f.createVersion1()
+	f.createVersion(1)
 	q := newQueue(f.newClient(), "t")
 	q.publish(1, []string{"a", "a", "b"}, 0)
 	q.exec("BEGIN")

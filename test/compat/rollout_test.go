@@ -86,7 +86,7 @@ func checkRollout(t *testing.T, release earlierRelease) {
 	waittest.Until(t, "the previous release has leases", func() bool { return q.rows("SELECT count(lease) FROM longshore_queue.deliveries") != "(0)" })
 	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", release.queueSchema))
 	today := startReplica(t, bin, fmt.Sprintf(rolloutFile, url, server.URL+"/today"))
-	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", "(2)")
+	q.wantRows("SELECT max(version) FROM longshore_queue.migrations", fmt.Sprintf("(%d)", len(migrationDigests(t))))
 	admin := openPostgres(t, q.pool).Admin()
 	awaitRound := func(round int) {
 		waittest.Until(t, fmt.Sprint("round ", round, " has ended"), func() bool {

@@ -230,9 +230,13 @@ func (q *Queue) settle(v pluginapi.Verdict) error {
 	return nil
 }
 
+// refund returns the message and its attempt. Without a delay, it comes before all other due messages.
 func (m *Message) refund(delay time.Duration) {
 	m.Deliveries--
-	m.due, m.token = time.Now().Add(delay), 0
+	m.due, m.token = time.Time{}, 0
+	if delay > 0 {
+		m.due = time.Now().Add(delay)
+	}
 }
 
 func (q *Queue) remove(m *Message) {
