@@ -24,6 +24,10 @@ const maxBatch = 100_000
 // empty. max must be from 1 to 100,000. wait must be positive and shorter than any
 // ack deadline that the transport cannot extend.
 //
+// [RateLimit] and [SharedRateLimit] count each message as it joins a batch. The batch
+// keeps gathering while messages wait for the limit, even if the window is full. One
+// call can therefore get more messages than the limit's burst.
+//
 // f returns one error per message, in batch order, with the same meaning as the
 // result of a [Handler]. Messages are settled individually, starting in that order.
 // A nil slice acks them all. A slice of the wrong length is logged (L-LEN):

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
@@ -215,5 +217,49 @@ func TestBatchesThatAreRefused(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, rig.FindingOptions(e)); diff != "" {
 		t.Errorf("findings (-want +got):\n%s\n%v", diff, e)
+	}
+}
+
+func TestBatchKeepsGatheringUnderARateLimit(t *testing.T) {
+	limit := host.RateLimit(10, 1)
+	oneKey := host.ByKeyFunc(func(core.Message) string { return "k" })
+	for name, c := range map[string]struct {
+		rules  []host.Rule
+		window int
+		wait   time.Duration
+		size   int // of every batch
+	}{
+		"automatic window": {rules: []host.Rule{limit}, wait: 5 * time.Second, size: 50},
+		"shared limit":     {rules: []host.Rule{host.SharedRateLimit("mail", 10, 1)}, wait: 5 * time.Second, size: 50},
+		"several workers":  {rules: []host.Rule{limit, host.Workers(4)}, wait: 5 * time.Second, size: 50},
+		"one key":          {rules: []host.Rule{limit, host.Workers(2), oneKey}, wait: 5 * time.Second, size: 50},
+		"short wait":       {rules: []host.Rule{limit}, wait: 950 * time.Millisecond, size: 10},
+		"small window":     {rules: []host.Rule{limit}, window: 20, wait: time.Hour, size: 20},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const backlog = 600
+				in := rig.NewQueues()
+				s := rig.NewService(host.WithJournal(memjournal.New().Open("a", nil)))
+				sizes := make(chan int, backlog)
+				orders := rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(c.window, 0))
+				host.HandleBatch(orders, 50, c.wait, func(_ context.Context, ms []*rig.RawMessage) []error {
+					time.Sleep(20 * time.Millisecond)
+					sizes <- len(ms)
+					return nil
+				}, c.rules...)
+				in.Put("orders", slices.Repeat([]string{"x"}, backlog)...)
+				s.Serve(t)
+				time.Sleep(61 * time.Second)
+
+				got := map[int]int{}
+				for range len(sizes) {
+					got[<-sizes]++
+				}
+				if diff := cmp.Diff(map[int]int{c.size: backlog / c.size}, got); diff != "" {
+					t.Errorf("number of batches by size (-want +got):\n%s", diff)
+				}
+			})
+		})
 	}
 }

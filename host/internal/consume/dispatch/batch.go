@@ -75,7 +75,7 @@ func (w *worker) gather() bool {
 			continue
 		}
 		d.resize()
-		switch wait := d.batchWait(b); {
+		switch wait := w.batchWait(); {
 		case len(b.members) == 0:
 			d.gathering = nil
 			d.queue.release(&w.keys)
@@ -142,15 +142,25 @@ func (w *worker) addToBatch() (took bool) {
 	return true
 }
 
-// batchWait returns how much longer a batch waits for more deliveries.
-func (d *Dispatcher) batchWait(b *batch) time.Duration {
-	if len(b.members) >= d.c.Batch.Max || !d.running() || d.breaker.state == CircuitHalfOpen || d.executor.Source.Exhausted() {
+// batchWait returns how much longer the batch waits for more deliveries.
+func (w *worker) batchWait() time.Duration {
+	d, b := w.d, &w.batch
+	if len(b.members) >= d.c.Batch.Max || !d.running() || d.breaker.state == CircuitHalfOpen || !w.batchCanGrow() {
 		return 0
 	}
 	if slices.ContainsFunc(b.members, func(m member) bool { return m.job.item.Leaving() }) {
 		return 0
 	}
 	return time.Until(b.since.Add(d.c.Batch.Wait))
+}
+
+// batchCanGrow reports whether more deliveries can arrive, or queued ones wait for the rate limit.
+func (w *worker) batchCanGrow() bool {
+	d := w.d
+	if !d.executor.Source.Exhausted() {
+		return true
+	}
+	return d.limiter.throttled && (d.queue.ready() || w.keys.hasBacklog())
 }
 
 // awaitMore releases the lock until something changes or a positive timeout passes.
