@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -26,7 +27,8 @@ func (r *reader) extendBuffered(ctx context.Context) {
 		buf.settling.Lock()
 		switch {
 		case buf.caps.Refunds:
-			s.settle(ctx, buf.refunds(interval))
+			s.settle(ctx, buf.beginRefunds(interval))
+			buf.endRefunds()
 		case !r.hostSilent():
 			s.settle(ctx, buf.extensions(buf.caps.MaxHold-interval)) // MaxHold is an exclusive limit
 		}
@@ -45,8 +47,9 @@ func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdic
 	return verdicts
 }
 
-// refunds empties the buffer if its oldest delivery has waited for age, and returns a refund for each.
-func (buf *receiveBuffer) refunds(age time.Duration) (verdicts []pluginapi.Verdict) {
+// beginRefunds empties the buffer if its oldest delivery has waited for age, and returns a refund for
+// each. Nothing is fetched until endRefunds, because later messages would overtake them.
+func (buf *receiveBuffer) beginRefunds(age time.Duration) (verdicts []pluginapi.Verdict) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()
 	if len(buf.next.Deliveries) == 0 || time.Since(buf.filledAt) < age {
@@ -56,8 +59,15 @@ func (buf *receiveBuffer) refunds(age time.Duration) (verdicts []pluginapi.Verdi
 		verdicts = append(verdicts, refund(d.Handle))
 	}
 	clear(buf.next.Deliveries)
-	buf.next.Deliveries = buf.memory
+	buf.next.Deliveries, buf.refunding = buf.memory, true
 	return verdicts
+}
+
+func (buf *receiveBuffer) endRefunds() {
+	buf.mu.Lock()
+	defer buf.mu.Unlock()
+	buf.refunding = false
+	monitor.Signal(buf.toPoll)
 }
 
 func refund(handle any) pluginapi.Verdict {

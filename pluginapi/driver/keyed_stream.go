@@ -13,6 +13,9 @@ import (
 // transitShare allows for a tenth of a lease to have passed at the broker before Put.
 const transitShare = 10
 
+// cancelTime lets the host cancel the handler of a void delivery before another replica gets its key.
+const cancelTime = time.Second
+
 var errLeaseEnding = &core.Fault{Code: core.FaultUnavailable, Message: "a lease was not extended in time", Transient: true}
 
 // keyedStream keeps key order on a broker that locks a key for as long as its messages are leased.
@@ -65,9 +68,21 @@ func (l *ledger) linkKeys(deliveries []pluginapi.Delivery) {
 func (l *ledger) expireFollowers(e *entry) {
 	for next := e.nextOfKey; next != nil; next = next.nextOfKey {
 		if next.lease != nil && !next.released {
+			if time.Now().Before(next.lease.sureUntil) {
+				l.onOrphan(next)
+			}
 			l.expireEntry(next) // which continues with the rest
 			return
 		}
+	}
+}
+
+// refundOrphan returns a void delivery, whose lease would keep its key idle. buf.mu is held.
+func (buf *receiveBuffer) refundOrphan(e *entry) {
+	if buf.caps.Refunds && buf.caps.Requeue == core.RequeueDelayed {
+		v := refund(e.handle)
+		v.Delay = min(cancelTime, buf.caps.MaxHold/transitShare)
+		buf.queueAck(unsentAck{verdict: v, revokes: buf.ledger.revokes})
 	}
 }
 

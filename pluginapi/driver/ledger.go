@@ -21,6 +21,7 @@ type ledger struct {
 	locksKeys  bool          // the host relies on that; see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
+	onOrphan   func(*entry)  // gets a void delivery that is still leased at the broker
 
 	scopes     map[string]*scope   // scopes that have unsettled deliveries, by name
 	unsettled  int                 // deliveries that are not yet settled at the broker
@@ -71,8 +72,8 @@ type lease struct {
 	unsettled int
 }
 
-func newLedger(caps core.Capabilities, onExpiry func(*lease)) ledger {
-	l := ledger{cumulative: caps.Ack == core.AckCumulative, onExpiry: onExpiry, scopes: make(map[string]*scope)}
+func newLedger(caps core.Capabilities, onExpiry func(*lease), onOrphan func(*entry)) ledger {
+	l := ledger{cumulative: caps.Ack == core.AckCumulative, onExpiry: onExpiry, onOrphan: onOrphan, scopes: make(map[string]*scope)}
 	if caps.Unsettled == core.UnsettledOnTimeout {
 		l.leaseTime, l.leases, l.identities = caps.MaxHold, make(map[*lease]struct{}), make(map[string]*entry)
 		l.ordersKeys, l.newest = caps.OrdersKeys, make(map[string]*entry)
@@ -171,6 +172,9 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sen
 		l.advance(e.scope, max(e.number-e.scope.finished, 0))
 	default:
 		l.finish(e)
+	}
+	if v.Kind == core.VerdictExtend && done && e.expired {
+		l.onOrphan(e)
 	}
 }
 

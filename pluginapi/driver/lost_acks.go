@@ -30,6 +30,8 @@ const (
 // If the source orders keys, another replica may repeat an older message once a lease has ended, and
 // the later ones must then run again. Such an ack lasts only as long as its lease.
 //
+// Refunds are sent again too, since a lost one costs its message an attempt and its place.
+//
 // The mutex of the receiveBuffer guards it.
 type lostAcks struct {
 	unsent []unsentAck // oldest first; bounded because nothing is fetched without a session
@@ -88,13 +90,16 @@ func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) 
 
 // hasUnsent reports whether an ack of a key is waiting.
 func (a *lostAcks) hasUnsent(key string) bool {
-	return key != "" && slices.ContainsFunc(a.unsent, func(u unsentAck) bool { return u.entry.key == key })
+	return key != "" && slices.ContainsFunc(a.unsent, func(u unsentAck) bool { return u.entry != nil && u.entry.key == key })
 }
 
 // deferAck takes over the ack of e from the host. v has the driver's handle.
 func (l *ledger) deferAck(e *entry, v pluginapi.Verdict) unsentAck {
-	l.acks.remember(e.identity, v)
 	a := unsentAck{verdict: v, revokes: l.revokes}
+	if v.Refund {
+		return a
+	}
+	l.acks.remember(e.identity, v)
 	if l.ordersKeys {
 		a.entry, e.acking = e, true
 	}
@@ -189,7 +194,8 @@ func (buf *receiveBuffer) recordResends(acks []unsentAck, errs []error) (abandon
 			a.counted = time.Now()
 		}
 		// Nobody else can have the message within its lease, so a stale resend had arrived before.
-		arrived := errs[i] == nil || a.entry != nil && a.failed && errors.Is(errs[i], ErrStale)
+		// A stale refund has nothing left to return.
+		arrived := errs[i] == nil || (a.verdict.Refund || a.entry != nil && a.failed) && errors.Is(errs[i], ErrStale)
 		switch {
 		case arrived && a.entry != nil:
 			l.finish(a.entry)

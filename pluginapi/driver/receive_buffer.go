@@ -49,6 +49,7 @@ type receiveBuffer struct {
 	paused bool                 // reading is paused at maxUncommitted, and that was logged
 
 	hostPaused bool
+	refunding  bool      // see beginRefunds
 	filledAt   time.Time // when next.Deliveries last stopped being empty
 
 	gap         *gap      // nil unless earlier messages may be missing
@@ -76,7 +77,7 @@ func newReceiveBuffer(caps core.Capabilities, r pluginapi.Registration, log *slo
 	buf.toResend = make(chan struct{}, 1)
 	buf.toFlush = make(chan struct{}, 1)
 	buf.settling = make(callLock, 1)
-	buf.ledger = newLedger(caps, buf.expire)
+	buf.ledger = newLedger(caps, buf.expire, buf.refundOrphan)
 	buf.ledger.locksKeys = r.KeepOrder && buf.ledger.ordersKeys && caps.Extend
 	buf.leaving = make(map[string]bool)
 	if caps.Ack == core.AckCumulative {
@@ -188,7 +189,7 @@ func (buf *receiveBuffer) setPaused(paused bool) {
 // room returns how much to fetch: the host's demand, but not beyond maxUncommitted.
 // buf.mu is held.
 func (buf *receiveBuffer) room() pluginapi.Room {
-	if buf.hostPaused {
+	if buf.hostPaused || buf.refunding {
 		return pluginapi.Room{}
 	}
 	room := buf.demand

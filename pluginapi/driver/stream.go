@@ -95,7 +95,7 @@ func (s *stream) settle(ctx context.Context, vs []pluginapi.Verdict) []pluginapi
 // apply passes s.verdicts to the session, and records the failures in s.results. vs is the SDK's list.
 func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 	record := func(i int, result pluginapi.Result, err error) {
-		if v := s.verdicts[i]; s.leased() && isFinal(v.Kind) && worthResending(err) {
+		if v := s.verdicts[i]; s.leased() && (isFinal(v.Kind) || v.Refund) && worthResending(err) {
 			s.buffer.ackLater(vs[s.indexes[i]].Handle.(*entry), v, err)
 		} else {
 			s.results[s.indexes[i]] = result
