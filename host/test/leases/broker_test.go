@@ -18,6 +18,12 @@ const lease = leasetest.Lease
 var (
 	refunding = leasetest.Refunding()
 	limited   = leasetest.Limited(5)
+	// unordered is the refunding source of a subscription without KeepOrder.
+	unordered = func() core.Capabilities {
+		c := refunding
+		c.OrdersKeys = false
+		return c
+	}()
 )
 
 type message = leasetest.Message
@@ -26,7 +32,7 @@ type message = leasetest.Message
 func (w *world) publish(key string, n int) {
 	for range n {
 		w.versions[key]++
-		headers := core.Headers{{Name: "partition-key", Value: []byte(key)}}
+		headers := core.Headers{{Name: w.keyHeader, Value: []byte(key)}}
 		w.broker.Publish("in", memory.Message{Payload: fmt.Append(nil, w.versions[key]), Headers: headers})
 	}
 }
@@ -44,7 +50,11 @@ func (w *world) count(match func(*message) bool) (n int) {
 func anyMessage(*message) bool { return true }
 func isLeased(m *message) bool { return m.Leased() }
 
-const cutOff leasetest.Fault = "the replica is cut off"
+const (
+	cutOff leasetest.Fault = "the replica is cut off"
+	// A call that begins during this fault takes a second to reach the broker, so later calls overtake it.
+	delayed leasetest.Fault = "calls are delayed"
+)
 
 var errCutOff = errors.New("connection timed out")
 
@@ -69,6 +79,9 @@ func (l *link) has(f leasetest.Fault) bool {
 func (l *link) call(atBroker func()) error {
 	if l.has(cutOff) {
 		return errCutOff
+	}
+	if l.has(delayed) {
+		time.Sleep(time.Second)
 	}
 	atBroker()
 	return nil

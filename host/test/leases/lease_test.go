@@ -143,7 +143,7 @@ func (w *world) useUpDeliveries() {
 func TestShutdownStoresMessagesThatWereOnTheirWayFromThePlugin(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		w.journal = memjournal.New()
-		w.byKey = host.ByKeyFunc(func(core.Message) string {
+		w.order[0] = host.ByKeyFunc(func(core.Message) string {
 			time.Sleep(time.Second) // shutdown begins before the message is queued
 			return "k"
 		})

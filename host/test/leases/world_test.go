@@ -33,10 +33,12 @@ type world struct {
 	log      servicetest.Log
 
 	// Set these before a replica starts.
-	workers int
-	batches bool
-	byKey   host.Rule
-	rules   []host.Rule
+	keyHeader string
+	excess    int // see leasetest.Session
+	workers   int
+	batches   bool
+	order     []host.Rule
+	rules     []host.Rule
 	// work is the body of the handler. A success is recorded as a run.
 	work func(ctx context.Context, r *replica, m string) error
 
@@ -56,7 +58,8 @@ type run struct {
 // simulate calls test under fake time, and then stops the replicas.
 func simulate(t *testing.T, caps core.Capabilities, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, broker: memtest.Broker(t), versions: make(map[string]int), workers: 4, byKey: host.ByKey(), work: takes(0)}
+		w := &world{t: t, broker: memtest.Broker(t), versions: make(map[string]int), workers: 4, work: takes(0)}
+		w.order, w.keyHeader = []host.Rule{host.ByKey(), host.KeepOrder()}, "partition-key"
 		w.queue = leasetest.NewQueue(w.broker, "in", caps)
 		defer func() {
 			for _, r := range w.replicas {
@@ -102,13 +105,13 @@ func (r *replica) start() {
 		opts = append(opts, host.WithJournal(w.journal.Open(r.name, nil)))
 	}
 	session := w.queue.NewSession()
-	session.Call, session.Has = r.call, r.has
+	session.Call, session.Has, session.Excess = r.call, r.has, w.excess
 	h := host.New(opts...)
 	r.sub = h.Endpoint("broker", host.Plugin{InProcess: session.Transport(), Optional: true}, nil).Subscription("in")
 	if w.batches {
 		host.HandleBatch(r.sub, 4, time.Millisecond, r.handleBatch, host.LocalRetries())
 	} else {
-		host.Handle(r.sub, r.handle, append([]host.Rule{w.byKey, host.KeepOrder(), host.Workers(w.workers)}, w.rules...)...)
+		host.Handle(r.sub, r.handle, slices.Concat(w.order, w.rules, []host.Rule{host.Workers(w.workers)})...)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
@@ -134,7 +137,7 @@ func (r *replica) restart() {
 }
 
 func (r *replica) handle(ctx context.Context, m *host.Message[[]byte]) error {
-	key := m.Headers().Value("partition-key")
+	key := m.Headers().Value(r.w.keyHeader)
 	if err := r.w.work(ctx, r, key+string(m.Value)); err != nil {
 		return err
 	}

@@ -146,16 +146,52 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 		b.trips++
 		end := time.Now().Add(pause)
 		d.executor.Clock.Set(&b.alarm, end)
-		if b.state == CircuitHalfOpen && d.queue.newTurns == 0 { // the probe was a retry
-			d.executor.Clock.Set(&b.fetchAlarm, end.Add(-min(pause/2, maxProbeLead)))
-		}
+		d.executor.Clock.Set(&b.fetchAlarm, end.Add(-min(pause/2, maxProbeLead)))
 		d.mu.After(func() { log.Warn("circuit breaker has opened; consumption is paused", "pause", pause) })
 	default:
 		b.trips = 0
 		d.mu.After(func() { log.Info("circuit breaker has closed; consumption resumes") })
 	}
 	b.enter(next)
+	d.passOverCostlyProbes()
 	d.UpdateCredit()
+}
+
+// isSpareProbe reports whether a job must stay for its turn as a probe. If it went back, the broker
+// could send the same few messages for every probe.
+func (d *Dispatcher) isSpareProbe(j job) bool {
+	return j.fetchedToProbe && j.item.Origin == stream.FromPlugin && d.breaker.state != CircuitClosed && !d.paused && !d.moving
+}
+
+// isCostlyProbe reports whether a job would run as a probe, and be given up if that failed.
+func (d *Dispatcher) isCostlyProbe(j job) bool {
+	return d.breaker.state != CircuitClosed && d.executor.IsLastRetry(j.item)
+}
+
+// passOverCostlyProbes moves the costly probes among the arrivals to the due retries, where they
+// yield. They then count as waiting, so the window grows until the broker sends another message.
+func (d *Dispatcher) passOverCostlyProbes() {
+	if d.breaker.state == CircuitClosed || d.c.KeepOrder {
+		return
+	}
+	d.queue.arrived.removeFunc(func(j job) bool {
+		if !canBeOvertaken(j.item) || !d.isCostlyProbe(j) {
+			return false
+		}
+		d.queue.pushDue(j)
+		return true
+	})
+	d.resize()
+}
+
+// canBeOvertaken reports whether a delivery that counts as a retry may wait while later ones run.
+func canBeOvertaken(item *stream.Item) bool {
+	c := item.Caps
+	if stream.AckTimeout(c) > 0 || c.OrdersKeys {
+		return false
+	}
+	// A lost connection also raises a native count, and an ordered source keeps such a message in line.
+	return c.Order == core.OrderNone || c.Counts != core.CountNative || item.Requeued
 }
 
 // fetchProbe gives a new message time to arrive before the pause ends. Otherwise a retry that is due
@@ -163,7 +199,8 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 func (d *Dispatcher) fetchProbe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.closed() && d.breaker.state == CircuitOpen {
+	retryIsNext := d.queue.due.len() > 0 && d.queue.dueIsNext()
+	if !d.closed() && d.breaker.state == CircuitOpen && !retryIsNext {
 		d.breaker.fetching = true
 		d.UpdateCredit()
 	}

@@ -48,7 +48,7 @@ func (in *intake) Prepare(d *frame.Deliveries) {
 // Enqueue implements stream.Sink.
 func (in *intake) Enqueue(items []*stream.Item) {
 	for i, item := range items {
-		j := job{item: item}
+		j := job{item: item, fetchedToProbe: in.breaker.state != CircuitClosed}
 		switch {
 		case item.Line() != nil:
 			j.key = keyFor(&in.queue, item.Line().Key)
@@ -77,6 +77,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	}
 	clear(in.keys)
 	in.keys = in.keys[:0]
+	in.passOverCostlyProbes()
 	if !in.running() || in.paused || in.moving {
 		in.markRescues() // deliveries that were on their way arrive after shutdown has begun
 		in.Sweep(nil)

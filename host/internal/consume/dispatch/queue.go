@@ -37,6 +37,8 @@ type job struct {
 	nearLimit bool
 	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
 	probesUnacked bool
+	// fetchedToProbe means that it arrived while the circuit was not closed.
+	fetchedToProbe bool
 }
 
 type jobExtra struct {
@@ -76,6 +78,8 @@ type queue struct {
 	newFirst bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
+	// yields, if set, reports whether a job in due lets all new arrivals go first.
+	yields func(job) bool
 
 	arrived  fifo[job]
 	due      fifo[job]
@@ -136,9 +140,12 @@ func (q *queue) storedInBacklogs() (n int) {
 	return n
 }
 
-// dueIsNext reports whether the first job in due has waited for its turn. A retry in memory never
-// yields more than one, because it uses credit that a new message could use.
+// dueIsNext reports whether the first job in due has waited for its turn. A retry in memory normally
+// yields only one, because it uses credit that a new message could use.
 func (q *queue) dueIsNext() bool {
+	if q.yields != nil && q.yields(*q.due.first()) {
+		return false
+	}
 	if q.newFirst && q.due.first().item.Origin != stream.FromPlugin {
 		return q.newTurns >= newPerStored
 	}

@@ -10,24 +10,35 @@ import (
 // This file finds a better place for deliveries that this replica will not start soon.
 
 // ReturnUnstarted implements stream.Sink, so that a paused or slow replica does not keep messages
-// from idle ones. The jobs of a key return together, and only while none of them runs.
+// from idle ones. A job stays if a later message could overtake it.
 func (d *Dispatcher) ReturnUnstarted() {
 	if !d.running() || d.auto.Max == 0 && !d.stopped() { // a fixed window would fetch them again at once
 		return
 	}
-	mayReturn := func(j job) bool {
-		return j.item.Refundable() && (j.extra == nil || !j.extra.seen) && (j.key == nil || j.key.owner == nil)
-	}
+	// If nothing is on its way and all jobs return, the source sends them again in the same order.
+	all := d.executor.Source.Quiet()
 	overstaying := make(map[*key]bool)
 	d.queue.each(func(j job) {
-		if j.key != nil && mayReturn(j) && j.item.Overstays() {
+		all = all && !d.isSpareProbe(j)
+		if isUnstarted(j) && !d.isSpareProbe(j) && j.item.Overstays() {
 			overstaying[j.key] = true
 		}
 	})
+	returns := func(j job) bool {
+		switch {
+		case !isUnstarted(j):
+			return false
+		case j.key != nil && j.item.LocksKey(j.key.name): // its jobs return together, while none of them runs
+			return j.key.owner == nil && overstaying[j.key]
+		case j.key == nil && d.c.Workers > 1: // it has no order
+			return j.item.Overstays() && !d.isSpareProbe(j)
+		}
+		return all
+	}
 	returned := 0
 	d.sweeping = true
 	d.queue.removeFunc(func(j job) bool {
-		if !mayReturn(j) || !j.item.Overstays() && !overstaying[j.key] {
+		if !returns(j) {
 			return false
 		}
 		j.item.Refund()
@@ -39,12 +50,18 @@ func (d *Dispatcher) ReturnUnstarted() {
 	if returned == 0 {
 		return
 	}
+	if all {
+		d.executor.Source.AwaitRefunds()
+	}
 	d.pace.ahead, d.pace.handled, d.pace.busy = 0, 0, 0
 	d.resize()
 	d.mu.After(func() {
 		d.executor.Sender.Log.Info("unstarted messages went back to the broker, at no cost in attempts", "count", returned)
 	})
 }
+
+// isUnstarted reports whether a job can go back at no cost, and no handler has seen it.
+func isUnstarted(j job) bool { return j.item.Refundable() && (j.extra == nil || !j.extra.seen) }
 
 // markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
 // limit, and the earlier ones of their keys.

@@ -104,6 +104,20 @@ func (a *attempt) count(c *core.Case) {
 	}
 }
 
+// IsLastRetry reports whether a queued item has used an attempt, and has only one left.
+func (e *Executor) IsLastRetry(item *stream.Item) bool {
+	var number uint64
+	switch in := item.Delivery(); {
+	case item.Handled():
+	case item.Past != nil:
+		number = item.Past.Attempts + 1
+	case !e.o.Policy.Local:
+		copies, _ := in.Message.Headers.Count()
+		number = core.Attempt{Native: in.Attempt, Copies: copies}.Number(*item.Caps, copies > 0)
+	}
+	return number > 1 && e.rules.IsLast(number)
+}
+
 // recallPast continues the count, and the trace, of a local retry.
 func (a *attempt) recallPast(past *stream.Past) {
 	d := &a.Delivery

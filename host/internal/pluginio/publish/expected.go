@@ -49,19 +49,20 @@ func (s *Expected) Add(k Fingerprint, due time.Time) {
 	}
 }
 
-// Remove stops expecting one message with the fingerprint, if there is one.
-func (s *Expected) Remove(k Fingerprint) {
+// Remove stops expecting one message with the fingerprint, and reports whether there was one.
+func (s *Expected) Remove(k Fingerprint) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch s.counts[k] {
 	case 0:
-		return
+		return false
 	case 1:
 		delete(s.counts, k)
 	default:
 		s.counts[k]--
 	}
 	s.size.Add(-1)
+	return true
 }
 
 // Due returns when all expected messages should have arrived, or zero if there are none.

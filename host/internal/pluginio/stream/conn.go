@@ -21,13 +21,14 @@ type conn struct {
 	mu     *monitor.Monitor
 	sink   Sink
 
-	state    connState
-	lastID   uint64
-	window   window
-	out      requests
-	answers  answers
-	requeues requeues
-	seek     *seek // nil unless one is unanswered
+	state     connState
+	lastID    uint64
+	window    window
+	out       requests
+	answers   answers
+	requeues  requeues
+	refunding int   // unanswered barriers of AwaitRefunds
+	seek      *seek // nil unless one is unanswered
 
 	roundTrip roundTrip
 	ownership ownership

@@ -35,6 +35,8 @@ type Item struct {
 	OrderKey string
 	// Rescued means that shutdown stores the message, because the source might not deliver it again.
 	Rescued bool
+	// Requeued means that this stream has requeued the message before.
+	Requeued bool
 
 	conn  *conn
 	frame *frame.Deliveries // nil after DropFrame
@@ -215,7 +217,7 @@ func (i *Item) Recycle() {
 		i.void.Store(uint32(core.VoidLive))
 	}
 	i.conn, i.Watcher, i.Past, i.OrderKey, i.scope, i.extendAt = nil, nil, nil, "", "", 0
-	i.Rescued, i.revoked, i.taken, i.settled = false, false, false, false
+	i.Rescued, i.Requeued, i.revoked, i.taken, i.settled = false, false, false, false, false
 	c.source.free = append(c.source.free, i)
 }
 

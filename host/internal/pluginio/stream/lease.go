@@ -3,6 +3,7 @@
 package stream
 
 import (
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -19,6 +20,8 @@ const (
 	earlyShare = 16
 	// retryShare repeats a failed extension after an eighth of the time that is then left.
 	retryShare = 16
+	// quietShare gives a plugin without credit a quarter of a lease to refund its buffered deliveries.
+	quietShare = 4
 )
 
 // leases is the one timer that extends the leases of all of a source's items, each
@@ -102,3 +105,25 @@ func (i *Item) Refundable() bool {
 
 // Refund returns the message to the source, which does not count this delivery.
 func (i *Item) Refund() { i.Settle(frame.VerdictRun{Kind: core.VerdictRequeue, Refund: true}) }
+
+// LocksKey reports whether the source itself keeps the item in order with the other messages of key.
+func (i *Item) LocksKey(key string) bool {
+	return i.Caps.OrdersKeys && i.Delivery().Message.Headers.Value("partition-key") == key
+}
+
+// Quiet reports whether the plugin has had no credit for so long that no delivery is on its way.
+func (s *Source) Quiet() bool {
+	tooSoon := func(c core.Capabilities) bool { return time.Since(s.withheldAt) < c.MaxHold/quietShare }
+	return s.withheld && !slices.ContainsFunc(s.conn.Profiles, tooSoon)
+}
+
+// AwaitRefunds keeps the credit withheld until the plugin has applied the refunds. A fetch could
+// otherwise overtake them.
+func (s *Source) AwaitRefunds() {
+	c := s.conn
+	c.refunding++
+	c.barrier(func() {
+		c.refunding--
+		s.sendCredit()
+	})
+}

@@ -62,7 +62,7 @@ func (c *conn) arrived(i *Item, d *frame.Delivery) {
 			i.key = publish.FingerprintOf(d.Message.Payload)
 		}
 		if set := &c.requeues.expected; !set.Empty() {
-			set.Remove(i.key)
+			i.Requeued = set.Remove(i.key)
 		}
 	}
 	if !c.Copies.Empty() && d.Message.Headers.Has(core.CountHeader) {

@@ -121,14 +121,15 @@ type Source struct {
 	reports  *lograte.Limiter
 	failures *lograte.Limiter
 
-	conn     *conn // nil while detached
-	intake   intake
-	withheld bool
-	status   Status
-	position []byte // of the newest delivery
-	injected int    // local items that are not recycled
-	free     []*Item
-	leases   leases
+	conn       *conn // nil while detached
+	intake     intake
+	withheld   bool
+	withheldAt time.Time // when withheld last became true
+	status     Status
+	position   []byte // of the newest delivery
+	injected   int    // local items that are not recycled
+	free       []*Item
+	leases     leases
 
 	onRecycle func()
 
@@ -183,6 +184,9 @@ func (s *Source) Grant() {
 
 // Withhold takes the credit away or restores it.
 func (s *Source) Withhold(on bool) {
+	if on && !s.withheld {
+		s.withheldAt = time.Now()
+	}
 	s.withheld, s.status.Since = on, time.Now()
 	if !on {
 		s.status.Regained = s.status.Since

@@ -109,7 +109,7 @@ func (c *conn) write() {
 		q, c.out = c.out, requests{runs: q.runs[:0]}
 		q.stop = q.stop && !c.ended()
 		state, credit := c.state, c.window.credit()
-		if c.source.withheld {
+		if c.source.withheld || c.refunding > 0 {
 			credit = frame.Credit{}
 		}
 		c.mu.Unlock()

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package leases
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+)
+
+var errDown = errors.New("the dependency is down")
+
+var serviceBackoff = host.Backoff(host.Exponential(time.Second, 5*time.Minute))
+
+func TestOpenCircuitGivesUpNoMessageWhileOthersHaveNotBeenProbes(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		attempts int
+		outage   time.Duration
+		local    bool
+	}{
+		{"three attempts", 3, 30 * time.Minute, false},
+		{"two attempts", 2, time.Hour, false},
+		{"ten attempts", 10, 5 * time.Hour, false},
+		{"local retries", 3, time.Hour, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulate(t, unordered, func(w *world) {
+				w.journal, w.order = memjournal.New(), nil
+				w.rules = []host.Rule{host.CircuitBreaker(host.Circuit{}), serviceBackoff, host.MaxAttempts(c.attempts), host.StoreDeadLetters()}
+				if c.local {
+					w.rules = append(w.rules, host.LocalRetries())
+				}
+				end := time.Now().Add(c.outage)
+				w.work = func(context.Context, *replica, string) error {
+					time.Sleep(10 * time.Millisecond)
+					if time.Now().Before(end) {
+						return errDown
+					}
+					return nil
+				}
+				w.publish("k", 300)
+				w.add("a")
+				time.Sleep(c.outage)
+				w.drain()
+				if got := len(w.allRuns()); got != 300 {
+					w.t.Errorf("%d messages have succeeded, want all 300", got)
+				}
+			})
+		})
+	}
+}
+
+func TestOneBadMessageDoesNotKeepTheCircuitOpen(t *testing.T) {
+	simulate(t, unordered, func(w *world) {
+		w.order, w.rules = nil, []host.Rule{host.CircuitBreaker(host.Circuit{Of: 1}), host.Backoff(host.Constant(time.Second))}
+		w.work = func(_ context.Context, _ *replica, m string) error {
+			if m == "bad1" {
+				return errDown
+			}
+			return nil
+		}
+		w.publish("bad", 1)
+		w.add("a")
+		time.Sleep(10 * time.Minute)
+		w.publish("good", 1)
+		time.Sleep(3 * time.Minute)
+		w.wantRuns("good", "1")
+	})
+}
