@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"time"
 
@@ -29,7 +30,7 @@ type connection struct {
 // subscribeThroughDriver opens a subscription on a connection of its own.
 func (p *process) subscribeThroughDriver(ctx context.Context, r pluginapi.Registration) (pluginapi.Subscription, error) {
 	d := driver.Driver[struct{}]{Capabilities: p.w.source().Capabilities, Dial: p.dialDriver}
-	endpoint, err := d.Transport().Configure(pluginapi.Settings{})
+	endpoint, err := d.Transport().Configure(pluginapi.Settings{Logger: slog.New(&historyLog{p: p})})
 	if err != nil {
 		return nil, err
 	}

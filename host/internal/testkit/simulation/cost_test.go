@@ -19,6 +19,8 @@ const (
 	resumeTime = 5 * time.Second
 	// takeoverTime is how long the journal takes to pass on the claims of a replica that has failed.
 	takeoverTime = 15 * time.Second
+	// pluginRestartTime is the longest time between two starts of a plugin that cannot connect.
+	pluginRestartTime = 30 * time.Second
 	// republishTime is the longest time between two tries of a publish.
 	republishTime = time.Minute
 )
@@ -59,9 +61,14 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 			}
 		}
 	}
+	for _, at := range w.failedWrites { // each can undo an inbox transaction, or store the message again
+		if inFlight.overlaps(span{at, at}) {
+			n++
+		}
+	}
 	for _, h := range w.owners.handovers {
 		if h.mayHave(m) && h.handover().overlaps(inFlight) {
-			n++
+			n += repeatsPerFault
 		}
 	}
 	if x.mayHaveTimedOut(name) || x.mayHaveBeenRepublished(name) {
@@ -80,7 +87,8 @@ func (p *process) checkProbe(name string, last bool) {
 	}
 	p.probes = append(p.probes, name)
 	// Other messages may be out of reach: behind their keys or a full window, or in another replica.
-	reachable := w.Order != "keep" && !w.source().OrdersKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
+	behindKeys := w.Order == "keep" || w.source().OrdersKeys || w.Order == "by-key" && len(p.calls) > 1
+	reachable := !behindKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
 	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at < p.openedAt })
 	disrupted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.disrupts() })
 	if !reachable || !untried || disrupted {
@@ -123,6 +131,9 @@ func (w *world) recoveryTime(f fault) (d time.Duration) {
 	s := w.source()
 	if f.kind == kill || f.kind == restart {
 		d = f.length // the replica's downtime
+	}
+	if f.disrupts() && f.length > resumeTime && w.pluginCouldNotConnect {
+		d += pluginRestartTime
 	}
 	switch {
 	case f.queue != "":

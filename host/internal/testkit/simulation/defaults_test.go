@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -68,6 +69,9 @@ func (c config) circuit() host.Circuit {
 func (c config) longestDelay(attempt int) time.Duration {
 	if c.Defaults {
 		return min(defaultFirstDelay<<min(attempt, defaultAttempts), defaultLongestDelay)
+	}
+	if s := c.source(); s.Unsettled == core.UnsettledOnTimeout && s.Requeue == core.RequeueNone {
+		return s.MaxHold // the ack timeout stands in for a requeue
 	}
 	return longestBackoff
 }

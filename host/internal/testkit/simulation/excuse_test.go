@@ -89,7 +89,9 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		}
 	}
 	for _, l := range x.lives {
-		if l.began == forever {
+		// After its restart, a refunding source refuses the acks of prefetched messages too.
+		restarted := w.source().Refunds && x.struck(span{l.published, l.began}, func(f fault) bool { return f.kind == outage })
+		if l.began == forever || restarted {
 			l.began = l.published
 		}
 	}

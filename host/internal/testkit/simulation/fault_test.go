@@ -219,6 +219,11 @@ func (p *process) callJournal(ctx context.Context, call memjournal.Call, transac
 	if answered {
 		return nil
 	}
+	if f.kind != "" && slices.Contains(writeCalls, call) {
+		p.w.mu.Lock()
+		p.w.failedWrites = append(p.w.failedWrites, p.w.now())
+		p.w.mu.Unlock()
+	}
 	if f.kind != "" && call == memjournal.CallWriteLocal {
 		p.w.lockAndRecord(history.Event{Kind: history.Note, Process: p.name, Text: "a write of local retries fails"})
 	}

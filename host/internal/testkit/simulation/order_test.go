@@ -89,6 +89,8 @@ func (x *excuses) mayStartLate(m message, waiting span) bool {
 		return true
 	case w.Inbox: // a transaction that cannot begin is retried without a run
 		return x.isDisrupted(waiting)
+	case w.Order != "keep" && w.stored[m.name()] && s.MaxDeliveries > 0: // a shutdown near that limit makes it a retry
+		return x.isDisrupted(waiting)
 	case s.Order != core.OrderNone, w.locksKeys():
 		return false
 	}

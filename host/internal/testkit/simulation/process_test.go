@@ -227,7 +227,7 @@ func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
 func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	text := "logs: " + r.Message
 	var code, id string
-	var attempt int
+	var attempt, count int
 	var pause time.Duration
 	var cause *core.Fault
 	r.Attrs(func(a slog.Attr) bool {
@@ -238,6 +238,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 			id = a.Value.String()
 		case "attempt":
 			attempt, _ = strconv.Atoi(a.Value.String())
+		case "count":
+			count, _ = strconv.Atoi(a.Value.String())
 		case "pause":
 			pause, _ = a.Value.Any().(time.Duration)
 		case "error":
@@ -262,6 +264,10 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 		w.delayedUntil = max(w.delayedUntil, p.probeAt)
 	case strings.HasPrefix(r.Message, "circuit breaker has closed"):
 		p.probeAt, p.probes = 0, nil
+	case strings.HasPrefix(r.Message, "unstarted messages have reached the broker's delivery limit"):
+		w.unseenGiveUps += count
+	case strings.HasPrefix(r.Message, "broker is unreachable"):
+		w.pluginCouldNotConnect = true
 	case code == "L-NACK": // the retry waits for its lease
 		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
 	case code == "L-STALL":

@@ -58,7 +58,7 @@ func (v *watcher) look() {
 		v.movedAt = w.now()
 	}
 	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil())
-	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 }) {
+	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 || p.probeAt > 0 }) {
 		v.movedAt = w.now()
 	}
 	w.mu.Unlock()
@@ -69,9 +69,6 @@ func (v *watcher) look() {
 		health := p.host.Health()
 		stalls = append(stalls, health.Stalls...)
 		v.checkReports(p, health.Stalls)
-		if len(health.Endpoints) > 0 && health.Endpoints[0].Subscriptions[0].State == host.SubscriptionTripped {
-			v.movedAt = w.now()
-		}
 		if health.State != host.StateServing || time.Since(health.Since) < stallAfter+stallSlack {
 			v.movedAt = max(v.movedAt, health.Since.Sub(w.began))
 		} else {

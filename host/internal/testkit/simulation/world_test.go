@@ -25,6 +25,8 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// restartDelay is how long a replica stays down after its host has stopped by itself.
 	restartDelay = time.Second
+	// longestHold is how long the operator lets a dead letter hold its key.
+	longestHold = 2 * time.Second
 	// maxSimultaneous is how many events at one instant count as an endless loop.
 	maxSimultaneous = 5000
 	excerptLines    = 25
@@ -62,11 +64,13 @@ type world struct {
 	faultsEnded   time.Duration        // forever until the last fault has ended
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
 	quietUntil    time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
-	delayedUntil  time.Duration        // the latest end of a retry delay or of a circuit's pause
+	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
+	failedWrites  []time.Duration      // when a write to the journal has returned an error
 	runs          map[string]int       // handler runs by message
 	failures      map[string]*failures // of the messages whose handler has failed or snoozed
 	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
 	givenUp       []string             // likewise, the messages that the source has discarded at its delivery limit
+	unseenGiveUps int                  // how many of those a plugin has logged, because its host never got them
 	stored        map[string]bool      // the messages that have been in the journal
 	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
 	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
@@ -74,6 +78,8 @@ type world struct {
 	timers        map[string]*timer   // by ID
 	changes       []*change           // the calls that schedule and cancel them
 	successes     map[string][]*timer // by message, for each successful run without the inbox: its timer, or nil
+
+	pluginCouldNotConnect bool // a host has started a plugin while the broker was out of reach
 }
 
 // replica is a place that runs one process after another.
@@ -240,7 +246,7 @@ func (w *world) commit(name, queue string) {
 // deleteDeadLetters acts as an operator who frees the keys that dead letters hold.
 func (w *world) deleteDeadLetters() {
 	operator := w.db.Open("operator", nil)
-	for i := 0; sleep(w.ending, w.dice.of("operator").at(i).duration(100*time.Millisecond, 2*time.Second)); i++ {
+	for i := 0; sleep(w.ending, w.dice.of("operator").at(i).duration(100*time.Millisecond, longestHold)); i++ {
 		operator.ExpireDeadLetters(w.ending, time.Now())
 	}
 }
@@ -252,6 +258,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 	switch {
 	case c.Action == memjournal.DeadLettered:
 		e.Kind, e.Text = history.DeadLettered, ""
+		w.delayedUntil = max(w.delayedUntil, w.now()+longestHold)
 	case c.Action == memjournal.Named:
 		w.noteNamed(e.Message)
 	case c.Action != memjournal.Stored && c.Action != memjournal.Copied, w.timers[e.Message] != nil:
