@@ -120,7 +120,7 @@ func (c *conn) Subscribe(ctx context.Context, g pluginapi.Registration) (plugina
 		return nil, errors.Join(fault.Closed(doing), f.Close(ctx))
 	case r.nonPersistent():
 		return s, nil
-	case config.Intake.KeepOrder:
+	case r.keepOrder && config.Intake.KeepOrder:
 		return pluginapi.Held(orderedSubscription{s}, 0), nil
 	}
 	return pluginapi.Held(s, 0), nil

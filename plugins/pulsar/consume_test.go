@@ -235,14 +235,8 @@ func TestReadCompacted(t *testing.T) {
 	s := newService(t, serviceOptions{})
 	s.putWith(lib.ProducerOptions{}, "t", &lib.ProducerMessage{Key: "a", Payload: []byte("old")}, &lib.ProducerMessage{Key: "b", Payload: []byte("only")})
 	s.put("t", &lib.ProducerMessage{Key: "a", Payload: []byte("new")})
-	path := "persistent/public/default/" + s.topic("t") + "/compaction"
-	s.b.Admin(http.MethodPut, path, nil, nil)
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeExclusive, ReadCompacted: true, InitialPosition: settings.PositionEarliest}), servicetest.Always(nil))
-	s.b.Await(s.topic("t"), "compaction ends", func(pulsarbroker.Stats) bool {
-		var got struct{ Status string }
-		s.b.Admin(http.MethodGet, path, nil, &got)
-		return got.Status == "SUCCESS"
-	})
+	s.compact()
+	s.Handle(s.reads("t", compactedView(settings.TypeExclusive)), servicetest.Always(nil))
 	s.Start()
 	s.handled(0, "only", 0, "new")
 	s.stop(0)

@@ -110,6 +110,11 @@
 // With KeepOrder, each consumer makes a round trip every three seconds to confirm its ownership. If
 // one broker is silent for eight seconds, the whole subscription waits until it is disconnected.
 //
+// With read_compacted, a durable subscription acks cumulatively, because the compacted view ignores
+// individual acks. It handles disconnects and failovers as with KeepOrder. Messages that follow an
+// unreadable one or a duplicate chunk are acked individually, until the consumer is recreated. If
+// compaction has removed a topic's last messages, they count as backlog until the next one is acked.
+//
 // # Caveats
 //
 // On exclusive and failover subscriptions, a retry also redelivers later messages. A topic without

@@ -153,6 +153,10 @@ func (r *reader) feed(c *client.Client) feed.Config {
 	config.Intake.Shared = r.options.Type == settings.TypeShared && !r.nonPersistent()
 	config.Intake.Failover = r.options.Type == settings.TypeFailover
 	config.Intake.KeepOrder = r.keepOrder && r.source().Durable && r.source().Order != core.OrderNone
+	if r.options.ReadCompacted && r.source().Durable {
+		// A cumulative ack is safe only if messages arrive in order, also after a failover.
+		config.Intake.Cumulative, config.Intake.KeepOrder = true, true
+	}
 	config.Options.Subscription = r.subscription
 	names := append([]string{r.name}, r.options.Topics...)
 	for i, n := range r.topics {

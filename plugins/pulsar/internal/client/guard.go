@@ -31,6 +31,7 @@ type guard struct {
 
 	topics     sync.Map // by the id of an open consumer
 	binaryKeys sync.Map // topics that have had their warning
+	watches    entryWatches
 }
 
 // buffer holds an entry that the library is about to read.
@@ -49,6 +50,7 @@ func (g *guard) observe(text string, fields liblog.Fields) bool {
 		g.onCorruptEntry(fields)
 	case text == "Connected consumer":
 		g.topics.Store(fields["consumerID"], fields["topic"])
+		g.watches.onConnected(fields)
 	case strings.HasPrefix(text, "Closing consumer="):
 		g.topics.Delete(fields["consumerID"])
 	default:
@@ -57,10 +59,12 @@ func (g *guard) observe(text string, fields liblog.Fields) bool {
 	return true
 }
 
-// onEntry repairs an entry in place.
+// onEntry reports an entry to its watch, and repairs it in place.
 func (g *guard) onEntry(command proto.Message, b buffer) {
 	var e message.Entry
-	if !e.Parse(b.ReadableSlice()) {
+	parsed := e.Parse(b.ReadableSlice())
+	g.watches.onEntry(command, e.Chunks())
+	if !parsed {
 		return
 	}
 	if e.BinaryKey() {

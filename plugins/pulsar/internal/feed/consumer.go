@@ -53,6 +53,10 @@ type consumer struct {
 
 	activation activation
 	overlooked bool // at the latest measurement; see replaceIfOverlooked
+
+	tally        tally
+	cursor       sync.Mutex    // keeps a cumulative ack from reaching the broker after a seek
+	ackedThrough lib.MessageID // guarded by cursor
 }
 
 func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
@@ -93,8 +97,14 @@ func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 		options.MaxReconnectToBroker = new(uint(0))
 		p.client.OnDisconnect(c.ctx, &options, c.onDisconnect)
 	}
+	subscribe := func() (lib.Consumer, error) {
+		if p.feed.config.Intake.Cumulative {
+			return p.client.SubscribeWatching(c.ctx, &options, c.tally.receive)
+		}
+		return p.client.Subscribe(options)
+	}
 	var err error
-	if c.Consumer, err = client.Call(ctx, func() (lib.Consumer, error) { return p.client.Subscribe(options) }); err != nil {
+	if c.Consumer, err = client.Call(ctx, subscribe); err != nil {
 		c.cancel(err)
 		return err
 	}
@@ -115,6 +125,13 @@ func (c *consumer) lastMessageID() lib.MessageID {
 		return nil
 	}
 	return last[0]
+}
+
+// onAckFailure has c replaced after a timeout. A broker that has forgotten a consumer ignores its acks.
+func (c *consumer) onAckFailure(err error) {
+	if why := client.Explain("ack", err); why.Code == core.FaultTimeout {
+		c.cancel(why)
+	}
 }
 
 func (c *consumer) onDisconnect(byBroker bool) {
@@ -173,6 +190,9 @@ func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 	c.arrivals.add(m.Message)
 	if c.partition.awaitsActivation() && !c.admit(m.ID()) {
 		return
+	}
+	if f.config.Intake.Cumulative {
+		c.tally.queue(m.ID())
 	}
 	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
 	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary position

@@ -133,6 +133,7 @@ func (c *consumer) startOver(end func()) {
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	c.prefetch.clear()
+	c.tally.clear()
 	end()
 }
 

@@ -218,9 +218,12 @@ func (p *partition) pass(c *consumer, m lib.Message, entry *partialEntry) bool {
 	if current {
 		entry.messages = p.appendMessage(c, entry.messages, m)
 	}
-	if next != nil || len(entry.messages) == 0 {
+	complete := next == nil && len(entry.messages) > 0
+	ackThrough := c.cumulativeAck(m.ID(), complete)
+	if !complete {
 		return false
 	}
+	entry.messages[0].AckThrough = ackThrough
 	p.lane.Add(entry.messages)
 	p.pace.taken += len(entry.messages)
 	entry.messages = slices.Delete(entry.messages, 0, len(entry.messages))
@@ -262,10 +265,7 @@ func (p *partition) Ack(ids []lib.MessageID) error {
 	}
 	err := client.Do(c.ctx, func() error { return c.AckIDList(ids) })
 	if failures, ok := errors.AsType[lib.AckError](err); ok && failures[ids[0]] != nil {
-		// A broker that has forgotten a consumer ignores its acks.
-		if why := client.Explain("ack", failures[ids[0]]); why.Code == core.FaultTimeout {
-			c.cancel(why)
-		}
+		c.onAckFailure(failures[ids[0]])
 	}
 	return err
 }

@@ -105,7 +105,11 @@ func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consume
 // redeliveries from before its position unseen. After a failed seek, it stays paused.
 func (p *partition) move(c *consumer, r seekRequest) error {
 	c.cancel(errSeek)
-	err := client.Do(r.ctx, func() error { return r.seek(c.Consumer) })
+	err := client.Do(r.ctx, func() error {
+		c.cursor.Lock()
+		defer c.cursor.Unlock()
+		return r.seek(c.Consumer)
+	})
 	if err != nil && strings.Contains(err.Error(), "server error: ") {
 		return client.Explain(p.Scope, err)
 	}

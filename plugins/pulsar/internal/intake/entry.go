@@ -30,6 +30,10 @@ type entry struct {
 	deferred  bool // its acks wait for the rest of the batch
 	behind    bool // its acks wait for an earlier batch
 
+	// Under Config.Cumulative.
+	unfinished *list.Element // in cumulativeAcks.unfinished
+	ackAlone   bool          // a cumulative ack may never reach it
+
 	remembered *list.Element // in Lane.remembered
 	expires    time.Time
 }

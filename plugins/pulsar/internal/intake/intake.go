@@ -35,12 +35,13 @@ const flushTimeout = 2 * time.Second
 
 // Config configures an [Intake].
 type Config struct {
-	Profile   core.Capabilities // MaxHold is the ack timeout
-	Prefetch  int               // lowers maxQueued
-	Shared    bool              // other consumers could take the queued messages, so queue only one window
-	Failover  bool              // the broker can make another consumer the active one
-	KeepOrder bool              // the host and the subscription type keep the order of each key; see order.go
-	BatchWait time.Duration     // how long a nack waits for the rest of its batch
+	Profile    core.Capabilities // MaxHold is the ack timeout
+	Prefetch   int               // lowers maxQueued
+	Shared     bool              // other consumers could take the queued messages, so queue only one window
+	Failover   bool              // the broker can make another consumer the active one
+	KeepOrder  bool              // each key must end on its newest message; see order.go
+	Cumulative bool              // needs KeepOrder; see cumulative.go
+	BatchWait  time.Duration     // how long a nack waits for the rest of its batch
 }
 
 // Intake implements the receiving and settling methods of [pluginapi.Subscription].

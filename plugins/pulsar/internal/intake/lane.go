@@ -46,6 +46,9 @@ type Message struct {
 	Redeliveries uint32
 	Content      pluginapi.Delivery
 	Skip         bool // ack it without delivering it
+	// AckThrough, on an entry's first message, acks that entry and all earlier ones, and waits for the
+	// broker. It is nil if that could pass a message that the lane has not had.
+	AckThrough func() error
 }
 
 // Lane tracks the messages of one partition.
@@ -62,6 +65,7 @@ type Lane struct {
 	disconnected, removed bool
 	epoch                 int // grows when the lane drops its acks
 	order                 ackOrder
+	cumulative            cumulativeAcks
 }
 
 // NewLane adds a partition. Its acks are sent until ctx is done.
@@ -141,6 +145,9 @@ func (l *Lane) Add(messages []Message) {
 		e.nacked, e.retried = false, e.retried || messages[0].Redeliveries > 0
 		for i := range e.slots {
 			e.slots[i].id = nil
+		}
+		if in.config.Cumulative {
+			l.cumulative.add(e, messages[0].AckThrough)
 		}
 	}
 	for i := range messages {
@@ -239,6 +246,7 @@ func (l *Lane) clear() {
 	}
 	l.in.unconfirmed -= len(l.acks)
 	l.acks, l.duplicatesUntil, l.order = nil, time.Time{}, ackOrder{}
+	l.cumulative = cumulativeAcks{}
 }
 
 func (l *Lane) voidAll() {
@@ -342,7 +350,7 @@ func (l *Lane) scheduleAck(e *entry) {
 func (l *Lane) sendAcks(ctx context.Context) {
 	const retryDelay = 100 * time.Millisecond
 	for ctx.Err() == nil {
-		entries, ids := l.takeAcks()
+		entries, ids, ackThrough := l.takeAcks()
 		if len(entries) == 0 {
 			select {
 			case <-l.wake:
@@ -351,6 +359,9 @@ func (l *Lane) sendAcks(ctx context.Context) {
 			continue
 		}
 		confirmed := len(ids) == 0 || l.broker.Ack(ids) == nil
+		if confirmed && ackThrough != nil {
+			confirmed = ackThrough() == nil
+		}
 		switch busy := l.finishAcks(entries, confirmed); {
 		case !confirmed:
 			backoff.Sleep(ctx, retryDelay)
@@ -360,17 +371,20 @@ func (l *Lane) sendAcks(ctx context.Context) {
 	}
 }
 
-func (l *Lane) takeAcks() ([]*entry, []lib.MessageID) {
+func (l *Lane) takeAcks() (entries []*entry, ids []lib.MessageID, ackThrough func() error) {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
-	entries := slices.Clone(l.acks[:min(len(l.acks), maxAckList)])
+	entries = slices.Clone(l.acks[:min(len(l.acks), maxAckList)])
 	l.acks = slices.Delete(l.acks, 0, len(entries))
-	ids := make([]lib.MessageID, 0, len(entries))
+	ids = make([]lib.MessageID, 0, len(entries))
 	for _, e := range entries {
 		e.scheduled, e.sending = false, true
-		ids = e.appendAcks(ids)
+		l.cumulative.update(e)
+		if !l.in.config.Cumulative || e.ackAlone {
+			ids = e.appendAcks(ids)
+		}
 	}
-	return entries, ids
+	return entries, ids, l.cumulative.furthest()
 }
 
 // finishAcks reports whether more acks are about to follow.

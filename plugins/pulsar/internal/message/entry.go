@@ -97,6 +97,9 @@ func (e *Entry) has(field int) bool { return e.present&(1<<field) != 0 }
 // its first message.
 func (e *Entry) BinaryKey() bool { return e.numbers[fieldBinaryKey] != 0 }
 
+// Chunks returns the number of entries that the entry's message takes.
+func (e *Entry) Chunks() int64 { return int64(max(int32(e.numbers[fieldChunks]), 1)) }
+
 // Repair returns a replacement for an entry that the library would mishandle, or nil.
 func (e *Entry) Repair() []byte {
 	switch {

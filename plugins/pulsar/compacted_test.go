@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pulsar_test
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"strconv"
+	"testing"
+	"time"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
+	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/plugins/pulsar/settings"
+)
+
+func compactedView(kind string) settings.SubscribeOptions {
+	return settings.SubscribeOptions{Type: kind, ReadCompacted: true, InitialPosition: settings.PositionEarliest}
+}
+
+// onTwoKeys returns the numbers from first to last. The even ones share a key, and so do the odd ones.
+func onTwoKeys(first, last int) (ms []*lib.ProducerMessage) {
+	for i := first; i <= last; i++ {
+		ms = append(ms, &lib.ProducerMessage{Key: strconv.Itoa(i % 2), Payload: []byte(strconv.Itoa(i))})
+	}
+	return ms
+}
+
+// compact compacts topic t, and waits for the result.
+func (s *service) compact() {
+	s.t.Helper()
+	path := "persistent/public/default/" + s.topic("t") + "/compaction"
+	s.b.Admin(http.MethodPut, path, nil, nil)
+	s.b.Await(s.topic("t"), "compaction ends", func(pulsarbroker.Stats) bool {
+		var got struct{ Status string }
+		s.b.Admin(http.MethodGet, path, nil, &got)
+		return got.Status == "SUCCESS"
+	})
+}
+
+func TestRestartDoesNotRepeatTheCompactedView(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		kind     string
+		producer lib.ProducerOptions
+	}{
+		"exclusive": {settings.TypeExclusive, lib.ProducerOptions{DisableBatching: true}},
+		"failover":  {settings.TypeFailover, lib.ProducerOptions{DisableBatching: true}},
+		"batches":   {settings.TypeExclusive, lib.ProducerOptions{BatchingMaxMessages: 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, serviceOptions{})
+			s.putWith(c.producer, "t", onTwoKeys(0, 9)...)
+			s.compact()
+			s.Handle(s.reads("t", compactedView(c.kind)), servicetest.Always(nil))
+			s.Start()
+			s.putWith(c.producer, "t", onTwoKeys(10, 12)...)
+			s.handled(0, "8", 0, "9", 0, "10", 0, "11", 0, "12")
+			s.Stop()
+
+			next := startService(t, compactedView(c.kind), servicetest.Always(nil))
+			next.put("t", onTwoKeys(13, 13)...)
+			next.handled(0, "13")
+			next.stop(0)
+		})
+	}
+}
+
+// The broker repeats 9 even if it is acked, so 11 must follow it again.
+func TestCompactedKeysEndOnTheirNewestValueBehindAnUnfinishedMessage(t *testing.T) {
+	t.Parallel()
+	o := compactedView(settings.TypeExclusive)
+	s := newService(t, serviceOptions{})
+	s.put("t", onTwoKeys(0, 9)...)
+	s.compact()
+	s.put("t", onTwoKeys(11, 11)...)
+	host.Handle(s.reads("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
+		if string(m.Value) == "8" {
+			return host.Snooze(time.Minute, nil)
+		}
+		return nil
+	})
+	s.Start()
+	waittest.Until(t, "9 and 11 are acked", func() bool { return s.counters().Acked == 2 })
+	s.Stop()
+
+	next := startService(t, o, servicetest.Always(nil))
+	next.handled(0, "8", 0, "9", 0, "11")
+	next.stop(0)
+}
+
+func TestCompactedViewIsAckedAgainAfterASeekAndAReconnect(t *testing.T) {
+	t.Parallel()
+	types(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
+		p := proxy.Start(t, broker.Broker(t).Address())
+		s := newService(t, serviceOptions{url: p.URL()})
+		s.b.CreateSubscription(s.topic("t"), "retains")
+		s.put("t", onTwoKeys(0, 9)...)
+		s.compact()
+		orders := s.reads("t", compactedView(o.Type))
+		s.Handle(orders, servicetest.Always(nil))
+		s.Start()
+		s.handled(0, "8", 0, "9")
+		s.left(0)
+
+		if err := orders.Seek(t.Context(), host.Earliest()); err != nil {
+			t.Fatal(err)
+		}
+		s.handled(0, "8", 0, "9")
+		s.left(0)
+
+		p.CutAt(proxy.ToServer, proxy.Ack, 1, proxy.Before)
+		s.put("t", onTwoKeys(10, 10)...)
+		s.handled(0, "10", 0, "10")
+		s.stop(0)
+	})
+}
+
+func TestCumulativeAckDoesNotPassAnUnreadableMessage(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		payload string
+		entries int64
+	}{
+		"corrupt":            {"bad!", 1},
+		"missing a chunk":    {"goodbad!", 2},
+		"possibly truncated": {"goodgood", 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
+				if kind == proxy.Message && bytes.HasSuffix(frame, []byte("bad!")) {
+					frame[len(frame)-1]++
+				}
+			})
+			o := compactedView(settings.TypeExclusive)
+			s := newService(t, serviceOptions{url: p.URL()})
+			s.put("t", onTwoKeys(0, 9)...)
+			s.compact()
+			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 4}, "t", texts(c.payload, "next")...)
+			s.Handle(s.reads("t", o), servicetest.Always(nil))
+			s.Start()
+			s.handled(0, "8", 0, "9", 0, "next")
+			s.stop(c.entries)
+
+			o.TrustChunks = true
+			direct := startService(t, o, servicetest.Always(nil))
+			direct.handled(0, c.payload)
+			direct.stop(0)
+		})
+	}
+}

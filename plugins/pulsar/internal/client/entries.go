@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	lib "github.com/apache/pulsar-client-go/pulsar"
+	liblog "github.com/apache/pulsar-client-go/pulsar/log"
+	"google.golang.org/protobuf/proto"
+)
+
+// entryWatches passes entries to the callers of [Client.SubscribeWatching].
+type entryWatches struct {
+	subscribing sync.Map    // *entryWatch by consumerName
+	connected   sync.Map    // *entryWatch by consumer ID
+	used        atomic.Bool // spares other clients the work for each entry
+}
+
+type entryWatch struct {
+	ctx        context.Context
+	onEntry    func(id lib.MessageID, chunks int64)
+	subscribed chan struct{}
+}
+
+// consumerName holds the log fields that identify a consumer before its ID is known.
+type consumerName struct{ topic, subscription, name any }
+
+// SubscribeWatching subscribes to one partition. Until ctx is done, it calls onEntry just before the
+// library reads each entry, even a corrupt one. chunks is the number of entries that its message takes.
+// onEntry must not block.
+func (c *Client) SubscribeWatching(ctx context.Context, o *lib.ConsumerOptions, onEntry func(id lib.MessageID, chunks int64)) (lib.Consumer, error) {
+	subscribing := &c.events.guard.watches.subscribing
+	name := consumerName{o.Topic, o.SubscriptionName, o.Name}
+	w := &entryWatch{ctx: ctx, onEntry: onEntry, subscribed: make(chan struct{})}
+	for { // consumers with the same name take turns, so that each learns its own ID
+		other, taken := subscribing.LoadOrStore(name, w)
+		if !taken {
+			break
+		}
+		select {
+		case <-other.(*entryWatch).subscribed:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+	defer close(w.subscribed)
+	defer subscribing.Delete(name)
+	return c.Subscribe(*o)
+}
+
+// onConnected learns a consumer's ID, before it asks for messages.
+func (ws *entryWatches) onConnected(fields liblog.Fields) {
+	w, found := ws.subscribing.Load(consumerName{fields["topic"], fields["subscription"], fields["name"]})
+	if !found {
+		return
+	}
+	id := fields["consumerID"]
+	ws.used.Store(true)
+	ws.connected.Store(id, w)
+	context.AfterFunc(w.(*entryWatch).ctx, func() { ws.connected.Delete(id) })
+}
+
+func (ws *entryWatches) onEntry(command proto.Message, chunks int64) {
+	if !ws.used.Load() {
+		return
+	}
+	m, ok := subcommand(command, "message").(interface {
+		proto.Message
+		GetConsumerId() uint64
+	})
+	if !ok {
+		return
+	}
+	if w, found := ws.connected.Load(m.GetConsumerId()); found {
+		at := positionIn(m, "message_id")
+		w.(*entryWatch).onEntry(lib.NewMessageID(at.ledger, at.entry, -1, 0), chunks)
+	}
+}
