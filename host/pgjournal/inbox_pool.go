@@ -162,7 +162,7 @@ func (p *inboxPool) shortage() error {
 		return nil
 	}
 	if p.pooler.present.Load() {
-		return fmt.Errorf("the connection pooler is short of connections, so the inbox uses only %d of its %d: %s", p.currentLimit(), cap(p.slots), poolerFix)
+		return fmt.Errorf("%s, so the inbox uses only %d of its %d connections: %s", poolerCauses, p.currentLimit(), cap(p.slots), poolerFix)
 	}
 	return fmt.Errorf("the database is short of connections, so the inbox uses only %d of its %d: %s", p.currentLimit(), cap(p.slots), connectionLimitFix)
 }

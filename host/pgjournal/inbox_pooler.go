@@ -21,9 +21,14 @@ const (
 	maxGrowthInterval   = 4 * time.Minute
 )
 
-const poolerFix = "enlarge its pool (default_pool_size in PgBouncer), or lower Workers"
+// Behind a pooler, a late heartbeat has two possible causes that a client cannot tell apart.
+const (
+	poolerCauses = "the connection pooler ran out of server connections or the database stalled"
+	poolerFix    = "after a stall, wait for the inbox to grow back; " +
+		"otherwise enlarge the pool (default_pool_size in PgBouncer), or lower Workers"
+)
 
-var errEvicted = errors.New("the connection pooler ran out of server connections, so this transaction gave up its own")
+var errEvicted = errors.New(poolerCauses + ", so this transaction gave up its connection")
 
 // pooler shares the server connections of a pooler, such as PgBouncer. That refuses nothing when they
 // run out, but makes every client wait. The heartbeats would starve, and all handlers be cancelled.
@@ -69,7 +74,8 @@ func (p *pooler) remove(t *pooledTx) {
 	}
 }
 
-// onHeartbeat makes room after a heartbeat has timed out. The pooler was the cause if the next succeeds.
+// onHeartbeat makes room after a heartbeat has timed out. If the next succeeds, the pooler may have
+// been the cause.
 func (p *inboxPool) onHeartbeat(succeeded, timedOut bool) {
 	s := &p.pooler
 	s.mu.Lock()
