@@ -36,7 +36,7 @@ func (r *replication) read(b *pgx.Batch) {
 
 // warning returns why commits do not reach a standby before they are confirmed, or "".
 func (r *replication) warning() string {
-	const loss = ", so a failover to the standby can lose acked messages: "
+	const loss = ", so a failover to the standby can lose acked messages and reorder others (key order needs a synchronous standby): "
 	switch {
 	case r.synchronousNames == "" && len(r.standbys) == 0:
 		return ""
