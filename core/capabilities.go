@@ -111,7 +111,8 @@ type Capabilities struct {
 	// starts at the oldest. The key must be in the partition-key header.
 	OrdersKeys bool
 	// Refunds means that a requeue can leave its delivery out of the count. A replica then returns
-	// the messages that it has not started within an ack timeout. With OrdersKeys, a key's unacked
+	// the messages that it has not started within an ack timeout, where that keeps their order. The
+	// source should redeliver them in order, before later ones. With OrdersKeys, a key's unacked
 	// messages must all come from one read, so that none is still on its way when the others return.
 	Refunds bool
 }

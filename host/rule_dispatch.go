@@ -99,7 +99,7 @@ const (
 
 // CircuitBreaker pauses a subscription while too many deliveries fail, so that an
 // outage does not use up every message's attempts. Messages already received wait
-// unsettled.
+// unsettled. A retry with one attempt left is a probe only if no other message is ready.
 //
 // Anything that leads to a retry counts as a failure: an error, a panic, an
 // unconfirmed publish or a postponed message. Drops, dead letters, [NeverRetry] and

@@ -57,6 +57,9 @@
 // ones of its key. If it never succeeds, its message and the key's later ones run again. Another
 // replica may have repeated an older message by then, so a late ack could leave a wrong final value.
 //
+// With Refunds, a failed refund is also passed to Settle again. A void delivery that is still leased is
+// refunded with a short Delay, so that its key does not wait for the lease.
+//
 // [Subscription.OnHandBack] returns leased messages at shutdown, and [Subscription.OnUnacked] sorts
 // redeliveries. For a broker that returns few messages at a time, see [Subscription.OverlapFetches]. For
 // one that bills each request, see [Subscription.BatchAcks].

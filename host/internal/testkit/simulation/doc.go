@@ -18,6 +18,12 @@
 // messages of the run are still checked. The test prints the share of seeds and messages to which
 // each check has applied.
 //
+// # Costs
+//
+// An excuse is bounded. The runs that a fault repeats are counted, and so are the probes of an open
+// circuit. Each time that all handlers have idled while a message waited, a fault or a delay must
+// explain it.
+//
 // # Endless faults
 //
 // In some seeds a destination stays broken, or one message's handler always fails, snoozes or
