@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -80,18 +81,30 @@ func TestPausedReplicaReturnsAllItsMessagesAndResumesInOrder(t *testing.T) {
 	})
 }
 
-func TestFetchDoesNotOvertakeASlowRefund(t *testing.T) {
-	for who, at := range map[string]time.Duration{"plugin": lease / 5, "host": lease * 9 / 10} {
-		t.Run(who, func(t *testing.T) {
-			eachOrder(t, func(w *world) {
-				r := w.pauseInBacklog()
-				time.Sleep(at - 100*time.Millisecond)
-				r.inject(delayed, 200*time.Millisecond)
-				time.Sleep(300 * time.Millisecond)
-				r.sub.Resume()
-			})
-		})
-	}
+// resumeDuringRefund delays the refund that is due after d, and resumes the replica meanwhile.
+func (r *replica) resumeDuringRefund(d time.Duration) {
+	time.Sleep(d - 100*time.Millisecond)
+	r.inject(delayed, 200*time.Millisecond)
+	time.Sleep(300 * time.Millisecond)
+	r.sub.Resume()
+}
+
+func TestFetchDoesNotOvertakeThePluginsRefund(t *testing.T) {
+	eachOrder(t, func(w *world) { w.pauseInBacklog().resumeDuringRefund(lease / 5) })
+}
+
+func TestFetchDoesNotOvertakeTheHostsRefund(t *testing.T) {
+	simulate(t, unordered, func(w *world) {
+		w.order, w.work = []host.Rule{host.ByKey()}, takes(time.Millisecond)
+		w.publish("k", 2)
+		r := w.add("a")
+		r.sub.Pause()
+		synctest.Wait()
+		w.publish("k", 1)
+		r.resumeDuringRefund(lease * 9 / 10)
+		w.drain()
+		w.wantRuns("k", "1 2 3")
+	})
 }
 
 func TestFailedRefundsAreSentAgain(t *testing.T) {

@@ -85,8 +85,11 @@ func drawEverydayPlan(d dice, c config) plan {
 		JournalLatency: 2 * time.Millisecond,
 	}
 	kind := pick(d.of("kind"), hang, hang, pause, outage, outage, restart, pick(d.of("any"), c.faultKinds()...))
-	if c.Breaker && d.of("trips").chance(0.8) {
+	switch {
+	case c.Breaker && d.of("trips").chance(0.8):
 		kind = dependency
+	case c.locksKeys() && d.of("restarts").chance(0.5): // the broker is back before the prefetched messages have run
+		kind, p.load.Longest = outage, 300*time.Millisecond
 	}
 	at := backlogTime
 	for i := range d.of("faults").between(1, 3) {
@@ -101,6 +104,8 @@ func drawEverydayPlan(d dice, c config) plan {
 			f.length = d.of("length").duration(5*time.Minute, 30*time.Minute)
 		case kind == hang, kind == pause, d.of("outlasts").chance(0.4):
 			f.length = d.of("length").duration(28*time.Second, 2*time.Minute)
+		default:
+			f.length = d.of("length").duration(300*time.Millisecond, 5*time.Second)
 		}
 		p.faults = append(p.faults, f)
 		at += f.length

@@ -57,6 +57,9 @@ func (v *watcher) look() {
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
 	}
+	if w.Defaults { // its backoff outlasts a stall
+		v.movedAt = max(v.movedAt, w.delayedUntil)
+	}
 	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil())
 	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 || p.probeAt > 0 }) {
 		v.movedAt = w.now()
