@@ -28,18 +28,25 @@ var (
 //go:embed schema
 var schemaFiles embed.FS
 
+// grantsBlock is the part of migrationScript that follows an upgrade. It uses that script's variables.
+//
+//go:embed schema/grants.sql
+var grantsBlock string
+
 // oldestCompatible has an element for each version of the schema: the oldest version whose plugin
 // still works with it.
 var oldestCompatible = []int{1, 1, 1}
 
 // migrationScript is a single statement, so it is atomic with any tool. The annotations keep goose
-// from splitting it. The lock's number spells "longqueu".
-const migrationScript = `-- Creates the schema longshore_queue, or upgrades it to version %d. It is safe to repeat.
+// from splitting it. The lock's number spells "longqueu". Its arguments are the latest version,
+// the steps and grantsBlock.
+const migrationScript = `-- Creates the schema longshore_queue, or upgrades it to version %[1]d. It is safe to repeat.
 -- +goose Up
 -- +goose StatementBegin
 DO $migration$ DECLARE
 	actual integer := 0;
 	caller_path text := current_setting('search_path');
+	old_functions oid[];
 BEGIN
 PERFORM pg_advisory_xact_lock(7813585259844330869);
 IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = 'longshore_queue') THEN
@@ -51,7 +58,11 @@ IF actual IS NULL THEN
 	RAISE EXCEPTION '` + emptyMigrations + `';
 END IF;
 PERFORM set_config('search_path', 'longshore_queue, pg_temp', true);
-%s
+old_functions := ARRAY(SELECT oid FROM pg_proc WHERE pronamespace = 'longshore_queue'::regnamespace);
+%[2]s
+IF actual > 0 AND actual < %[1]d THEN
+%[3]s
+END IF;
 PERFORM set_config('search_path', caller_path, true);
 END $migration$;
 -- +goose StatementEnd
@@ -80,7 +91,7 @@ func MigrationSQL() string {
 		}
 		fmt.Fprintf(&steps, migrationStep, i+1, oldest, strings.Join(files, "\n"))
 	}
-	return fmt.Sprintf(migrationScript, len(oldestCompatible), steps.String())
+	return fmt.Sprintf(migrationScript, len(oldestCompatible), steps.String(), grantsBlock)
 }
 
 // MigrationSQLFor is like [MigrationSQL], for an endpoint with the setting schema.
