@@ -43,6 +43,8 @@ var (
 	sourcesSchema string
 	//go:embed schema/6_rate_limits.sql
 	rateLimitsSchema string
+	//go:embed schema/7_grants.sql
+	grantsSchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -57,7 +59,7 @@ type migration struct {
 // migrations[n] upgrades version n to n+1.
 var migrations = []migration{
 	{replicasSchema + messagesSchema, 1}, {editsSchema, 1}, {primaryKeySchema, 1},
-	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1}, {rateLimitsSchema, 1},
+	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1}, {rateLimitsSchema, 1}, {grantsSchema, 1},
 }
 
 // minSchema is the oldest schema that this program works with. It can do without the later steps,

@@ -165,6 +165,27 @@ func TestRoleThatCannotMigrateStartsOnASchemaThatStillWorks(t *testing.T) {
 	open(t, postgres.Pool(t, strings.Replace(url, "postgres@", "writer:x@", 1)), "shop")
 }
 
+func TestMigrationGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
+	t.Parallel()
+	ctx, pool := t.Context(), newPool(t)
+	execute(t, pool, "ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
+	installSchema(t, pool, 1)
+	execute(t, pool, "DROP ROLE IF EXISTS caller; CREATE ROLE caller; GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA longshore TO caller")
+	t.Cleanup(func() { pool.Exec(context.Background(), "DROP OWNED BY caller") })
+	_, _, err := Migrate(ctx, pool)
+	succeed(t, err)
+
+	// A trigger runs its function without that privilege.
+	var denied, public []string
+	succeed(t, pool.QueryRow(ctx, `SELECT
+			array_agg(proname::text) FILTER (WHERE NOT has_function_privilege('caller', oid, 'EXECUTE')),
+			array_agg(proname::text) FILTER (WHERE has_function_privilege('public', oid, 'EXECUTE'))
+		FROM pg_proc WHERE pronamespace = 'longshore'::regnamespace AND prorettype <> 'trigger'::regtype`).Scan(&denied, &public))
+	if len(denied) > 0 || len(public) > 0 {
+		t.Errorf("the service cannot call %q, and everybody can call %q", denied, public)
+	}
+}
+
 func TestCopyWithAHistoryStaysReadableForSchema1(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
