@@ -44,7 +44,10 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	if err != nil {
 		return err
 	}
-	r := &reader{db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease), pollInterval: s.poller.interval, wake: make(chan struct{}, 1)}
+	r := &reader{
+		db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease),
+		pollInterval: s.poller.interval, wake: make(chan struct{}, 1), failed: s.failed.of(sub),
+	}
 	defer s.poller.watch(r)()
 	signal(s.listener.needed)
 

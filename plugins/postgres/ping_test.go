@@ -50,7 +50,7 @@ func TestSessionLeasesNothingOnAnotherServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &reader{db: db, sub: new(driver.Subscription), lease: time.Hour}
+	r := &reader{db: db, failed: new(failedClaim), sub: new(driver.Subscription), lease: time.Hour}
 	if err := errors.Join(
 		schema.ensure(t.Context()),
 		db.call(t.Context(), "SELECT longshore_queue.create_group('t', 'g')", nil, nil),

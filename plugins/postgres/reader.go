@@ -38,6 +38,7 @@ type reader struct {
 	pollInterval time.Duration
 	wake         chan struct{} // signaled when messages may have become available
 	waiting      atomic.Bool   // for wake
+	failed       *failedClaim
 
 	averageSize int64 // of the last messages; 0 before the first
 }
@@ -65,6 +66,9 @@ type claimed struct {
 }
 
 func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
+	if err := r.refundFailedClaim(ctx); err != nil {
+		return err
+	}
 	for wait := minPollInterval; ctx.Err() == nil; {
 		// An interrupted claim could leave messages leased to nobody.
 		found, more, err := r.claim(context.WithoutCancel(ctx), room)
@@ -110,18 +114,30 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 			return err
 		})
 	})
-	if err != nil || len(c.ids) == 0 {
-		return false, more, err
+	var deliveries []pluginapi.Delivery
+	if err == nil && len(c.ids) > 0 {
+		deliveries, err = r.load(ctx, c, room.Bytes, began)
 	}
-	deliveries, others, err := r.read(ctx, c, room.Bytes)
+	if err != nil {
+		r.failed.record(c.token, deliveries) // before Put, which replaces the handles
+	}
+	if len(deliveries) > 0 {
+		r.sub.Put(deliveries...)
+	}
+	return len(deliveries) > 0, more, err
+}
+
+// load returns the claimed messages that fit in maxBytes, and refunds the others. It can return some
+// together with an error.
+func (r *reader) load(ctx context.Context, c claimed, maxBytes int64, began time.Time) ([]pluginapi.Delivery, error) {
+	deliveries, others, readErr := r.read(ctx, c, maxBytes)
 	_, settleErr := r.db.settle(ctx, others)
-	err = cmp.Or(err, settleErr)
+	var renewErr error
 	// The driver starts its own clock for the leases now, and allows for a tenth to have passed.
 	if time.Since(began) > r.lease/10 {
-		deliveries = r.renew(ctx, deliveries)
+		deliveries, renewErr = r.renew(ctx, deliveries)
 	}
-	r.sub.Put(deliveries...)
-	return len(deliveries) > 0, more, err
+	return deliveries, cmp.Or(readErr, settleErr, renewErr)
 }
 
 // read returns the first claimed messages, up to about maxBytes, and verdicts for the others. It
@@ -165,26 +181,29 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 }
 
 // renew extends the leases of deliveries that were slow to arrive, and returns those that it still holds.
-func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) []pluginapi.Delivery {
+func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) ([]pluginapi.Delivery, error) {
 	changes := make([]change, len(deliveries))
 	for i, d := range deliveries {
 		changes[i] = change{d.Handle.(handle), actionExtend, r.lease}
 	}
-	held, _ := r.db.settle(ctx, changes) // after an error, the leases expire
+	held, err := r.db.settle(ctx, changes)
 	return slices.DeleteFunc(deliveries, func(d pluginapi.Delivery) bool {
 		_, isHeld := held[d.Handle.(handle)]
 		return !isHeld
-	})
+	}), err
 }
 
 // handBack makes deliveries due at once. Their attempts stay used, because a handler has left them.
+// It also refunds a failed claim, since no fetch follows.
 func (r *reader) handBack(ctx context.Context, handles []any) error {
 	changes := make([]change, len(handles))
 	for i, h := range handles {
 		changes[i] = change{h.(handle), actionRequeue, 0}
 	}
-	_, err := r.db.settle(ctx, changes)
-	return err
+	if _, err := r.db.settle(ctx, changes); err != nil {
+		return err
+	}
+	return r.refundFailedClaim(ctx)
 }
 
 // backlogQuery adds the group's retries and delayed messages to its backlog. The limits keep it short,

@@ -21,6 +21,7 @@ type session struct {
 	schema     *schema
 	poller     *poller
 	listener   *listener
+	failed     *failedClaims
 	log        *slog.Logger
 	instanceID string
 
@@ -28,7 +29,7 @@ type session struct {
 	background sync.WaitGroup
 }
 
-func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+func dial(ctx context.Context, e driver.Endpoint[settings.Settings], failed *failedClaims) (driver.Session, error) {
 	db, err := openDatabase(e.Settings)
 	if err != nil {
 		return nil, err
@@ -41,7 +42,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Ses
 		db.close()
 		return nil, err
 	}
-	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, log: e.Logger, instanceID: e.InstanceID}
+	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, failed: failed, log: e.Logger, instanceID: e.InstanceID}
 	s.inspector = newInspector(ctx, db, schema)
 	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))
 	s.listener = &listener{db: db, poller: s.poller, log: e.Logger, needed: make(chan struct{}, 1)}

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -35,6 +36,7 @@ func New() pluginapi.Transport {
 		Unsettled: core.UnsettledOnTimeout, MaxHold: maxLease, Extend: true,
 		Counts: core.CountNative, Overcounts: true, Durable: true, FansOut: true, OrdersKeys: true, Refunds: true,
 	}
+	failed := newFailedClaims()
 	return driver.Driver[settings.Settings]{
 		Name: Name, Version: "0.1.0",
 		Capabilities: capabilities,
@@ -52,7 +54,9 @@ func New() pluginapi.Transport {
 		CheckSettings:       checkSettings,
 		CheckSource:         checkSource,
 		CheckDestination:    func(_ *settings.Settings, name string, _ *core.Publishing) error { return checkName("name", name) },
-		Dial:                dial,
+		Dial: func(ctx context.Context, e driver.Endpoint[settings.Settings]) (driver.Session, error) {
+			return dial(ctx, e, failed)
+		},
 	}.Transport()
 }
 

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"sync"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/pluginapi/driver"
+)
+
+// failedClaim is a claim that may have leased messages which the driver never got. A subscription
+// refunds them before it claims again, so it has at most one such claim.
+type failedClaim struct {
+	pending   bool
+	token     int64
+	delivered []int64 // the messages that the driver did get
+}
+
+// failedClaims keeps each subscription's failedClaim through reconnects.
+type failedClaims struct {
+	mu sync.Mutex
+	// Each Read gets a new driver.Subscription, but with the same Stopping channel.
+	byStopping map[<-chan struct{}]*failedClaim
+}
+
+func newFailedClaims() *failedClaims {
+	return &failedClaims{byStopping: make(map[<-chan struct{}]*failedClaim)}
+}
+
+// of returns the record of a subscription, and forgets those of the subscriptions that have stopped.
+func (f *failedClaims) of(sub *driver.Subscription) *failedClaim {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	claim := f.byStopping[sub.Stopping()]
+	if claim == nil {
+		claim = new(failedClaim)
+		f.byStopping[sub.Stopping()] = claim
+	}
+	for stopping := range f.byStopping {
+		select {
+		case <-stopping:
+			delete(f.byStopping, stopping)
+		default:
+		}
+	}
+	return claim
+}
+
+func (c *failedClaim) record(token int64, deliveries []pluginapi.Delivery) {
+	delivered := make([]int64, len(deliveries)) // nil would be sent as NULL
+	for i, d := range deliveries {
+		delivered[i] = d.Handle.(handle).message
+	}
+	*c = failedClaim{pending: true, token: token, delivered: delivered}
+}
+
+// refundQuery finds a claim's messages by its token, because its reply may have been lost. Tokens have
+// no index, so it searches backward from the latest time at which the lease can end. The limit keeps
+// it short. Messages beyond the limit return when their leases expire.
+const refundQuery = `SELECT settle($1, array_agg(message_id), array_agg(lease), array_agg('u'::"char"), array_agg(0::bigint)) FROM (
+	SELECT message_id, lease FROM deliveries
+	WHERE group_id = $1 AND due BETWEEN (SELECT due_from FROM cursor_of($1)) AND (SELECT clock_timestamp() + $2::interval)
+	ORDER BY due DESC LIMIT 100000
+) recent WHERE lease = $3 AND message_id <> ALL ($4::bigint[])`
+
+// refundFailedClaim returns the messages of a failed claim to their places, if there was one.
+func (r *reader) refundFailedClaim(ctx context.Context) error {
+	if !r.failed.pending {
+		return nil
+	}
+	err := r.db.transactOnIndexes(ctx, func(b *pgx.Batch) {
+		b.Queue("SELECT lock_group($1)", r.group) // waits for the claim, which may still be running
+		b.Queue(refundQuery, r.group, r.lease, r.failed.token, r.failed.delivered)
+	})
+	if err == nil {
+		*r.failed = failedClaim{}
+	}
+	return err
+}
