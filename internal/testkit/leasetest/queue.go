@@ -6,7 +6,6 @@
 package leasetest
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"sync"
@@ -21,9 +20,6 @@ import (
 
 // Lease is the default lease of both brokers.
 const Lease = 30 * time.Second
-
-// maxRun is how many messages of one key are leased together.
-const maxRun = 64
 
 var errRestarted = &core.Fault{Code: core.FaultConflict, Message: "the broker has restarted since the message was fetched"}
 
@@ -52,14 +48,18 @@ type Message struct {
 	Acked      bool
 	GivenUp    bool // at the delivery limit
 
-	item     wire.Item
-	admitted bool      // a claim has reached it
-	due      time.Time // the end of its lease or delay, or else its place among the ready messages
-	token    int       // of the claim that holds it, or 0
+	item      wire.Item
+	index     int       // in Queue.all
+	place     int       // the order in which claims admitted the messages, or 0 before that
+	behindKey bool      // it is not due until its key is released
+	due       time.Time // the end of its lease or delay, or else since when it has been ready
+	token     int       // of the claim that holds it, or 0
 }
 
 // Leased reports whether a lease or a retry delay keeps the message from being claimed.
 func (m *Message) Leased() bool { return m.due.After(time.Now()) }
+
+func (m *Message) admitted() bool { return m.place > 0 }
 
 // handle identifies one delivery.
 type handle struct {
@@ -74,11 +74,14 @@ type Queue struct {
 	broker *memory.Broker
 	name   string
 
-	mu       sync.Mutex
-	all      []*Message // oldest first
-	unacked  []*Message // likewise
-	claims   int
-	restarts int
+	mu          sync.Mutex
+	all         []*Message // oldest first
+	unacked     []*Message // likewise
+	claims      int
+	restarts    int
+	cursor      int // the index of the first message that the next claim reads
+	lastPlace   int
+	averageSize int64 // of the last claim's messages; the real plugin has one for each subscription
 }
 
 // NewQueue returns a Queue for the broker's queue with that name, which nobody else may read.
@@ -108,7 +111,7 @@ var untimed = core.Capabilities{Ack: core.AckSingle}
 
 func (q *Queue) readPublished() {
 	for _, item := range q.broker.Pull(q.name, untimed, math.MaxInt) {
-		m := &Message{Payload: item.Payload, item: item}
+		m := &Message{Payload: item.Payload, item: item, index: len(q.all)}
 		if q.caps.OrdersKeys {
 			m.Key = item.Headers.Value("partition-key")
 		}
@@ -140,59 +143,30 @@ func (q *Queue) canClaim() bool {
 	return len(q.available()) > 0
 }
 
-// choose returns up to n messages, oldest first. Those that have been due the longest are chosen.
-// A new message is due from when a claim first reaches it, and each claim reaches at least one.
-func (q *Queue) choose(n int) []*Message {
-	var due, fresh []*Message
-	runs := make(map[string][]*Message)
-	for _, m := range q.available() {
-		if m.Key != "" {
-			runs[m.Key] = append(runs[m.Key], m)
-		}
-		switch {
-		case len(runs[m.Key]) > maxRun:
-		case m.admitted:
-			due = append(due, m)
-		default:
-			fresh = append(fresh, m)
-		}
-	}
-	fresh = fresh[:min(max(n-len(due), 1), len(fresh))]
-	for _, m := range fresh {
-		m.admitted, m.due = true, time.Now()
-	}
-	dueAt := func(m *Message) time.Time {
-		if m.Key != "" {
-			return runs[m.Key][0].due
-		}
-		return m.due
-	}
-	slices.SortStableFunc(due, func(a, b *Message) int { return dueAt(a).Compare(dueAt(b)) })
-	chosen := slices.Concat(due, fresh)
-	chosen = chosen[:min(n, len(chosen))]
-	slices.SortFunc(chosen, func(a, b *Message) int { return cmp.Compare(a.item.ID, b.item.ID) })
-	for _, m := range chosen {
-		for _, sibling := range runs[m.Key] { // the key's last holder loses all of its messages
-			sibling.token = 0
-		}
-	}
-	return chosen
-}
-
 // claim leases messages. A refunding queue at once returns those beyond the room's bytes.
 func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.claims++
-	for _, m := range q.choose(room.Messages) {
+	limit := min(int64(room.Messages), maxClaim)
+	if q.caps.Refunds {
+		limit = min(limit, room.Bytes/max(q.averageSize, 1)+1)
+	}
+	var chosen []*Message
+	for limit > 0 && len(chosen) == 0 && len(q.available()) > 0 { // the longest due may all have locked keys
+		chosen = q.choose(int(limit))
+	}
+	var bytes int64
+	for _, m := range chosen {
 		if q.caps.MaxDeliveries > 0 && m.Deliveries >= q.caps.MaxDeliveries {
 			m.GivenUp = true
 			q.remove(m)
 			continue
 		}
 		m.Deliveries++
+		m.behindKey = false
 		m.due, m.token = time.Now().Add(q.caps.MaxHold), q.claims
-		if q.caps.Refunds && room.Bytes <= 0 {
+		if q.caps.Refunds && bytes >= room.Bytes {
 			m.refund(0)
 			continue
 		}
@@ -200,8 +174,9 @@ func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 			Handle: handle{m, m.token, q.restarts}, Identity: m.item.Identity, Attempt: m.Deliveries, Undecodable: m.item.Fault,
 			Message: core.Message{Name: q.name, Headers: m.item.Headers, Payload: m.Payload},
 		}
-		room.Bytes -= int64(d.Message.Size())
+		bytes += int64(d.Message.Size())
 		deliveries = append(deliveries, d)
+		q.averageSize = bytes / int64(len(deliveries))
 	}
 	return deliveries
 }
@@ -241,5 +216,6 @@ func (m *Message) refund(delay time.Duration) {
 
 func (q *Queue) remove(m *Message) {
 	q.unacked = slices.DeleteFunc(q.unacked, func(other *Message) bool { return other == m })
+	q.releaseKey(m.Key)
 	q.broker.SettlePulled(q.name, untimed, wire.Item{Identity: m.item.Identity, Kind: uint8(core.VerdictAck)})
 }

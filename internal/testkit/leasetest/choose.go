@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package leasetest
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The limits of the PostgreSQL queue.
+const (
+	maxClaim    = 1000 // messages in one claim
+	maxExamined = 4000 // messages that a claim reads after the cursor
+	maxRun      = 64   // messages of one key that are leased together
+	maxRereads  = 8    // claims for which a lease counts as recent
+)
+
+// choose returns up to n messages in the order of their places, as the SQL function claim does.
+// Those that have been due the longest are chosen. A new message is due from when a claim admits
+// it, and each claim looks for at least one.
+func (q *Queue) choose(n int) []*Message {
+	lines := q.admittedByKey()
+	due := q.longestDue(n)
+	ready, blocked := q.arrivals(lines, max(n-len(due), 1), len(due) > 0)
+	chosen := chooseDue(lines, due, n)
+	hasRoom := len(due) < n // otherwise more messages may be due
+	runs := make(map[string]int)
+	for _, m := range ready {
+		if m.Key != "" {
+			runs[m.Key]++
+		}
+		q.admit(m, runs[m.Key] > 1)
+		if hasRoom && len(chosen) < n && runs[m.Key] <= maxRun {
+			chosen = append(chosen, m)
+		}
+	}
+	for _, m := range blocked {
+		q.admit(m, true)
+	}
+	slices.SortFunc(chosen, func(a, b *Message) int { return cmp.Compare(a.place, b.place) })
+	return chosen
+}
+
+func (q *Queue) admit(m *Message, behindKey bool) {
+	q.lastPlace++
+	m.place, m.due, m.behindKey = q.lastPlace, time.Now(), behindKey
+}
+
+// admittedByKey returns the admitted messages of each key, oldest first.
+func (q *Queue) admittedByKey() map[string][]*Message {
+	lines := make(map[string][]*Message)
+	for _, m := range q.unacked {
+		if m.Key != "" && m.admitted() {
+			lines[m.Key] = append(lines[m.Key], m)
+		}
+	}
+	return lines
+}
+
+func (q *Queue) longestDue(n int) (due []*Message) {
+	for _, m := range q.unacked {
+		if m.admitted() && !m.behindKey && !m.Leased() {
+			due = append(due, m)
+		}
+	}
+	slices.SortFunc(due, func(a, b *Message) int { return cmp.Or(a.due.Compare(b.due), cmp.Compare(a.place, b.place)) })
+	return due[:min(n, len(due))]
+}
+
+// arrivals returns the messages to admit: up to n whose keys are free, and the blocked ones before them.
+// A claim that has other work leaves the blocked ones, from the first that waits for a recent lease.
+func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready, blocked []*Message) {
+	examinable := maxExamined
+	if hasDue {
+		examinable = min(examinable, maxRereads*n)
+	}
+	for _, m := range q.unacked {
+		if m.index < q.cursor || len(ready) == n || examinable == 0 {
+			continue
+		}
+		examinable--
+		q.cursor = m.index + 1
+		switch {
+		case m.admitted():
+		case len(lines[m.Key]) > 0:
+			blocked = append(blocked, m)
+		default:
+			ready = append(ready, m)
+		}
+	}
+	first := slices.IndexFunc(blocked, func(m *Message) bool {
+		line := lines[m.Key]
+		last := line[len(line)-1]
+		return last.token != 0 && last.place > q.lastPlace-maxRereads*n
+	})
+	if first >= 0 && (hasDue || len(ready) > 0) {
+		q.cursor = blocked[first].index
+		blocked = blocked[:first]
+	}
+	return ready, blocked
+}
+
+// chooseDue returns the due messages that have no key, and a run of each due key that is not locked.
+// The keys share the rest of the room evenly.
+func chooseDue(lines map[string][]*Message, due []*Message, room int) (chosen []*Message) {
+	keys := make(map[string]bool)
+	for _, m := range due {
+		if m.Key == "" {
+			chosen = append(chosen, m)
+		} else {
+			keys[m.Key] = true
+		}
+	}
+	room -= len(chosen)
+	for key := range keys {
+		line := lines[key]
+		if !slices.ContainsFunc(line, (*Message).Leased) {
+			chosen = append(chosen, line[:min(len(line), maxRun, room/len(keys))]...)
+		}
+		for _, m := range line {
+			if !m.Leased() {
+				m.behindKey, m.token = true, 0 // its last holder can no longer extend it
+			}
+		}
+	}
+	return chosen
+}
+
+// releaseKey makes the oldest message of a key due, if it was waiting.
+func (q *Queue) releaseKey(key string) {
+	i := slices.IndexFunc(q.unacked, func(m *Message) bool { return m.Key == key })
+	if i >= 0 && q.unacked[i].behindKey {
+		q.unacked[i].due, q.unacked[i].behindKey = time.Now(), false
+	}
+}

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+func TestSimulatedQueueKeepsTheContract(t *testing.T) {
+	testContract(t, func(t *testing.T, rule contractRule) {
+		synctest.Test(t, func(t *testing.T) { rule.check(simulatedContract(t, rule.keepOrder)) })
+	})
+}
+
+func simulatedCapabilities(keepOrder bool) core.Capabilities {
+	caps := leasetest.Refunding()
+	caps.OrdersKeys = keepOrder
+	return caps
+}
+
+func simulatedContract(t *testing.T, keepOrder bool) *contract {
+	broker := memory.New()
+	t.Cleanup(func() { _ = broker.Close() })
+	q := leasetest.NewQueue(broker, "t", simulatedCapabilities(keepOrder))
+	conn, err := servicetest.Configure(t, q.NewSession().Transport(), struct{}{}, nil, nil).Connect(t.Context(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = conn.Close(context.Background()) })
+	sub, err := conn.Subscribe(t.Context(), pluginapi.Registration{Name: "t", KeepOrder: keepOrder})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = sub.Close(context.Background()) })
+	store := func(key, payload string) {
+		broker.Publish("t", memory.Message{Payload: []byte(payload), Headers: servicetest.Headers("partition-key", key)})
+	}
+	return &contract{T: t, sub: sub, keepOrder: keepOrder, store: store, restart: q.Restart}
+}
+
+// contractRule is a behaviour that the PostgreSQL queue shares with its model in package leasetest.
+type contractRule struct {
+	keepOrder bool
+	restarts  bool // it needs a server of its own
+	check     func(*contract)
+}
+
+// testContract has a subtest for each rule, in which run checks the rule on an empty queue.
+func testContract(t *testing.T, run func(*testing.T, contractRule)) {
+	for name, rule := range map[string]contractRule{
+		"capabilities":                        {check: checkCapabilities},
+		"capabilities with KeepOrder":         {check: checkCapabilities, keepOrder: true},
+		"order of returned messages":          {check: checkReturnedMessages},
+		"order of returned keys":              {check: checkReturnedMessages, keepOrder: true},
+		"order within a batch":                {check: checkBatchOrder},
+		"a delayed refund loses its place":    {check: checkDelayedRefund},
+		"byte room":                           {check: checkByteRoom},
+		"recent sizes limit a claim":          {check: checkClaimSize},
+		"retries do not starve new messages":  {check: checkAdmission},
+		"keys are not locked by default":      {check: checkUnlockedKeys},
+		"a lease or a delay locks a key":      {check: checkKeyLocks, keepOrder: true},
+		"a key's run has 64 messages":         {check: checkRunLength, keepOrder: true},
+		"due keys share the room":             {check: checkSharedRoom, keepOrder: true},
+		"a released key queues last":          {check: checkReleasedKey, keepOrder: true},
+		"acks after a restart":                {check: checkRestart, restarts: true},
+		"acks after a restart with KeepOrder": {check: checkRestart, restarts: true, keepOrder: true},
+	} {
+		t.Run(name, func(t *testing.T) { run(t, rule) })
+	}
+}
+
+// MaxHold is the default lease.
+func checkCapabilities(c *contract) {
+	if diff := cmp.Diff(c.sub.Profiles(), []core.Capabilities{simulatedCapabilities(c.keepOrder)}); diff != "" {
+		c.Errorf("capabilities (-got +want):\n%s", diff)
+	}
+}
+
+// Refunded messages come first, in publish order. The others follow in the order in which they became due.
+func checkReturnedMessages(c *contract) {
+	c.publish("a1 b1 c1 d1 e1 f1")
+	c.expect(5, "a1 b1 c1 d1 e1")
+	c.requeue("c1", 0)
+	c.expire("b1")
+	c.requeue("a1", 0)
+	c.refund("e1", 0)
+	c.refund("d1", 0)
+	c.expect(1, "d1", "e1", "c1#2", "b1#2", "a1#2", "f1")
+}
+
+func checkBatchOrder(c *contract) {
+	c.publish("1 2 3")
+	c.expect(2, "1 2")
+	c.refund("2", 0)
+	c.requeue("1", 0)
+	c.expect(3, "1#2 2 3")
+}
+
+func checkDelayedRefund(c *contract) {
+	c.publish("1 2 3 4")
+	c.expect(3, "1 2 3")
+	c.requeue("3", 0)
+	c.refund("1", time.Hour)
+	c.refund("2", moment)
+	c.expect(1, "3#2", "2", "4")
+}
+
+// The message that fills the room is the last one. The others keep their places and attempts.
+func checkByteRoom(c *contract) {
+	c.publishPadded("1", 10)
+	c.publishPadded("2 3", 1000)
+	c.publishPadded("4", 5000)
+	c.publish("5 6")
+	c.expectWithin(pluginapi.Room{Messages: 5, Bytes: 1500}, "1 2 3", "4")
+	c.requeue("1", 0)
+	c.expect(1, "5")
+}
+
+// The second claim has room for two more large messages, so it does not reach message 4.
+func checkClaimSize(c *contract) {
+	c.publishPadded("1 2 3 4", 1000)
+	c.expect(1, "1")
+	c.expectWithin(pluginapi.Room{Messages: 10, Bytes: 1500}, "2 3")
+	c.requeue("1", 0)
+	c.expect(1, "1#2", "4")
+}
+
+// A claim that is full of retries admits one new message, which then precedes later retries.
+func checkAdmission(c *contract) {
+	c.publish("1 2 3 4")
+	c.expect(2, "1 2")
+	c.requeue("1 2", 0)
+	c.expect(2, "1#2 2#2")
+	c.requeue("1 2", 0)
+	c.expect(1, "3", "1#3", "2#3", "4")
+}
+
+func checkUnlockedKeys(c *contract) {
+	c.publish("a1 a2")
+	c.expect(1, "a1", "a2")
+}
+
+func checkKeyLocks(c *contract) {
+	c.publish("a1 a2 a3 b1")
+	c.expect(2, "a1 a2", "b1")
+	c.requeue("a1", 0)
+	c.publish("b2 1")
+	c.expect(10, "1") // a2 and b1 are leased
+	c.requeue("b1", time.Hour)
+	c.refund("a2", 0)
+	c.expect(10, "a1#2 a2") // no claim has admitted a3 yet
+	c.refund("a1", 0)
+	c.refund("a2", time.Hour)
+	c.publish("2")
+	c.expect(10, "2")
+}
+
+func checkRunLength(c *contract) {
+	series := func(first, last int) string {
+		var names []string
+		for n := first; n <= last; n++ {
+			names = append(names, fmt.Sprint("a", n))
+		}
+		return strings.Join(names, " ")
+	}
+	c.publish(series(1, 130) + " b1")
+	c.expect(200, series(1, 64)+" b1")
+	c.ack(series(1, 64))
+	c.expect(200, series(65, 128))
+	c.ack(series(65, 128))
+	c.expect(200, "a129 a130")
+}
+
+func checkSharedRoom(c *contract) {
+	c.publish("a1 a2 a3 b1 b2 b3")
+	c.expect(6, "a1 a2 a3 b1 b2 b3")
+	c.refund("a1 a2 a3 b1 b2 b3", 0)
+	c.expect(4, "a1 a2 b1 b2")
+}
+
+// A message that waits behind its key becomes due at the ack that releases the key.
+func checkReleasedKey(c *contract) {
+	c.publish("a1 a2 b1")
+	c.expect(3, "a1 a2 b1")
+	c.refund("a1 a2", 0)
+	c.expect(1, "a1")
+	c.requeue("b1", 0)
+	c.ack("a1")
+	c.expect(1, "b1#2", "a2")
+}
+
+// Leases outlast a restart, but their acks are refused and refunded.
+func checkRestart(c *contract) {
+	c.publish("a1 b1")
+	c.expect(2, "a1 b1")
+	c.restart()
+	c.publish("c1 d1")
+	c.expect(1, "c1") // the transport has reconnected
+	c.requeue("a1", 0)
+	result := c.settle("b1", pluginapi.Verdict{Kind: core.VerdictAck})[0]
+	if result.Status != pluginapi.ResultFailed || result.Fault.Code != core.FaultConflict || result.Fault.Transient {
+		c.Fatalf("got %+v, want a permanent conflict", result)
+	}
+	c.expect(1, "b1", "a1#2", "d1")
+	c.ack("a1 b1 c1 d1")
+}
