@@ -9,6 +9,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,9 +38,14 @@ func onTwoKeys(first, last int) (ms []*lib.ProducerMessage) {
 // compact compacts topic t, and waits for the result.
 func (s *service) compact() {
 	s.t.Helper()
-	path := "persistent/public/default/" + s.topic("t") + "/compaction"
+	s.compactTopic(s.topic("t"))
+}
+
+func (s *service) compactTopic(topic string) {
+	s.t.Helper()
+	path := "persistent/public/default/" + topic + "/compaction"
 	s.b.Admin(http.MethodPut, path, nil, nil)
-	s.b.Await(s.topic("t"), "compaction ends", func(pulsarbroker.Stats) bool {
+	s.b.Await(topic, "compaction ends", func(pulsarbroker.Stats) bool {
 		var got struct{ Status string }
 		s.b.Admin(http.MethodGet, path, nil, &got)
 		return got.Status == "SUCCESS"
@@ -156,6 +162,101 @@ func TestCumulativeAckDoesNotPassAnUnreadableMessage(t *testing.T) {
 			direct := startService(t, o, servicetest.Always(nil))
 			direct.handled(0, c.payload)
 			direct.stop(0)
+		})
+	}
+}
+
+func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
+	t.Parallel()
+	o := compactedView(settings.TypeFailover)
+	first := newService(t, serviceOptions{})
+	first.b.CreatePartitioned(first.topic("t"), 1) // a partition goes to the first consumer by name
+	partition := first.topic("t-partition-0")
+	first.put("t", &lib.ProducerMessage{Key: "other", Payload: []byte("finished")})
+	first.put("t", onTwoKeys(0, 9)...)
+	first.compactTopic(partition)
+	o.ConsumerName = "a"
+	host.Handle(first.reads("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
+		if string(m.Value) == "8" {
+			return host.Snooze(time.Minute, nil)
+		}
+		return nil
+	})
+	first.Start()
+	waittest.Until(t, "all but 8 are acked", func() bool { return first.counters().Acked == 2 })
+
+	o.ConsumerName = "b"
+	standby := startService(t, o, servicetest.Always(nil))
+	first.b.AwaitConsumers(partition, sub, 2)
+	first.put("t", onTwoKeys(11, 11)...)
+	waittest.Until(t, "11 is acked", func() bool { return first.counters().Acked == 3 })
+	first.Stop()
+
+	standby.handled(0, "8", 0, "9", 0, "11")
+	standby.b.AwaitBacklog(partition, sub, 0)
+	standby.Stop()
+}
+
+func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
+	t.Parallel()
+	// A reader's library hides a corrupt entry, which must still count as skipped.
+	for name, corrupt := range map[string]bool{"intact": false, "corrupt": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var p atomic.Pointer[proxy.Proxy]
+			p.Store(proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
+				switch {
+				case kind == proxy.ActiveChange:
+					p.Load().Drop(proxy.ToClient, proxy.Message, 1)
+				case kind == proxy.Message && corrupt && bytes.HasSuffix(frame, []byte("8")):
+					frame[len(frame)-1]++
+				}
+			}))
+			o := compactedView(settings.TypeFailover)
+			s := newService(t, serviceOptions{url: p.Load().URL()})
+			s.put("t", onTwoKeys(0, 9)...)
+			s.compact()
+			s.Handle(s.reads("t", o), servicetest.Always(nil))
+			s.Start()
+			s.handled(0, "9")
+			s.Stop()
+			if got := s.b.Backlog(s.topic("t"), sub); got != 9 {
+				t.Fatalf("got a backlog of %d, want 9", got)
+			}
+			s.logs("acks individually", "skipped older messages")
+
+			direct := startService(t, o, servicetest.Always(nil))
+			direct.handled(0, "8", 0, "9")
+			direct.stop(0)
+		})
+	}
+}
+
+// The reader that verifies the start gets the last acked entry first.
+func TestFailoverAcksCumulativelyAfterAGapBehindAnAckedMessage(t *testing.T) {
+	t.Parallel()
+	for name, producer := range map[string]lib.ProducerOptions{
+		"batches": {BatchingMaxMessages: 3},
+		"chunks":  {DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := compactedView(settings.TypeFailover)
+			o.TrustChunks = true
+			s := startService(t, o, servicetest.Always(nil))
+			messages := texts("one", "two", "three")
+			for _, m := range messages {
+				m.Key = string(m.Payload)
+			}
+			s.putWith(producer, "t", messages...)
+			s.handled(0, "one", 0, "two", 0, "three")
+			s.stop(0)
+			s.put("t", onTwoKeys(0, 9)...)
+			s.compact()
+
+			next := startService(t, o, servicetest.Always(nil))
+			next.handled(0, "8", 0, "9")
+			next.stop(0)
 		})
 	}
 }

@@ -115,6 +115,10 @@
 // unreadable one or a duplicate chunk are acked individually, until the consumer is recreated. If
 // compaction has removed a topic's last messages, they count as backlog until the next one is acked.
 //
+// If such a subscription is of type failover and starts after a gap, a short-lived reader checks that
+// the broker has skipped nothing. The reader's subscription has the same name with a random suffix. If
+// the check fails, acks are individual until the next failover or reconnect.
+//
 // # Caveats
 //
 // On exclusive and failover subscriptions, a retry also redelivers later messages. A topic without

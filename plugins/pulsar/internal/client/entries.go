@@ -4,6 +4,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"sync/atomic"
 
@@ -12,7 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// entryWatches passes entries to the callers of [Client.SubscribeWatching].
+// entryWatches passes entries to [Client.SubscribeWatching] and [Client.NextCompactedEntry].
 type entryWatches struct {
 	subscribing sync.Map    // *entryWatch by consumerName
 	connected   sync.Map    // *entryWatch by consumer ID
@@ -49,6 +50,45 @@ func (c *Client) SubscribeWatching(ctx context.Context, o *lib.ConsumerOptions, 
 	defer close(w.subscribed)
 	defer subscribing.Delete(name)
 	return c.Subscribe(*o)
+}
+
+// NextCompactedEntry waits for the first entry after id in a partition's compacted view, even a corrupt
+// one or a chunk. Its reader's name starts with subscription, because permissions can require a prefix.
+func (c *Client) NextCompactedEntry(ctx context.Context, partition, subscription string, id lib.MessageID) (lib.MessageID, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	after := position{id.LedgerID(), id.EntryID()}
+	next := make(chan lib.MessageID, 1)
+	var once sync.Once
+	onEntry := func(entry lib.MessageID, _ int64) {
+		if after.precedes(position{entry.LedgerID(), entry.EntryID()}) {
+			once.Do(func() { next <- entry })
+		}
+	}
+	name := subscription + "-" + rand.Text()
+	key := consumerName{partition, name, name}
+	subscribing := &c.events.guard.watches.subscribing
+	subscribing.Store(key, &entryWatch{ctx: ctx, onEntry: onEntry})
+	defer subscribing.Delete(key)
+
+	reader, err := Call(ctx, func() (lib.Reader, error) {
+		return c.CreateReader(lib.ReaderOptions{
+			Topic: partition, SubscriptionName: name, Name: name,
+			StartMessageID:    id,
+			ReadCompacted:     true,
+			ReceiverQueueSize: 2, // the broker may send the entry at id first
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Dispose(ctx, reader)
+	select {
+	case entry := <-next:
+		return entry, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // onConnected learns a consumer's ID, before it asks for messages.

@@ -3,12 +3,18 @@
 package feed
 
 import (
+	"context"
+	"errors"
 	"sync"
+	"time"
 
 	lib "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
+
+// firstEntryTimeout is how long a partition's messages wait for the reader of checkNothingSkipped.
+const firstEntryTimeout = 10 * time.Second
 
 // tally finds the messages at which a cumulative ack is safe. Corrupt entries and the chunks of
 // incomplete messages never leave the library, so their gaps look like those of compaction. The
@@ -19,6 +25,9 @@ type tally struct {
 	latest   receivedEntry
 	queued   map[lib.MessageID]receivedEntry // by message in the library's queue
 	passed   int64                           // entries that have reached the lane
+
+	first   lib.MessageID // entry number 1, until it is verified
+	doubted bool          // the broker may have skipped entries before that one
 }
 
 type receivedEntry struct {
@@ -32,6 +41,9 @@ func (t *tally) receive(id lib.MessageID, chunks int64) {
 	defer t.mu.Unlock()
 	if !follows(id, t.latestID) { // the broker has rewound
 		t.reset()
+	}
+	if t.latestID == nil {
+		t.first = id
 	}
 	t.latestID = id
 	t.latest = receivedEntry{number: t.latest.number + 1, chunks: chunks}
@@ -61,7 +73,25 @@ func (t *tally) take(id lib.MessageID, passes bool) bool {
 		return false
 	}
 	t.passed += entry.chunks
-	return t.passed == entry.number
+	return t.passed == entry.number && !t.doubted
+}
+
+// unverified returns the first entry since the broker started over, or nil once that is resolved.
+func (t *tally) unverified() lib.MessageID {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.first
+}
+
+// resolve ends the verification of first. It reports false if the broker has started over since.
+func (t *tally) resolve(first lib.MessageID, verified bool) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.first != first {
+		return false
+	}
+	t.first, t.doubted = nil, !verified
+	return true
 }
 
 // clear forgets all entries, because the broker starts over at the first unacked one.
@@ -74,6 +104,48 @@ func (t *tally) clear() {
 func (t *tally) reset() {
 	t.latestID, t.latest = nil, receivedEntry{}
 	t.queued, t.passed = nil, 0
+	t.first, t.doubted = nil, false
+}
+
+// verifyFirstEntry keeps a failover consumer's acks individual, unless it has started at the oldest
+// unacked entry. verifyStart is not enough, because it trusts a rewind and a start that repeats.
+func (c *consumer) verifyFirstEntry() {
+	if !c.partition.feed.config.Intake.Cumulative || !c.activation.isActive() {
+		return
+	}
+	first := c.tally.unverified()
+	if first == nil {
+		return
+	}
+	err := c.checkNothingSkipped(first)
+	current := c.tally.resolve(first, err == nil)
+	if current && err != nil && c.ctx.Err() == nil {
+		c.partition.log.Warn("Pulsar consumer acks individually, so a restart can leave a key on an old value",
+			"error", err, "fix", "seek the subscription to the beginning")
+	}
+}
+
+// checkNothingSkipped returns nil if the compacted view has no unacked entry before first. A reader
+// can tell that, because it has its own cursor, which no failover moves.
+func (c *consumer) checkNothingSkipped(first lib.MessageID) error {
+	p := c.partition
+	acked := p.client.MarkDeletePosition(c.lastMessageID)
+	if acked == nil {
+		return errors.New("the broker has not reported the subscription's position")
+	}
+	if !follows(previousEntry(first), acked) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, firstEntryTimeout)
+	defer cancel()
+	oldest, err := p.client.NextCompactedEntry(ctx, p.Scope, p.feed.config.Options.Subscription, acked)
+	if err != nil {
+		return client.Explain("read the oldest unacked message", err)
+	}
+	if follows(first, oldest) {
+		return errGap
+	}
+	return nil
 }
 
 // cumulativeAck calls [tally.take], and returns the message's AckThrough for the lane.

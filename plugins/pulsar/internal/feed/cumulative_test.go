@@ -54,3 +54,27 @@ func TestConsumerSendsNoCumulativeAckAfterItsSeek(t *testing.T) {
 		t.Error("the ack succeeded")
 	}
 }
+
+func TestFirstEntryIsVerifiedAgainAfterARewind(t *testing.T) {
+	var entries tally
+	arrive := func(entry int64) lib.MessageID {
+		id := lib.NewMessageID(7, entry, -1, 0)
+		entries.receive(id, 1)
+		entries.queue(id)
+		return id
+	}
+	stale := arrive(8)
+	rewound := arrive(5)
+	if entries.resolve(stale, true) || entries.unverified() != rewound {
+		t.Error("a check from before the rewind has verified the new start")
+	}
+	entries.resolve(rewound, false)
+	if entries.take(rewound, true) || entries.take(arrive(6), true) {
+		t.Error("acks are cumulative after a doubted start")
+	}
+	oldest := arrive(1)
+	entries.resolve(oldest, true)
+	if !entries.take(oldest, true) {
+		t.Error("acks are individual after a verified start")
+	}
+}

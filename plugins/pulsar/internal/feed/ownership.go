@@ -85,8 +85,11 @@ func (c *consumer) verifyStart() bool {
 // isAckedBefore reports whether all entries before id are known to be acked.
 func (c *consumer) isAckedBefore(id lib.MessageID) bool {
 	acked := c.partition.client.MarkDeletePosition(c.lastMessageID)
-	previous := lib.NewMessageID(id.LedgerID(), id.EntryID()-1, -1, 0)
-	return !follows(previous, acked)
+	return !follows(previousEntry(id), acked)
+}
+
+func previousEntry(id lib.MessageID) lib.MessageID {
+	return lib.NewMessageID(id.LedgerID(), id.EntryID()-1, -1, 0)
 }
 
 // watchActivation replaces a consumer that keeps dropping messages, because the broker has omitted

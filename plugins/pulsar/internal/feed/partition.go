@@ -181,6 +181,7 @@ func (p *partition) consume(c *consumer) {
 			if p.awaitsActivation() && !c.verifyStart() {
 				continue
 			}
+			c.verifyFirstEntry()
 			// The stand-in consumer is durable, so it cannot join a temporary subscription.
 			if p.pass(c, m.Message, &entry) && p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
 				p.followPace(c)
