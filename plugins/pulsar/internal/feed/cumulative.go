@@ -28,6 +28,8 @@ type tally struct {
 
 	first   lib.MessageID // entry number 1, until it is verified
 	doubted bool          // the broker may have skipped entries before that one
+
+	chunked []lib.MessageID // chunked messages that wait for a cumulative ack; see freeChunked
 }
 
 type receivedEntry struct {
@@ -73,7 +75,27 @@ func (t *tally) take(id lib.MessageID, passes bool) bool {
 		return false
 	}
 	t.passed += entry.chunks
-	return t.passed == entry.number && !t.doubted
+	safe := t.passed == entry.number && !t.doubted
+	if safe && entry.chunks > 1 {
+		t.chunked = append(t.chunked, id)
+	}
+	return safe
+}
+
+// takeChunked removes and returns the chunked messages up to the entry of id.
+func (t *tally) takeChunked(id lib.MessageID) []lib.MessageID {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var taken, later []lib.MessageID
+	for _, chunked := range t.chunked {
+		if follows(chunked, id) {
+			later = append(later, chunked)
+		} else {
+			taken = append(taken, chunked)
+		}
+	}
+	t.chunked = later
+	return taken
 }
 
 // unverified returns the first entry since the broker started over, or nil once that is resolved.
@@ -176,10 +198,21 @@ func (c *consumer) ackThrough(id lib.MessageID) error {
 			return err
 		}
 		c.ackedThrough = id
-		return nil
+		return c.freeChunked(id)
 	})
 	if err != nil {
 		c.onAckFailure(err)
 	}
 	return err
+}
+
+// freeChunked acks the chunked messages that a cumulative ack has passed. The library keeps the positions
+// of a message's chunks in memory until its own ID is acked. One request for all could exceed a frame.
+func (c *consumer) freeChunked(ackedThrough lib.MessageID) error {
+	for _, id := range c.tally.takeChunked(ackedThrough) {
+		if err := c.AckIDList([]lib.MessageID{id}); err != nil {
+			return err
+		}
+	}
+	return nil
 }

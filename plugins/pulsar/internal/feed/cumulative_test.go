@@ -78,3 +78,43 @@ func TestFirstEntryIsVerifiedAgainAfterARewind(t *testing.T) {
 		t.Error("acks are individual after a verified start")
 	}
 }
+
+// ackRecorder is a library consumer that records its individual acks.
+type ackRecorder struct {
+	lib.Consumer
+	acked []lib.MessageID
+}
+
+func (*ackRecorder) AckIDCumulative(lib.MessageID) error { return nil }
+
+func (r *ackRecorder) AckIDList(ids []lib.MessageID) error {
+	r.acked = append(r.acked, ids...)
+	return nil
+}
+
+// The library keeps a chunked message's positions in memory until its own ID is acked.
+func TestCumulativeAckFreesTheChunkedMessagesThatItPasses(t *testing.T) {
+	library := &ackRecorder{}
+	c := &consumer{Consumer: library, ctx: t.Context(), partition: &partition{feed: &Feed{}}}
+	c.partition.feed.config.Intake.Cumulative = true
+	var entry int64
+	arrive := func(chunks int64) (id lib.MessageID, ack func() error) {
+		for range chunks {
+			entry++
+			id = lib.NewMessageID(7, entry, -1, 0)
+			c.tally.receive(id, chunks)
+		}
+		c.tally.queue(id)
+		return id, c.cumulativeAck(id, true)
+	}
+	first, _ := arrive(2)
+	_, ackPlain := arrive(1)
+	last, ackLast := arrive(3)
+
+	if err := ackPlain(); err != nil || !slices.Equal(library.acked, []lib.MessageID{first}) {
+		t.Errorf("got acks %v and error %v, want only %v", library.acked, err, first)
+	}
+	if err := ackLast(); err != nil || !slices.Equal(library.acked, []lib.MessageID{first, last}) {
+		t.Errorf("got acks %v and error %v, want %v and %v", library.acked, err, first, last)
+	}
+}
