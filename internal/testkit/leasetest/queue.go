@@ -36,7 +36,7 @@ func Refunding() core.Capabilities {
 // It accepts an ack from any earlier delivery.
 func Limited(deliveries uint32) core.Capabilities {
 	c := Refunding()
-	c.Refunds, c.MaxDeliveries = false, deliveries
+	c.Refunds, c.FansOut, c.MaxDeliveries = false, false, deliveries
 	return c
 }
 

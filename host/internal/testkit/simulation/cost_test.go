@@ -116,7 +116,7 @@ func (w *world) checkResumed(name string) {
 	}
 	since := max(w.byName[name].at, w.activeUntil, w.delayedUntil)
 	for _, s := range w.strikes {
-		since = max(since, s.ended+w.recoveryTime(s.fault))
+		since = max(since, s.ended+w.recoveryTime(s))
 		if w.byName[name].at < s.ended && s.ended <= w.now() {
 			w.tally.add(checkResumes, "")
 		}
@@ -127,7 +127,7 @@ func (w *world) checkResumed(name string) {
 }
 
 // recoveryTime returns how long messages may still wait after a fault has ended.
-func (w *world) recoveryTime(f fault) (d time.Duration) {
+func (w *world) recoveryTime(f *strike) (d time.Duration) {
 	s := w.source()
 	if f.kind == kill || f.kind == restart {
 		d = f.length // the replica's downtime
@@ -135,10 +135,14 @@ func (w *world) recoveryTime(f fault) (d time.Duration) {
 	if f.disrupts() && f.length > resumeTime && w.pluginCouldNotConnect {
 		d += pluginRestartTime
 	}
+	// A shutdown during another fault may be unable to return its messages.
+	alone := !slices.ContainsFunc(w.strikes, func(other *strike) bool { return other.kind != f.kind && other.disrupts() && other.overlaps(f.span) })
 	switch {
 	case f.queue != "":
 		return republishTime
-	case !f.disrupts(), s.Refunds && (f.kind == outage || f.kind == restart):
+	case f.hidden:
+		return answerTimeout
+	case !f.disrupts(), s.Refunds && (f.kind == outage || f.kind == restart && alone):
 		return d
 	case s.Unsettled == core.UnsettledOnTimeout:
 		return d + max(s.MaxHold, takeoverTime)

@@ -171,7 +171,7 @@ func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
 		}
 		if x.needsBrokenQueue(name) || name == w.endless.Message && !w.mustGiveUp() {
 			waiting[name] = true
-			keys[keyOf(name)] = keys[keyOf(name)] || !isOutput(name) && w.Order != "none"
+			keys[keyOf(name)] = keys[keyOf(name)] || !isOutput(name) && (w.Order != "none" || w.locksKeys())
 		}
 	}
 	for _, m := range w.messages {

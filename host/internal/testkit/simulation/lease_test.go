@@ -30,14 +30,14 @@ func newLeaseSession(conn *connection) leaseSession {
 	return s
 }
 
-// call makes a round trip. An outage is a clean restart, so the broker answers what it has done.
+// call makes a round trip. A clean restart and lost requests do not lose the answer to a call that has arrived.
 func (s leaseSession) call(atBroker func()) error {
 	done := false
 	err := s.conn.call(func() {
 		atBroker()
 		done = true
 	})
-	if done && s.conn.p.suffers(outage) {
+	if done && (s.conn.p.suffers(outage) || s.conn.p.suffers(lostRequests)) {
 		return nil
 	}
 	return err
@@ -58,6 +58,37 @@ func (p *plan) drawDeploy(d dice, c config) (faults []fault) {
 		at += d.at(i).duration(100*time.Millisecond, 2*time.Second)
 	}
 	return faults
+}
+
+// drawBriefFault returns one failure that all leases outlast. It strikes as a handler starts, or as a
+// paused or hanging replica returns its unstarted messages.
+func (p *plan) drawBriefFault(d dice, c config) []fault {
+	const longest = 4 * time.Second
+	if d.of("at the refund").chance(0.3) {
+		wait := p.drawFault(d.of("wait"), pick(d.of("wait kind"), pause, pause, hang), c)
+		wait.trigger, wait.length = "", d.of("wait length").duration(leasetest.Lease, 2*leasetest.Lease)
+		return []fault{wait, {kind: lostRequests, at: wait.at + leasetest.Lease*4/5, length: longest, replica: wait.replica, hidden: true}}
+	}
+	losesReplies := faultKind(leasetest.LosesReplies)
+	f := p.drawFault(d, pick(d.of("kind"), faultKind(leasetest.LosesAcks), losesReplies, losesReplies, lostRequests, outage, outage), c)
+	f.trigger, f.length = handlerCall, d.of("length").duration(100*time.Millisecond, longest)
+	f.hidden = f.kind != outage // a restart refuses acks
+	return []fault{f}
+}
+
+// checkRefunds checks that a refunding source has counted only the deliveries that led to a run, and
+// the one that went to the journal or had no handler.
+func (w *world) checkRefunds(x *excuses) {
+	for _, m := range w.messages {
+		name, later := m.name(), span{m.at, forever}
+		if !w.source().Refunds || x.isDisrupted(later) || x.isBroken(deadQueue, later) {
+			continue
+		}
+		w.tally.add(checkAttempts, name)
+		if used := int(w.deliveries[name]); used > max(w.runs[name], 1) {
+			w.fail(name, fmt.Sprintf("%s has used %d attempts for %d runs", name, used, w.runs[name]))
+		}
+	}
 }
 
 // countDeliveries returns the source's count for each message, and the messages that it has given up.

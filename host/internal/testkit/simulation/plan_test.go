@@ -91,6 +91,7 @@ type fault struct {
 	at, length time.Duration
 	replica    int
 	queue      string // of a destination's fault
+	hidden     bool   // package driver must hide it, so it excuses nothing
 
 	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
 	trigger memjournal.Call
@@ -146,6 +147,10 @@ func drawPlan(d dice, c config) plan {
 		if d.of("joins late").at(i).chance(0.3) {
 			p.joins[i] = p.busyMoment(d.of("join").at(i))
 		}
+	}
+	if c.source().leased && d.of("brief").chance(0.3) {
+		p.load.Longest, p.faults = time.Second, p.drawBriefFault(d.of("brief fault"), c)
+		return p
 	}
 	kinds := c.drawFaultKinds(d.of("kinds"))
 	if slices.Equal(kinds, []faultKind{rebalance}) { // a handover needs a backlog to matter

@@ -63,6 +63,7 @@ func simulate(t *testing.T, seed int) *world {
 
 	events, excuses, violations := w.checkHistory()
 	w.checkStartOrder(events, excuses)
+	w.checkRefunds(excuses)
 	w.checkRepeats(excuses)
 	w.checkDeliveryLimit(excuses)
 	w.owners.checkHandovers(excuses)

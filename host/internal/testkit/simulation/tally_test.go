@@ -18,6 +18,7 @@ const (
 	checkDuplicates  check = "no message ends twice"
 	checkLetters     check = "no dead letter without a cause"
 	checkRepeats     check = "a fault excuses few repeats"
+	checkAttempts    check = "a wait costs no attempt"
 	checkProbes      check = "an open circuit spreads its probes"
 	checkResumes     check = "work resumes after a fault"
 	checkOneWorker   check = "one worker starts in order"
@@ -37,7 +38,7 @@ const (
 )
 
 var checks = []check{
-	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkProbes, checkResumes,
+	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes,
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
 }
