@@ -171,8 +171,11 @@ func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 			continue
 		}
 		d := pluginapi.Delivery{
-			Handle: handle{m, m.token, q.restarts}, Identity: m.item.Identity, Attempt: m.Deliveries, Undecodable: m.item.Fault,
+			Handle: handle{m, m.token, q.restarts}, Identity: m.item.Identity, Undecodable: m.item.Fault,
 			Message: core.Message{Name: q.name, Headers: m.item.Headers, Payload: m.Payload},
+		}
+		if q.caps.Counts == core.CountNative {
+			d.Attempt = m.Deliveries
 		}
 		bytes += int64(d.Message.Size())
 		deliveries = append(deliveries, d)

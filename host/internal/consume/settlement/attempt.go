@@ -107,11 +107,12 @@ func (a *attempt) count(c *core.Case) {
 // IsLastRetry reports whether a queued item has used an attempt, and has only one left.
 func (e *Executor) IsLastRetry(item *stream.Item) bool {
 	var number uint64
-	switch in := item.Delivery(); {
+	switch {
 	case item.Handled():
 	case item.Past != nil:
 		number = item.Past.Attempts + 1
 	case !e.o.Policy.Local:
+		in := item.Delivery()
 		copies, _ := in.Message.Headers.Count()
 		number = core.Attempt{Native: in.Attempt, Copies: copies}.Number(*item.Caps, copies > 0)
 	}

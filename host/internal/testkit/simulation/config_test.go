@@ -90,6 +90,7 @@ var sources = map[string]source{
 	"postgres":       {Capabilities: leasetest.Refunding(), leased: true},
 	"sqs":            {Capabilities: leasetest.Limited(5), leased: true},
 	"tight-sqs":      {Capabilities: leasetest.Limited(2), leased: true},
+	"uncounted":      {Capabilities: uncountedLease(), leased: true},
 	"rabbitmq":       {Capabilities: hosttest.RabbitMQ()},
 	"quorum":         {Capabilities: tightLimits(hosttest.RabbitMQ())},
 	"lease":          {Capabilities: hosttest.Lease()},
@@ -104,6 +105,13 @@ var sources = map[string]source{
 func keyedQueue() core.Capabilities {
 	c := hosttest.Queue()
 	c.Unsettled, c.Order = core.UnsettledOnRebalance, core.OrderPerScope
+	return c
+}
+
+// uncountedLease allows retries by copies, which the host refuses if a source counts deliveries.
+func uncountedLease() core.Capabilities {
+	c := leasetest.Limited(0)
+	c.Counts, c.Overcounts, c.OrdersKeys, c.Requeue = core.CountNone, false, false, core.RequeueNow
 	return c
 }
 
@@ -154,6 +162,9 @@ func drawShortDurations(d dice) config {
 	}
 	if d.of("leased").chance(leasedShare) {
 		c.Source, c.Identities = pick(d.of("lease"), "postgres", "postgres", "postgres", "sqs", "tight-sqs"), true
+		if c.Order != "keep" && (c.Route == "copies" || c.Route == "func") {
+			c.Source = "uncounted"
+		}
 	}
 	if c.source().group {
 		c.Session = pick(d.of("session"), 3*time.Second, 6*time.Second, 12*time.Second)

@@ -138,8 +138,8 @@ func (w *world) recoveryTime(f *strike) (d time.Duration) {
 	// A shutdown during another fault may be unable to return its messages.
 	alone := !slices.ContainsFunc(w.strikes, func(other *strike) bool { return other.kind != f.kind && other.disrupts() && other.overlaps(f.span) })
 	switch {
-	case f.queue != "":
-		return republishTime
+	case f.queue != "", f.kind == outage && f.length > takeoverTime && len(w.destinations()) > 0:
+		return d + republishTime
 	case f.hidden:
 		return answerTimeout
 	case !f.disrupts(), s.Refunds && (f.kind == outage || f.kind == restart && alone):

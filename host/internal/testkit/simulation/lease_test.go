@@ -26,7 +26,11 @@ type leaseSession struct {
 func newLeaseSession(conn *connection) leaseSession {
 	s := leaseSession{conn.p.w.leases.NewSession(), conn}
 	s.Call = s.call
-	s.Has = func(f leasetest.Fault) bool { return conn.p.suffers(faultKind(f)) }
+	s.Has = func(f leasetest.Fault) bool {
+		// Some replies get through, so that a resend can meet the effect of its first try.
+		spared := f == leasetest.LosesReplies && conn.p.dice.of("reply").at(int(conn.p.w.now())).chance(0.4)
+		return !spared && conn.p.suffers(faultKind(f))
+	}
 	return s
 }
 

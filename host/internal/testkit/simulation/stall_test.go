@@ -57,6 +57,10 @@ func (v *watcher) look() {
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
 		v.movedAt = w.now()
 	}
+	// These break only the driver's connection, whose state the memory transport does not report.
+	if slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers) }) {
+		v.movedAt = w.now()
+	}
 	if w.Defaults { // its backoff outlasts a stall
 		v.movedAt = max(v.movedAt, w.delayedUntil)
 	}
