@@ -10,6 +10,7 @@ type entry struct {
 	qos      byte
 	state    state
 	released bool   // a receiver gave it up, so it must not be acked
+	ordered  bool   // a receiver with KeepOrder has acked it
 	link     uint64 // the link that it last arrived on
 	hash     uint64
 	handles  []*handle // that are still unsettled

@@ -30,6 +30,9 @@ const (
 
 // Receiver is the receiving and settling part of a [pluginapi.Subscription].
 type Receiver struct {
+	// KeepOrder means that the host keeps each key in order. Set it before the first Receive.
+	KeepOrder bool
+
 	in    *Intake
 	route *Route
 	acks  bool // the granted QoS is above 0

@@ -158,3 +158,22 @@ func TestLeftOverFilter(t *testing.T) {
 		}
 	}
 }
+
+// The broker misses the first message's PUBACK, and the second is acked while disconnected.
+func TestKeepOrderRepeatsTheMessagesAfterALostAck(t *testing.T) {
+	for keepOrder, repeated := range map[bool][]string{false: {"a 1"}, true: {"a 1", "a 2"}} {
+		b := newBench(t)
+		rc := b.open("a", 1)
+		rc.KeepOrder = keepOrder
+		b.up(intake.Session{})
+		first, second := q1(1, "a", "1", "a"), q1(2, "a", "2", "a")
+		b.send(first, second)
+		list := rc.all()
+		rc.done(list[0])
+		b.down()
+		rc.done(list[1])
+		b.up(intake.Session{Present: true})
+		b.send(first.again(), second.again())
+		want(t, fmt.Sprint("redeliveries with KeepOrder ", keepOrder), texts(rc.all()), repeated)
+	}
+}

@@ -41,6 +41,9 @@ func (in *Intake) Up(l Link, s Session) {
 			in.void(e, fateGone)
 		case e.state == stateUnsettled && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
+		case e.ordered && e.qos == 1:
+			// An earlier PUBACK may be lost. If only that message ran again, its key would end on it.
+			in.void(e, fateReturns)
 		default:
 			in.voidFollowers(e, fateReturns)
 		}
