@@ -20,6 +20,10 @@ type Promises struct {
 	// A run that gives up or drops its message counts as a finish, and a failed attempt does not.
 	KeyOrder bool
 
+	// FirstRunOrder promises that a message's first run ends before a newer one of its key starts.
+	// Unlike KeyOrder, it lets newer messages overtake a retry.
+	FirstRunOrder bool
+
 	// Inbox promises at most one effect for each message. An effect then takes the place of a
 	// successful run, which may have been rolled back. Effects keep KeyOrder without exception.
 	// A message that gave up has no mark in the inbox, so it may give up again at any time.
@@ -81,6 +85,9 @@ func Check(events []Event, p Promises) []Violation {
 		}
 	}
 	c.checkOutboxOrder()
+	if p.FirstRunOrder {
+		c.checkFirstRunOrder()
+	}
 	if p.KeyOrder {
 		c.checkKeyOrder()
 		c.checkForwardOrder()

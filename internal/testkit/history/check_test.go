@@ -19,8 +19,8 @@ func parse(t *testing.T, text string) (events []Event) {
 		"start": {Kind: Started}, "ok": {Kind: Finished}, "fail": {Kind: Finished, Outcome: Failed},
 		"giveup": {Kind: Finished, Outcome: GaveUp}, "drop": {Kind: Finished, Outcome: Dropped},
 		"ack": {Kind: Acked}, "store": {Kind: Stored}, "effect": {Kind: Effect}, "dead": {Kind: DeadLettered}, "remain": {Kind: Remaining},
-		"exhaust": {Kind: Exhausted},
-		"commit":  {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
+		"exhaust": {Kind: Exhausted}, "probe": {Kind: Probed}, "heal": {Kind: Healed},
+		"commit": {Kind: Committed}, "arrive": {Kind: Arrived, ID: "x"}, "otherid": {Kind: Arrived, ID: "y"}, "noid": {Kind: Arrived},
 		"forward": {Kind: Forwarded}, "kill": {Kind: Killed}, "freeze": {Kind: Frozen}, "thaw": {Kind: Thawed}, "note": {Kind: Note, Text: "rebalance"},
 	}
 	for word := range strings.FieldsSeq(text) {
@@ -43,6 +43,14 @@ func parse(t *testing.T, text string) (events []Event) {
 	return events
 }
 
+func summarize(violations []Violation) string {
+	var found []string
+	for _, v := range violations {
+		found = append(found, fmt.Sprint(v.Rule, " ", v.Message))
+	}
+	return strings.Join(found, ", ")
+}
+
 func always(string) bool { return true }
 
 func TestCheck(t *testing.T) {
@@ -51,6 +59,7 @@ func TestCheck(t *testing.T) {
 		atLeastOnce = Promises{MayDuplicate: always}
 		losesA1     = Promises{MayLose: func(m string) bool { return m == "a1" }, KeyOrder: true}
 		ordered     = Promises{MayDuplicate: always, KeyOrder: true}
+		firstRuns   = Promises{FirstRunOrder: true}
 		inbox       = Promises{MayDuplicate: always, KeyOrder: true, Inbox: true}
 		healthyA1   = Promises{MayDuplicate: always, Healthy: func(m string) bool { return m == "a1" }}
 		forwards    = Promises{MayDuplicate: always, KeyOrder: true, Forwards: true}
@@ -125,6 +134,11 @@ func TestCheck(t *testing.T) {
 
 		{"healthy message is dead-lettered", healthyA1, two + "a1 dead:a1 giveup:a2 dead:a2", "blamed a1"},
 
+		{"a retry may be overtaken", firstRuns, two + "start:a1 fail:a1 a2 a1", ""},
+		{"first runs swapped", firstRuns, three + "a3 a1 a2", "overtaken a2, overtaken a1"},
+		{"a failed first run is early", firstRuns, two + "start:a2 fail:a2 a1 a2", "overtaken a1"},
+		{"first runs overlap", firstRuns, two + "start:a1 start:a2 ok:a1 ok:a2", "overtaken a1"},
+
 		{"forwards repeat", forwards, two + "a1 a2 forward:a1 forward:a2 forward:a1", ""},
 		{"forward missing", forwards, two + "a1 a2 forward:a2", "lost a1"},
 		{"no forward without a success", forwards, two + "giveup:a1 dead:a1 drop:a2", ""},
@@ -144,11 +158,7 @@ func TestCheck(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			var found []string
-			for _, v := range Check(parse(t, tt.history), tt.promises) {
-				found = append(found, fmt.Sprint(v.Rule, " ", v.Message))
-			}
-			if got := strings.Join(found, ", "); got != tt.want {
+			if got := summarize(Check(parse(t, tt.history), tt.promises)); got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})

@@ -24,6 +24,8 @@ const (
 	// Started and Finished enclose one run of the handler in a Process.
 	Started  Kind = "started"
 	Finished Kind = "finished"
+	// Probed means that a run of the message is the probe of an open circuit breaker. It is optional.
+	Probed Kind = "probed"
 	// Acked and Stored mean that the host acked the message, or committed it to the journal.
 	// From then on it must not be lost, even if its publish failed. They are optional.
 	Acked  Kind = "acked"
@@ -59,6 +61,8 @@ const (
 	// process continues, so that the handlers that it starts afterwards are not excused.
 	Frozen Kind = "frozen"
 	Thawed Kind = "thawed"
+	// Healed is the end of a fault. [CheckCosts] measures the recovery from the last one.
+	Healed Kind = "healed"
 	// Note is any other fault or remark, in Text. It does not affect the result.
 	Note Kind = "note"
 )
@@ -93,7 +97,7 @@ type Event struct {
 
 	ID   string        // the message-id header of an arrival
 	Text string        // only printed
-	At   time.Duration // since the test began; only printed
+	At   time.Duration // since the test began; only CheckCosts needs it
 }
 
 // String returns the event as a line of an excerpt.

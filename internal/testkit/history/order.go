@@ -102,6 +102,32 @@ func (c *checker) checkForwardOrder() {
 	}
 }
 
+func (c *checker) checkFirstRunOrder() {
+	start := func(m *message) int { return c.first(m, Started) }
+	end := func(m *message) int { return c.first(m, Finished) }
+	ran := func(m *message) *Event {
+		if end(m) == len(c.events) || m.published == nil || m.published.Outcome == Failed {
+			return nil
+		}
+		return m.published
+	}
+	for _, l := range c.lines(ran) {
+		l.inversions(end, start, func(old, newer versioned) {
+			c.report(Overtaken, old.message, "had not finished its first run when the newer "+newer.name+" started", newer.events...)
+		})
+	}
+}
+
+// first returns the position of m's first event of a kind, or the history's length if it has none.
+func (c *checker) first(m *message, kind Kind) int {
+	for _, i := range m.events {
+		if c.events[i].Kind == kind {
+			return i
+		}
+	}
+	return len(c.events)
+}
+
 // checkKeyOrder leaves out messages that never finished, because a lost one holds nothing up.
 func (c *checker) checkKeyOrder() {
 	finished := func(m *message) *Event {

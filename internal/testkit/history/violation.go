@@ -36,6 +36,16 @@ const (
 	StaleKey Rule = "stale key"
 )
 
+// The rules that CheckCosts applies.
+const (
+	// Repeated is the message whose runs take the total over the limit on repeats.
+	Repeated Rule = "repeated"
+	// ProbedAgain is a message that was a probe again, while another that could run had not been one.
+	ProbedAgain Rule = "probed again"
+	// Late is the last message of a recovery that took too long.
+	Late Rule = "late"
+)
+
 // excerptLines is how many events an excerpt shows from each of its ends.
 const excerptLines = 25
 

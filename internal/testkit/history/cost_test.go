@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package history
+
+import (
+	"testing"
+	"time"
+)
+
+func TestCheckCosts(t *testing.T) {
+	limits := Costs{Repeats: 2, Recovery: 2 * time.Second}
+	const two = "pub:a1 pub:a2 "
+	tests := []struct {
+		name      string
+		keyOrder  bool
+		history   string // with one event a second
+		wantCosts Costs
+		want      string
+	}{
+		{"repeats at the limit", false, two + "a1 a2 a1 a2", Costs{Repeats: 2}, ""},
+		{"too many repeats", false, two + "a1 a2 a1 a2 a2", Costs{Repeats: 3}, "repeated a2"},
+		{"a retry is a repeat", false, "pub:a1 start:a1 fail:a1 a1", Costs{Repeats: 1}, ""},
+
+		{"recovery at the limit", false, two + "heal: ok:a1 ok:a2", Costs{Recovery: 2 * time.Second}, ""},
+		{"one key idles", false, two + "pub:b1 heal: ok:a1 ok:a2 ok:b1", Costs{Recovery: 3 * time.Second}, "late b1"},
+		{"a failure is no recovery", false, "pub:a1 heal: fail:a1 note: ok:a1", Costs{Recovery: 3 * time.Second}, "late a1"},
+		{"the last fault counts", false, two + "heal: a1 heal: ok:a2", Costs{Recovery: time.Second}, ""},
+		{"later messages do not count", false, "heal: pub:a1 a1", Costs{}, ""},
+
+		{"probes take turns", false, two + "probe:a1 probe:a2 probe:a1", Costs{}, ""},
+		{"a probe goes out of turn", false, two + "probe:a1 probe:a1 probe:a2", Costs{}, "probed again a1"},
+		{"no other message waits", false, two + "a1 probe:a2 probe:a2 pub:a3", Costs{}, ""},
+		{"a held message cannot be a probe", true, two + "probe:a1 probe:a1", Costs{}, ""},
+		{"another key can", true, two + "pub:b1 probe:a1 probe:a1", Costs{}, "probed again a1"},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			events := parse(t, tt.history)
+			for i := range events {
+				events[i].At = time.Duration(i) * time.Second
+			}
+			costs, violations := CheckCosts(events, Promises{KeyOrder: tt.keyOrder}, limits)
+			if got := summarize(violations); got != tt.want || costs != tt.wantCosts {
+				t.Errorf("got %q and %+v, want %q and %+v", got, costs, tt.want, tt.wantCosts)
+			}
+		})
+	}
+}
