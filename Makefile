@@ -204,11 +204,13 @@ crash: $(if $(filter $(SERVERS),$(TRANSPORTS)),needs) ## kill hosts, plugins and
 CLUSTERS ?= all
 # How many partitions are tested at once. Each needs about a sixth of a core.
 PARALLEL ?= 5
+# The values of FAULTS that need root, iproute2 and nftables.
+PARTITIONS = $(filter all partitions broker-% postgres-% shared-% isolated frozen,$(filter-out broker-restart,$(FAULTS)))
 
 .PHONY: chaos
 chaos: FAULTS = all
-chaos: ## run a service through FAULTS on CLUSTERS of NATS, Kafka, RabbitMQ, Pulsar and PostgresQueue (partitions need root)
-	@./tools/needs.sh chaos
+chaos: ## run a service through FAULTS on the brokers in CLUSTERS; FAULTS=everyday takes ten minutes (partitions need root)
+	@./tools/needs.sh $(if $(PARTITIONS),chaos)
 	set -o pipefail; $(PURE) $(GO) test $(TESTFLAGS) -tags integration -timeout 0 -parallel $(PARALLEL) -v ./test/chaos \
 		-timed -clusters '$(CLUSTERS)' -faults '$(FAULTS)' | grep --line-buffered -v '^ .*--- PASS'
 

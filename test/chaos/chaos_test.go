@@ -16,7 +16,7 @@ import (
 
 var (
 	clusterNames = flag.String("clusters", "NATS", `the clusters to run, separated by spaces, or "all"`)
-	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions", "setups" or "all"`)
+	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions", "setups", "everyday" or "all"`)
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 
@@ -62,6 +62,7 @@ type choice struct {
 	faults     []fault
 	partitions []partition
 	setups     []setup
+	everyday   []everydayFault
 }
 
 func chooseFaults(t *testing.T) (c choice) {
@@ -73,8 +74,10 @@ func chooseFaults(t *testing.T) (c choice) {
 		return choice{partitions: partitions}
 	case "setups":
 		return choice{setups: setups}
+	case "everyday":
+		return choice{everyday: everydayFaults}
 	}
-	for _, chosen := range choose(t, *faultNames, slices.Concat(stringers(faults), stringers(partitions), stringers(setups))) {
+	for _, chosen := range choose(t, *faultNames, slices.Concat(stringers(faults), stringers(partitions), stringers(setups), stringers(everydayFaults))) {
 		switch chosen := chosen.(type) {
 		case fault:
 			c.faults = append(c.faults, chosen)
@@ -82,6 +85,8 @@ func chooseFaults(t *testing.T) (c choice) {
 			c.partitions = append(c.partitions, chosen)
 		case setup:
 			c.setups = append(c.setups, chosen)
+		case everydayFault:
+			c.everyday = append(c.everyday, chosen)
 		}
 	}
 	return c

@@ -10,6 +10,7 @@
 // child process, and what a fault does to a replica of one team it also does to the other's.
 //
 // The files named partition_* test dropped packets, with key order, the inbox and the outbox.
+// Those named everyday_* test slow handlers, restarts and deploys on single servers, MQTT included.
 //
 // The integration tier kills one NATS leader, and does not compare the teams' times. To run it all:
 //

@@ -41,15 +41,16 @@ var teams = []team{serviceTeam, bareTeam}
 
 // job is the configuration of a replica's process.
 type job struct {
-	Name    string
-	Team    team
-	Broker  int // an index of brokers
-	URLs    []string
-	Topics  topics
-	Timed   bool
-	Plugin  host.Plugin
-	Journal string
-	Role    role // only in a partition
+	Name     string
+	Team     team
+	Broker   int // an index of brokers
+	URLs     []string
+	Topics   topics
+	Timed    bool
+	Plugin   host.Plugin
+	Journal  string
+	Role     role         // only in a partition
+	Everyday *everydayJob // only in an everyday fault
 }
 
 // report is a line that a replica writes to file descriptor 3. One field after Team is set.
@@ -86,6 +87,9 @@ func runJob(config string) error {
 		return nil
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{ReplaceAttr: c.findPluginPID}))
+	if c.Everyday != nil {
+		return c.runEveryday(log)
+	}
 	if c.Role != "" {
 		return c.runOrdered(log)
 	}

@@ -6,6 +6,7 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/apache/pulsar-client-go/pulsar"
@@ -72,8 +73,15 @@ const kafkaShards = 3
 type kafkaClient struct{ *kgo.Client }
 
 func (c kafkaClient) create(ctx context.Context, topic string) error {
-	_, err := kadm.NewClient(c.Client).CreateTopic(ctx, kafkaShards, 1, nil, topic)
-	return err
+	admin := kadm.NewClient(c.Client)
+	if _, err := admin.CreateTopic(ctx, kafkaShards, 1, nil, topic); err != nil {
+		return err
+	}
+	// The controller answers before the broker serves the topic.
+	return persist(ctx, func() error {
+		offsets, err := admin.ListEndOffsets(ctx, topic)
+		return errors.Join(err, offsets.Error())
+	})
 }
 
 func (c kafkaClient) publish(ctx context.Context, topic string, u update) error {

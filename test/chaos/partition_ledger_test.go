@@ -31,10 +31,10 @@ func (t topics) of(f flow) string { return string(t) + "-" + string(f) }
 
 // isWrite reports whether an event sets its key's value.
 func (f flow) isWrite(e history.Event) bool {
-	if f == plainFlow {
-		return e.Kind == history.Finished && e.Outcome == history.Succeeded
+	if f == inboxFlow || f == outboxFlow {
+		return e.Kind == history.Effect || e.Kind == history.Arrived
 	}
-	return e.Kind == history.Effect || e.Kind == history.Arrived
+	return e.Kind == history.Finished && e.Outcome == history.Succeeded
 }
 
 // flowLedger is the history of a flow. It is safe for concurrent use.
@@ -101,6 +101,20 @@ func (l *flowLedger) waitingUpTo(last int) (versions []int) {
 	}
 	slices.Sort(versions)
 	return versions
+}
+
+// all returns the events so far. They never change.
+func (l *flowLedger) all() []history.Event {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.events
+}
+
+// unwritten counts the updates that were sent and have not been written.
+func (l *flowLedger) unwritten() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.waiting)
 }
 
 func (l *flowLedger) hasStartedAfter(replica string, version int) bool {

@@ -42,7 +42,7 @@ const (
 	relayRole    role = "relay only"
 )
 
-// step is the start or the end of a handler run.
+// step is an event in a replica, such as the start or the end of a handler run.
 type step struct {
 	Flow    flow
 	Update  update

@@ -7,6 +7,7 @@ package chaos
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -66,7 +67,7 @@ func listen(t *testing.T, record func(report)) (reports *os.File, stop func()) {
 }
 
 // buildPlugin builds the transport plugin for a broker.
-func buildPlugin(t *testing.T, b broker) host.Plugin {
+func buildPlugin(t *testing.T, b fmt.Stringer) host.Plugin {
 	name := strings.TrimSuffix(strings.ToLower(b.String()), "queue")
 	return host.Plugin{Name: name, Path: programtest.Path(t, "./plugins/"+name+"/longshore-transport-"+name)}
 }
