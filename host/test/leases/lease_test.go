@@ -64,6 +64,26 @@ func TestAcksOfAShortOutageAreSentAgain(t *testing.T) {
 	}
 }
 
+func TestAckWhoseReplyIsLostRepeatsNoLaterMessage(t *testing.T) {
+	simulate(t, refunding, func(w *world) {
+		var calls atomic.Int32
+		w.work = func(ctx context.Context, r *replica, m string) error {
+			if calls.Add(1) > 1 {
+				return takes(5*time.Second)(ctx, r, m)
+			}
+			r.inject(delayed, lease)
+			r.inject(leasetest.LosesReplies, 1500*time.Millisecond) // it ends before the ack's second try
+			return nil
+		}
+		w.publish("k", 2)
+		w.add("a")
+		w.drain()
+		if n := calls.Load(); n != 2 {
+			w.t.Errorf("the handler was called %d times, want 2", n)
+		}
+	})
+}
+
 func TestHandlerOutlastsAFailedExtension(t *testing.T) {
 	eachSource(t, func(w *world) {
 		var calls atomic.Int32

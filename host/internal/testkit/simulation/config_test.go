@@ -111,7 +111,7 @@ func keyedQueue() core.Capabilities {
 // uncountedLease allows retries by copies, which the host refuses if a source counts deliveries.
 func uncountedLease() core.Capabilities {
 	c := leasetest.Limited(0)
-	c.Counts, c.Overcounts, c.OrdersKeys, c.Requeue = core.CountNone, false, false, core.RequeueNow
+	c.Counts, c.Overcounts, c.OrdersKeys = core.CountNone, false, false
 	return c
 }
 

@@ -268,7 +268,8 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 		w.unseenGiveUps += count
 	case strings.HasPrefix(r.Message, "broker is unreachable"):
 		w.pluginCouldNotConnect = true
-	case code == "L-NACK", strings.HasPrefix(r.Message, "settling failed"): // the retry waits for its lease
+	case w.Order != "keep" && len(w.failures) > 0 && (code == "L-NACK" || code == "L-UNS"):
+		// A retry whose nack has failed waits for its lease.
 		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
 	case code == "L-STALL":
 		p.loggedStall = true
