@@ -61,9 +61,9 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 			}
 		}
 	}
-	for _, at := range w.failedWrites { // each can undo an inbox transaction, or store the message again
+	for _, at := range w.failedWrites { // each can undo an inbox transaction, or store every delivery again
 		if inFlight.overlaps(span{at, at}) {
-			n++
+			n += int(max(w.deliveries[name], 1))
 		}
 	}
 	for _, h := range w.owners.handovers {
@@ -115,6 +115,9 @@ func (w *world) checkResumed(name string) {
 		return
 	}
 	since := max(w.byName[name].at, w.activeUntil, w.delayedUntil)
+	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
+		since += s.MaxHold // it has missed that timeout, and its redelivery may wait for the next
+	}
 	for _, s := range w.strikes {
 		since = max(since, s.ended+w.recoveryTime(s))
 		if w.byName[name].at < s.ended && s.ended <= w.now() {
