@@ -181,6 +181,25 @@ func TestPauseGivesLateArrivalsToAnotherReplica(t *testing.T) {
 	paused.expect("next")
 }
 
+func TestPauseDoesNotPutARedeliveryBehindLaterOnes(t *testing.T) {
+	f := newFixture(t)
+	f.createStream(jetstream.StreamConfig{})
+	sub := f.subscribe(f.name, options{Group: "g"})
+	f.produce("1", "2")
+	var both []pluginapi.Delivery
+	for len(both) < 2 { // the pull keeps room for one more
+		batch, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 3 - len(both), Bytes: 1 << 20})
+		check(t, err)
+		both = append(both, batch.Deliveries...)
+	}
+	sub.settle(pluginapi.Verdict{Kind: core.VerdictRequeue}, both...)
+	waittest.Until(t, "the first is redelivered", func() bool { return f.consumerInfo().Delivered.Consumer == 3 })
+	sub.Subscription.(pluginapi.Pauser).SetPaused(true)
+	f.awaitRenewals(1)
+	sub.Subscription.(pluginapi.Pauser).SetPaused(false)
+	sub.expect("1", "2")
+}
+
 func TestPauseGivesBackMessagesThatHaveDeliveriesToSpare(t *testing.T) {
 	f := newFixture(t)
 	f.pauseWithALateArrival(jetstream.ConsumerConfig{MaxDeliver: 3})

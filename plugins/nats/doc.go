@@ -37,7 +37,8 @@
 //
 // A pause closes the subscription's pull request. Messages that the host has not received yet get a
 // nak so that other replicas get them, which counts as a delivery. A message that is in transit
-// returns after the ack wait.
+// returns after the ack wait. With KeepOrder, or if one of them is a redelivery, the plugin keeps
+// those messages instead, because a nak could reorder them.
 //
 // A pause never uses up max_deliver. On a consumer with that limit, the pull is left to expire,
 // within 30 seconds. The plugin keeps any message whose next delivery would be its last.

@@ -78,7 +78,17 @@ func (r *reader) keepPull() {
 // first, or the server would deliver them to it again. The caller holds r.mu.
 func (r *reader) giveBack() {
 	r.closePull()
+	// The server redelivers in the order of the naks. A message that went back a second time would
+	// queue behind later ones that still wait from the first. KeepOrder has no other replica to serve.
+	if r.sub.KeepOrder || slices.ContainsFunc(r.waiting, isRedelivery) {
+		return
+	}
 	r.waiting = slices.DeleteFunc(r.waiting, func(m jetstream.Msg) bool { return r.hasSpareDelivery(m) && m.Nak() == nil })
+}
+
+func isRedelivery(m jetstream.Msg) bool {
+	meta, err := m.Metadata()
+	return err == nil && meta.NumDelivered > 1
 }
 
 // closePull closes the pull, and moves its messages to r.waiting. The caller holds r.mu.
