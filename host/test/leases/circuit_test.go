@@ -14,7 +14,7 @@ import (
 
 var errDown = errors.New("the dependency is down")
 
-var serviceBackoff = host.Backoff(host.Exponential(time.Second, 5*time.Minute))
+var serviceBackoff = host.Backoff(host.Exponential(time.Second, 5*time.Minute).Jitter(0.15))
 
 func TestOpenCircuitGivesUpNoMessageWhileOthersHaveNotBeenProbes(t *testing.T) {
 	for _, c := range []struct {
