@@ -36,6 +36,10 @@ import (
 // The entries of one subscription with the same non-empty OrderKey form a line, in the order
 // they were added. An entry that is not first in its line is held: it is not due, whatever
 // its Due says.
+//
+// A store may also group the entries by [Entry].Awaits, so that the host need not read them during
+// an outage. It then reports each group in [Stats].Waits, and leaves its entries out of NextDue and
+// of ordinary claims. A store that ignores Awaits gets these entries back every 30 seconds.
 type Store interface {
 	// WriteLocal applies a batch atomically and durably. A batch that only removes or releases
 	// entries need not survive a power failure.
@@ -73,6 +77,9 @@ type Entry struct {
 	Attempts uint64        // the number of failed attempts; 0 if the message has only been held
 	History  []dlq.Attempt // the known attempts, oldest first
 	State    []byte        // opaque host data, to be returned unchanged
+	// Awaits, if set, is the destination that must accept publishes before the entry can succeed.
+	// Without a Name, it is the whole endpoint. ClaimLocal need not return it.
+	Awaits core.Destination
 	// Recovered means that the host that last claimed the entry crashed, possibly
 	// because of this message. Only a store that replicas share sets it.
 	Recovered bool
@@ -82,7 +89,7 @@ type Entry struct {
 type Batch struct {
 	// Add inserts entries in order, except those whose non-empty Key is already stored.
 	Add []Entry
-	// Reschedule sets Due, Attempts, History and State by ID, and ends the claim. The
+	// Reschedule sets Due, Attempts, History, State and Awaits by ID, and ends the claim. The
 	// host fills in all fields of these entries. They keep their position in their
 	// line.
 	Reschedule []Entry
@@ -120,6 +127,9 @@ type Claim struct {
 	// Bytes limits the total size. ClaimLocal stops adding entries once their messages
 	// total at least Bytes.
 	Bytes int64
+	// Awaits, if set, selects a group from [Stats].Waits instead of the due entries. The claim
+	// returns those that are not held, in the order they were added, whatever their Due says.
+	Awaits core.Destination
 }
 
 // Stats describes the entries of one subscription.
@@ -131,4 +141,14 @@ type Stats struct {
 	HeldKeys     int // the number of lines, including those that contain only a dead letter
 	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
 	NextDue time.Time
+	// Waits has the groups of entries with the same Awaits, sorted by endpoint and name. It is nil if
+	// there are none, and a pointer so that Stats is comparable.
+	Waits *[]Wait `json:",omitempty"`
+}
+
+// Wait describes a subscription's entries that have the same Awaits.
+type Wait struct {
+	Awaits  core.Destination
+	Entries int  // including claimed and held ones
+	Ready   bool // a claim would return at least one
 }
