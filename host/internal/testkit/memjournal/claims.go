@@ -111,6 +111,11 @@ func (j *Journal) claimEntries(ctx context.Context, choose func(owner int64) []*
 // returns how much of that size is left.
 func earliest(entries []*entry, n int, bytes int64) ([]*entry, int64) {
 	slices.SortStableFunc(entries, func(a, b *entry) int { return a.due.Compare(b.due) })
+	return leading(entries, n, bytes)
+}
+
+// leading is like earliest, but keeps the order of the entries.
+func leading(entries []*entry, n int, bytes int64) ([]*entry, int64) {
 	entries = entries[:min(max(n, 0), len(entries))]
 	for i, e := range entries {
 		bytes -= int64(e.message().Size())

@@ -37,6 +37,7 @@ type entry struct {
 
 	copied host.JournalEntry // unless it is local
 	retry  localretry.Entry  // if it is local
+	awaits core.Destination  // not in retry, because claims need not return it
 }
 
 func (e *entry) message() core.Message {
@@ -150,8 +151,10 @@ func (all lines) holds(e *entry) bool {
 	return ok && (l.letters > 0 || l.entries[0] != e)
 }
 
-func compareQueues(a, b queue) int {
-	return cmp.Or(cmp.Compare(a.at.Endpoint, b.at.Endpoint), cmp.Compare(a.at.Name, b.at.Name))
+func compareQueues(a, b queue) int { return compareDestinations(a.at, b.at) }
+
+func compareDestinations(a, b core.Destination) int {
+	return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Name, b.Name))
 }
 
 // queues returns the queues of one kind that have entries or lines, sorted by name.

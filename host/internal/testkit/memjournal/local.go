@@ -58,6 +58,7 @@ func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 		if e := f.entry(r.ID, true); e != nil {
 			e.release()
 			e.due, e.retry, e.recovered = r.Due, cloneRetry(r), false
+			e.awaits = r.Awaits
 			d.report(j.name, Rescheduled, e.message())
 		}
 	}
@@ -69,7 +70,7 @@ func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 	}
 	for i := range b.Add {
 		if r := &b.Add[i]; !d.hasPassed(r, b.Add[i+1:]) {
-			d.insert(j.name, &entry{queue: localQueue(r.Endpoint, r.Subscription), key: r.Key, due: r.Due, retry: cloneRetry(r)})
+			d.insert(j.name, &entry{queue: localQueue(r.Endpoint, r.Subscription), key: r.Key, due: r.Due, retry: cloneRetry(r), awaits: r.Awaits})
 		}
 	}
 }
@@ -92,7 +93,7 @@ func (d *Database) hasPassed(r *localretry.Entry, later []localretry.Entry) bool
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
 	taken, err := j.claimEntries(ctx, func(owner int64) []*entry {
 		return j.db.chooseLocal(&c, func(e *entry) bool {
-			return e.owner == 0 && !e.due.After(c.Now) && !j.awaitsResult(e, owner)
+			return e.owner == 0 && !j.awaitsResult(e, owner)
 		})
 	})
 	var entries []localretry.Entry
@@ -102,18 +103,23 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localre
 	return entries, err
 }
 
-// chooseLocal returns the ready entries that are first in their lines, and then their followers.
+// chooseLocal returns the entries of a claim that are first in their lines, and then their followers.
 // Each line gets an equal share of the followers, and what it leaves goes to the later lines.
-func (d *Database) chooseLocal(c *localretry.Claim, ready func(*entry) bool) []*entry {
+func (d *Database) chooseLocal(c *localretry.Claim, free func(*entry) bool) []*entry {
 	q := localQueue(c.Endpoint, c.Subscription)
 	all := d.linesOf(q)
 	var chosen []*entry
 	for _, e := range d.entries {
-		if e.queue == q && ready(e) && !all.holds(e) {
+		due := !e.awaits.IsZero() || !e.due.After(c.Now)
+		if e.queue == q && e.awaits == c.Awaits && due && free(e) && !all.holds(e) {
 			chosen = append(chosen, e)
 		}
 	}
-	chosen, bytes := earliest(chosen, c.Messages, c.Bytes)
+	choose := earliest
+	if !c.Awaits.IsZero() {
+		choose = leading
+	}
+	chosen, bytes := choose(chosen, c.Messages, c.Bytes)
 	started := slices.DeleteFunc(slices.Clone(chosen), func(e *entry) bool { return e.retry.OrderKey == "" })
 	followers := c.Followers
 	for i, first := range started {
@@ -123,7 +129,8 @@ func (d *Database) chooseLocal(c *localretry.Claim, ready func(*entry) bool) []*
 		rest := all[first.retry.OrderKey].entries[1:]
 		share := (followers-1)/(len(started)-i) + 1
 		for _, e := range rest[:min(share, len(rest))] {
-			if !ready(e) || bytes <= 0 {
+			awaitsOther := !e.awaits.IsZero() && e.awaits != c.Awaits
+			if !free(e) || e.due.After(c.Now) || awaitsOther || bytes <= 0 {
 				break
 			}
 			chosen = append(chosen, e)
@@ -151,7 +158,7 @@ func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 
 func (d *Database) localStats(q queue) localretry.Stats {
 	all := d.linesOf(q)
-	s := localretry.Stats{Endpoint: q.at.Endpoint, Subscription: q.at.Name, HeldKeys: len(all)}
+	s := localretry.Stats{Endpoint: q.at.Endpoint, Subscription: q.at.Name, HeldKeys: len(all), Waits: d.waits(q, all)}
 	for _, e := range d.entries {
 		if e.queue != q {
 			continue
@@ -159,11 +166,35 @@ func (d *Database) localStats(q queue) localretry.Stats {
 		s.Waiting++
 		if all.holds(e) {
 			s.Held++
-		} else if e.owner == 0 {
+		} else if e.owner == 0 && e.awaits.IsZero() {
 			s.NextDue = clock.Earliest(s.NextDue, e.due)
 		}
 	}
 	return s
+}
+
+// waits groups the entries of a queue by what they await. It returns nil if there are no groups.
+func (d *Database) waits(q queue, all lines) *[]localretry.Wait {
+	var waits []localretry.Wait
+	for _, e := range d.entries {
+		if e.queue != q || e.awaits.IsZero() {
+			continue
+		}
+		i, found := slices.BinarySearchFunc(waits, e.awaits, func(w localretry.Wait, to core.Destination) int {
+			return compareDestinations(w.Awaits, to)
+		})
+		if !found {
+			waits = slices.Insert(waits, i, localretry.Wait{Awaits: e.awaits})
+		}
+		waits[i].Entries++
+		if e.owner == 0 && !all.holds(e) {
+			waits[i].Ready = true
+		}
+	}
+	if waits == nil {
+		return nil
+	}
+	return &waits
 }
 
 // HeldKeys implements [localretry.Store].
