@@ -22,9 +22,9 @@ type edit struct {
 	apply       func(w *database, ids []int64) error
 }
 
-// RunNow makes the matching entries due now. A held entry still waits for the earlier
-// entries of its key. RunNow skips the same entries as [Admin.Cancel], and reports its
-// result in the same way.
+// RunNow makes the matching entries due now, including those that await a destination. A held
+// entry still waits for the earlier entries of its key. RunNow skips the same entries as
+// [Admin.Cancel], and reports its result in the same way.
 func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 	now := stored.Nanos(time.Now())
 	named := statement{"UPDATE scheduled SET due = min(due, ?)", []any{now}}
@@ -33,6 +33,9 @@ func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 		return err
 	}}, edit{local: true, apply: func(w *database, ids []int64) error {
 		if _, err := w.exec("UPDATE local_entries SET damaged = FALSE, due = min(due, ?) WHERE "+idInList, now, numberList(ids)); err != nil {
+			return err
+		}
+		if err := w.clearAwaits(ids); err != nil {
 			return err
 		}
 		return w.rewindCursors(ids)

@@ -106,6 +106,13 @@ var moveLocalSQL = [...]string{
 	"UPDATE local_queues SET waiting = 0 WHERE id = ?1",
 }
 
+// moveWaitsSQL follows moveLocalSQL, and gives the moved entries waits of their new queue.
+var moveWaitsSQL = [...]string{
+	"INSERT OR IGNORE INTO local_waits (queue, endpoint, name) SELECT ?2, endpoint, name FROM local_waits WHERE queue = ?1",
+	`UPDATE local_entries SET wait = (SELECT b.id FROM local_waits a JOIN local_waits b USING (endpoint, name) WHERE a.id = wait AND b.queue = ?2)
+		WHERE wait IN (SELECT id FROM local_waits WHERE queue = ?1)`,
+}
+
 func (m *mover) moveLocal(subscription string) error {
 	var source int64
 	var waiting int
@@ -121,8 +128,15 @@ func (m *mover) moveLocal(subscription string) error {
 		return err
 	}
 	m.Retries += waiting
-	for _, statement := range moveLocalSQL {
-		if _, err := m.d.exec(statement, source, target); err != nil {
+	if err := m.execAll(moveLocalSQL[:], source, target); err != nil {
+		return err
+	}
+	return m.d.ifVersionAtLeast(waitVersion, func() error { return m.execAll(moveWaitsSQL[:], source, target) })
+}
+
+func (m *mover) execAll(statements []string, args ...any) error {
+	for _, statement := range statements {
+		if _, err := m.d.exec(statement, args...); err != nil {
 			return err
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 // WriteLocal implements [localretry.Store]. It applies Add last, so a batch can replace
 // an entry by one with the same Key. Within a batch, IDs follow the order of Add only
-// for entries with the same order key. After an error nothing has changed, not even the
-// claims.
+// for entries with the same order key or the same Awaits. After an error nothing has
+// changed, not even the claims.
 func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	level := unsynced
 	if len(b.Add)+len(b.Reschedule)+len(b.DeadLetters) > 0 {
@@ -63,7 +63,8 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 }
 
 // ClaimLocal implements [localretry.Store]. For each order key, it returns held entries
-// only up to the first one that is claimed, damaged or due later than c.Now.
+// only up to the first one that is claimed, damaged, due later than c.Now or awaits
+// a destination other than c.Awaits.
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
 	j.claimsMu.Lock()
 	defer j.claimsMu.Unlock()
@@ -90,6 +91,10 @@ func (j *Journal) LocalStats(ctx context.Context) (all []localretry.Stats, err e
 // is true. A cursor skips the entries that the host has claimed, and stays in the file
 // after the host exits.
 func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Stats, err error) {
+	version, err := d.version()
+	if err != nil {
+		return nil, err
+	}
 	var s localretry.Stats
 	var q localQueue
 	var queues []localQueue
@@ -103,12 +108,17 @@ func (d *database) localStats(claimed claims, isHost bool) (all []localretry.Sta
 		if !isHost {
 			q.cursor = math.MinInt64
 		}
-		ids, due, err := d.findUnclaimed(q, neverDue, 1)
+		ids, due, err := d.findDue(version, q, neverDue, 1)
 		if err != nil {
 			return nil, err
 		}
 		if len(ids) > 0 {
 			all[i].NextDue = time.Unix(0, due)
+		}
+		if version >= waitVersion {
+			if all[i].Waits, err = d.waitStats(q); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return all, nil

@@ -60,11 +60,11 @@ type localQueue struct {
 	claimed    map[int64]bool
 }
 
-// findUnclaimed returns the IDs of the earliest n unclaimed entries that are due by
+// findDue returns the IDs of the earliest n unclaimed entries that are due by
 // now, and the due time of the last of them. It reads only the index.
-func (d *database) findUnclaimed(q localQueue, now int64, n int) (ids []int64, last int64, err error) {
+func (d *database) findDue(version int, q localQueue, now int64, n int) (ids []int64, last int64, err error) {
 	var id, due int64
-	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND due BETWEEN ? AND ? ORDER BY due, id",
+	err = d.eachRow("SELECT id, due FROM local_entries WHERE queue = ? AND NOT held AND NOT damaged AND "+waitColumn(version)+" IS NULL AND due BETWEEN ? AND ? ORDER BY due, id",
 		[]any{q.id, q.cursor, now}, []any{&id, &due},
 		func() bool {
 			if !q.claimed[id] {
@@ -80,6 +80,7 @@ type claimer struct {
 	localretry.Claim
 	db    *database
 	queue localQueue // the queue's state before this claim
+	wait  int64      // the ID of the wait that Awaits selects, or 0
 
 	entries []localretry.Entry
 	ids     []int64
@@ -87,19 +88,25 @@ type claimer struct {
 }
 
 func (c *claimer) run(all claims) error {
-	if err := c.db.queryRow("SELECT id, cursor FROM local_queues WHERE endpoint = ? AND subscription = ?",
-		[]any{c.Endpoint, c.Subscription}, &c.queue.id, &c.queue.cursor); err != nil {
-		if errors.Is(err, sql.ErrNoRows) {
-			return nil
-		}
+	err := c.db.queryRow("SELECT id, cursor FROM local_queues WHERE endpoint = ? AND subscription = ?",
+		[]any{c.Endpoint, c.Subscription}, &c.queue.id, &c.queue.cursor)
+	if err == nil && !c.Awaits.IsZero() {
+		err = c.db.queryRow(waitByName, []any{c.queue.id, c.Awaits.Endpoint, c.Awaits.Name}, &c.wait)
+	}
+	if errors.Is(err, sql.ErrNoRows) {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
 	c.queue.claimed = all[c.queue.id]
-	if err := c.takeDue(); err != nil || len(c.ids) == 0 {
+	if err := c.takeFirsts(); err != nil || len(c.ids) == 0 {
 		return err
 	}
-	if _, err := c.db.exec("UPDATE local_queues SET cursor = ? WHERE id = ?", stored.Nanos(c.entries[len(c.entries)-1].Due), c.queue.id); err != nil {
-		return err
+	if c.wait == 0 {
+		if _, err := c.db.exec("UPDATE local_queues SET cursor = ? WHERE id = ?", stored.Nanos(c.entries[len(c.entries)-1].Due), c.queue.id); err != nil {
+			return err
+		}
 	}
 	if err := c.takeFollowers(); err != nil {
 		return err
@@ -110,12 +117,21 @@ func (c *claimer) run(all claims) error {
 // full reports whether the byte limit is reached. The first entry always fits.
 func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
 
-// takeDue claims the due entries, and marks any damaged ones that it finds.
-func (c *claimer) takeDue() error {
+// findFirsts returns the IDs of the entries to claim, without followers.
+func (c *claimer) findFirsts() ([]int64, error) {
+	if c.wait != 0 {
+		return c.db.findWaiting(c.queue, c.wait, "ASC", c.Messages)
+	}
+	ids, _, err := c.db.findDue(schemaVersion, c.queue, stored.Nanos(c.Now), c.Messages)
+	return ids, err
+}
+
+// takeFirsts claims entries that are not held, and marks any damaged ones that it finds.
+func (c *claimer) takeFirsts() error {
 	for len(c.ids) < c.Messages && !c.full() {
 		// After the first iteration, ids starts with the entries that this claim
 		// already has.
-		ids, _, err := c.db.findUnclaimed(c.queue, stored.Nanos(c.Now), c.Messages)
+		ids, err := c.findFirsts()
 		if err != nil || len(ids) == len(c.ids) {
 			return err
 		}
@@ -130,7 +146,7 @@ func (c *claimer) takeDue() error {
 			}); err != nil || len(damaged) == 0 {
 			return err
 		}
-		if _, err := c.db.exec("UPDATE local_entries SET damaged = TRUE WHERE "+idInList, numberList(damaged)); err != nil {
+		if _, err := c.db.exec("UPDATE local_entries SET damaged = TRUE, wait = NULL WHERE "+idInList, numberList(damaged)); err != nil {
 			return err
 		}
 	}
@@ -171,16 +187,20 @@ func (c *claimer) take(id int64, e *localretry.Entry) bool {
 	return !c.full()
 }
 
-// read calls next for the rows of a FROM clause, until it returns false. A damaged entry is nil.
+// read calls next for the rows of a FROM clause, until it returns false. It stops at an entry of
+// another wait. A damaged entry is nil.
 func (c *claimer) read(from string, args []any, next func(id int64, e *localretry.Entry) bool) error {
 	var (
 		e             localretry.Entry
-		id, due       int64
+		id, due, wait int64
 		key, orderKey string
 		body          []byte
 	)
-	return c.db.eachRow("SELECT e.id, due, coalesce(e.key, ''), "+orderKeySQL+", body FROM "+from, args, []any{&id, &due, &key, &orderKey, &body},
+	return c.db.eachRow("SELECT e.id, due, coalesce(wait, 0), coalesce(e.key, ''), "+orderKeySQL+", body FROM "+from, args, []any{&id, &due, &wait, &key, &orderKey, &body},
 		func() bool {
+			if wait != 0 && wait != c.wait {
+				return false
+			}
 			var err error
 			if e, err = stored.DecodeLocal(body); err != nil {
 				return next(id, nil)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -55,15 +56,17 @@ type rankedEntry struct {
 }
 
 // groupAndSort groups entries by subscription and drops those with a repeated Key. It
-// sorts each group by due time, but keeps the order of entries with the same order key.
-// Entries on one database page are then claimed and deleted together, which saves most
-// of the I/O when delays are random.
+// sorts each group by due time, but keeps the order of entries with the same order key or
+// the same Awaits. Entries on one database page are then claimed and deleted together,
+// which saves most of the I/O when delays are random.
 func groupAndSort(entries []localretry.Entry) (groups [][]rankedEntry) {
-	type line struct {
-		group int
-		key   string
+	// A sequence is a line or a wait.
+	type sequence struct {
+		group  int
+		key    string
+		awaits core.Destination
 	}
-	index, keys, latest := make(map[subscriptionKey]int), make(map[string]bool), make(map[line]int64)
+	index, keys, latest := make(map[subscriptionKey]int), make(map[string]bool), make(map[sequence]int64)
 	for i := range entries {
 		e := rankedEntry{&entries[i], stored.Nanos(entries[i].Due)}
 		if e.Key != "" {
@@ -78,11 +81,20 @@ func groupAndSort(entries []localretry.Entry) (groups [][]rankedEntry) {
 			group = len(groups)
 			index[s], groups = group, append(groups, nil)
 		}
-		if l := (line{group, e.OrderKey}); l.key != "" {
-			if previous, ok := latest[l]; ok {
+		sequences := make([]sequence, 0, 2)
+		if e.OrderKey != "" {
+			sequences = append(sequences, sequence{group: group, key: e.OrderKey})
+		}
+		if !e.Awaits.IsZero() {
+			sequences = append(sequences, sequence{group: group, awaits: e.Awaits})
+		}
+		for _, seq := range sequences {
+			if previous, ok := latest[seq]; ok {
 				e.rank = max(e.rank, previous)
 			}
-			latest[l] = e.rank
+		}
+		for _, seq := range sequences {
+			latest[seq] = e.rank
 		}
 		groups[group] = append(groups[group], e)
 	}
@@ -103,11 +115,19 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 		added    int64
 		earliest = neverDue
 		lines    = map[string]any{"": nil}
+		waits    = map[core.Destination]int64{{}: 0}
+		waiting  = make(map[int64]int64)
 	)
 	var n int
 	for done := 0; done < len(entries); done += n {
-		args, bodies = append(args[:0], queue, lastID+int64(done)), bodies[:0]
-		for n = 0; n < min(len(entries)-done, insertRows) && len(bodies) < insertBytes; n++ {
+		awaits := entries[done].Awaits // the same for all rows of a statement
+		if _, ok := waits[awaits]; !ok {
+			if waits[awaits], err = d.waitID(queue, awaits); err != nil {
+				return err
+			}
+		}
+		args, bodies = append(args[:0], queue, waits[awaits], lastID+int64(done)), bodies[:0]
+		for n = 0; n < min(len(entries)-done, insertRows) && len(bodies) < insertBytes && entries[done+n].Awaits == awaits; n++ {
 			e, start := entries[done+n].Entry, len(bodies)
 			if _, ok := lines[e.OrderKey]; !ok {
 				if lines[e.OrderKey], err = d.lineID(queue, e.OrderKey); err != nil {
@@ -122,12 +142,16 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 			earliest, bodies = min(earliest, due), stored.AppendLocal(bodies, e)
 			args = append(args, lines[e.OrderKey], due, key, bodies[start:])
 		}
-		inserted, err := d.exec(`INSERT OR IGNORE INTO local_entries (queue, id, line, held, due, key, body)
-			SELECT ?, ? + column1, column2, column2 IS NOT NULL, column3, column4, column5 FROM `+numberedRows(n), args...)
+		inserted, err := d.exec(`INSERT OR IGNORE INTO local_entries (queue, wait, id, line, held, due, key, body)
+			SELECT ?, nullif(?, 0), ? + column1, column2, column2 IS NOT NULL, column3, column4, column5 FROM `+numberedRows(n), args...)
 		if err != nil {
 			return err
 		}
 		added += inserted
+		waiting[waits[awaits]] += inserted
+	}
+	if err := d.countWaiting(waiting); err != nil {
+		return err
 	}
 	delete(lines, "")
 	for _, line := range lines {
@@ -146,12 +170,21 @@ func (d *database) addToQueue(queue int64, entries []rankedEntry) error {
 // IDs.
 func (d *database) rescheduleLocal(entries []localretry.Entry) error {
 	var body []byte
+	var run []int64 // consecutive entries with the same Awaits
 	for i := range entries {
 		e := &entries[i]
 		body = stored.AppendLocal(body[:0], e)
 		if _, err := d.exec("UPDATE local_entries SET damaged = FALSE, due = ?, body = ? WHERE id = ?", stored.Nanos(e.Due), body, stored.ParseID(e.ID)); err != nil {
 			return err
 		}
+		run = append(run, stored.ParseID(e.ID))
+		if i+1 < len(entries) && entries[i+1].Awaits == e.Awaits {
+			continue
+		}
+		if err := d.setAwaits(run, e.Awaits); err != nil {
+			return err
+		}
+		run = run[:0]
 	}
 	return nil
 }
@@ -171,10 +204,23 @@ func (d *database) removeLocal(ids []int64) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	var queue, line int64
-	queues, lines := make(map[int64]int), make(map[int64]int)
-	if err := d.eachRow("DELETE FROM local_entries WHERE "+idInList+" RETURNING queue, coalesce(line, 0)", []any{numberList(ids)}, []any{&queue, &line},
-		func() bool { queues[queue]++; lines[line]++; return true }); err != nil {
+	version, err := d.version()
+	if err != nil {
+		return err
+	}
+	var queue, line, wait int64
+	queues, lines, waits := make(map[int64]int), make(map[int64]int), make(map[int64]int64)
+	if err := d.eachRow("DELETE FROM local_entries WHERE "+idInList+" RETURNING queue, coalesce(line, 0), coalesce("+waitColumn(version)+", 0)",
+		[]any{numberList(ids)}, []any{&queue, &line, &wait},
+		func() bool {
+			queues[queue]++
+			lines[line]++
+			waits[wait]--
+			return true
+		}); err != nil {
+		return err
+	}
+	if err := d.countWaiting(waits); err != nil {
 		return err
 	}
 	delete(lines, 0)

@@ -143,7 +143,7 @@ END;
 CREATE TRIGGER scheduled_delete AFTER DELETE ON scheduled BEGIN
 	UPDATE counts SET named = named - 1 WHERE endpoint = old.endpoint;
 END;
-`}
+`, waitSchema}
 
 const (
 	// deadLetterVersion is the first schema version with a dead-letter store.
