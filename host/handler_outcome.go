@@ -73,7 +73,7 @@ func (om *outcomeMapper) classify(ctx context.Context, d *settlement.Delivery, e
 	if explicit == nil && (om.isPublishOutage(err) || errors.Is(err, schemacodec.ErrUnavailable) || scheduleFailed) {
 		result.Snooze, result.Outage = true, true
 		if failed, ok := errors.AsType[*PublishError](err); ok {
-			result.Awaits = &failed.To
+			result.Awaits = om.awaited(failed.To)
 		}
 	}
 	return om.applyBackoff(d, result)
@@ -93,15 +93,14 @@ func (om *outcomeMapper) isPublishOutage(err error) bool {
 	if !ok || om.served == nil || errors.Is(e, errBufferFull) {
 		return false
 	}
-	run := om.served.endpoint.run
-	a := run.byName[e.To.Endpoint]
+	a := om.served.endpoint.run.byName[e.To.Endpoint]
 	if a == nil || a.supervisor.Lost() {
 		return false
 	}
 	if errors.Is(e, ErrEndpointDown) {
 		return true
 	}
-	declared := run.targetReport(e.To, transportpb.Purpose_PURPOSE_APPLICATION) != nil
+	declared := om.isDeclared(e.To)
 	if errors.Is(e, context.DeadlineExceeded) {
 		return declared && !a.window.FailingSince(e.To.Name).IsZero()
 	}
@@ -109,6 +108,18 @@ func (om *outcomeMapper) isPublishOutage(err error) bool {
 	r.Fault, _ = errors.AsType[*core.Fault](e)
 	blame := a.window.Blame(r)
 	return blame == publish.BlameConnection || blame == publish.BlameDestination && declared
+}
+
+func (om *outcomeMapper) isDeclared(to core.Destination) bool {
+	return om.served != nil && om.served.endpoint.run.targetReport(to, transportpb.Purpose_PURPOSE_APPLICATION) != nil
+}
+
+// awaited returns the value of settlement.HandlerResult.Awaits for a failed publish.
+func (om *outcomeMapper) awaited(to core.Destination) *core.Destination {
+	if !om.isDeclared(to) {
+		to.Name = ""
+	}
+	return &to
 }
 
 func (om *outcomeMapper) panicked(ctx context.Context, d *settlement.Delivery, e *PanicError) settlement.HandlerResult {

@@ -127,7 +127,8 @@ func WithDrainLimit(d time.Duration) Option {
 
 // WithPublishLimit sets how long the host keeps trying to publish a retry copy or
 // dead letter after transient failures, and how long it waits for the receipt of a reply.
-// The default is 60 s. Forwards to a fixed destination wait without a limit.
+// The default is 60 s. Forwards wait without a limit if their destination is fixed, or if
+// there is a journal. A reply or forward does not time out while earlier publishes get receipts.
 func WithPublishLimit(d time.Duration) Option {
 	return Option{name: "WithPublishLimit", location: caller(), set: func(o *options) *problem {
 		o.publishLimit = d

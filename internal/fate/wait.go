@@ -8,8 +8,8 @@ const (
 	// destinationPatience is how long a destination may fail before its publishes move to the
 	// journal. A failover is over sooner, and a message that moves loses its place in the order.
 	destinationPatience = time.Minute
-	// overflowPatience is how long an outage may stop the intake of a source that drops its overflow.
-	overflowPatience = time.Second
+	// OverflowPatience is how long an outage or a slow link may delay a source that drops its overflow.
+	OverflowPatience = time.Second
 	// spareDeliveries is how many deliveries before a source's limit a message goes back to its
 	// queue. A timeout can cost it one more while it is in the prefetch.
 	spareDeliveries = 2
@@ -63,7 +63,7 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	case s.Origin == FromJournal: // at once, because a claimed entry keeps others out and cannot be cancelled
 	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // at once, because no publish is in flight
 	case s.DropsOverflow:
-		f.Urgent, f.Patience = true, min(r.PublishTimeout, overflowPatience)
+		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)
 	case s.AckTimeout > 0: // the messages in the plugin's prefetch age too, so most of it is left to them
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, s.AckTimeout/4)
 	case c.Blame == BlameDestination: // unacked messages would stop those that do not need it

@@ -46,10 +46,8 @@ func (d *HostData) Encode() []byte {
 	// A release that does not know the publishes runs the handler again.
 	b = protowire.AppendBytes(b, d.Publishes.encoded)
 	b = protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
-	if d.KeyWhenDue == "" {
-		return b
-	}
-	return protowire.AppendString(b, d.KeyWhenDue)
+	b = protowire.AppendString(b, d.KeyWhenDue)
+	return protowire.AppendBytes(b, d.Publishes.waits)
 }
 
 func appendTime(b []byte, t time.Time) []byte {
@@ -70,10 +68,10 @@ func DecodeHostData(b []byte) HostData {
 	}
 	encoded := r.field()
 	delaysFrom := wireReader{rest: r.field()}
-	if len(encoded) > 0 {
-		d.Publishes = Publishes{encoded, delaysFrom.time()}
-	}
 	d.KeyWhenDue = string(r.field())
+	if len(encoded) > 0 {
+		d.Publishes = Publishes{encoded, delaysFrom.time(), r.field()}
+	}
 	return d
 }
 

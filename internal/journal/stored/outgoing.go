@@ -18,6 +18,10 @@ type Outgoing struct {
 	Due  time.Time // zero unless it is delayed or parked
 	Name string    // the schedule name, if it has one
 
+	// Only Publishes keep these fields.
+	Chosen bool // the message chose its topic, so a refusal may be its own fault
+	Tries  Tries
+
 	// The outbox sets the remaining fields.
 	ID, Lane int64
 	Server   int64  // identifies the start of the database server that it was read from

@@ -23,13 +23,22 @@ type Publishes struct {
 	encoded []byte
 	// delaysFrom is zero in the entries of earlier releases, whose delays count from the publish.
 	delaysFrom time.Time
+	// waits has three varints for each publish: Chosen, Tries.Lost and Tries.Flight. Earlier releases
+	// leave it out, and store only publishes to fixed topics.
+	waits []byte
+}
+
+// Tries describes the unconfirmed tries of a publish.
+type Tries struct {
+	Lost   uint8  // how many may have broken their connection
+	Flight uint64 // identifies the one that is in flight, to the process that sent it; or 0
 }
 
 // EncodePublishes returns publishes that share no memory with all. Of a message's Carry, it keeps
 // only whether there is one, because that is the retry's own.
 func EncodePublishes(all []Outgoing) Publishes {
 	now := time.Now()
-	var b []byte
+	var b, waits []byte
 	for i := range all {
 		c, delay := &all[i].Copy, max(all[i].Due.Sub(now), 0)
 		for _, n := range [...]uint64{uint64(c.Purpose), protowire.EncodeBool(len(c.Carry) > 0), uint64(delay), uint64(len(c.Message.Headers))} {
@@ -43,8 +52,11 @@ func EncodePublishes(all []Outgoing) Publishes {
 		for _, h := range c.Message.Headers {
 			b = appendFlagged(protowire.AppendString(b, h.Name), h.Value)
 		}
+		for _, n := range [...]uint64{protowire.EncodeBool(all[i].Chosen), uint64(all[i].Tries.Lost), all[i].Tries.Flight} {
+			waits = protowire.AppendVarint(waits, n)
+		}
 	}
-	return Publishes{b, now}
+	return Publishes{b, now, waits}
 }
 
 // appendFlagged keeps nil apart from empty, because a nil payload is a tombstone on Kafka.
@@ -57,7 +69,7 @@ func (p Publishes) Empty() bool { return len(p.encoded) == 0 }
 
 // Decode reverses EncodePublishes. carry is that of the retry. The result shares memory with p.
 func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
-	r := wireReader{rest: p.encoded}
+	r, waits := wireReader{rest: p.encoded}, wireReader{rest: p.waits}
 	for len(r.rest) > 0 {
 		var o Outgoing
 		c := &o.Copy
@@ -74,6 +86,8 @@ func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
 		for ; headers > 0 && !r.failed; headers-- {
 			c.Message.Headers = append(c.Message.Headers, core.Header{Name: string(r.field()), Value: r.flagged()})
 		}
+		o.Chosen = waits.number() != 0
+		o.Tries = Tries{Lost: uint8(waits.number()), Flight: waits.number()}
 		all = append(all, o)
 	}
 	if r.failed {

@@ -121,7 +121,10 @@ func NewConsumer(o Options) *Consumer {
 	c.dispatcher = dispatch.New(o.Config, c.executor, &c.goroutines)
 	if o.Local != nil {
 		injector := c.source.NewInjector(stream.FromStoredRetry, c.dispatcher.NewSink())
-		o.Local.Target = local.Target{Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.lookupAnswered}
+		o.Local.Target = local.Target{
+			Injector: injector, Capacity: o.Concurrency(), Queued: c.queuedRetries, Answered: c.lookupAnswered,
+			ProbeDelay: c.executor.ProbeDelay,
+		}
 	}
 	return c
 }

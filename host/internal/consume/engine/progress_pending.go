@@ -4,6 +4,7 @@ package engine
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
@@ -12,9 +13,9 @@ import (
 
 // pendingWatch follows the settlements that wait, grouped by what they wait for.
 //
-// A group moves when one of its oldest waits has ended and something has succeeded. A long queue
-// that drains is therefore no stall. Nor can newer messages hide one that is stuck, or
-// redeliveries hide that all of them fail.
+// A group moves when one of its oldest waits has ended and something has succeeded. So does one
+// whose publishes advance in the queue of a slow link. A long queue that drains is therefore no
+// stall. Nor can newer messages hide one that is stuck, or redeliveries hide that all of them fail.
 type pendingWatch struct {
 	samples   uint64
 	firstSeen map[settlement.WaitID]uint64
@@ -31,6 +32,7 @@ type pendingGroup struct {
 	messages  int
 	err       error // of the latest try, if that is known
 	oldest    cohort
+	advanced  time.Time // the earliest Pending.Advanced
 	successes uint64
 	moves     uint64
 }
@@ -56,7 +58,8 @@ func (w *pendingWatch) sample(c *Consumer, pending []settlement.Pending, finishe
 		}
 		if before := earlier[g.groupKey]; before != nil {
 			g.moves = before.moves
-			if g.oldest != before.oldest && g.successes != before.successes {
+			advanced := g.err == nil && g.advanced.After(before.advanced)
+			if (g.oldest != before.oldest || advanced) && g.successes != before.successes {
 				g.moves++
 			}
 		}
@@ -82,18 +85,21 @@ func (w *pendingWatch) regroup(pending []settlement.Pending) (all []*pendingGrou
 		w.firstSeen[p.ID] = seen
 		key := groupKey{p.For, p.To}
 		if w.groups[key] == nil {
-			w.groups[key] = &pendingGroup{groupKey: key, oldest: cohort{sample: seen}}
+			w.groups[key] = &pendingGroup{groupKey: key, oldest: cohort{sample: seen}, advanced: p.Advanced}
 			all = append(all, w.groups[key])
 		}
-		w.groups[key].add(seen, p.Fault)
+		w.groups[key].add(seen, &p)
 	}
 	return all
 }
 
-func (g *pendingGroup) add(firstSeen uint64, f *core.Fault) {
+func (g *pendingGroup) add(firstSeen uint64, p *settlement.Pending) {
 	g.messages++
-	if f != nil {
-		g.err = f
+	if p.Fault != nil {
+		g.err = p.Fault
+	}
+	if p.Advanced.Before(g.advanced) {
+		g.advanced = p.Advanced
 	}
 	switch {
 	case firstSeen < g.oldest.sample:

@@ -6,47 +6,34 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
+	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
 const (
-	// MaxBacklog is how many of a subscription's messages a replica keeps in the journal for one
-	// destination. Each is read and written once in every round.
+	// MaxBacklog is how many of a subscription's messages may wait in the journal for one failing
+	// destination.
 	MaxBacklog = 10_000
-	// roundPerMessage lengthens the rounds of a large backlog, to limit the load on the journal.
-	roundPerMessage = 3 * time.Millisecond
-	// maxRound bounds how long stored messages lag behind their destination's recovery. It is short
-	// enough for the destination to count as failing from one round to the next.
-	maxRound = 30 * time.Second
+	// plainRetry is when a waiting entry is due, for journals and replicas that ignore what it waits
+	// for. It is short enough for the destination to count as failing from one try to the next.
+	plainRetry = 30 * time.Second
+	// refusedRetry is the time between the probes of a destination that refuses messages.
+	refusedRetry = 4 * time.Second
 )
 
 // backlogs counts a subscription's messages that wait in the journal for failing destinations. At
-// MaxBacklog, the subscription stops reading.
-//
-// The journal does not know what its entries wait for. A destination's entries are due together,
-// and go back to the journal while it fails. Each such round counts them, which restores the count
-// after a restart. Between rounds they are unclaimed, so an operator can cancel them.
-//
-// The subscription's lock guards it.
+// MaxBacklog, the subscription stops reading. The subscription's lock guards it.
 type backlogs struct {
-	e    *Executor
-	all  map[core.Destination]*backlog // the name is empty for an endpoint that is down
-	full stall.Blockage                // why the subscription does not read
-}
-
-type backlog struct {
-	stored    int       // more than the journal has, until the next round, if some were cancelled
-	due       time.Time // of the next round
-	scheduled int       // entries that are due then
-	// blockedBefore is how many of the subscription's messages were behind blocked keys before this
-	// outage. Any more are taken to be behind the backlog's.
-	blockedBefore int
+	e *Executor
+	// all has the journal's counts from before each destination's outage.
+	all  map[core.Destination]localretry.Stats
+	full stall.Blockage // why the subscription does not read
 }
 
 // Backlog describes the messages that wait in the journal for one destination.
@@ -57,9 +44,9 @@ type Backlog struct {
 
 // Backlogs returns the backlogs of failing destinations. The caller holds the lock.
 func (e *Executor) Backlogs() (all []Backlog) {
-	for to, b := range e.backlogs.all {
-		if to.Name != "" {
-			all = append(all, Backlog{to, e.backlogs.size(b)})
+	for to := range e.backlogs.all {
+		if e.outageOf(to, true).blame == fate.BlameDestination {
+			all = append(all, Backlog{to, e.backlogs.size(to)})
 		}
 	}
 	return all
@@ -68,56 +55,53 @@ func (e *Executor) Backlogs() (all []Backlog) {
 // BacklogFull returns why the subscription must not read, if it must not. The caller holds the lock.
 func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
-// add counts a message that is about to be stored, and returns when it is due. returning means that
-// it comes from the journal. The caller does not hold the lock.
-func (bs *backlogs) add(o outage, delay time.Duration, returning bool) (due time.Time) {
-	to := core.Destination{Endpoint: o.to.Endpoint}
-	if o.blame == fate.BlameDestination {
-		to.Name = o.to.Name
+// ProbeDelay implements local.Target.ProbeDelay. Only a probe shows that refusals have ended. A
+// reconnect or a late receipt shows by itself, so those outages need few probes.
+func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
+	switch o := e.outageOf(to, true); {
+	case o.blame == fate.BlameDependency:
+		return 0
+	case o.blame == fate.BlameConnection, o.silent:
+		return plainRetry
 	}
+	return refusedRetry
+}
+
+// add notes that a message is about to be stored. returning means that it comes from the journal.
+// The caller does not hold the lock.
+func (bs *backlogs) add(to core.Destination, returning bool) {
 	bs.e.Lock.Lock()
 	defer bs.e.Lock.Unlock()
-	b := bs.all[to]
-	if b == nil {
-		b, to.Name = new(backlog), strings.Clone(to.Name) // it may point into a frame
-		bs.all[to] = b
-		if !returning { // otherwise the outage is older than this process
-			b.blockedBefore = bs.e.o.Local.Stats().Held
-		}
+	if _, ok := bs.all[to]; ok {
+		return
 	}
-	if now := time.Now(); !now.Before(b.due) {
-		b.due, b.scheduled = now.Add(min(max(delay, time.Duration(b.stored)*roundPerMessage), maxRound)), 0
+	before := bs.e.o.Local.Stats()
+	if returning || local.Awaiting(&before, to) > 0 { // the backlog is older than this outage or process
+		before = localretry.Stats{}
 	}
-	if !returning {
-		b.stored++
-	}
-	b.scheduled++
-	b.stored = max(b.stored, b.scheduled)
+	bs.all[to] = before
 	bs.e.outages.start()
-	return b.due
 }
 
 // The remaining methods need the lock.
 
-// size counts blocked messages too, since every later message of a waiting key is stored.
-func (bs *backlogs) size(b *backlog) int {
-	stats := bs.e.o.Local.Stats()
-	return min(b.stored+max(stats.Held-b.blockedBefore, 0), stats.Waiting+bs.e.storing)
+// size counts blocked messages too, since every later message of a waiting key is stored. If the
+// journal does not record what its entries wait for, all that are new count.
+func (bs *backlogs) size(to core.Destination) int {
+	now, before := bs.e.o.Local.Stats(), bs.all[to]
+	if now.Waits == nil {
+		return max(now.Waiting-before.Waiting, 0)
+	}
+	if n := local.Awaiting(&now, to); n > 0 {
+		return n + max(now.Held-before.Held, 0)
+	}
+	return 0
 }
 
-// review forgets the backlogs that are empty or whose outage is over. It takes the count of a round
-// that has ended.
+// review forgets the backlogs that are empty or whose outage is over.
 func (bs *backlogs) review() {
-	if len(bs.all) == 0 {
-		return
-	}
-	now := time.Now()
-	betweenRounds := bs.e.Source.Flow().Injected == 0 && bs.e.o.Local.Stats().NextDue.After(now)
-	for to, b := range bs.all {
-		if betweenRounds && now.Before(b.due) {
-			b.stored = b.scheduled
-		}
-		if bs.size(b) == 0 || bs.e.outageOf(to).blame == fate.BlameDependency {
+	for to := range bs.all {
+		if bs.size(to)+bs.e.storing == 0 || bs.e.outageOf(to, true).blame == fate.BlameDependency {
 			delete(bs.all, to)
 		}
 	}
@@ -128,8 +112,8 @@ func (bs *backlogs) review() {
 func (bs *backlogs) checkLimit() {
 	e, was := bs.e, bs.full.Reason
 	bs.full = stall.Blockage{}
-	for to, b := range bs.all {
-		if !e.o.DropsOverflow && bs.size(b) >= MaxBacklog {
+	for to := range bs.all {
+		if !e.o.DropsOverflow && bs.size(to) >= MaxBacklog {
 			bs.full.Reason = fmt.Sprintf("reading has stopped, because %d messages wait in the journal for %s", MaxBacklog, cmp.Or(to.Name, "endpoint "+to.Endpoint))
 			bs.full.Fix = "fix the destination, or remove them with longshore retries cancel"
 		}

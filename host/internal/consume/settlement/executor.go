@@ -34,6 +34,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/host/internal/store/crash"
 	"github.com/longshore-go/longshore/host/internal/store/local"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/fate"
 )
@@ -161,7 +162,7 @@ func NewExecutor(env Env, o Options) *Executor {
 	e.attempts.limit = maxHistories
 	e.ownership.alarm.Fire = e.onOwnershipAlarm
 	e.outages.e, e.outages.alarm.Fire = e, e.outages.onAlarm
-	e.backlogs = backlogs{e: e, all: make(map[core.Destination]*backlog)}
+	e.backlogs = backlogs{e: e, all: make(map[core.Destination]localretry.Stats)}
 	return e
 }
 

@@ -46,7 +46,7 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 	switch kind := r.Outcome.Kind; {
 	case r.Outage:
 		if r.Awaits != nil {
-			cause = a.e.outageOf(*r.Awaits)
+			cause = a.e.outageOf(*r.Awaits, true)
 		}
 		c = cause.describe(c)
 	case r.Snooze:
@@ -69,26 +69,28 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 // outage is a failure that is no fault of the message. Its times are zero if they are unknown.
 type outage struct {
 	blame    fate.Blame
-	to       core.Destination // of the publish that waits, if one does
+	to       core.Destination // what a publish waits for, if one does; as localretry.Entry.Awaits
 	since    time.Time        // when publishes began to wait
 	refusing time.Time        // since when the destination has accepted none
+	silent   bool             // the destination does not answer
 }
 
 // noPublishOutage is an outage of anything but a destination or its broker.
 var noPublishOutage = outage{blame: fate.BlameDependency}
 
 // outageOf returns why publishes to a destination wait. If they do not, the blame is
-// fate.BlameDependency and since is zero.
-func (e *Executor) outageOf(to core.Destination) outage {
+// fate.BlameDependency and since is zero. fixed is publish.Item.Fixed.
+func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 	window := e.o.PublishWindows(to.Endpoint)
 	if window == nil {
 		return noPublishOutage
 	}
-	o := outage{blame: fate.BlameDependency, to: to, since: window.FailingSince(to.Name)}
-	if down, _ := window.Outage(); down {
+	wait := window.WaitFor(to.Name, fixed)
+	o := outage{blame: fate.BlameDependency, to: to, since: wait.Since, silent: wait.Silent}
+	if wait.Down {
 		o.blame = fate.BlameConnection
-	} else if since := window.RefusingSince(to.Name); !since.IsZero() {
-		o.blame, o.refusing = fate.BlameDestination, since
+	} else if !wait.Refusing.IsZero() {
+		o.blame, o.refusing = fate.BlameDestination, wait.Refusing
 	}
 	return o
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -87,7 +88,8 @@ type HandlerResult struct {
 	// Outage, with Snooze, means that a destination, a connection or the database made the
 	// handler fail. The snooze then has a backoff of its own and no limit, but shutdown ends it.
 	Outage bool
-	// Awaits is the destination of the publish that has failed in such an outage, if one has.
+	// Awaits is the destination of the publish that has failed in such an outage, if one has. It has
+	// no name if the message chose that.
 	Awaits *core.Destination
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
@@ -104,11 +106,12 @@ type Publish struct {
 	To           core.Destination
 	Caps         *core.Publishing // see publish.Item
 	Message      core.Message
-	Purpose      uint8  // a transportpb.Purpose
-	Type         string // of the value, for the log
-	WithCarry    bool   // send the delivery's carry along
-	Fixed        bool   // see publish.Item
-	LacksSchema  bool   // the delivery's core.SchemaHeader did not fit
+	Purpose      uint8        // a transportpb.Purpose
+	Type         string       // of the value, for the log
+	WithCarry    bool         // send the delivery's carry along
+	Fixed        bool         // see publish.Item
+	Tries        stored.Tries // see publish.Item
+	LacksSchema  bool         // the delivery's core.SchemaHeader did not fit
 	Options      []byte
 	DedupID      string
 	DeliverAfter time.Duration

@@ -4,6 +4,7 @@ package settlement
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -54,21 +55,37 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
 	outgoing := make([]stored.Outgoing, len(unsent))
+	inFlight := false
 	for i := range unsent {
-		outgoing[i] = stored.NewOutgoing(unsent[i].To.Endpoint, new(unsent[i].Frame(s.item.Delivery().Carry)))
+		p := &unsent[i]
+		outgoing[i] = stored.NewOutgoing(p.To.Endpoint, new(p.Frame(s.item.Delivery().Carry)))
+		outgoing[i].Chosen, outgoing[i].Tries = !p.Fixed, p.Tries
+		inFlight = inFlight || p.Tries.Flight != 0
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
-	if cause.blame == fate.BlameDependency {
+	failing := cause.blame != fate.BlameDependency
+	if cause.to.Endpoint == "" || inFlight && !failing { // it comes back at once, to await its receipt
 		return past
 	}
-	past.Due = s.e.backlogs.add(cause, s.decision.fate.Delay, s.stored())
+	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // it may point into the frame
+	if failing {
+		past.Due = time.Now().Add(plainRetry)
+		s.e.backlogs.add(past.Awaits, s.stored())
+	}
 	// The latest error is what an operator sees in a list of retries.
 	if n := len(past.History); n == 0 || past.History[n-1].Number <= past.Attempts {
-		note := dlq.Attempt{Number: past.Attempts + 1, Time: time.Now().UTC(), Error: "waits for " + cause.to.String() + " to accept a publish"}
+		note := dlq.Attempt{Number: past.Attempts + 1, Time: time.Now().UTC(), Error: "waits for " + describeAwaited(cause.to) + " to accept a publish"}
 		past.History = AppendAttempt(past.History, note)
 	}
 	return past
+}
+
+func describeAwaited(to core.Destination) string {
+	if to.Name == "" {
+		return "endpoint " + to.Endpoint
+	}
+	return to.String()
 }
 
 // storedResult returns what is left to do for a delivery that comes from the journal after its
@@ -84,7 +101,8 @@ func storedResult(item *stream.Item) HandlerResult {
 	for i := range outgoing {
 		c, due := &outgoing[i].Copy, outgoing[i].Due
 		publishes[i] = Publish{
-			To: c.To, Caps: noDelays, Message: c.Message, Purpose: uint8(c.Purpose), WithCarry: len(c.Carry) > 0, Fixed: true,
+			To: c.To, Caps: noDelays, Message: c.Message, Purpose: uint8(c.Purpose), WithCarry: len(c.Carry) > 0,
+			Fixed: !outgoing[i].Chosen, Tries: outgoing[i].Tries,
 			Options: c.Options, DedupID: c.DedupID, DeliverAfter: max(time.Until(due), 0),
 		}
 		if !due.IsZero() {

@@ -2,7 +2,11 @@
 
 package settlement
 
-import "github.com/longshore-go/longshore/core"
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
 
 // Awaited is what a settlement can wait for, other than a delay.
 type Awaited uint8
@@ -18,10 +22,11 @@ const (
 
 // Pending is one thing that a settlement waits for.
 type Pending struct {
-	ID    WaitID
-	For   Awaited
-	To    core.Destination // of a publish
-	Fault *core.Fault      // of the latest try, if that is known
+	ID       WaitID
+	For      Awaited
+	To       core.Destination // of a publish
+	Fault    *core.Fault      // of the latest try, if that is known
+	Advanced time.Time        // of a publish; see publish.Window.Advanced
 }
 
 // WaitID identifies one wait of one settlement.

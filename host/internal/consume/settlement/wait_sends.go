@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/fate"
 	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // sends waits for the publishes that a handler's result depends on. It is not pooled,
@@ -21,13 +22,12 @@ import (
 type sends struct {
 	s     *Settlement
 	token uint64 // of the settlement's wait
+	began time.Time
 	// inOutage is what a failing destination would mean for the delivery.
 	inOutage fate.Fate
 	queued   atomic.Bool // sendAll no longer uses the publishes
 
-	// Guarded by the subscription's lock.
-	deadline time.Time // of the publish timeout
-	state    sendsState
+	state sendsState // guarded by the subscription's lock
 
 	mu      sync.Mutex
 	missing int
@@ -49,6 +49,7 @@ type send struct {
 	publish.Item
 	to       core.Destination
 	window   *publish.Window
+	movable  bool // it can wait elsewhere for an outage to end
 	answered bool
 	receipt  frame.Receipt
 }
@@ -61,7 +62,7 @@ func (one *send) confirmed() bool {
 // is made when the receipts are in.
 func sendAll(s *Settlement) {
 	e, publishes := s.e, s.run.result.Publishes
-	d := &sends{s: s, deadline: time.Now().Add(e.o.PublishTimeout), missing: len(publishes)}
+	d := &sends{s: s, began: time.Now(), missing: len(publishes)}
 	d.inOutage = d.fateOf(fate.Case{Blame: fate.BlameDestination})
 	d.all = d.one[:]
 	if len(publishes) > 1 {
@@ -79,7 +80,7 @@ func sendAll(s *Settlement) {
 	e.Lock.Lock()
 	more := s.item.Backlogged()
 	d.token = s.waiter.start(d)
-	s.waiter.setAlarm(d.deadline)
+	s.waiter.setAlarm(d.began.Add(e.o.PublishTimeout))
 	if !ok {
 		s.waiter.end()
 	} else if d.inOutage.Refuge != fate.None || s.Probe != 0 {
@@ -110,7 +111,8 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
 	one.Kind, one.Receiver, one.Token, one.to = publish.KindHandler, d, uint64(i), p.To
 	one.Waits, one.ResendUnknown = true, !d.assumesSent()
-	one.Fixed = p.Fixed && d.inOutage.Action.Waits()
+	one.movable = d.inOutage.Action.Waits() && (p.Fixed || p.Purpose != uint8(transportpb.Purpose_PURPOSE_REPLY))
+	one.Fixed, one.Tries = p.Fixed && one.movable, p.Tries
 	one.Out, one.Caps = p.Frame(d.s.item.Delivery().Carry), p.Caps
 	if p.LacksSchema {
 		d.s.e.log.droppedSchema(&d.s.Delivery, p.To)
@@ -179,6 +181,7 @@ func (d *sends) listPending(p Pending, add func(Pending)) {
 			answered := one.answered
 			d.mu.Unlock()
 			if !answered {
+				p.Advanced = one.window.Advanced(&one.Item)
 				add(p)
 			}
 		})
@@ -234,7 +237,11 @@ func (d *sends) cancel() {
 	defer d.mu.Unlock()
 	d.stopped = true
 	for i := range d.all {
-		if one := &d.all[i]; !one.answered {
+		switch one := &d.all[i]; {
+		case one.answered:
+		case d.state == sendsMoving && d.inOutage.Refuge == fate.WaitInJournal:
+			one.answered, one.receipt = true, one.window.Leave(&one.Item)
+		default:
 			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))
 		}
 	}

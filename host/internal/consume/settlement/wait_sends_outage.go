@@ -5,6 +5,7 @@ package settlement
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -12,35 +13,55 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// outageCheck is how often a subscription looks for outages while its publishes wait.
-const outageCheck = time.Second
+// How often a subscription looks for outages while its publishes wait.
+const (
+	outageCheck   = time.Second
+	overflowCheck = 250 * time.Millisecond // if its source drops its overflow
+)
 
 // outageWatch finds the deliveries whose publishes have waited for too long, and moves them in the
 // order of their arrival. The subscription's lock guards it.
 type outageWatch struct {
-	e     *Executor
-	alarm clock.Alarm
-	set   bool
+	e          *Executor
+	alarm      clock.Alarm
+	set        bool
+	congestion congestion
+	// moving is held until the deliveries of a check are queued for the journal, so that a newer one
+	// cannot get there first. It is taken before the subscription's lock.
+	moving sync.Mutex
 }
 
 // start makes sure that a check follows. The lock is held.
 func (w *outageWatch) start() {
+	if w.e.o.DropsOverflow {
+		w.checkIn(overflowCheck)
+	} else {
+		w.checkIn(outageCheck)
+	}
+}
+
+func (w *outageWatch) checkIn(d time.Duration) {
 	if !w.set {
 		w.set = true
-		w.e.Clock.Set(&w.alarm, time.Now().Add(outageCheck))
+		w.e.Clock.Set(&w.alarm, time.Now().Add(d))
 	}
 }
 
 func (w *outageWatch) onAlarm() {
 	e := w.e
+	w.moving.Lock()
+	defer w.moving.Unlock()
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	probing := w.endStuckProbe()
-	waiting := w.moveOverdue() || probing
+	w.congestion.update(e)
+	waiting := w.moveOverdue(true) || probing
 	e.backlogs.review()
 	w.set = false
-	if waiting || len(e.backlogs.all) > 0 && e.Phase() == Running {
+	if waiting {
 		w.start()
+	} else if len(e.backlogs.all) > 0 && e.Phase() == Running {
+		w.checkIn(outageCheck)
 	}
 }
 
@@ -60,21 +81,23 @@ func (w *outageWatch) endStuckProbe() (waiting bool) {
 	return waiting
 }
 
-// check moves the overdue deliveries now. The caller does not hold the lock.
+// check moves the overdue deliveries of the source now. The caller does not hold the lock.
 func (w *outageWatch) check() {
+	w.moving.Lock()
+	defer w.moving.Unlock()
 	w.e.Lock.Lock()
 	defer w.e.Lock.Unlock()
-	w.moveOverdue()
+	w.moveOverdue(false)
 }
 
 // moveOverdue reports whether there were any deliveries that may have to move. The lock is held.
-func (w *outageWatch) moveOverdue() (waiting bool) {
+func (w *outageWatch) moveOverdue(storedToo bool) (waiting bool) {
 	var overdue []*sends
 	for _, s := range w.e.active {
 		if d, ok := s.waiter.current.(*sends); ok && d.inOutage.Refuge != fate.None {
 			waiting = true
 			switch {
-			case !d.queued.Load():
+			case !d.queued.Load(), !storedToo && s.stored():
 			case d.state == sendsReassigned: // its publish was in flight, and may have got stuck since
 				d.release()
 			case d.mustMove(d.outage()):
@@ -102,7 +125,14 @@ func (d *sends) fateOf(c fate.Case) fate.Fate {
 // where it goes.
 func (d *sends) mustMove(o outage) bool {
 	s := d.s
-	if o.since.IsZero() || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
+	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
+		return false
+	}
+	if d.queued.Load() { // a slow link delays it as an outage does
+		o.since = clock.Earliest(o.since, d.began)
+	}
+	o.since = clock.Earliest(o.since, s.e.outages.congestion.since(o.to))
+	if o.since.IsZero() {
 		return false
 	}
 	f := d.fateOf(o.describe(fate.Case{}))
@@ -113,64 +143,61 @@ func (d *sends) mustMove(o outage) bool {
 	return true
 }
 
-// outage returns the longest outage that the publishes wait for. It finds none if a publish to
-// a destination that a message has chosen is left, because that may be the message's fault.
+// outage returns the longest outage that the publishes wait for. If there is none, it still has the
+// destination of an unconfirmed publish. It is zero if one of those cannot move.
 func (d *sends) outage() (longest outage) {
-	if !d.onlyFixedLeft() {
-		return outage{}
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := range d.all {
-		if one := &d.all[i]; !one.confirmed() {
-			if o := d.s.e.outageOf(one.to); age(o.since) >= age(longest.since) && !o.since.IsZero() {
-				longest = o
-			}
+		one := &d.all[i]
+		if one.confirmed() {
+			continue
+		}
+		if !one.movable {
+			return outage{}
+		}
+		o := d.s.e.outageOf(one.to, one.Fixed)
+		// Chosen topics are unbounded, so they wait together. A silent one is set apart once it is
+		// claimed, or it would hold up the others.
+		if apart := o.blame == fate.BlameDestination && d.s.stored(); !one.Fixed && !apart {
+			o.to.Name = ""
+		}
+		if longest.since.IsZero() || !o.since.IsZero() && o.since.Before(longest.since) {
+			longest = o
 		}
 	}
 	return longest
 }
 
-func (d *sends) onlyFixedLeft() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for i := range d.all {
-		if one := &d.all[i]; !one.Fixed && !one.confirmed() {
-			return false
-		}
-	}
-	return true
-}
-
-// onDeadline ends the wait at the publish timeout, unless an outage explains the missing receipts.
-// The lock is held.
+// onDeadline ends the wait at the publish timeout, unless an outage or a slow link explains the
+// missing receipts. The lock is held.
 func (d *sends) onDeadline() {
-	s, now := d.s, time.Now()
-	timeout := s.e.o.PublishTimeout
-	switch {
-	case s.leaving():
-	case !d.onlyFixedLeft():
-		d.deadline = d.lastDisconnect().Add(timeout)
-	case d.inOutage.Urgent && d.mustMove(outage{blame: fate.BlameDependency, since: now.Add(-timeout)}):
-	default: // a missing receipt from a fixed destination is an outage too
-		d.deadline = now.Add(timeout)
-	}
-	if now.Before(d.deadline) {
-		s.waiter.setAlarm(d.deadline)
+	s := d.s
+	if deadline := d.lastExcused().Add(s.e.o.PublishTimeout); !s.leaving() && time.Now().Before(deadline) {
+		s.waiter.setAlarm(deadline)
 	} else {
 		d.endNow()
 	}
 }
 
-// lastDisconnect returns when one of the endpoints was last down or disconnected.
-func (d *sends) lastDisconnect() (last time.Time) {
+// lastExcused returns when the publish timeout began to run. It does not run for a fixed
+// destination, or if the journal can take the publishes.
+func (d *sends) lastExcused() time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	times, limited := []time.Time{d.began}, false
 	for i := range d.all {
-		switch now, ended := d.all[i].window.Outage(); {
-		case now:
+		one := &d.all[i]
+		down, reconnected := one.window.Outage()
+		if down {
 			return time.Now()
-		case ended.After(last):
-			last = ended
 		}
+		times = append(times, reconnected, one.window.Advanced(&one.Item))
+		unlimited := one.Fixed || one.movable && d.inOutage.Refuge == fate.WaitInJournal
+		limited = limited || !unlimited && !one.confirmed()
 	}
-	return last
+	if !limited {
+		return time.Now()
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }

@@ -55,6 +55,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 		publishes := make([]Publish, len(unsent))
 		for n, i := range unsent {
 			publishes[n] = r.result.Publishes[i]
+			publishes[n].Tries = d.all[i].window.Tries(&d.all[i].Item)
 		}
 		mover{s}.move(publishes)
 	case fate.WaitAtSource:
@@ -107,7 +108,7 @@ func (d *sends) unsent() (failed []int, outage bool) {
 			continue
 		}
 		failed = append(failed, i)
-		outage = outage && one.Fixed && one.window.Blame(one.receipt) != publish.BlameMessage
+		outage = outage && one.blameless()
 	}
 	return failed, outage
 }
@@ -128,6 +129,16 @@ func (d *sends) failedResult(i int) HandlerResult {
 		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseReplyFailed}, Err: failure}
 	}
 	return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
+}
+
+// blameless reports whether a publish whose wait the host has ended may wait on elsewhere.
+func (one *send) blameless() bool {
+	if !one.movable || publish.Suspect(one.window.Tries(&one.Item)) {
+		return false
+	}
+	blame := one.window.Blame(one.receipt)
+	fromHost := one.receipt.ID == 0
+	return blame == publish.BlameConnection || blame == publish.BlameDestination && (one.Fixed || fromHost)
 }
 
 // cutShort reports whether the publish failed because shutdown left no time to wait for its

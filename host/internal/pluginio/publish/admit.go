@@ -72,7 +72,7 @@ func (w *Window) admitQueued(d *destination) {
 // write passes p to the writer, and counts it in a window.
 func (w *Window) write(p *Item, window *usage) {
 	window.add(p)
-	p.stage = stageReady
+	p.stage, p.connected, p.advanced = stageReady, !w.outage.disconnected, w.answeredAt
 	w.conn.ready.push(p)
 	w.startSweeper()
 	if p.More {

@@ -25,12 +25,13 @@ type conn struct {
 	generation uint64
 	cancel     context.CancelFunc
 
-	state     connState
-	ready     queue
-	sent      map[uint64]*Item
-	lastID    uint64
-	lastSwept uint64   // lastID at the latest sweep
-	early     []answer // receipts of publishes that the writer is still reading
+	state         connState
+	ready         queue
+	sent          map[uint64]*Item
+	lastID        uint64
+	lastSwept     uint64   // lastID at the latest sweep
+	firstAnswered uint64   // the lowest ID with a receipt since the latest sweep, or 0
+	early         []answer // receipts of publishes that the writer is still reading
 
 	linger monitor.Linger
 	wake   chan struct{}
@@ -171,6 +172,9 @@ func (c *conn) match(receipts []frame.Receipt, answers []answer) ([]answer, erro
 			}
 		}
 		delete(c.sent, r.ID)
+		if c.firstAnswered == 0 || r.ID < c.firstAnswered {
+			c.firstAnswered = r.ID
+		}
 		r.Fault = errtext.SanitizeFault(r.Fault)
 		if p.stage == stageSending {
 			p.stage = stageEarly
@@ -212,7 +216,9 @@ func (c *conn) detach(cause error) {
 	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
 		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer answers it
 			delete(c.sent, id)
-			if r := lostReceipt(cause); !w.suspend(p, r) {
+			r := lostReceipt(cause)
+			w.countLoss(p, r)
+			if !w.suspend(p, r) {
 				w.fail(p, r)
 			}
 		}

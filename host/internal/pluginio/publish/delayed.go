@@ -48,8 +48,7 @@ func (w *Window) onStored(p *Item, r frame.Receipt) {
 		return
 	}
 	if r.Status == frame.ReceiptConfirmed { // counted and metered later, when it is published
-		w.remove(p)
-		w.mu.After(func() { p.Receiver.Receive(p.Token, r) })
+		w.pass(p, r)
 	} else {
 		w.fail(p, r)
 	}

@@ -41,37 +41,38 @@ type Failure struct {
 	Unlisted int       // how many of the endpoint's failing destinations Failing has left out
 }
 
-// FailingSince returns since when an outage of the connection or of the named destination has
-// made publishes wait. It returns zero if there is none.
-func (w *Window) FailingSince(name string) (since time.Time) {
+// Wait describes why publishes to a destination wait. Its times are zero if they do not.
+type Wait struct {
+	Since time.Time // when an outage of the connection or the destination began
+	Down  bool      // the plugin is down or disconnected
+	// Refusing is since when the destination has accepted nothing. Unlike Since, it starts again with
+	// each accepted publish.
+	Refusing time.Time
+	Silent   bool // the destination does not answer
+}
+
+// WaitFor returns why publishes to the named destination wait. fixed is Item.Fixed.
+func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if d := w.destinations[name]; d != nil {
-		since = d.failingSince()
-		if d.deferring() {
-			since = d.refusingSince
+		if d.silent() {
+			wait = Wait{Since: d.answeredAt, Refusing: d.answeredAt, Silent: true}
+		}
+		if fixed && d.fault != nil {
+			wait.Since, wait.Refusing = d.refusingSince, d.firstRefused
+		} else if fixed && d.deferring() {
+			wait.Since = d.refusingSince
 		}
 	}
 	if w.interrupted() {
-		since = clock.Earliest(since, w.outage.began)
+		wait.Since, wait.Down = clock.Earliest(wait.Since, w.outage.began), true
 	}
-	return since
+	return wait
 }
 
-// RefusingSince returns since when the named destination has accepted nothing, or zero. Unlike
-// FailingSince it ignores the connection, and starts again with each accepted publish.
-func (w *Window) RefusingSince(name string) time.Time {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	switch d := w.destinations[name]; {
-	case d == nil:
-		return time.Time{}
-	case d.fault != nil:
-		return d.firstRefused
-	default:
-		return d.failingSince()
-	}
-}
+// FailingSince returns since when publishes to a fixed destination wait, or zero.
+func (w *Window) FailingSince(name string) time.Time { return w.WaitFor(name, true).Since }
 
 // Cause returns why the named destination is failing, or nil.
 func (w *Window) Cause(name string) error {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -25,14 +26,18 @@ type Item struct {
 	// Fixed means that no message chose its destination. With Waits, it also waits while that
 	// destination is failing.
 	Fixed bool
+	// Tries is set for a message from the journal. After Send, read it with Window.Tries.
+	Tries stored.Tries
 
 	stage      stage
 	checked    bool
-	abandoned  bool   // Cancel came too late
-	resent     bool   // an earlier try may have been sent
-	lostTries  uint8  // tries that were in flight when the connection broke
-	window     *usage // where it counts while it is in flight
-	seq        uint64 // orders the publishes that wait
+	abandoned  bool          // Cancel came too late
+	resent     bool          // an earlier try may have been sent
+	connected  bool          // the plugin has had a connection during the latest try
+	advanced   time.Time     // see Window.Advanced
+	receipt    frame.Receipt // for Leave, which can precede its delivery
+	window     *usage        // where it counts while it is in flight
+	seq        uint64        // orders the publishes that wait
 	size       int64
 	queuedAt   time.Duration // since the window was created; only set for Options.Answered
 	written    chan struct{} // closed when the writer is done with Out; nil unless awaited
@@ -65,6 +70,7 @@ const (
 	stageSending       // the writer is reading it
 	stageEarly         // the writer is reading it, and its receipt has arrived
 	stageSent          // waiting for its receipt
+	stageJoined        // waiting for the receipt of its flight
 	stageStoring       // with the Delayer
 	stageDone          // answered or cancelled
 )

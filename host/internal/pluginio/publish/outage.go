@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -14,6 +15,9 @@ const (
 	// maxResends bounds how often a publish that was lost in flight is sent again, in case it is
 	// the cause.
 	maxResends = 3
+	// flakyAfter is how often a publish must have been lost for its confirmation to show that the
+	// link breaks by itself. A message that breaks the link takes others with it, but rarely twice.
+	flakyAfter = 2
 	// linkLag is how long a plugin gets to report the lost connection behind a lost publish.
 	linkLag = 100 * time.Millisecond
 )
@@ -26,10 +30,14 @@ type outage struct {
 	suspended    queue // in the order of Send
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
+	flaky        bool        // see flakyAfter; it holds for one connection
 	lag          *time.Timer // nil unless it is running
 	began, ended time.Time   // of the last outage
 	lost         *core.Fault // nil unless the endpoint is lost permanently
 }
+
+// Suspect reports whether a publish has been lost so often that it counts as the cause.
+func Suspect(t stored.Tries) bool { return t.Lost > maxResends }
 
 // SetConnected notes the state of the plugin's connection to its broker.
 func (w *Window) SetConnected(up bool) {
@@ -102,6 +110,12 @@ func (w *Window) beginOutage() {
 func (w *Window) endOutage() {
 	o := &w.outage
 	o.disconnected, o.stalled, o.ended = false, false, time.Now()
+	o.flaky = false
+	if w.conn != nil {
+		for _, p := range w.conn.sent {
+			p.connected = true
+		}
+	}
 }
 
 // waitingQueue returns where p waits for the connection. It keeps its place among the publishes
@@ -132,6 +146,16 @@ func (w *Window) suspendQueued() {
 	}
 }
 
+// countLoss counts a try that may have broken the connection.
+func (w *Window) countLoss(p *Item, r frame.Receipt) {
+	switch o := &w.outage; {
+	case r.Status == frame.ReceiptConfirmed:
+		o.flaky = o.flaky || p.Tries.Lost >= flakyAfter
+	case r.Status != frame.ReceiptRefused && w.blame(r) == BlameConnection && p.connected && !o.flaky:
+		p.Tries.Lost++
+	}
+}
+
 // suspend keeps a sent publish for another try if an outage explains its receipt.
 func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 	o := &w.outage
@@ -139,10 +163,9 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 		return false
 	}
 	if r.Status != frame.ReceiptRefused {
-		if !p.ResendUnknown || p.lostTries == maxResends {
+		if !p.ResendUnknown || Suspect(p.Tries) {
 			return false
 		}
-		p.lostTries++
 		p.resent = true
 	}
 	if w.interrupted() {
@@ -163,6 +186,9 @@ func (w *Window) endLag() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.outage.lag = nil
+	if !w.interrupted() {
+		w.outage.flaky = false
+	}
 	w.admit()
 }
 

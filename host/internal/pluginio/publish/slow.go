@@ -21,11 +21,25 @@ type slowness struct {
 	slow       bool
 	used       usage
 	queued     queue     // waiting for room, in the order of Send
-	answeredAt time.Time // of its latest receipt
+	answeredAt time.Time // of its latest receipt, or that of a publish ahead of all of its own
 }
 
 func (s *slowness) silent() bool {
 	return s.slow && s.used.messages > 0 && time.Since(s.answeredAt) >= silentAfter
+}
+
+// Advanced returns when a publish ahead of p last got its receipt, to within sweepInterval. While
+// that goes on, p is only queued behind a slow link.
+func (w *Window) Advanced(p *Item) time.Time {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch d := w.destinationOf(p); {
+	case d != nil && d.slow && (p.list == &d.queued || p.stage == stageJoined):
+		return d.answeredAt
+	case p.list == &w.others, p.list == &w.copies, p.stage == stageJoined:
+		return w.answeredAt
+	}
+	return p.advanced
 }
 
 // sweep runs once a second while publishes are in flight or destinations are tracked.
@@ -34,6 +48,7 @@ func (w *Window) sweep() {
 	defer w.mu.Unlock()
 	w.sweeper = nil
 	slow := w.findSlow()
+	w.noteAdvance(slow)
 	for _, d := range w.destinations {
 		if !d.queueing() {
 			delete(w.queueing, d)
@@ -97,6 +112,30 @@ func (w *Window) findSlow() map[*destination]bool {
 		}
 	}
 	return slow
+}
+
+// noteAdvance finds the publishes and the slow destinations that the latest receipts have brought
+// closer to their own.
+func (w *Window) noteAdvance(slow map[*destination]bool) {
+	c := w.conn
+	if c == nil || c.firstAnswered == 0 {
+		return
+	}
+	w.answeredAt = time.Now()
+	overtaken := make(map[*destination]bool)
+	for id, p := range c.sent {
+		if id > c.firstAnswered {
+			p.advanced = w.answeredAt
+		} else {
+			overtaken[w.destinationOf(p)] = true
+		}
+	}
+	for d := range slow {
+		if !overtaken[d] {
+			d.answeredAt = w.answeredAt
+		}
+	}
+	c.firstAnswered = 0
 }
 
 // endSlow lets a destination share the endpoint's window again.

@@ -42,6 +42,9 @@ type Task struct {
 	// Deadline ends the tries. If it is zero the task starts after a delay and never
 	// gives up, not even after a permanent refusal.
 	Deadline time.Time
+	// QueueTimeout, if set, extends the wait for a receipt past the deadline, until no earlier publish
+	// has had a receipt for that long.
+	QueueTimeout time.Duration
 	// ResendUnknown sends the message again when its receipt is inconclusive.
 	ResendUnknown bool
 	// RequireReader treats a confirmation that nobody subscribes as a refusal.
@@ -263,6 +266,10 @@ func (t *Task) fire() {
 // onTimeout handles a missing receipt. For an unsent message the previous try's
 // fault is the better explanation.
 func (t *Task) onTimeout() {
+	if due := t.Window.Advanced(t.current).Add(t.QueueTimeout); time.Now().Before(due) {
+		t.enter(taskSending, due)
+		return
+	}
 	unsent := t.Window.Cancel(t.current)
 	r := TimeoutReceipt(unsent)
 	t.noteStatus(r.Status)

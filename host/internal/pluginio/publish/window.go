@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -73,6 +74,9 @@ type Window struct {
 	outage       outage
 	lastSeq      uint64
 	used         usage
+	answeredAt   time.Time // of the latest sweep that followed a receipt
+	flights      map[uint64]*flight
+	lastFlight   uint64 // starts at random, so that the IDs of other processes do not match
 	destinations map[string]*destination
 	// queueing includes each destination that has publishes in its own queues. Only those are
 	// visited for each publish, because thousands of others may be failing.
@@ -96,6 +100,7 @@ func New(o Options) *Window {
 	return &Window{
 		o: o, created: time.Now(), outage: outage{began: time.Now()}, turns: turns{lines: make(map[string]*line)},
 		destinations: make(map[string]*destination), queueing: make(map[*destination]struct{}),
+		flights: make(map[uint64]*flight), lastFlight: uint64(rand.Int64()),
 		downFault:   &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: fmt.Sprintf("endpoint %q is down", o.Endpoint)},
 		closedFault: &core.Fault{Code: core.FaultClosed, Message: fmt.Sprintf("endpoint %q has ended", o.Endpoint)},
 	}
@@ -123,7 +128,7 @@ func (w *Window) Send(p *Item) bool {
 		fault = w.unavailable()
 	}
 	if fault != nil {
-		p.stage = stageDone
+		p.stage, p.receipt = stageDone, refusal(fault)
 		w.counts.Refused++
 		w.mu.Unlock()
 		w.deliver(answer{p, refusal(fault)})
@@ -136,6 +141,7 @@ func (w *Window) Send(p *Item) bool {
 	w.lastSeq++
 	p.stage, p.seq = stageQueued, w.lastSeq
 	switch {
+	case p.Tries.Flight != 0 && w.join(p):
 	case diverted:
 		w.delayed.queued.push(p)
 		w.admitDelayed()
@@ -155,17 +161,7 @@ func (w *Window) Send(p *Item) bool {
 func (w *Window) Cancel(p *Item) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch p.stage {
-	case stageNew:
-		p.stage = stageDone
-	case stageQueued, stageReady:
-		w.remove(p)
-		w.admit()
-	default:
-		p.abandoned, p.Waits = true, false
-		return false
-	}
-	return true
+	return w.cancel(p)
 }
 
 // AwaitWritten waits until the stream no longer reads p's memory. An in-process
@@ -355,6 +351,23 @@ func (w *Window) unavailable() *core.Fault {
 	return w.downFault
 }
 
+func (w *Window) cancel(p *Item) (unsent bool) {
+	switch p.stage {
+	case stageNew:
+		p.stage = stageDone
+	case stageQueued, stageReady:
+		w.remove(p)
+		w.admit()
+	case stageJoined:
+		w.remove(p)
+		return false
+	default:
+		p.abandoned, p.Waits = true, false
+		return false
+	}
+	return true
+}
+
 // unlink takes p out of its queue and out of the window.
 func (w *Window) unlink(p *Item) {
 	if p.list != nil {
@@ -362,6 +375,8 @@ func (w *Window) unlink(p *Item) {
 	}
 	switch p.stage {
 	case stageQueued:
+	case stageJoined:
+		w.flights[p.Tries.Flight].joined = nil
 	case stageStoring:
 		w.delayed.messages--
 		w.delayed.bytes -= p.size
@@ -386,12 +401,24 @@ func (w *Window) remove(p *Item) {
 func (w *Window) complete(p *Item, r frame.Receipt) answer {
 	w.remove(p)
 	w.counts.add(r.Status)
+	p.receipt = r
+	if p.Tries.Flight != 0 {
+		w.endFlight(p, r)
+	}
 	return answer{p, r}
+}
+
+// pass removes p and delivers a receipt that is counted and metered elsewhere.
+func (w *Window) pass(p *Item, r frame.Receipt) {
+	w.remove(p)
+	p.receipt = r
+	w.mu.After(func() { p.Receiver.Receive(p.Token, r) })
 }
 
 // answer appends the receipt of a sent publish, unless that waits to be sent again.
 func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
 	w.noteReceipt(p, r)
+	w.countLoss(p, r)
 	if w.suspend(p, r) || w.deferRefused(p, r) {
 		return answers
 	}

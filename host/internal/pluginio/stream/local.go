@@ -53,6 +53,8 @@ type Past struct {
 	// Due, if set, replaces the delay of the journal entry that is about to be written. Entries with
 	// the same Due keep their order.
 	Due time.Time
+	// Awaits is that of the journal entry that is about to be written.
+	Awaits core.Destination
 }
 
 // Handled reports whether the delivery comes from the journal after its handler has succeeded.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/batch"
 	"github.com/longshore-go/longshore/host/internal/store/shared"
@@ -41,6 +42,8 @@ type Target struct {
 	Queued func() (n int, running bool)
 	// Answered is called when a Lookup is done, with the time that its first key has waited.
 	Answered func(waited time.Duration)
+	// ProbeDelay returns the time between two tries of a failing destination, or 0 if it works.
+	ProbeDelay func(core.Destination) time.Duration
 }
 
 // pace estimates how many entries the handlers finish in readAhead.
@@ -58,43 +61,90 @@ func (p *pace) get(now time.Time) int {
 
 // feed claims and injects as many due entries as the subscription has room for. It returns how
 // long to wait before the next call.
-func (q *Queue) feed(ctx context.Context, due time.Time) (time.Duration, error) {
+func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, error) {
 	q.busy = false
 	now := time.Now()
-	if wait := max(due.Sub(now), q.nextClaim.Sub(now)); wait > 0 && !q.claimFailed {
+	if wait := q.nextClaim.Sub(now); wait > 0 && !q.claimFailed {
 		return wait, nil
 	}
-	queued, running := q.Target.Queued()
-	c := localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
-	q.f.mu.Lock()
-	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
-	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
-	c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
-	q.starved = true // assume so during the claim, so that an entry that finishes meanwhile wakes the feeder
-	q.f.mu.Unlock()
-	if !running || c.Messages <= ahead/4 || c.Bytes <= 0 {
+	groups, next := q.dueGroups(s, now)
+	sharing := len(groups)
+	if q.claimFailed || !s.NextDue.IsZero() && !s.NextDue.After(now) {
+		groups = append(groups, nil)
+	} else {
+		next = clock.Earliest(next, s.NextDue)
+	}
+	wait := clock.Earliest(next, now.Add(batch.PollInterval)).Sub(now)
+	if len(groups) == 0 {
+		return wait, nil
+	}
+	queued, running := q.Target.Queued() // once, so that each group gets the same room
+	q.setStarved(true)                   // assume so during the claims, so that an entry that finishes meanwhile wakes the feeder
+	if !running {
 		return readAhead, nil
 	}
+	starved := false
+	for _, g := range groups {
+		c, ok := q.sizeClaim(g, sharing, queued, now)
+		if !ok {
+			starved, wait = true, min(wait, readAhead)
+			continue
+		}
+		n, err := q.claim(ctx, c, g)
+		if err != nil {
+			return 0, err
+		}
+		q.busy, starved = q.busy || n >= busyPace, starved || n >= c.Messages
+		wait = min(wait, batch.Linger) // even after an empty claim: the journal's clock may be behind ours
+		if n > 0 {
+			wait = 0
+		}
+	}
+	if ahead := q.setStarved(starved); wait == 0 && !starved && ahead >= busyPace {
+		q.nextClaim = now.Add(batch.Linger)
+		return batch.Linger, nil
+	}
+	return wait, nil
+}
+
+// setStarved sets q.starved, and returns the pace.
+func (q *Queue) setStarved(starved bool) (ahead int) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	q.starved = starved
+	return q.pace.get(time.Now())
+}
+
+// sizeClaim returns a claim from one of several groups, or from the due entries if g is nil. It
+// returns false if there is too little room for a claim to be worthwhile.
+func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, now time.Time) (c localretry.Claim, ok bool) {
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	c = localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
+	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
+	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
+	if g == nil {
+		c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
+	} else {
+		room := g.room(groups)
+		c.Awaits, c.Messages, c.Bytes = g.awaits, min(c.Messages, room.entries), min(c.Bytes, room.bytes)
+		ahead = min(ahead, g.entries)
+	}
+	return c, c.Messages > ahead/4 && c.Bytes > 0
+}
+
+// claim makes a claim and injects its entries, whose number it returns. g may be nil.
+func (q *Queue) claim(ctx context.Context, c localretry.Claim, g *waitGroup) (int, error) {
 	lease := q.f.lease()
 	entries, err := q.f.store.ClaimLocal(ctx, c)
 	q.claimFailed = err != nil
 	if err != nil {
 		return 0, err
 	}
-	q.busy = len(entries) >= busyPace
-	full := len(entries) >= c.Messages
-	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, full) {
+	if runnable := q.joinKeys(entries); !q.inject(runnable, lease, g) {
 		return 0, q.f.releaseLate(runnable)
 	}
-	switch {
-	case len(entries) == 0:
-		return batch.Linger, nil // the journal's clock may be behind ours
-	case !full && ahead >= busyPace:
-		q.nextClaim = now.Add(batch.Linger)
-		return batch.Linger, nil
-	default:
-		return 0, nil
-	}
+	return len(entries), nil
 }
 
 // joinKeys stores each delayed message again as the newest entry of its key, now that it is due. It
@@ -114,7 +164,7 @@ func (q *Queue) joinKeys(entries []localretry.Entry) []localretry.Entry {
 }
 
 // inject passes claimed entries to the subscription. It returns false if the feeder is closing.
-func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved bool) bool {
+func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGroup) bool {
 	locals, injected := make([]stream.Local, len(entries)), make([]*stream.Local, len(entries))
 	lines := make(map[string]*stream.Line)
 	var leasedUntil func() time.Time
@@ -126,14 +176,14 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 		q.f.mu.Unlock()
 		return false
 	}
-	q.starved = starved
 	for i := range entries {
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}
 		q.bytes += int64(e.Message.Size())
+		g.add(e, 1)
 		l.LeasedUntil, l.Recovered = leasedUntil, e.Recovered
 		l.Delivery, l.Past = restore(e)
-		l.Done = func() { q.settle(e, l) }
+		l.Done = func() { q.settle(e, l, g) }
 		if e.OrderKey != "" && q.keepOrder {
 			l.Follower = lines[e.OrderKey] != nil
 			if !l.Follower {
@@ -150,7 +200,7 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, starved b
 
 // settle queues the write that records the result of an attempt. The caller holds the
 // subscription's lock.
-func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
+func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	if _, ok := q.claimed[e.ID]; !ok { // Close has released it
@@ -159,6 +209,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local) {
 	delete(q.claimed, e.ID)
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
+	g.add(e, -1)
+	g.noteResult(&w, now)
 	switch {
 	case l.Line == nil:
 	// After any other result, the rest of the line waits for its commit. A crash would otherwise
@@ -190,7 +242,7 @@ func (q *Queue) result(e *localretry.Entry, l *stream.Local) write {
 		setPast(&w.entry, &l.Delivery, l.Past)
 	case kind == core.VerdictRelease && !q.f.writer.Stopped():
 		w.op, w.entry = opReschedule, *e
-		w.entry.Due = time.Now().Add(leftDelay)
+		w.entry.Due, w.entry.Awaits = time.Now().Add(leftDelay), core.Destination{}
 	case kind != core.VerdictAck && kind != core.VerdictReject:
 		w.op = opRelease
 	case l.Letter == nil:

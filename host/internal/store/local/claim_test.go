@@ -29,7 +29,7 @@ func TestLineContinuesOnlyAfterASuccess(t *testing.T) {
 			l := &stream.Local{Line: &stream.Line{Key: "a"}, Letter: tt.letter}
 			l.Verdict.Kind = tt.verdict
 			q.claimed["1"] = struct{}{}
-			q.settle(&localretry.Entry{ID: "1", OrderKey: "a"}, l)
+			q.settle(&localretry.Entry{ID: "1", OrderKey: "a"}, l, nil)
 			if l.Line.Stopped != tt.stops {
 				t.Errorf("got Stopped %t, want %t", l.Line.Stopped, tt.stops)
 			}

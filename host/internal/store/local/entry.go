@@ -30,6 +30,7 @@ func setPast(e *localretry.Entry, d *frame.Delivery, past *stream.Past) {
 		FirstFailure: past.FirstFailure, Span: past.Span, Publishes: past.Publishes,
 	}
 	e.Attempts, e.History, e.State = past.Attempts, past.History, data.Encode()
+	e.Awaits = past.Awaits
 	if !past.Due.IsZero() {
 		e.Due = past.Due
 	}

@@ -115,7 +115,7 @@ func (f *Feeder) Status() (s Status) {
 	s = Status{Orphaned: f.orphaned, Busy: f.writing(), Err: f.health.Err()}
 	for _, q := range f.queues {
 		s.Waiting += q.stats.Waiting
-		s.Busy = s.Busy || len(q.claimed) > 0 || !q.stats.NextDue.IsZero()
+		s.Busy = s.Busy || len(q.claimed) > 0 || claimable(&q.stats)
 		s.NextDue = clock.Earliest(s.NextDue, q.stats.NextDue)
 	}
 	return s
@@ -189,8 +189,8 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 		return wait, cmp.Or(writeErr, err)
 	}
 	for _, s := range stats {
-		if q := f.queueOf(&s); q != nil && (!s.NextDue.IsZero() || q.claimFailed) {
-			next, claimErr := q.feed(ctx, s.NextDue)
+		if q := f.queueOf(&s); q != nil && (claimable(&s) || q.claimFailed) {
+			next, claimErr := q.feed(ctx, &s)
 			wait, err = min(wait, next), cmp.Or(err, claimErr)
 		}
 	}

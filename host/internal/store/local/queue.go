@@ -24,6 +24,7 @@ type Queue struct {
 	letterReservesKey bool // a stored dead letter keeps its key blocked
 
 	// Only the feeder's goroutine uses these fields.
+	groups                    map[core.Destination]*waitGroup
 	nextClaim, nextCorrection time.Time
 	busy                      bool // the latest round claimed at least busyPace entries
 	// claimFailed makes the next round claim even if nothing is due. The entries may be with another
@@ -56,7 +57,10 @@ func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *
 	if f == nil {
 		return nil
 	}
-	f.queues[at] = &Queue{f: f, at: at, keepOrder: keepOrder, letterReservesKey: letterReservesKey, keys: newKeyCounts(), claimed: make(map[string]struct{})}
+	f.queues[at] = &Queue{
+		f: f, at: at, keepOrder: keepOrder, letterReservesKey: letterReservesKey, keys: newKeyCounts(),
+		claimed: make(map[string]struct{}), groups: make(map[core.Destination]*waitGroup),
+	}
 	return f.queues[at]
 }
 

@@ -67,6 +67,9 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 			orphans[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}] = s.Waiting
 		}
 	}
+	for _, q := range f.queues {
+		q.forgetGroups()
+	}
 	return stats, nil
 }
 

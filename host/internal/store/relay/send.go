@@ -30,7 +30,7 @@ func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 	for i, m := range messages {
 		t := &publish.Task{
 			Window: p.Window, Endpoint: p.Name, Clock: p.r.Clock, Message: stored.FrameOf(&m.Copy),
-			ResendUnknown: true, LeaveOutages: true, Deadline: f.began.Add(p.r.PublishTimeout),
+			ResendUnknown: true, LeaveOutages: true, Deadline: f.began.Add(p.r.PublishTimeout), QueueTimeout: p.r.PublishTimeout,
 			Done: func(o publish.Outcome) {
 				outcomes[i] = o
 				ended <- struct{}{}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package settlement
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/fate"
+)
+
+const (
+	// congestionLasts is how long a destination counts as congested after it was last found to be.
+	congestionLasts = time.Second
+	// slowReceipt is the wait for a receipt that blames the link for a full window. The journal would
+	// be little faster than a link that answers sooner.
+	slowReceipt = 50 * time.Millisecond
+)
+
+// congestion finds the destinations that work, but are too slow for a source that drops its
+// overflow. New publishes to them go straight to the journal, behind the earlier ones.
+type congestion struct {
+	fullSince time.Time // since when each check has found the source without credit
+	latest    atomic.Pointer[congested]
+}
+
+// congested is the result of one check.
+type congested struct {
+	until time.Time
+	since map[core.Destination]time.Time // by outage.to
+}
+
+// since returns when a congested destination began to delay the source, or zero. It needs no lock.
+func (c *congestion) since(to core.Destination) time.Time {
+	if found := c.latest.Load(); found != nil && time.Now().Before(found.until) {
+		return found.since[to]
+	}
+	return time.Time{}
+}
+
+// update looks at the publishes that await their receipts. The lock is held.
+func (c *congestion) update(e *Executor) {
+	if !e.o.DropsOverflow || !e.rules.Journal {
+		return
+	}
+	now, full := time.Now(), false
+	found := make(map[core.Destination]time.Time)
+	for _, s := range e.active {
+		d, ok := s.waiter.current.(*sends)
+		if !ok || !d.queued.Load() {
+			continue
+		}
+		since := d.began
+		if s.fromPlugin() && s.OwnsKey { // a key's messages wait for each other's receipts
+			since = s.Delivery.Received
+		}
+		// With a small window, most of the queue is in the source, where the host cannot see its age.
+		if s.fromPlugin() && now.Sub(since) >= slowReceipt && e.Source.Full(0) {
+			since, full = clock.Earliest(since, c.fullSince), true
+		}
+		if now.Sub(since) < fate.OverflowPatience {
+			continue
+		}
+		if o := d.outage(); o.blame == fate.BlameDependency {
+			o.to.Name = strings.Clone(o.to.Name) // it may point into the frame
+			found[o.to] = since
+		}
+	}
+	if full {
+		c.fullSince = clock.Earliest(c.fullSince, now)
+	} else {
+		c.fullSince = time.Time{}
+	}
+	if len(found) > 0 {
+		c.latest.Store(&congested{now.Add(congestionLasts), found})
+	}
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import (
+	"maps"
+
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// maxFlights bounds the remembered flights, because a message does not come back if an operator
+// cancels it or another replica claims it. It is well above what all windows have in flight.
+const maxFlights = 1 << 16
+
+// flight is a publish that the plugin had when its message moved to the journal. A plugin cannot
+// give a publish back, so the stored message takes this one's receipt instead of being sent again.
+type flight struct {
+	joined *Item // the stored message, while it waits for the receipt
+
+	answered  bool
+	receipt   frame.Receipt
+	blame     Blame
+	lostTries uint8
+}
+
+// Leave is like Cancel, for a message that moves to the journal. If p is in flight, Leave sets its
+// Tries.Flight. It returns the receipt that stands for p's own, unless that has just arrived.
+func (w *Window) Leave(p *Item) frame.Receipt {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if p.stage == stageDone {
+		return p.receipt
+	}
+	if p.stage == stageSending || p.stage == stageEarly || p.stage == stageSent {
+		w.startFlight(p)
+	}
+	return TimeoutReceipt(w.cancel(p))
+}
+
+// Tries returns what the journal must keep of p's tries.
+func (w *Window) Tries(p *Item) stored.Tries {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return p.Tries
+}
+
+// The remaining methods need the lock.
+
+func (w *Window) startFlight(p *Item) {
+	if len(w.flights) >= maxFlights {
+		maps.DeleteFunc(w.flights, func(id uint64, f *flight) bool { return f.answered && w.lastFlight-id > maxFlights/2 })
+	}
+	w.lastFlight++
+	p.Tries.Flight = w.lastFlight
+	w.flights[w.lastFlight] = new(flight)
+}
+
+// endFlight passes on the receipt of a publish whose message has left, or keeps it for join.
+func (w *Window) endFlight(left *Item, r frame.Receipt) {
+	f := w.flights[left.Tries.Flight]
+	f.answered, f.receipt, f.blame, f.lostTries = true, r, w.blame(r), left.Tries.Lost
+	if p := f.joined; p != nil {
+		w.takeFlight(p, f)
+		if !w.suspend(p, r) && !w.deferRefused(p, r) {
+			w.pass(p, r)
+		}
+	}
+}
+
+// join gives p the receipt of its flight, now or later. It returns false if p must be sent.
+func (w *Window) join(p *Item) bool {
+	f := w.flights[p.Tries.Flight]
+	switch {
+	case f == nil, f.joined != nil: // it was another process's, or the journal has the message twice
+		p.Tries.Flight = 0
+		return false
+	case !f.answered:
+		p.stage, f.joined = stageJoined, p
+		return true
+	}
+	w.takeFlight(p, f)
+	if f.receipt.Status != frame.ReceiptConfirmed && f.blame != BlameMessage && !Suspect(p.Tries) {
+		p.resent = f.receipt.Status != frame.ReceiptRefused
+		return false
+	}
+	w.pass(p, f.receipt)
+	return true
+}
+
+// takeFlight makes an answered flight the latest try of p.
+func (w *Window) takeFlight(p *Item, f *flight) {
+	delete(w.flights, p.Tries.Flight)
+	p.stage, p.Tries = stageQueued, stored.Tries{Lost: f.lostTries}
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package local
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// waitStep is the least time between a failed try and the next claim from its group. It is also how
+// long a slow entry can keep the group's limit from growing.
+const waitStep = time.Second
+
+// waitGroup paces the claims of the entries that wait for one destination. It starts with the
+// oldest entry alone, as a probe. Each entry that leaves the group admits two more, and one that
+// comes back starts it again. The feeder's lock guards it.
+type waitGroup struct {
+	awaits core.Destination
+	usage
+	limit    int       // on the claimed entries
+	grown    time.Time // when the limit last changed
+	returned time.Time // when an entry last came back
+}
+
+// usage is a number of claimed entries, with the total size of their messages.
+type usage struct {
+	entries int
+	bytes   int64
+}
+
+// add counts a claimed entry, or the end of its claim if sign is -1. g may be nil.
+func (g *waitGroup) add(e *localretry.Entry, sign int) {
+	if g != nil {
+		g.entries += sign
+		g.bytes += int64(sign * e.Message.Size())
+	}
+}
+
+// noteResult adjusts the limit to the result of a claimed entry. g may be nil.
+func (g *waitGroup) noteResult(w *write, now time.Time) {
+	switch {
+	case g == nil, w.op == opRelease:
+	case w.op == opReschedule && w.entry.Awaits == g.awaits:
+		g.limit, g.returned = 1, now
+	default:
+		g.grow(1, now)
+	}
+}
+
+func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+n, maxClaimed), now }
+
+// room returns how much of the group may be claimed now. The groups share half of the subscription's
+// limits, so that a slow link leaves room for other retries.
+func (g *waitGroup) room(groups int) usage {
+	return usage{min(g.limit, max(maxClaimed/2/groups, 1)) - g.entries, int64(maxBytes/2/groups) - g.bytes}
+}
+
+// due returns when the group may be claimed from. probeDelay is the result of Target.ProbeDelay.
+func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
+	switch {
+	case g.entries == 0 || probeDelay > 0:
+		g.grown = now
+	case now.Sub(g.grown) >= waitStep:
+		g.grow(g.limit, now)
+	}
+	return g.returned.Add(max(probeDelay, waitStep))
+}
+
+// dueGroups returns the groups to claim from now, and when the next of the others is due.
+func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
+	// Backward, because a chosen topic's oldest entries are in a group of its own if it has one.
+	for _, w := range slices.Backward(waitsOf(s)) {
+		if !w.Ready {
+			continue
+		}
+		if q.groups[w.Awaits] == nil {
+			q.groups[w.Awaits] = &waitGroup{awaits: w.Awaits, limit: 1}
+		}
+		g, probeDelay := q.groups[w.Awaits], q.Target.ProbeDelay(w.Awaits)
+		q.f.mu.Lock()
+		at := g.due(probeDelay, now)
+		q.f.mu.Unlock()
+		if at.After(now) {
+			next = clock.Earliest(next, at)
+		} else {
+			due = append(due, g)
+		}
+	}
+	return due, next
+}
+
+// forgetGroups forgets the groups that are empty. The caller holds the lock.
+func (q *Queue) forgetGroups() {
+	maps.DeleteFunc(q.groups, func(to core.Destination, _ *waitGroup) bool { return Awaiting(&q.stats, to) == 0 })
+}
+
+// Awaiting returns how many entries wait for a destination. It is 0 if the journal does not record that.
+func Awaiting(s *localretry.Stats, to core.Destination) int {
+	for _, w := range waitsOf(s) {
+		if w.Awaits == to {
+			return w.Entries
+		}
+	}
+	return 0
+}
+
+// claimable reports whether the subscription has entries that a claim returns now or later.
+func claimable(s *localretry.Stats) bool {
+	return !s.NextDue.IsZero() || slices.ContainsFunc(waitsOf(s), func(w localretry.Wait) bool { return w.Ready })
+}
+
+func waitsOf(s *localretry.Stats) []localretry.Wait {
+	if s.Waits == nil {
+		return nil
+	}
+	return *s.Waits
+}
