@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/host/internal/consume/engine"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
@@ -86,6 +87,25 @@ func (f *finder) findInSources() {
 			finding.HoldsUp = f.run.subscriptions(func(s *servedSubscription) bool { return s.endpoint.config.name == finding.Endpoint })
 		}
 		f.add(finding)
+	}
+}
+
+// findInRetries reports a subscription's waiting messages. If they wait for an endpoint, that also
+// explains why keys are blocked and later messages are overdue.
+func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delays *engine.Delays) {
+	found := diagnosis.Finding{Endpoint: at.Endpoint, Subscription: at.Name}
+	if f.run.opts.journal.StoresLocalRetries() {
+		found.Messages = diagnosis.InRetries
+	}
+	if delays.Awaited != "" && delays.Stored > 0 {
+		found.Kind, found.Cause, found.Detail, found.Count = diagnosis.Backlog, diagnosis.Forwarding, delays.Awaited, delays.Stored
+		f.add(found)
+		return
+	}
+	f.findOverdue(at, delays.RetriesDue)
+	if h.Held > 0 {
+		found.Kind, found.Count, found.Total = diagnosis.KeysHeld, h.HeldKeys, h.Held
+		f.add(found)
 	}
 }
 
@@ -170,7 +190,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 		add(diagnosis.Finding{Kind: diagnosis.Unacked, Count: clampInt(state.Unacked)})
 	}
 	delays := s.consumer.Delays()
-	f.findOverdue(at, delays.RetriesDue)
+	f.findInRetries(at, h, &delays)
 	blockage := cmp.Or(s.retryBlockage(), delays.Blocked)
 	blocked := blockage.Reason != "" && !h.Paused && !state.Moving // a paused one would not read in any case
 	if blocked {
@@ -210,13 +230,6 @@ func (f *finder) findInMessages(s *servedSubscription, h *SubscriptionHealth, e 
 	}
 	if n, since := s.trends.lost.Update(h.Counters.Lost, lossListed); n > 0 {
 		add(diagnosis.Finding{Kind: diagnosis.Lost, Since: since, Count: n})
-	}
-	if h.Held > 0 {
-		held := diagnosis.Finding{Kind: diagnosis.KeysHeld, Count: h.HeldKeys, Total: h.Held}
-		if f.run.opts.journal.StoresLocalRetries() {
-			held.Messages = diagnosis.InRetries
-		}
-		add(held)
 	}
 	if growing, since := s.trends.backlog.Update(h.Backlog); growing {
 		backlog := diagnosis.Finding{Kind: diagnosis.Backlog, Since: since, Count: *h.Backlog}

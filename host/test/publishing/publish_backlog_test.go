@@ -146,7 +146,7 @@ func TestOperatorSeesAndCancelsAPublishThatWaitsInTheJournal(t *testing.T) {
 				r.start(host.ByKey(), host.KeepOrder())
 				r.Send("a1!", "a2")
 				r.After(3 * time.Minute)
-				if r.stored()[0].State == journal.StateRunning { // each round tries it for up to a second
+				if r.stored()[0].State == journal.StateRunning { // each probe claims it for up to a second
 					r.After(2 * time.Second)
 				}
 				first, stalls := r.stored()[0], r.Health().Stalls

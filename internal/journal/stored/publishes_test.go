@@ -44,6 +44,15 @@ func TestPublishesKeepTheirStoredFormat(t *testing.T) {
 	})
 }
 
+func TestPublishesKeepWhoChoseTheirTopicAndTheirTries(t *testing.T) {
+	want := []Outgoing{{}, {Chosen: true, Tries: Tries{Lost: 3, Flight: 1 << 62}}}
+	state := new(HostData{Publishes: EncodePublishes(want)}).Encode()
+	got, err := DecodeHostData(state).Publishes.Decode(nil)
+	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		t.Errorf("decoded with the error %v (-want +got):\n%s", err, diff)
+	}
+}
+
 func FuzzHostData(f *testing.F) {
 	for _, publishes := range []string{storedPublishes, storedPublishes[:9]} {
 		f.Add(new(HostData{Carry: []byte("c"), Publishes: Publishes{encoded: []byte(publishes)}}).Encode())

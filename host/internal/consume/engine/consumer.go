@@ -97,6 +97,8 @@ type Delays struct {
 	OldestHandler time.Time      // see dispatch.Dispatcher.OldestHandler
 	RetriesDue    time.Time      // of the earliest stored retry that has not started, or zero
 	Blocked       stall.Blockage // see settlement.Executor.BacklogFull and stall.Intake.Blocked
+	Stored        int            // local retries in the journal
+	Awaited       string         // see settlement.Executor.AwaitedEndpoint
 }
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
@@ -237,8 +239,8 @@ func (c *Consumer) Delays() Delays {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Delays{
-		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: c.o.Local.Stats().NextDue,
-		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()),
+		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: c.o.Local.Stats().NextDue, Stored: c.o.Local.Stats().Waiting,
+		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()), Awaited: c.executor.AwaitedEndpoint(),
 	}
 }
 

@@ -32,8 +32,9 @@ const (
 type backlogs struct {
 	e *Executor
 	// all has the journal's counts from before each destination's outage.
-	all  map[core.Destination]localretry.Stats
-	full stall.Blockage // why the subscription does not read
+	all     map[core.Destination]localretry.Stats
+	grouped bool           // the journal is known to record what its entries wait for
+	full    stall.Blockage // why the subscription does not read
 }
 
 // Backlog describes the messages that wait in the journal for one destination.
@@ -50,6 +51,17 @@ func (e *Executor) Backlogs() (all []Backlog) {
 		}
 	}
 	return all
+}
+
+// AwaitedEndpoint returns an endpoint that stored messages wait for, because it fails or is slow, or "".
+func (e *Executor) AwaitedEndpoint() string {
+	for _, w := range local.Waits(new(e.o.Local.Stats())) {
+		return w.Awaits.Endpoint
+	}
+	for to := range e.outages.congestion.current() {
+		return to.Endpoint
+	}
+	return ""
 }
 
 // BacklogFull returns why the subscription must not read, if it must not. The caller holds the lock.
@@ -89,7 +101,8 @@ func (bs *backlogs) add(to core.Destination, returning bool) {
 // journal does not record what its entries wait for, all that are new count.
 func (bs *backlogs) size(to core.Destination) int {
 	now, before := bs.e.o.Local.Stats(), bs.all[to]
-	if now.Waits == nil {
+	bs.grouped = bs.grouped || now.Waits != nil
+	if !bs.grouped {
 		return max(now.Waiting-before.Waiting, 0)
 	}
 	if n := local.Awaiting(&now, to); n > 0 {

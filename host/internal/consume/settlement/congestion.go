@@ -33,12 +33,12 @@ type congested struct {
 	since map[core.Destination]time.Time // by outage.to
 }
 
-// since returns when a congested destination began to delay the source, or zero. It needs no lock.
-func (c *congestion) since(to core.Destination) time.Time {
+// current returns the congested destinations, with when each began to delay the source. It needs no lock.
+func (c *congestion) current() map[core.Destination]time.Time {
 	if found := c.latest.Load(); found != nil && time.Now().Before(found.until) {
-		return found.since[to]
+		return found.since
 	}
-	return time.Time{}
+	return nil
 }
 
 // update looks at the publishes that await their receipts. The lock is held.

@@ -131,7 +131,7 @@ func (d *sends) mustMove(o outage) bool {
 	if d.queued.Load() { // a slow link delays it as an outage does
 		o.since = clock.Earliest(o.since, d.began)
 	}
-	o.since = clock.Earliest(o.since, s.e.outages.congestion.since(o.to))
+	o.since = clock.Earliest(o.since, s.e.outages.congestion.current()[o.to])
 	if o.since.IsZero() {
 		return false
 	}

@@ -107,14 +107,24 @@ func describeDiscarded(f *Finding) text {
 	}
 }
 
-// RateLimited is a cause of a Backlog finding.
-const RateLimited = "rate_limit"
+// The causes of a Backlog finding.
+const (
+	RateLimited = "rate_limit"
+	Forwarding  = "forwarding" // its messages are in the journal, and wait for the endpoint in Detail
+)
 
 func describeBacklog(f *Finding) text {
+	if f.Cause == Forwarding {
+		return text{
+			headline: fmt.Sprintf("Subscription %s is waiting to publish to %s", name(f.Subscription), name(f.Detail)),
+			impact:   count(f.Count, "message waits", "messages wait") + " safely in the journal.",
+			advice:   "If the number keeps rising, check the speed of that endpoint's link, and the journal's disk space.",
+		}
+	}
 	t := text{
 		headline: fmt.Sprintf("Subscription %s is falling behind", name(f.Subscription)),
 		impact:   fmt.Sprintf("%d messages wait in the broker, and the number is rising. They are safe until its retention ends.", f.Count),
-		advice:   "Look for a slow database or API behind the handler. Otherwise add workers or replicas.",
+		advice:   "Look for a slow database, API or destination behind the handler. Otherwise add workers or replicas.",
 	}
 	if f.Cause == RateLimited {
 		t.advice = "Its rate limit is lower than the rate of new messages. Raise the limit, unless this is a burst."
