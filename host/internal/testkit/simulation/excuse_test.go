@@ -18,6 +18,8 @@ const (
 	aftermath = 4 * time.Second
 	// destinationAftermath also covers the delay before a failed publish is repeated.
 	destinationAftermath = aftermath + 5*time.Second
+	// suspectAfter is how many lost connections cost a publish in flight an attempt.
+	suspectAfter = 4
 )
 
 // span is a period of the run, including both ends.
@@ -198,12 +200,11 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 // mayHaveBrokenConnections reports whether a publish may have been in flight for so many lost
 // connections that the host takes it for their cause.
 func (x *excuses) mayHaveBrokenConnections(l *life) bool {
-	const resends = 3
 	lost := 0
 	for _, s := range x.w.strikes {
 		if s.breaksConnection() && s.overlaps(span{l.began, l.last}) {
 			lost++
 		}
 	}
-	return lost > resends
+	return lost >= suspectAfter
 }

@@ -205,7 +205,7 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 		for seed := 1; seed <= seeds; seed++ {
 			d := dice(0).at(seed)
 			c, _ := acceptedConfig(t, d)
-			if !c.source().leased {
+			if isGateway(d) || !c.source().leased {
 				continue
 			}
 			p := newWorld(d, c).newProcess(0, 0)

@@ -33,10 +33,18 @@ const (
 	maxReports = 2
 )
 
+// economize tunes the runtime for a test. On one thread a run repeats more often, and takes less CPU time.
+func economize(t *testing.T) {
+	threads := runtime.GOMAXPROCS(1)
+	percent := debug.SetGCPercent(800) // the live heap is a few megabytes
+	t.Cleanup(func() {
+		runtime.GOMAXPROCS(threads)
+		debug.SetGCPercent(percent)
+	})
+}
+
 func TestSimulation(t *testing.T) {
-	// On one thread a seed repeats more often, and takes less CPU time.
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the live heap is a few megabytes
+	economize(t)
 	t.Setenv("GODEBUG", "tracebacklabels=1")
 	first := cmp.Or(*firstSeed, 1+rand.IntN(1e9))
 	fmt.Printf("running %d seeds from SEED=%d\n", *seeds, first)
@@ -52,8 +60,15 @@ func TestSimulation(t *testing.T) {
 	fmt.Print(&applied)
 }
 
-func simulate(t *testing.T, seed int) *world {
+func simulate(t *testing.T, seed int) (messages int, applied tally) {
 	d := dice(0).at(seed)
+	if isGateway(d) {
+		g := runGateway(drawGateway(d))
+		if len(g.problems) > 0 {
+			t.Error(headline(seed, len(g.problems)) + g.report())
+		}
+		return g.Messages, g.tally()
+	}
 	c, table := acceptedConfig(t, d)
 	w := newWorld(d, c)
 	w.guarantees = table.Profiles[0].Guarantees
@@ -76,17 +91,27 @@ func simulate(t *testing.T, seed int) *world {
 	if len(failures) > 0 {
 		t.Error(w.report(seed, failures, events))
 	}
-	return w
+	return len(w.messages), w.tally
+}
+
+func headline(seed, failures int) string {
+	return fmt.Sprintf("seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, failures, seed)
 }
 
 func (w *world) report(seed int, failures []string, events []history.Event) string {
 	var report strings.Builder
-	fmt.Fprintf(&report, "seed %d has %d failures. To repeat it: make simulate SEED=%d SEEDS=1 REPEAT=20 HISTORY=true\n", seed, len(failures), seed)
+	report.WriteString(headline(seed, len(failures)))
 	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\nendless fault: %+v\n", w.config, w.load, w.endless)
 	for _, f := range w.faults {
 		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
 	}
 	fmt.Fprintln(&report, strings.Join(failures[:min(len(failures), maxReports)], "\n"))
+	return report.String() + wholeHistory(events)
+}
+
+// wholeHistory returns all events if -history is set.
+func wholeHistory(events []history.Event) string {
+	var report strings.Builder
 	if *showHistory {
 		fmt.Fprintln(&report, "the whole history:")
 		for i, e := range events {

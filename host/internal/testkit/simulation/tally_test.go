@@ -35,12 +35,18 @@ const (
 	checkFalseStalls check = "no stall without a fault"
 	checkTimes       check = "no scheduled message is early or lost"
 	checkCancels     check = "cancels and replacements hold"
+	checkOverflow    check = "a gateway's source drops nothing"
+	checkResends     check = "only publishes in flight repeat"
+	checkOldestFirst check = "stored publishes go oldest first"
+	checkQuiet       check = "an outage reads only probes"
+	checkDrain       check = "a working uplink drains the journal"
 )
 
 var checks = []check{
 	checkLoss, checkDuplicates, checkLetters, checkRepeats, checkAttempts, checkProbes, checkResumes,
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
+	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain,
 }
 
 // tally has the messages to which each check has applied in one run. A check of the whole run has
@@ -88,13 +94,13 @@ type shares struct {
 
 type share struct{ seeds, messages int }
 
-func (s *shares) add(w *world) {
+func (s *shares) add(messages int, applied tally) {
 	if s.byCheck == nil {
 		s.byCheck = make(map[check]share)
 	}
 	s.seeds++
-	s.messages += len(w.messages)
-	for c, names := range w.tally {
+	s.messages += messages
+	for c, names := range applied {
 		sum := s.byCheck[c]
 		sum.seeds++
 		if !names[""] {

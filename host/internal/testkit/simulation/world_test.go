@@ -159,17 +159,22 @@ func (w *world) lockAndFail(message, problem string) {
 	w.fail(message, problem)
 }
 
-// fail reports a problem that the history's checker cannot see, with the latest events. If it
-// names a message, it leaves out the events of the others. The caller holds w.mu.
+// fail reports a problem that the history's checker cannot see, with the latest events.
+// The caller holds w.mu.
 func (w *world) fail(message, problem string) {
+	w.problems = append(w.problems, "problem: "+problem+"\n"+excerpt(w.events, message))
+}
+
+// excerpt returns the latest events. If it is given a message, it leaves out those of the others.
+func excerpt(events []history.Event, message string) string {
 	var lines []string
-	for i := len(w.events) - 1; i >= 0 && len(lines) < excerptLines; i-- {
-		if e := w.events[i]; message == "" || e.Message == "" || e.Message == message {
+	for i := len(events) - 1; i >= 0 && len(lines) < excerptLines; i-- {
+		if e := events[i]; message == "" || e.Message == "" || e.Message == message {
 			lines = append(lines, fmt.Sprintf("%7d %v", i, e))
 		}
 	}
 	slices.Reverse(lines)
-	w.problems = append(w.problems, "problem: "+problem+"\n"+strings.Join(lines, "\n"))
+	return strings.Join(lines, "\n")
 }
 
 // run carries out the plan, lets the hosts finish their work, and stops them.

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// The capabilities of MQTT at QoS 1, with a persistent session.
+var (
+	mqttSession    = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Order: core.OrderTotal, Exclusive: true}
+	mqttPublishing = core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Drops: true}
+)
+
+// gatewayPlugin is the transport of either endpoint of a gateway.
+type gatewayPlugin struct {
+	connect func() (pluginapi.Conn, error)
+}
+
+func (gatewayPlugin) Describe() pluginapi.Spec {
+	return pluginapi.Spec{Name: "simulated", Version: "test", Ceilings: []core.Capabilities{mqttSession}, Publishing: mqttPublishing, LinkStates: true}
+}
+
+func (t gatewayPlugin) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return t, nil }
+
+func (gatewayPlugin) Inspect(u pluginapi.Usage) pluginapi.Inspection {
+	return pluginapi.Inspection{
+		Registrations: slices.Repeat([]pluginapi.RegistrationReport{{Profiles: []core.Capabilities{mqttSession}}}, len(u.Registrations)),
+		Destinations:  slices.Repeat([]pluginapi.TargetReport{{Publishing: mqttPublishing}}, len(u.Destinations)),
+	}
+}
+
+func (t gatewayPlugin) Connect(context.Context, []byte) (pluginapi.Conn, error) { return t.connect() }
+
+// localBroker is a persistent session on a broker like Mosquitto. It sends messages up to the
+// receive maximum, queues as many again, and drops the rest.
+type localBroker struct {
+	queued  []*reading
+	unacked []*reading
+	unread  int           // how many at the end of unacked wait in the plugin
+	wake    chan struct{} // nil without a subscriber
+}
+
+// send passes queued messages to the plugin.
+func (b *localBroker) send(receiveMaximum int) {
+	if b.wake == nil {
+		return
+	}
+	n := min(len(b.queued), receiveMaximum-len(b.unacked))
+	b.unacked = append(b.unacked, b.queued[:n]...)
+	b.queued = b.queued[n:]
+	b.unread += n
+	select {
+	case b.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (b *localBroker) disconnect() { b.wake, b.unread = nil, len(b.unacked) }
+
+func (g *gateway) publish() {
+	time.Sleep(firstReadingAt)
+	for _, r := range g.readings {
+		g.locked(func() {
+			if len(g.source.queued) == g.SourceLimit {
+				r.dropped = true
+				g.fail(checkOverflow, r, "was dropped")
+				return
+			}
+			g.note(r, "is published to "+r.topic)
+			g.source.queued = append(g.source.queued, r)
+			g.source.send(g.SourceLimit)
+		})
+		time.Sleep(g.Interval)
+	}
+}
+
+// localConn is a connection to the local broker. It lasts as long as its process.
+type localConn struct{ p *gatewayProcess }
+
+func (p *gatewayProcess) connectLocal() (pluginapi.Conn, error) { return localConn{p}, nil }
+
+func (localConn) ReportLink(report func(pluginapi.LinkState)) { report(pluginapi.LinkState{Up: true}) }
+
+func (localConn) Close(context.Context) ([]byte, error) { return nil, nil }
+
+func (localConn) Publish(context.Context, []pluginapi.Outgoing, func(int, pluginapi.Receipt)) {
+	panic("a gateway publishes only to its uplink")
+}
+
+func (c localConn) Subscribe(context.Context, pluginapi.Registration) (pluginapi.Subscription, error) {
+	g := c.p.g
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := c.p.life.Err(); err != nil {
+		return nil, err
+	}
+	g.source.wake = make(chan struct{}, 1)
+	g.source.send(g.SourceLimit)
+	return localSubscription{c.p, g.source.wake}, nil
+}
+
+type localSubscription struct {
+	p    *gatewayProcess
+	wake chan struct{}
+}
+
+func (localSubscription) Profiles() []core.Capabilities { return []core.Capabilities{mqttSession} }
+
+func (localSubscription) Close(context.Context) error { return nil }
+
+func (s localSubscription) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
+	for {
+		if taken := s.take(room); len(taken) > 0 {
+			return pluginapi.Batch{Deliveries: taken}, nil
+		}
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+			return pluginapi.Batch{}, ctx.Err()
+		}
+	}
+}
+
+func (s localSubscription) take(room pluginapi.Room) (taken []pluginapi.Delivery) {
+	g, b := s.p.g, &s.p.g.source
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for s.p.life.Err() == nil && b.unread > 0 && len(taken) < room.Messages && room.Bytes > 0 {
+		r := b.unacked[len(b.unacked)-b.unread]
+		b.unread--
+		m := g.encode(r)
+		room.Bytes -= int64(m.Size())
+		taken = append(taken, pluginapi.Delivery{Handle: r, Message: m})
+	}
+	return taken
+}
+
+// Settle takes every verdict for an ack, because the profile allows no other.
+func (s localSubscription) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
+	g, b := s.p.g, &s.p.g.source
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if s.p.life.Err() == nil {
+		for _, v := range verdicts {
+			i := slices.Index(b.unacked, v.Handle.(*reading))
+			g.note(b.unacked[i], "is acked")
+			b.unacked = slices.Delete(b.unacked, i, i+1)
+		}
+		b.send(g.SourceLimit)
+	}
+	return slices.Repeat([]pluginapi.Result{{Status: pluginapi.ResultDone}}, len(verdicts))
+}

@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+const (
+	keepAliveTimeout = 90 * time.Second
+	reconnectDelay   = 500 * time.Millisecond
+)
+
+// The limits of a plugin that holds publishes. They follow plugins/mqtt/internal/outbox.
+const (
+	holdTime = 20 * time.Second // for an unsent publish without a connection
+	// After a message has broken maxBreaks connections, the plugin refuses it for blockTime.
+	maxBreaks = 8
+	blockTime = time.Minute
+)
+
+var (
+	errOffline   = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "no connection"}
+	errForbidden = &core.Fault{Code: core.FaultDenied, Transient: true, Message: "not authorized"}
+	errBreaking  = &core.Fault{Code: core.FaultInvalid, Message: "the broker disconnects whenever it receives this message"}
+)
+
+// uplink models the publishing plugin, the network and the remote broker. One goroutine runs all
+// its unexported methods, apart from do, with g.mu held.
+type uplink struct {
+	g     *gateway
+	p     *gatewayProcess
+	steps chan func()
+	open  context.Context // done once the plugin is closed or killed
+	close context.CancelFunc
+
+	report    func(pluginapi.LinkState)
+	callbacks []func() // to the host, once g.mu is released
+
+	socket       *socket // nil without a connection
+	lostAt       time.Duration
+	queued       []*post
+	blockedUntil map[*reading]time.Duration
+}
+
+// socket is one connection to the remote broker.
+type socket struct {
+	inFlight  []*post
+	busyUntil time.Duration // when the link has carried all that was sent
+	cutAt     time.Duration // from then on, nothing passes in either direction
+	closed    bool          // by the broker, which reads no more
+	confirmed bool          // it has carried a confirmation
+	drained   bool          // a stored message got its receipt since the last check of the drain
+}
+
+// post is one publish in the plugin.
+type post struct {
+	*reading
+	done        func(pluginapi.Receipt)
+	fromJournal bool
+	sent        bool // on any connection
+	arrived     bool // on the current one
+	breaks      int
+}
+
+// nextCut returns the current cut, or else the next one.
+func (g *gateway) nextCut() cut {
+	for _, c := range g.Cuts {
+		if g.now() < c.end() {
+			return c
+		}
+	}
+	return cut{At: forever}
+}
+
+func (p *gatewayProcess) connectUplink() (pluginapi.Conn, error) {
+	if p.g.nextCut().At <= p.g.now() {
+		return nil, errOffline
+	}
+	u := &uplink{g: p.g, p: p, steps: make(chan func()), blockedUntil: map[*reading]time.Duration{}}
+	u.open, u.close = context.WithCancel(p.life)
+	go func() {
+		for u.open.Err() == nil {
+			select {
+			case step := <-u.steps:
+				u.g.locked(step)
+			case <-u.open.Done():
+			}
+			for _, f := range u.callbacks {
+				f()
+			}
+			u.callbacks = nil
+		}
+		u.g.locked(u.dropSocket)
+	}()
+	return u, nil
+}
+
+// do passes a step to the uplink's goroutine.
+func (u *uplink) do(step func()) {
+	select {
+	case u.steps <- step:
+	case <-u.open.Done():
+	}
+}
+
+func (u *uplink) after(d time.Duration, step func()) { time.AfterFunc(d, func() { u.do(step) }) }
+
+// carry runs a step after d, if the current connection still works then.
+func (u *uplink) carry(d time.Duration, step func()) {
+	s := u.socket
+	u.after(d, func() {
+		if u.socket == s && u.g.now() < s.cutAt {
+			step()
+		}
+	})
+}
+
+func (u *uplink) ReportLink(report func(pluginapi.LinkState)) {
+	u.do(func() {
+		u.report = report
+		u.connect()
+	})
+}
+
+func (*uplink) Subscribe(context.Context, pluginapi.Registration) (pluginapi.Subscription, error) {
+	panic("a gateway reads only its local broker")
+}
+
+func (u *uplink) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
+	for i := range msgs {
+		p := &post{reading: u.g.readingIn(msgs[i].Message.Payload), done: func(r pluginapi.Receipt) { done(i, r) }}
+		u.do(func() { u.accept(p) })
+	}
+}
+
+// Close waits until every publish has its receipt, even across a reconnect.
+func (u *uplink) Close(ctx context.Context) ([]byte, error) {
+	defer u.close()
+	for {
+		var pending int
+		u.g.locked(func() { pending = len(u.pending()) })
+		if pending == 0 || u.open.Err() != nil || !sleep(ctx, pollInterval) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// pending returns the publishes that have no receipt.
+func (u *uplink) pending() []*post {
+	if u.socket == nil {
+		return u.queued
+	}
+	return slices.Concat(u.socket.inFlight, u.queued)
+}
+
+func (u *uplink) accept(p *post) {
+	u.g.note(p.reading, "reaches the plugin")
+	p.fromJournal = p.entries > 0
+	switch {
+	case u.g.now() < u.blockedUntil[p.reading]:
+		u.answer(p, pluginapi.Refused(errBreaking))
+	case u.socket == nil:
+		u.holdOrFail(p)
+	default:
+		u.queued = append(u.queued, p)
+		u.send()
+	}
+}
+
+func (u *uplink) answer(p *post, r pluginapi.Receipt) {
+	if r.Fault != nil {
+		u.g.note(p.reading, "fails in the plugin: "+r.Fault.Message)
+	} else {
+		u.g.note(p.reading, "is confirmed")
+		p.confirmedAt = u.g.now()
+	}
+	u.callbacks = append(u.callbacks, func() { p.done(r) })
+}
+
+// holdOrFail deals with a publish while there is no connection.
+func (u *uplink) holdOrFail(p *post) {
+	switch {
+	case !u.g.Holds && p.sent:
+		u.answer(p, pluginapi.Unknown(errOffline))
+	case !u.g.Holds:
+		u.answer(p, pluginapi.Refused(errOffline))
+	case p.breaks == maxBreaks:
+		u.blockedUntil[p.reading] = u.g.now() + blockTime
+		u.answer(p, pluginapi.Unknown(errBreaking))
+	default:
+		u.queued = append(u.queued, p)
+		u.after(holdTime, func() { u.expire(p) })
+	}
+}
+
+// expire refuses a held publish, unless the broker may have it or there has been a connection meanwhile.
+func (u *uplink) expire(p *post) {
+	i := slices.Index(u.queued, p)
+	if i >= 0 && !p.sent && u.socket == nil && u.g.now()-u.lostAt >= holdTime {
+		u.queued = slices.Delete(u.queued, i, i+1)
+		u.answer(p, pluginapi.Refused(errOffline))
+	}
+}
+
+func (u *uplink) send() {
+	g, s := u.g, u.socket
+	for len(u.queued) > 0 && len(s.inFlight) < g.Window {
+		p := u.queued[0]
+		u.queued = u.queued[1:]
+		p.sent, p.arrived = true, false
+		s.inFlight = append(s.inFlight, p)
+		s.busyUntil = max(s.busyUntil, g.now()) + g.transferTime()
+		u.carry(s.busyUntil+g.Latency-g.now(), func() { u.arrive(p) })
+	}
+}
+
+// arrive is the remote broker's reaction to a publish.
+func (u *uplink) arrive(p *post) {
+	g, s := u.g, u.socket
+	switch {
+	case s.closed:
+	case p.breaking:
+		g.note(p.reading, "breaks the connection")
+		s.closed = true
+		p.breaks++
+		u.carry(g.Latency, u.disconnect)
+	case p.forbidden:
+		u.carry(g.Latency, func() { u.receive(pluginapi.Refused(errForbidden)) })
+	default:
+		g.note(p.reading, "arrives")
+		p.arrived = true
+		g.arrivals = append(g.arrivals, arrival{p.reading, s, p.fromJournal})
+		u.carry(g.Latency, func() { u.receive(pluginapi.Confirmed()) })
+	}
+}
+
+// receive takes the broker's answer to the oldest publish in flight.
+func (u *uplink) receive(r pluginapi.Receipt) {
+	s := u.socket
+	p := s.inFlight[0]
+	s.inFlight = s.inFlight[1:]
+	s.confirmed = s.confirmed || r.Fault == nil
+	s.drained = s.drained || p.entries > 0
+	u.answer(p, r)
+	u.send()
+}
+
+func (u *uplink) connect() {
+	g, next := u.g, u.g.nextCut()
+	if next.At <= g.now() {
+		u.after(next.end()+reconnectDelay-g.now(), u.connect)
+		return
+	}
+	s := &socket{cutAt: next.At}
+	u.socket = s
+	noticed := next.At
+	if next.Silent {
+		noticed += min(next.Length, keepAliveTimeout)
+	}
+	u.after(noticed-g.now(), func() {
+		if u.socket == s {
+			u.disconnect()
+		}
+	})
+	g.note(nil, "the uplink is connected")
+	g.goOnline()
+	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Up: true}) })
+	u.send()
+	u.watchDrain()
+}
+
+func (u *uplink) disconnect() {
+	u.g.note(nil, "the uplink is disconnected")
+	u.g.goOffline()
+	u.callbacks = append(u.callbacks, func() { u.report(pluginapi.LinkState{Reason: errOffline.Message}) })
+	pending := u.pending()
+	u.dropSocket()
+	u.queued = nil
+	for _, p := range pending {
+		u.holdOrFail(p)
+	}
+	u.after(reconnectDelay, u.connect)
+}
+
+// dropSocket ends the connection, and records what that excuses.
+func (u *uplink) dropSocket() {
+	if u.socket == nil {
+		return
+	}
+	for _, p := range u.socket.inFlight {
+		if p.arrived {
+			p.resends++
+		}
+		if !u.socket.confirmed {
+			p.suspicions++
+		}
+	}
+	u.socket, u.lostAt = nil, u.g.now()
+}
