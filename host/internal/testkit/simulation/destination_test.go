@@ -28,9 +28,11 @@ func (c config) destinations() (queues []string) {
 	return queues
 }
 
-// repliesOrNamesOutput reports whether the output is a reply or has a template. Neither waits for a
-// receipt that is overdue.
-func (c config) repliesOrNamesOutput() bool { return c.Output == "reply" || c.Output == "template" }
+// outputTimesOut reports whether an overdue receipt costs an attempt. It does for a reply, and for a
+// chosen topic without a journal.
+func (c config) outputTimesOut() bool {
+	return c.Output == "reply" || c.Output == "template" && c.Journal == "none"
+}
 
 // cannotWait reports whether a broken destination costs attempts, because the source drops its
 // overflow and there is no journal to wait in.

@@ -45,6 +45,13 @@
 // A handler is not told when its messages are stored, so the journal supplies that time. Apart from
 // that, the check uses only the callers' answers and the messages in the broker.
 //
+// # Gateways
+//
+// Some seeds run a gateway instead: one host that reads a broker like Mosquitto, which drops its
+// overflow, and forwards over an uplink that is slow or gets cut. The files gateway*_test.go model
+// both plugins and both brokers, so the checks know exactly which receipts a fault has lost.
+// Fixed scenarios run the same model with Mosquitto's real limits.
+//
 // # Freezes
 //
 // A goroutine cannot be stopped from outside. While a process is frozen, its calls to the broker

@@ -125,6 +125,9 @@ func (f fault) breaksConnection() bool {
 	return slices.Contains([]faultKind{cutOff, disconnect, killPlugin, outage, lostAcks}, f.kind)
 }
 
+// delaysReceipts reports whether a fault stops all receipts while the connection seems to work.
+func (f fault) delaysReceipts() bool { return f.kind == freeze || f.kind == cutOff }
+
 func (x *excuses) isBroken(queue string, during span) bool {
 	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
 }
@@ -191,8 +194,11 @@ func (x *excuses) mayHaveBeenRepublished(name string) bool {
 // publishMayCostAttempts reports whether a message's output may have failed its attempts.
 func (x *excuses) publishMayCostAttempts(name string) bool {
 	w, l := x.w, x.lives[name]
-	if w.repliesOrNamesOutput() {
-		return x.isDisrupted(span{l.began, l.last})
+	switch inFlight := (span{l.began, l.last}); {
+	case w.Output == "reply":
+		return x.isDisrupted(inFlight)
+	case w.outputTimesOut():
+		return x.struck(inFlight, fault.delaysReceipts)
 	}
 	return (w.cannotWait() || x.mayHaveBrokenConnections(l)) && x.isBroken(w.outputOf(name), span{l.began, forever})
 }

@@ -31,7 +31,7 @@ func (w *world) followPolicy(table *core.Table) {
 	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
 	if neverRetries && !w.discards {
 		w.load.Failures, w.Timeout = 0, 0
-		if w.repliesOrNamesOutput() || w.cannotWait() {
+		if w.outputTimesOut() || w.cannotWait() {
 			w.Output = "none"
 		}
 	}
