@@ -217,7 +217,7 @@ func TestGatewaySurvivesADayOffline(t *testing.T) {
 	}
 	p := mosquittoGateway()
 	p.Holds, p.Cuts = true, cutBeforeInput(offline)
-	p.Interval = 40 * time.Second
+	p.Interval, p.SourceLimit = 10*time.Minute, 20 // the journal scans its entries every second
 	p.Messages = int(offline / p.Interval)
 	testGateway(t, p)
 }
