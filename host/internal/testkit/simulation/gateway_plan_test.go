@@ -14,7 +14,8 @@ const gatewayShare = 0.08
 // gatewayPlan describes one run of a gateway. Its fields are printed after a failure.
 type gatewayPlan struct {
 	Messages int
-	Interval time.Duration // between two messages
+	Interval time.Duration // between two messages, on average
+	Burst    int           // how many come at once; bursts need fewer journal calls, and so less CPU time
 	Size     int           // of a payload, in bytes
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
@@ -75,6 +76,7 @@ func drawGateway(d dice) gatewayPlan {
 	const inputTime, queueTime = 150 * time.Second, 30 * time.Second
 	p := gatewayPlan{
 		Interval:  d.of("interval").duration(400*time.Millisecond, 2*time.Second),
+		Burst:     pick(d.of("burst"), 1, 1, 3),
 		Size:      200,
 		Topics:    pick(d.of("topics"), 1, 4, 30),
 		Output:    pick(d.of("output"), "forward", "forward", "template", "with-name"),
@@ -130,7 +132,7 @@ func (p *gatewayPlan) drawCuts(d dice) {
 // mosquittoGateway returns a plan without faults, and with the limits of two default Mosquittos.
 func mosquittoGateway() gatewayPlan {
 	return gatewayPlan{
-		Messages: 240, Interval: 250 * time.Millisecond, Size: 200, Topics: 10, SourceLimit: 1000,
+		Messages: 240, Interval: 250 * time.Millisecond, Burst: 1, Size: 200, Topics: 10, SourceLimit: 1000,
 		Output: "template", Workers: 1,
 		Window: 20, Latency: 20 * time.Millisecond, Bandwidth: 1 << 20,
 	}
@@ -147,7 +149,7 @@ var gatewayScenarios = []struct {
 }{
 	{"no fault", func(*gatewayPlan) {}},
 	{"long cut with chosen topics", func(p *gatewayPlan) {
-		p.Messages, p.Interval = 4010, 20*time.Millisecond
+		p.Messages, p.Interval, p.Burst = 4010, 20*time.Millisecond, 50
 		p.Cuts = cutBeforeInput(80 * time.Second)
 	}},
 	{"short cut with a fixed topic", func(p *gatewayPlan) {
@@ -162,11 +164,16 @@ var gatewayScenarios = []struct {
 		p.Messages, p.Size, p.Bandwidth = 60, 50_000, 16_000
 	}},
 	{"input at twice the rate of the link", func(p *gatewayPlan) {
-		p.Messages, p.Interval, p.Bandwidth = 4400, 20*time.Millisecond, 25*p.Size
+		p.Messages, p.Interval, p.Burst = 4400, 20*time.Millisecond, 50
+		p.Bandwidth = 25 * p.Size
 	}},
 	{"silent cut", func(p *gatewayPlan) {
-		p.Messages, p.Interval = 2400, 20*time.Millisecond
+		p.Messages, p.Interval, p.Burst = 2400, 20*time.Millisecond, 50
 		p.Cuts = []cut{{At: 3 * time.Second, Length: 3 * time.Minute, Silent: true}}
+	}},
+	{"silent cut with many topics", func(p *gatewayPlan) {
+		p.Topics = 100
+		p.Cuts = []cut{{At: 3 * time.Second, Length: 10 * time.Minute, Silent: true}}
 	}},
 	{"flapping link", func(p *gatewayPlan) {
 		p.Bandwidth = 4 * p.Size
@@ -197,6 +204,9 @@ func TestGatewayForwardsEverything(t *testing.T) {
 		{"plugin holds in order", true, true},
 		{"plugin fails", false, false},
 		{"plugin fails in order", false, true},
+	}
+	if testing.Short() {
+		variants = variants[:1]
 	}
 	for _, s := range gatewayScenarios {
 		for _, v := range variants {

@@ -76,7 +76,9 @@ func (g *gateway) publish() {
 			g.source.queued = append(g.source.queued, r)
 			g.source.send(g.SourceLimit)
 		})
-		time.Sleep(g.Interval)
+		if (r.number+1)%g.Burst == 0 {
+			time.Sleep(time.Duration(g.Burst) * g.Interval)
+		}
 	}
 }
 
