@@ -210,12 +210,13 @@ func TestGatewayForwardsEverything(t *testing.T) {
 	}
 	for _, s := range gatewayScenarios {
 		for _, v := range variants {
-			t.Run(s.name+"/"+v.name, func(t *testing.T) {
-				p := mosquittoGateway()
-				p.Holds, p.KeepOrder = v.holds, v.keepOrder
-				s.change(&p)
-				testGateway(t, p)
-			})
+			p := mosquittoGateway()
+			p.Holds, p.KeepOrder = v.holds, v.keepOrder
+			s.change(&p)
+			// A large scenario takes seconds, so the seeds cover the other kind of plugin.
+			if p.Holds || p.Messages < p.SourceLimit {
+				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p) })
+			}
 		}
 	}
 }

@@ -42,7 +42,6 @@ type uplink struct {
 	report    func(pluginapi.LinkState)
 	callbacks []func() // to the host, once g.mu is released
 
-	closing      bool
 	socket       *socket // nil without a connection
 	lostAt       time.Duration
 	queued       []*post
@@ -143,7 +142,6 @@ func (u *uplink) Publish(_ context.Context, msgs []pluginapi.Outgoing, done func
 // Close waits until every publish has its receipt, even across a reconnect.
 func (u *uplink) Close(ctx context.Context) ([]byte, error) {
 	defer u.close()
-	u.g.locked(func() { u.closing = true })
 	for {
 		var pending int
 		u.g.locked(func() { pending = len(u.pending()) })
@@ -181,7 +179,7 @@ func (u *uplink) answer(p *post, r pluginapi.Receipt) {
 	} else {
 		u.g.note(p.reading, "is confirmed")
 		p.confirmedAt = u.g.now()
-		if u.closing { // it was in flight at the shutdown, and the host no longer records receipts
+		if u.p.running.Err() != nil { // it was in flight at a shutdown, which may have given up on it
 			p.resends++
 		}
 	}
