@@ -90,6 +90,9 @@ func (g *gateway) journalChanged(c memjournal.Change) {
 		r.entries--
 	case memjournal.DeadLettered:
 		r.deadLettered = true
+	case memjournal.Claimed:
+		r.wasClaimed = true
+		g.countAccess(r)
 	default:
 		g.countAccess(r)
 	}

@@ -54,6 +54,7 @@ type reading struct {
 	deadLettered   bool
 	entries        int // how many the journal has now
 	storedAs       int // its place among all that were stored, from 1
+	wasClaimed     bool
 	confirmedAt    time.Duration
 
 	// What the faults excuse.
