@@ -61,6 +61,7 @@ func (a *attachedEndpoint) build() {
 		},
 		Publish: publish.Options{
 			Log: a.log, Messages: o.publishWindowMessages, Bytes: o.publishWindowBytes, Answered: a.publishObserver(), Delayer: r.durable.Delayer(name),
+			Recovered: r.durable.EndpointRecovered,
 		},
 		Attaching:    func() { r.durable.Copies().Restarted(name) },
 		StateChanged: a.onStateChanged,

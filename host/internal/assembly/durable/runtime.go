@@ -124,6 +124,9 @@ func New(o Options) *Runtime {
 	return r
 }
 
+// EndpointRecovered resumes the stored publishes that wait for a connection.
+func (r *Runtime) EndpointRecovered() { r.feeder.Wake() }
+
 // newCopyStore returns the scheduler's store, or nil without a journal.
 func (r *Runtime) newCopyStore() copies.Store {
 	j := &r.o.Journal

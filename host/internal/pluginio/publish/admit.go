@@ -44,6 +44,7 @@ func (w *Window) admitFrom(q *queue, limit usage) {
 		case d != nil && d.slow:
 			q.remove(p)
 			d.queued.insert(p)
+			w.admitQueued(d) // now, or a slow link would reorder its destinations
 		case w.used.below(limit):
 			q.remove(p)
 			w.write(p, &w.used)

@@ -56,7 +56,7 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if d := w.destinations[name]; d != nil {
-		if d.silent() {
+		if d.silent() && (fixed || !w.mayBeCut(d)) {
 			wait = Wait{Since: d.answeredAt, Refusing: d.answeredAt, Silent: true}
 		}
 		if fixed && d.fault != nil {

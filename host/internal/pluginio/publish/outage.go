@@ -110,11 +110,20 @@ func (w *Window) beginOutage() {
 func (w *Window) endOutage() {
 	o := &w.outage
 	o.disconnected, o.stalled, o.ended = false, false, time.Now()
-	o.flaky = false
-	if w.conn != nil {
-		for _, p := range w.conn.sent {
-			p.connected = true
-		}
+	w.noteRecovery()
+}
+
+// noteRecovery must follow each change that may end an interruption.
+func (w *Window) noteRecovery() {
+	if w.interrupted() {
+		return
+	}
+	w.outage.flaky = false
+	for _, p := range w.conn.sent {
+		p.connected = true
+	}
+	if w.o.Recovered != nil {
+		w.mu.After(w.o.Recovered)
 	}
 }
 
@@ -186,9 +195,7 @@ func (w *Window) endLag() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.outage.lag = nil
-	if !w.interrupted() {
-		w.outage.flaky = false
-	}
+	w.noteRecovery()
 	w.admit()
 }
 

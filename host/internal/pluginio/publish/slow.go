@@ -10,6 +10,8 @@ const (
 	sweepInterval = time.Second
 	// silentAfter is how long a slow destination may answer nothing before it counts as failing.
 	silentAfter = 10 * time.Second
+	// cutNoticed is how long a plugin may need to notice that its link drops all packets.
+	cutNoticed = 3 * time.Minute
 	// maxSlow bounds the destinations with a window of their own. Together they stay below the
 	// SDK's limit on publishes in flight.
 	maxSlow = 16
@@ -76,6 +78,12 @@ func (w *Window) startSweeper() {
 	if w.sweeper == nil && !w.closed {
 		w.sweeper = time.AfterFunc(sweepInterval, w.sweep)
 	}
+}
+
+// mayBeCut reports whether a cut link may explain a destination's silence.
+func (w *Window) mayBeCut(d *destination) bool {
+	othersAnswer := w.answeredAt.After(d.answeredAt.Add(2 * sweepInterval)) // both times are those of sweeps
+	return !othersAnswer && time.Since(d.answeredAt) < cutNoticed
 }
 
 // findSlow returns the slow destinations, and moves their publishes to their own windows.

@@ -47,6 +47,8 @@ type Options struct {
 	Broken func(generation uint64, cause error)
 	// Answered, if set, sees each receipt and its latency. It must not block.
 	Answered func(out *frame.Outgoing, r frame.Receipt, took time.Duration)
+	// Recovered, if set, is called when an outage of the connection ends. It must not block.
+	Recovered func()
 	// Delayer is nil without a journal.
 	Delayer Delayer
 }

@@ -105,6 +105,13 @@ func (f *Feeder) Start() {
 	}
 }
 
+// Wake makes the feeder look for entries now, because a destination has recovered.
+func (f *Feeder) Wake() {
+	if f != nil {
+		f.writer.Wake()
+	}
+}
+
 // Status returns a snapshot, without I/O.
 func (f *Feeder) Status() (s Status) {
 	if f == nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// waitStep is the least time between a failed try and the next claim from its group. It is also how
-// long a slow entry can keep the group's limit from growing.
-const waitStep = time.Second
+// probePatience is how long unanswered entries can keep their group's limit from growing. Until then
+// a probe is alone, in case it breaks the connection.
+const probePatience = 10 * time.Second
 
 // waitGroup paces the claims of the entries that wait for one destination. It starts with the
 // oldest entry alone, as a probe. Each entry that leaves the group admits two more, and one that
@@ -65,10 +65,10 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 	switch {
 	case g.entries == 0 || probeDelay > 0:
 		g.grown = now
-	case now.Sub(g.grown) >= waitStep:
+	case now.Sub(g.grown) >= probePatience:
 		g.grow(g.limit, now)
 	}
-	return g.returned.Add(max(probeDelay, waitStep))
+	return g.returned.Add(probeDelay)
 }
 
 // dueGroups returns the groups to claim from now, and when the next of the others is due.
