@@ -35,10 +35,7 @@ func (a *Admin) RunNow(ctx context.Context, f Filter) (Result, error) {
 		if _, err := w.exec("UPDATE local_entries SET damaged = FALSE, due = min(due, ?) WHERE "+idInList, now, numberList(ids)); err != nil {
 			return err
 		}
-		if err := w.clearAwaits(ids); err != nil {
-			return err
-		}
-		return w.rewindCursors(ids)
+		return w.stopWaiting(ids)
 	}})
 }
 

@@ -52,6 +52,9 @@ func (e eraser) Split(ctx context.Context, s erasure.Split) (ids []string, done 
 			err = w.removeLocal([]int64{id})
 		default:
 			_, err = w.exec("UPDATE local_entries SET body = ? WHERE id = ?", s.Rest, id)
+			if err == nil {
+				err = w.stopWaiting([]int64{id}) // the remaining publishes may have other destinations
+			}
 		}
 		if err == nil {
 			ids, err = w.addCopies(s.Copies)

@@ -48,13 +48,17 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 	var due int64
 	lines := lineCondition(f)
 	err = a.readIfVersionAtLeast(ctx, localVersion, func() error {
+		version, err := a.db.version()
+		if err != nil {
+			return err
+		}
 		return a.db.eachRow(`SELECT endpoint, subscription, l.key, l.held, coalesce(e.id, ''), coalesce(e.due, 0),
-			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), '')
+			coalesce((SELECT min(letter) FROM local_holds WHERE line = l.id), ''), `+awaitsColumns(version)+`
 			FROM local_lines l CROSS JOIN local_queues q ON q.id = l.queue
 			LEFT JOIN local_entries e ON e.id = (SELECT min(id) FROM local_entries WHERE line = l.id) AND l.letters = 0
 			WHERE l.id IN (SELECT id FROM local_lines WHERE `+lines.String()+` ORDER BY held DESC, id LIMIT ?)
 			ORDER BY l.held DESC, l.id`, append(lines.args, limit),
-			[]any{&k.Endpoint, &k.Subscription, &k.Key, &k.Held, &k.First, &due, &k.DeadLetter},
+			[]any{&k.Endpoint, &k.Subscription, &k.Key, &k.Held, &k.First, &due, &k.DeadLetter, &k.Awaits.Endpoint, &k.Awaits.Name},
 			func() bool {
 				k.Due = time.Time{}
 				if k.First != "" {
@@ -70,6 +74,10 @@ func (a *Admin) HeldKeys(ctx context.Context, f Filter, limit int) (keys []HeldK
 // scanLocal calls next for the first n matching local entries in ID order, until it
 // returns false. Selecting the IDs first keeps SQLite from sorting the payloads.
 func (d *database) scanLocal(where condition, n int, running bool, next func(Entry) bool) error {
+	version, err := d.version()
+	if err != nil {
+		return err
+	}
 	var (
 		row  = Entry{Local: true}
 		from subscriptionKey
@@ -77,10 +85,10 @@ func (d *database) scanLocal(where condition, n int, running bool, next func(Ent
 		body []byte
 	)
 	return d.eachRow(`SELECT id, (SELECT endpoint FROM local_queues WHERE id = queue), (SELECT subscription FROM local_queues WHERE id = queue),
-		due, coalesce(key, ''), `+orderKeySQL+", "+localState+`, body FROM local_entries e
+		due, coalesce(key, ''), `+orderKeySQL+", "+localState+", "+awaitsColumns(version)+`, body FROM local_entries e
 		WHERE id IN (SELECT id FROM local_entries WHERE `+where.String()+" ORDER BY id LIMIT ?) ORDER BY id",
 		append(append([]any{running}, where.args...), n),
-		[]any{&row.ID, &from.endpoint, &from.subscription, &due, &row.Key, &row.OrderKey, &row.State, &body},
+		[]any{&row.ID, &from.endpoint, &from.subscription, &due, &row.Key, &row.OrderKey, &row.State, &row.Awaits.Endpoint, &row.Awaits.Name, &body},
 		func() bool {
 			e := row
 			e.Due = time.Unix(0, due)

@@ -47,6 +47,14 @@ func waitColumn(version int) string {
 	return "wait"
 }
 
+// awaitsColumns returns SQL expressions for the endpoint and name that the local entry e awaits.
+func awaitsColumns(version int) string {
+	if version < waitVersion {
+		return "'', ''"
+	}
+	return "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
+}
+
 // waitID finds or creates a wait. The caller must then call countWaiting, so that a trigger deletes
 // the wait if it stays empty.
 func (d *database) waitID(queue int64, awaits core.Destination) (int64, error) {
@@ -70,7 +78,8 @@ func (d *database) countWaiting(changes map[int64]int64) error {
 // setAwaits changes what entries await. If awaits is zero, the caller must call rewindCursors too.
 func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 	if awaits.IsZero() {
-		return d.clearAwaits(ids)
+		_, err := d.exec("UPDATE local_entries SET wait = NULL WHERE wait IS NOT NULL AND "+idInList, numberList(ids))
+		return err
 	}
 	args := []any{awaits.Endpoint, awaits.Name, numberList(ids)}
 	if _, err := d.exec("INSERT OR IGNORE INTO local_waits (queue, endpoint, name) SELECT queue, ?, ? FROM local_entries WHERE "+idInList, args...); err != nil {
@@ -81,12 +90,12 @@ func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 	return err
 }
 
-// clearAwaits takes entries out of their waits. Claims find them only after rewindCursors.
-func (d *database) clearAwaits(ids []int64) error {
-	return d.ifVersionAtLeast(waitVersion, func() error {
-		_, err := d.exec("UPDATE local_entries SET wait = NULL WHERE wait IS NOT NULL AND "+idInList, numberList(ids))
+// stopWaiting makes entries ordinary retries, which are claimed at their due time.
+func (d *database) stopWaiting(ids []int64) error {
+	if err := d.ifVersionAtLeast(waitVersion, func() error { return d.setAwaits(ids, core.Destination{}) }); err != nil {
 		return err
-	})
+	}
+	return d.rewindCursors(ids)
 }
 
 // findWaiting returns the IDs of n entries of a wait that are neither held nor claimed. order is

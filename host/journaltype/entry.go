@@ -5,6 +5,7 @@ package journaltype
 import (
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
@@ -40,6 +41,9 @@ type Entry struct {
 	HostData []byte
 	// Name is set for a message from host.WithScheduleName. Its ID is "name:" followed by the name.
 	Name string
+	// Awaits is that of a local retry's localretry.Entry. If it is set, the entry runs when that
+	// destination accepts publishes, whatever Due says. An Inspector may leave it out.
+	Awaits core.Destination `json:",omitzero"`
 }
 
 // Filter selects the entries that match all of its non-empty fields. The zero Filter
@@ -76,6 +80,8 @@ type HeldKey struct {
 	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
 	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
 	Due          time.Time // when First is due; zero if First is empty
+	// Awaits is that of the entry First. If it is set, Due does not apply.
+	Awaits core.Destination `json:",omitzero"`
 }
 
 // Moved counts what journal.Admin.Move has moved.
