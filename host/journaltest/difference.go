@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // maxValueBytes limits the length of a value in a failure message, because some values
@@ -29,6 +31,8 @@ func differenceAt(path string, got, want reflect.Value) string {
 		same = g.(time.Time).Sub(w.(time.Time)).Abs() < time.Second
 	case got.Type() == reflect.TypeFor[[]byte]():
 		same = bytes.Equal(got.Bytes(), want.Bytes()) && got.IsNil() == want.IsNil()
+	case got.Type() == reflect.TypeFor[*[]localretry.Wait]() && !got.IsNil() && !want.IsNil():
+		return differenceAt(path, got.Elem(), want.Elem())
 	case got.Kind() == reflect.Struct:
 		for i := range got.NumField() {
 			if d := differenceAt(path+"."+got.Type().Field(i).Name, got.Field(i), want.Field(i)); d != "" {

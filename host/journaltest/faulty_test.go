@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
@@ -55,6 +56,7 @@ func (a altered) Claim(ctx context.Context, c host.JournalClaim) ([]host.Journal
 
 func (a altered) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	b.Add, b.DeadLetters = slices.Clone(b.Add), slices.Clone(b.DeadLetters)
+	b.Reschedule = slices.Clone(b.Reschedule)
 	a.change(&b)
 	return a.Journal.WriteLocal(ctx, b)
 }
@@ -78,6 +80,13 @@ func altering[T any](change func(*T)) func(*journal.Journal) host.Journal {
 
 func TestOutcomesOfFaultyAndPartialJournals(t *testing.T) {
 	const model = "Lines/AgreeWithAModel/seed=0"
+	ignoresAwaits := altering(func(b *localretry.Batch) {
+		for _, entries := range [][]localretry.Entry{b.Add, b.Reschedule} {
+			for i := range entries {
+				entries[i].Awaits = core.Destination{}
+			}
+		}
+	})
 	for _, c := range []struct {
 		name, check string
 		wrap        func(*journal.Journal) host.Journal
@@ -103,6 +112,10 @@ func TestOutcomesOfFaultyAndPartialJournals(t *testing.T) {
 			}
 		}), "LocalStats: "},
 		{"returns no followers", model, altering(func(c *localretry.Claim) { c.Followers = 0 }), ""},
+		{"ignores Awaits", "Lines/AgreeWithAModelWithAwaits", ignoresAwaits, ""},
+		{"has no groups", "Waits/", ignoresAwaits, "skipped: the store does not group"},
+		{"has groups", "Waits/", func(j *journal.Journal) host.Journal { return j }, ""},
+		{"cannot claim its groups", "Waits/", altering(func(c *localretry.Claim) { c.Awaits = core.Destination{} }), `got [], want ["probe"]`},
 		{"plain journal", "Journal/Due", func(j *journal.Journal) host.Journal { return struct{ host.Journal }{j} }, ""},
 		{"no local retries", model, func(j *journal.Journal) host.Journal {
 			type letterStore interface{ dlq.Store }

@@ -39,7 +39,9 @@ type Store struct {
 // A subtest is skipped if it needs a [host.BatchJournal], a dlq.Store, a localretry.Store, an
 // Inspector, a [journal.Editor] or a method like [journal.Admin.Move] that the store lacks. Those
 // for scheduled messages and erasure run only on the built-in journals, and on types that embed
-// one. IDs can have any form. Times may be rounded to a second.
+// one. Those for waits run only if the store groups its entries by Awaits.
+//
+// IDs can have any form. Times may be rounded to a second.
 func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 	for _, c := range allChecks() {
 		t.Run(c.name, func(t *testing.T) { c.run(t, create(t)) })
@@ -48,7 +50,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 
 func allChecks() []check {
 	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, moveChecks,
-		scheduleChecks, scheduleAdminChecks, eraseChecks, modelChecks())
+		scheduleChecks, scheduleAdminChecks, eraseChecks, waitChecks, modelChecks())
 }
 
 // requirements is the set of optional interfaces that a check needs.
@@ -63,6 +65,7 @@ const (
 	needsMover
 	needsSchedule
 	needsErasure
+	needsWaits
 )
 
 // check is one subtest.
@@ -102,6 +105,9 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		if c.needs&part.need != 0 && !part.has {
 			tb.Skip("the store has no", part.name)
 		}
+	}
+	if c.needs&needsWaits != 0 && !s.groupsByAwaits() {
+		tb.Skip("the store does not group entries by Awaits")
 	}
 	c.body(s)
 }

@@ -5,8 +5,8 @@ package journaltest
 import (
 	"cmp"
 	"slices"
-	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
 )
@@ -16,6 +16,7 @@ import (
 type model struct {
 	entries []*modelEntry // in the order they were added
 	letters []modelLetter // in the order they were added
+	groups  bool          // the store groups its entries by Awaits
 }
 
 // line identifies the entries that share a subscription and an order key. The endpoint
@@ -68,19 +69,37 @@ func (m *model) state(e *modelEntry) journal.State {
 	return journal.StateWaiting
 }
 
-// waitingEntries returns the entries that are neither claimed nor held, earliest first.
-func (m *model) waitingEntries(subscription string) []*modelEntry {
-	ready := m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.state(e) == journal.StateWaiting })
-	slices.SortStableFunc(ready, func(a, b *modelEntry) int { return a.Due.Compare(b.Due) })
+// groupOf returns what e awaits, or zero if the store ignores that.
+func (m *model) groupOf(e *modelEntry) core.Destination {
+	if !m.groups {
+		return core.Destination{}
+	}
+	return e.Awaits
+}
+
+// inGroup returns the entries of a group. The zero group has the ordinary entries.
+func (m *model) inGroup(subscription string, group core.Destination) []*modelEntry {
+	return m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.groupOf(e) == group })
+}
+
+// waitingEntries returns a group's entries that are neither claimed nor held, in the order of a claim.
+func (m *model) waitingEntries(subscription string, group core.Destination) []*modelEntry {
+	ready := slices.DeleteFunc(m.inGroup(subscription, group), func(e *modelEntry) bool { return m.state(e) != journal.StateWaiting })
+	if group.IsZero() {
+		slices.SortStableFunc(ready, func(a, b *modelEntry) int { return a.Due.Compare(b.Due) })
+	}
 	return ready
 }
 
 // canFollow reports whether a claim that has already returned the given entries may
 // also return the held entry e; see localretry.Claim.Followers.
-func (m *model) canFollow(e *modelEntry, returned []*modelEntry, now time.Time) bool {
+func (m *model) canFollow(e *modelEntry, returned []*modelEntry, c *localretry.Claim) bool {
+	if group := m.groupOf(e); !group.IsZero() && group != c.Awaits {
+		return false
+	}
 	entries := m.inLine(e.line())
 	i := slices.Index(entries, e)
-	return e.OrderKey != "" && i > 0 && slices.Contains(returned, entries[i-1]) && !e.claimed && !e.Due.After(now)
+	return e.OrderKey != "" && i > 0 && slices.Contains(returned, entries[i-1]) && !e.claimed && !e.Due.After(c.Now)
 }
 
 func (m *model) remove(e *modelEntry) {
@@ -111,14 +130,27 @@ func (m *model) lineLengths(subscription string) map[string]int {
 	return lengths
 }
 
+func (m *model) waits(subscription string) *[]localretry.Wait {
+	var waits []localretry.Wait
+	for _, group := range []core.Destination{uplink, uplinkTopic} {
+		if n := len(m.inGroup(subscription, group)); n > 0 {
+			waits = append(waits, localretry.Wait{Awaits: group, Entries: n, Ready: len(m.waitingEntries(subscription, group)) > 0})
+		}
+	}
+	if waits == nil {
+		return nil
+	}
+	return &waits
+}
+
 func (m *model) stats(subscriptions ...string) (all []localretry.Stats) {
 	for _, name := range subscriptions {
 		s := localretry.Stats{
-			Endpoint: "a", Subscription: name, HeldKeys: len(m.lineLengths(name)),
+			Endpoint: "a", Subscription: name, HeldKeys: len(m.lineLengths(name)), Waits: m.waits(name),
 			Waiting: len(m.filter(func(e *modelEntry) bool { return e.Subscription == name })),
 			Held:    len(m.filter(func(e *modelEntry) bool { return e.Subscription == name && m.isHeld(e) })),
 		}
-		if ready := m.waitingEntries(name); len(ready) > 0 {
+		if ready := m.waitingEntries(name, core.Destination{}); len(ready) > 0 {
 			s.NextDue = ready[0].Due
 		}
 		if s.Waiting+s.HeldKeys > 0 {

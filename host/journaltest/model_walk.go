@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
@@ -30,6 +31,10 @@ func modelChecks() (checks []check) {
 	for seed := range uint64(walks) {
 		checks = append(checks, check{fmt.Sprint("Lines/AgreeWithAModel/seed=", seed), needsLocal, func(s *suite) {
 			(&randomWalk{suite: s, random: rand.New(rand.NewPCG(seed, 0))}).run()
+		}}, check{fmt.Sprint("Lines/AgreeWithAModelWithAwaits/seed=", seed), needsLocal, func(s *suite) {
+			w := &randomWalk{suite: s, random: rand.New(rand.NewPCG(seed, 1)), setsAwaits: true}
+			w.model.groups = s.groupsByAwaits()
+			w.run()
 		}})
 	}
 	return checks
@@ -41,6 +46,7 @@ type randomWalk struct {
 	*suite
 	model        model
 	random       *rand.Rand
+	setsAwaits   bool
 	messageCount int // the number of messages created so far
 	steps        []string
 }
@@ -75,6 +81,13 @@ func (w *randomWalk) randomSubscription() string {
 
 func (w *randomWalk) randomOrderKey() string { return pick(w, "", "k", "k", "k\x00\xff") }
 
+func (w *randomWalk) randomAwaits() core.Destination {
+	if !w.setsAwaits {
+		return core.Destination{}
+	}
+	return pick(w, core.Destination{}, core.Destination{}, uplink, uplink, uplinkTopic)
+}
+
 // randomDue returns a due time. Some are so far in the future that the entry is claimed
 // only after RunNow.
 func (w *randomWalk) randomDue() time.Time {
@@ -87,6 +100,7 @@ func (w *randomWalk) newEntry(keyed bool) localretry.Entry {
 	w.messageCount++
 	e := localEntry(fmt.Sprint("m", w.messageCount), w.randomOrderKey(), 0)
 	e.Subscription, e.Due = w.randomSubscription(), w.randomDue()
+	e.Awaits = w.randomAwaits()
 	if keyed {
 		e.Key = fmt.Sprint(e.Subscription, "/", e.OrderKey, "/", pick(w, 0, w.messageCount, w.messageCount))
 	}
@@ -120,7 +134,8 @@ func (w *randomWalk) writeBatch() {
 		case 3:
 			e.Due, e.Attempts, e.State, e.claimed = w.randomDue(), e.Attempts+1, []byte{1}, false
 			e.History = append(e.History, dlq.Attempt{Number: e.Attempts, Time: timeAt(0), Error: "\xff"})
-			w.logStep("  reschedule %s to %d", e.Message.Name, e.Due.Unix())
+			e.Awaits = w.randomAwaits()
+			w.logStep("  reschedule %s to %d, Awaits %q", e.Message.Name, e.Due.Unix(), e.Awaits)
 			b.Reschedule = append(b.Reschedule, e.Entry)
 		case 4:
 			b.DeadLetters = append(b.DeadLetters, w.newLetter(e.Entry))
@@ -132,7 +147,7 @@ func (w *randomWalk) writeBatch() {
 	}
 	for range w.random.IntN(6) {
 		if e := w.newEntry(keyed); !removedKeys[e.Key] { // skip removed keys: a store may apply Add and Remove in either order
-			w.logStep("  add %s to %q, Key %q, OrderKey %q, due %d", e.Message.Name, e.Subscription, e.Key, e.OrderKey, e.Due.Unix())
+			w.logStep("  add %s to %q, Key %q, OrderKey %q, due %d, Awaits %q", e.Message.Name, e.Subscription, e.Key, e.OrderKey, e.Due.Unix(), e.Awaits)
 			b.Add = append(b.Add, e)
 			w.model.add(e)
 		}
@@ -151,9 +166,13 @@ func (w *randomWalk) claimSome() {
 		Endpoint: "a", Subscription: w.randomSubscription(), Now: pick(w, timeAt(w.random.IntN(6)), timeAt(0).Add(100*year)),
 		Messages: pick(w, 0, 1, 2, 4, 4), Followers: w.random.IntN(6), Bytes: 1 + w.random.Int64N(40),
 	}
+	if w.model.groups {
+		c.Awaits = w.randomAwaits()
+	}
 	got := must(w.local.ClaimLocal(w.ctx, c))
-	w.logStep("ClaimLocal of %q at %d, Messages %d, Followers %d, Bytes %d: %s", c.Subscription, c.Now.Unix(), c.Messages, c.Followers, c.Bytes, mapSlice(got, localName))
-	ready := slices.DeleteFunc(w.model.waitingEntries(c.Subscription), func(e *modelEntry) bool { return e.Due.After(c.Now) })
+	w.logStep("ClaimLocal of %q at %d, Messages %d, Followers %d, Bytes %d, Awaits %q: %s",
+		c.Subscription, c.Now.Unix(), c.Messages, c.Followers, c.Bytes, c.Awaits, mapSlice(got, localName))
+	ready := slices.DeleteFunc(w.model.waitingEntries(c.Subscription, c.Awaits), func(e *modelEntry) bool { return c.Awaits.IsZero() && e.Due.After(c.Now) })
 	fit := (int(c.Bytes)-1)/message("").Size() + 1
 	due := min(len(ready), c.Messages, fit)
 	if most := min(due+c.Followers, fit); len(got) < due || len(got) > most {
@@ -165,12 +184,15 @@ func (w *randomWalk) claimSome() {
 		switch {
 		case e == nil || e.claimed:
 			w.Fatalf("ClaimLocal: got %s, which is removed, claimed or a duplicate, want an unclaimed entry", g.Message.Name)
+		case i < due && !c.Awaits.IsZero() && e != ready[i]:
+			w.Fatalf("ClaimLocal: got %s at index %d, want %s, which is next in the group", g.Message.Name, i, ready[i].Message.Name)
 		case i < due && (!slices.Contains(ready, e) || !e.Due.Equal(ready[i].Due)):
 			w.Fatalf("ClaimLocal: got %s (%s) at index %d, want %s or another first entry with its due time", g.Message.Name, w.model.state(e), i, ready[i].Message.Name)
-		case i >= due && !w.model.canFollow(e, returned, c.Now):
-			w.Fatalf("ClaimLocal: got %s as a follower, want one that is due and directly behind a returned entry", g.Message.Name)
+		case i >= due && !w.model.canFollow(e, returned, &c):
+			w.Fatalf("ClaimLocal: got %s as a follower, want one that is due, in no other group and directly behind a returned entry", g.Message.Name)
 		}
 		e.ID, e.claimed, returned = cmp.Or(e.ID, g.ID), true, append(returned, e)
+		g.Awaits = e.Awaits // a claim need not return it
 		equal(w.suite, "ClaimLocal", g, e.Entry)
 	}
 }
@@ -199,6 +221,7 @@ func (w *randomWalk) runNowOrCancel() {
 			continue
 		}
 		want.Changed++
+		e.Awaits = core.Destination{}
 		if cancel {
 			w.model.remove(e)
 		} else if e.Due.After(time.Now()) {
@@ -249,6 +272,15 @@ func (w *randomWalk) compare() {
 	}
 }
 
+// listedAwaits returns the Awaits that the Inspector should report for e. Only a built-in one has to
+// report any.
+func (w *randomWalk) listedAwaits(e *modelEntry, got core.Destination) core.Destination {
+	if w.builtin == nil && got.IsZero() {
+		return got
+	}
+	return w.model.groupOf(e)
+}
+
 func (w *randomWalk) compareEntries() {
 	list := must(w.admin.List(w.ctx, journal.Filter{}, "", math.MaxInt))
 	equal(w.suite, "messages in List", sorted(mapSlice(list, func(e journal.Entry) string { return e.Copy.Message.Name })),
@@ -257,6 +289,7 @@ func (w *randomWalk) compareEntries() {
 		e, want := w.model.entryNamed(got.Copy.Message.Name), got
 		e.ID = cmp.Or(e.ID, got.ID)
 		want.ID, want.State, want.OrderKey, want.Attempt, want.Due, want.History = e.ID, w.model.state(e), e.OrderKey, e.Attempts, e.Due, e.History
+		want.Awaits = w.listedAwaits(e, got.Awaits)
 		equal(w.suite, e.Message.Name+" in List", got, want)
 	}
 }
@@ -276,6 +309,7 @@ func (w *randomWalk) compareHeldKeys() {
 			want.DeadLetter = stored[slices.Index(w.model.letters, holders[0])].ID
 		case len(entries) > 0:
 			want.Held, want.First, want.Due = len(entries)-1, entries[0].ID, entries[0].Due
+			want.Awaits = w.listedAwaits(entries[0], k.Awaits)
 		default:
 			w.Fatalf("the Inspector's HeldKeys: got %s, want no such line", formatValue(k))
 		}

@@ -122,7 +122,8 @@ type Claim struct {
 	// Followers is the maximum number of held entries to return as well, so that a long
 	// line does not need one transaction for each message. Each follower must come
 	// directly after a returned entry in its line, and its own Due time must have
-	// passed. Followers are returned in order. A store may return none.
+	// passed. It must not be in a group other than Awaits. Followers are returned in
+	// order. A store may return none.
 	Followers int
 	// Bytes limits the total size. ClaimLocal stops adding entries once their messages
 	// total at least Bytes.

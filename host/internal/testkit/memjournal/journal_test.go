@@ -35,6 +35,18 @@ func TestSuite(t *testing.T) {
 	}
 }
 
+// The suite accepts a store without groups.
+func TestEntriesAreGroupedByAwaits(t *testing.T) {
+	r := join(t, memjournal.New())
+	e := localretry.Entry{Endpoint: "e", Subscription: "s", Awaits: core.Destination{Endpoint: "up"}}
+	r.check(r.WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{e}}))
+	stats, err := r.LocalStats(t.Context())
+	r.check(err)
+	if len(stats) != 1 || stats[0].Waits == nil {
+		t.Errorf("got %+v, want one subscription with a group", stats)
+	}
+}
+
 // replica is a journal whose link a test can cut.
 type replica struct {
 	*memjournal.Journal
