@@ -127,16 +127,22 @@ func pagesRead(t *testing.T, d *database) (pages int) {
 	return pages
 }
 
+// smallPageFile returns the path of an empty database with the smallest page size.
+func smallPageFile(t *testing.T) string {
+	path := tempPath(t)
+	check(t, create(path))
+	d := must(connect(path, readWrite))
+	check(t, d.execScript("PRAGMA page_size = 512; VACUUM"))
+	check(t, d.close())
+	return path
+}
+
 func TestLocalOperationsDoNotScanTheBacklog(t *testing.T) {
 	// With small pages, scanning even the narrowest index reads more than maxPages.
 	const backlog, maxPages = 10_000, 100
 	for name, key := range map[string]func(int) string{"one key": func(int) string { return "0" }, "many keys": strconv.Itoa} {
 		t.Run(name, func(t *testing.T) {
-			ctx, path := t.Context(), tempPath(t)
-			check(t, create(path))
-			d := must(connect(path, readWrite))
-			check(t, d.execScript("PRAGMA page_size = 512; VACUUM"))
-			check(t, d.close())
+			ctx, path := t.Context(), smallPageFile(t)
 			j, keys := openAt(t, path), make([]string, backlog)
 			for i := range keys {
 				keys[i] = key(i)
