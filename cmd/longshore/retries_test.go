@@ -25,6 +25,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -325,5 +326,65 @@ func TestRetriesMoveGivesARenamedSubscriptionItsRetries(t *testing.T) {
 	expect(t, 0, "Moved nothing.", "retries", "move", file, "--subscription", "old", "--to", "orders")
 	if diff := cmp.Diff([]string{"a", "b"}, payloadsByKey(t, expect(t, 0, "", "run", file))["shipped"]); diff != "" {
 		t.Errorf("shipped (-want +got):\n%s", diff)
+	}
+}
+
+func TestCommandsWorkOnRetriesThatAwaitADestination(t *testing.T) {
+	file := journaled(t, journaledService)
+	j := holdJournal(t)
+	add := func(subscription, key string, awaits core.Destination) {
+		m := core.Message{Name: subscription, Payload: []byte(key)}
+		publish := host.Copy{To: core.Destination{Endpoint: awaits.Endpoint, Name: "shipped"}, Message: m}
+		data := stored.HostData{Publishes: stored.EncodePublishes([]stored.Outgoing{{Copy: publish}})}
+		e := localretry.Entry{
+			Endpoint: "in", Subscription: subscription, Message: m, OrderKey: key,
+			Due: time.Now().Add(-time.Hour), State: data.Encode(), Awaits: awaits,
+		}
+		if err := j.WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{e}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	topic := core.Destination{Endpoint: "in", Name: "shipped"}
+	for _, key := range []string{"alice", "bob", "carol", "dave", "erin"} {
+		add("orders", key, topic)
+	}
+	add("orders", "frank", core.Destination{Endpoint: "uplink"})
+	add("old", "grace", topic)
+	run := func(command, want string) string {
+		t.Helper()
+		args := strings.Fields(command)
+		args[slices.Index(args, "FILE")] = file
+		return expect(t, 0, want, args...)
+	}
+
+	for _, tt := range []struct{ command, want string }{
+		{"retries list FILE", "\n  5 waiting to publish to shipped@in\n  1 waiting to publish to uplink\n"},
+		{"retries list FILE", "local  awaits uplink"},
+		{"retries list FILE", "retry 1, which awaits shipped@in"},
+		{"retries show FILE 1", "once shipped@in accepts publishes"},
+		{"retries show FILE 6 -ojson", `"awaits": "uplink"`},
+		{"find FILE --key alice", "it continues once shipped@in accepts publishes\n"},
+		{"doctor FILE", `wait to publish to "shipped@in": 5`},
+		{"doctor FILE", `"uplink": 1; this service lacks that endpoint`},
+	} {
+		if out := run(tt.command, tt.want); strings.Contains(out, " ago") {
+			t.Errorf("%s shows a due time that does not apply:\n%s", tt.command, out)
+		}
+	}
+	for _, tt := range []struct {
+		command string
+		left    int
+	}{
+		{"retries move FILE --subscription old --to orders", 6},
+		{"retries cancel FILE 1", 5},
+		{"retries run-now FILE 2", 4},
+		{"retries park FILE 3", 3},
+		{"erase FILE --key dave --yes", 2},
+	} {
+		run(tt.command, "")
+		want := []retries.Wait{{Awaits: "shipped@in", Retries: tt.left}, {Awaits: "uplink", Retries: 1}}
+		if got := listRetries(t, file).LocalTotals[0].Waits; !slices.Equal(got, want) {
+			t.Errorf("after %s, got %v, want %v", tt.command, got, want)
+		}
 	}
 }

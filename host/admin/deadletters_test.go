@@ -53,7 +53,7 @@ func (f *fixture) pages(route, field string) (pages [][]any) {
 
 func TestListsArePaged(t *testing.T) {
 	f := newFixture(t)
-	for _, route := range []string{"dead-letters", "dead-letters/groups", "replays", "retries", "held-keys"} {
+	for _, route := range []string{"dead-letters", "dead-letters/groups", "replays", "retries", "held-keys", "waits"} {
 		f.expect(request("GET /api/v1/"+route), 200, `"items":[]`)
 	}
 	f.store(time.Now(), "x", "y", "y", "z", "z", "z")

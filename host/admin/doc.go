@@ -20,6 +20,9 @@
 // it holds a key, it has "held_key" and the number of "held" messages. Each entry of
 // /held-keys names its "retry" or "dead_letter". A tombstone has "null": true.
 //
+// A retry or held key with "awaits" continues once that endpoint or topic accepts publishes,
+// whatever its "due" says.
+//
 // A schema registry's payload adds "frame", with a "schema_id", a readable "body" and a
 // "format" of text, protobuf or binary. In responses and edits, "payload" includes the frame.
 //

@@ -107,6 +107,7 @@ func plant(n int) (j *oneOfEach, planted string) {
 	walk(reflect.ValueOf(&publish.Message.Payload).Elem(), "Message.Payload")
 	walk(reflect.ValueOf(&publish.DedupID).Elem(), "Copy.DedupID")
 	walk(reflect.ValueOf(&publish.Options).Elem(), "Copy.Options")
+	publish.To = cmp.Or(publish.To, j.entry.Awaits) // an entry awaits the destination of a publish
 	if j.entry.HostData == nil {
 		data.Publishes = stored.EncodePublishes([]stored.Outgoing{{Copy: publish}})
 		j.entry.HostData = data.Encode()

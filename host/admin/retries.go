@@ -39,6 +39,7 @@ type retry struct {
 	// Publishes are what the handler of a local retry has published. A list has only the first.
 	Publishes        []publish `json:"publishes,omitempty"`
 	OmittedPublishes int       `json:"omitted_publishes,omitempty"`
+	Awaits           string    `json:"awaits,omitempty"` // if it is set, Due does not apply
 	content
 }
 
@@ -57,6 +58,15 @@ type heldKey struct {
 	Retry        string    `json:"retry,omitempty"`
 	Due          time.Time `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string    `json:"dead_letter,omitempty"`
+	Awaits       string    `json:"awaits,omitempty"` // that of Retry
+}
+
+// waitTotal counts the retries of one subscription that await the same destination.
+type waitTotal struct {
+	Endpoint     string `json:"endpoint"`
+	Subscription string `json:"subscription"`
+	Awaits       string `json:"awaits"`
+	Retries      int    `json:"retries"`
 }
 
 // newRetry converts an entry for a list.
@@ -74,6 +84,7 @@ func showEntry(e *journal.Entry, show func(core.Message) content, publishes int)
 	r := retry{
 		ID: e.ID, State: e.State, Due: e.Due.UTC(), Subscription: e.Copy.Subscription, Destination: e.Copy.To.String(), MessageID: m.MessageID(),
 		Attempt: e.Attempt, Error: m.LatestError(), Endpoint: e.Copy.Endpoint, Local: e.Local, Name: e.Name, content: show(e.Copy.Message),
+		Awaits: stored.AwaitsName(e.Awaits),
 	}
 	if e.OrderKey != "" {
 		r.Key = newExcerpt([]byte(e.OrderKey), headerBytes)
@@ -87,7 +98,7 @@ func showEntry(e *journal.Entry, show func(core.Message) content, publishes int)
 }
 
 func newHeldKey(k journal.HeldKey) heldKey {
-	return heldKey{k.Endpoint, k.Subscription, newExcerpt([]byte(k.Key), headerBytes), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
+	return heldKey{k.Endpoint, k.Subscription, newExcerpt([]byte(k.Key), headerBytes), k.Held, k.First, k.Due.UTC(), k.DeadLetter, stored.AwaitsName(k.Awaits)}
 }
 
 func (q listQuery) entryFilter() journal.Filter {
@@ -100,6 +111,7 @@ func (a retryAPI) register(mux router) {
 	mux.Handle("GET /retries", jsonHandler(a.list))
 	mux.Handle("GET /retries/{id}", jsonHandler(a.show))
 	mux.Handle("GET /held-keys", jsonHandler(a.heldKeys))
+	mux.Handle("GET /waits", jsonHandler(a.waits))
 	mux.Handle("POST /retries/{id}/run-now", a.audit.wrap("run-now", a.runNow))
 	mux.Handle("POST /retries/{id}/cancel", a.audit.wrap("cancel-retry", a.cancel))
 	mux.Handle("POST /retries/{id}/park", a.audit.wrap("park-outbox", a.park))
@@ -143,6 +155,21 @@ func (a retryAPI) heldKeys(r *http.Request) (any, error) {
 	}
 	keys, err := a.journal.HeldKeys(r.Context(), q.entryFilter(), maxPageSize)
 	return slicePage(q, mapSlice(keys, newHeldKey)), err
+}
+
+func (a retryAPI) waits(r *http.Request) (any, error) {
+	q, err := parseListQuery(r)
+	if err != nil {
+		return nil, err
+	}
+	stats, err := a.journal.LocalStats(r.Context())
+	var totals []waitTotal
+	for _, s := range stats {
+		for _, w := range stored.Waits(s) {
+			totals = append(totals, waitTotal{s.Endpoint, s.Subscription, stored.AwaitsName(w.Awaits), w.Entries})
+		}
+	}
+	return slicePage(q, totals), err
 }
 
 func (a retryAPI) show(r *http.Request) (any, error) {

@@ -55,3 +55,15 @@ func TestLocalRetriesAndHeldKeys(t *testing.T) {
 	f.expect(request("GET /api/v1/retries?state=late"), 400, "unknown state")
 	f.expect(request("GET /api/v1/retries?key=%FF"), 200, `{"items":[{"id":"3","state":"held"`)
 }
+
+func TestRetriesShowWhatTheyAwait(t *testing.T) {
+	f := newFixture(t)
+	e := localretry.Entry{Endpoint: "broker", Subscription: "orders", OrderKey: "k", Awaits: core.Destination{Endpoint: "up"}}
+	must(t, f.journal.WriteLocal(t.Context(), localretry.Batch{Add: []localretry.Entry{e}}))
+	for _, route := range []string{"retries", "retries/1", "held-keys"} {
+		f.expect(request("GET /api/v1/"+route), 200, `"awaits":"up"`)
+	}
+	f.expect(request("GET /api/v1/waits"), 200, `[{"endpoint":"broker","subscription":"orders","awaits":"up","retries":1}]`)
+	f.expect(request("POST /api/v1/retries/1/run-now"), 200, `"changed":1`)
+	f.expect(request("GET /api/v1/waits"), 200, `{"items":[]}`)
+}

@@ -45,9 +45,7 @@ func (s *suite) groupsByAwaits() bool {
 // waits returns the groups of all subscriptions.
 func (s *suite) waits() (all []localretry.Wait) {
 	for _, stats := range s.localStats() {
-		if stats.Waits != nil {
-			all = append(all, *stats.Waits...)
-		}
+		all = append(all, stored.Waits(stats)...)
 	}
 	return all
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-/** @import { Child, HeldKey, Page, Retry, Status, Subscription, View } from "./types.js" */
+/** @import { Child, HeldKey, Page, Retry, Status, Subscription, View, Wait } from "./types.js" */
 /** @import { Source } from "./rates.js" */
 import { askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
@@ -42,9 +42,10 @@ export async function retriesView(status, params) {
     const hint = "Add a journal to list retries and held keys, and keep them after a crash.";
     return [title, h("div", {}, above), card(counts, "", empty("No journal", hint)), await queued()];
   }
-  const [page, keys] = await Promise.all([
+  const [page, keys, waits] = await Promise.all([
     get("retries", params),
     get("held-keys", { ...filters, limit: String(shownKeys) }),
+    get("waits"),
   ]);
   const none = empty("No retries in the journal", "Retries that the transport redelivers itself are not stored there.");
   const retries = card(
@@ -53,7 +54,7 @@ export async function retriesView(status, params) {
     page.items.length ? retriesTable(page.items) : none,
   );
   // The wrapper keeps the list in place, with its focus, when the cards above it come and go.
-  return [title, h("div", {}, above, heldKeysCard(keys)), retries, await queued()];
+  return [title, h("div", {}, above, waitsCard(waits), heldKeysCard(keys)), retries, await queued()];
 }
 
 /** Shows the failing handlers whose retries are not in the list. @param {Status} status @param {string} [subscription] */
@@ -108,7 +109,8 @@ function destination(r) {
 
 /** @param {Retry} r */
 function due(r) {
-  return r.state === "held" ? h("span.muted", {}, "after its key") : time(r.due);
+  if (r.state === "held") return h("span.muted", {}, "after its key");
+  return r.awaits ? h("span.muted", {}, `awaits ${r.awaits}`) : time(r.due);
 }
 
 /** @param {Retry} retry */
@@ -144,6 +146,18 @@ export function localCard(status, all, aside) {
   return rows.length > 0 && card("Local retries", aside, list);
 }
 
+/** @param {Page<Wait>} page */
+function waitsCard({ items, next_after }) {
+  const rows = items.map((w) => ({ ...w, id: JSON.stringify([w.endpoint, w.subscription, w.awaits]) }));
+  const list = table(rows, [
+    ["Subscription", source],
+    ["Destination", (w) => w.awaits, "wide"],
+    ["Messages", (w) => number(w.retries), "right"],
+  ]);
+  const more = next_after && h("span.muted", {}, `The first ${rows.length}`);
+  return rows.length > 0 && card("Waiting to publish", more, list);
+}
+
 /** @param {Page<HeldKey>} page */
 function heldKeysCard({ items, next_after }) {
   const rows = items.map((k) => ({ ...k, id: `${k.retry}/${k.dead_letter}` }));
@@ -167,7 +181,8 @@ export function keyLink({ endpoint, subscription, key }) {
 }
 
 /** @param {HeldKey} held */
-function holder({ due = "", dead_letter: id }) {
+function holder({ due = "", dead_letter: id, awaits }) {
+  if (awaits) return `A publish to ${awaits}`;
   if (!id) return ["A retry, due ", time(due)];
   return ["Replay or deletion of ", link(`dead letter #${id}`, "dead-letters/show", { id })];
 }

@@ -158,6 +158,7 @@ export interface Retry extends Content {
   history?: Attempt[];
   publishes?: (Content & { destination: string; due?: string })[];
   omitted_publishes?: number;
+  awaits?: string;
 }
 
 export type Scheduled = Content & Pick<Retry, "id" | "name" | "due" | "destination" | "error" | "message_id">;
@@ -170,6 +171,14 @@ export interface HeldKey {
   retry?: string;
   due?: string;
   dead_letter?: string;
+  awaits?: string;
+}
+
+export interface Wait {
+  endpoint: string;
+  subscription: string;
+  awaits: string;
+  retries: number;
 }
 
 interface Sourced {
@@ -262,6 +271,7 @@ export interface Routes {
   "retries/outbox": Page<Retry>;
   scheduled: Page<Scheduled>;
   "held-keys": Page<HeldKey>;
+  waits: Page<Wait>;
   replays: Page<Replay>;
   "dead-letters": Page<Letter>;
   "dead-letters/groups": Page<Group> & { total: number };

@@ -10,8 +10,10 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // configuredNames is the endpoints and subscriptions of a service. If its configuration is so broken
@@ -31,12 +33,13 @@ func (n configuredNames) lacksSubscription(endpoint, name string) bool {
 }
 
 // checkOrphans warns of stored messages and held keys whose subscription or endpoint is gone, as after
-// a rename. It also counts the other scheduled messages.
+// a rename. It also counts the other scheduled messages, and the retries that await a destination.
 func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names configuredNames) error {
 	const fix = `if it was renamed, run "longshore retries move"; otherwise keep it until they have finished, or cancel them`
 	local, localErr := j.LocalStats(ctx)
 	for _, s := range local {
 		if !names.lacksSubscription(s.Endpoint, s.Subscription) {
+			r.checkWaits(s, names)
 			continue
 		}
 		lacks := fmt.Sprintf("this service lacks the subscription %q on the endpoint %q", s.Subscription, s.Endpoint)
@@ -65,6 +68,18 @@ func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names co
 		r.Add("scheduled", fmt.Sprintf("messages that wait for their time: %d", scheduled), nil)
 	}
 	return cmp.Or(localErr, copiesErr)
+}
+
+// checkWaits counts a subscription's retries for each destination that they await.
+func (r *Report) checkWaits(s localretry.Stats, names configuredNames) {
+	for _, w := range stored.Waits(s) {
+		detail := fmt.Sprintf("messages of %q that wait to publish to %q: %d", s.Subscription, stored.AwaitsName(w.Awaits), w.Entries)
+		if names.lacksEndpoint(w.Awaits.Endpoint) {
+			r.Warn("journal", detail+"; this service lacks that endpoint, so add it again, or cancel them")
+		} else {
+			r.Add("journal", detail, nil)
+		}
+	}
 }
 
 // checkOutbox reports outbox messages that no service will publish. Those of an unknown service are

@@ -125,6 +125,9 @@ func (d *Match) explainRetry(m *stored.Message) {
 	default:
 		d.explain(fmt.Sprintf("attempt %d has failed", d.Attempts), "it runs again")
 	}
+	if awaits := m.Entry.Awaits; !awaits.IsZero() && d.State != journaltype.StateHeld {
+		d.explainUntimed(d.Why, "it continues once "+stored.AwaitsName(awaits)+" accepts publishes")
+	}
 }
 
 func (d *Match) explainLetter(m *stored.Message) {

@@ -73,6 +73,22 @@ func LocalBody(e *journaltype.Entry, hostData []byte) []byte {
 	return AppendLocal(nil, &localretry.Entry{Attempts: e.Attempt, History: e.History, Message: e.Copy.Message, State: hostData})
 }
 
+// AwaitsName returns an entry's Awaits as the tools show it: "topic@endpoint", "endpoint" or "".
+func AwaitsName(awaits core.Destination) string {
+	if awaits.Name == "" {
+		return awaits.Endpoint
+	}
+	return awaits.String()
+}
+
+// Waits returns the groups of a subscription's entries that await a destination.
+func Waits(s localretry.Stats) []localretry.Wait {
+	if s.Waits == nil {
+		return nil
+	}
+	return *s.Waits
+}
+
 // EntrySize returns what an entry counts towards the size of a page.
 func EntrySize(e *journaltype.Entry) int { return e.Copy.Message.Size() + len(e.HostData) }
 

@@ -72,6 +72,9 @@ Filters can be combined. --message-id scans the whole journal. A retry that will
 be republished matches --endpoint by its destination, and gets a new ID each time
 it fails. A page has at most 10,000 retries.
 
+A retry that awaits an endpoint or topic continues once that accepts publishes,
+whatever its due time. The totals count such retries for each destination.
+
 A retry is marked orphaned if the service file lacks its endpoint or subscription.
 While PostgreSQL replicas run, use longshore status to count orphans instead,
 because their configuration may differ from the file.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -23,6 +24,13 @@ type LocalTotal struct {
 	HeldKeys     int    `json:"held_keys"`
 	Held         int    `json:"held"`
 	Orphaned     bool   `json:"orphaned"`
+	Waits        []Wait `json:"waits,omitempty"`
+}
+
+// Wait counts the local retries of one subscription that await the same destination.
+type Wait struct {
+	Awaits  string `json:"awaits"`
+	Retries int    `json:"retries"`
 }
 
 // HeldKey is a key whose later messages wait behind a retry or a dead letter.
@@ -34,13 +42,18 @@ type HeldKey struct {
 	Retry        string           `json:"retry,omitempty"`
 	Due          time.Time        `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string           `json:"dead_letter,omitempty"`
+	Awaits       string           `json:"awaits,omitempty"` // that of Retry
 }
 
 func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {
 	stats, err := s.LocalStats(ctx)
 	totals := make([]LocalTotal, len(stats))
 	for i, t := range stats {
-		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, s.lacksSubscription(t.Endpoint, t.Subscription)}
+		var waits []Wait
+		for _, w := range stored.Waits(t) {
+			waits = append(waits, Wait{stored.AwaitsName(w.Awaits), w.Entries})
+		}
+		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, s.lacksSubscription(t.Endpoint, t.Subscription), waits}
 	}
 	return totals, err
 }
@@ -49,7 +62,7 @@ func (s *Store) heldKeys(ctx context.Context, f journal.Filter, limit int) ([]He
 	held, err := s.HeldKeys(ctx, f, limit)
 	keys := make([]HeldKey, len(held))
 	for i, k := range held {
-		keys[i] = HeldKey{k.Endpoint, k.Subscription, letterfile.NewBytes([]byte(k.Key)), k.Held, k.First, k.Due.UTC(), k.DeadLetter}
+		keys[i] = HeldKey{k.Endpoint, k.Subscription, letterfile.NewBytes([]byte(k.Key)), k.Held, k.First, k.Due.UTC(), k.DeadLetter, stored.AwaitsName(k.Awaits)}
 	}
 	return keys, err
 }
@@ -74,6 +87,9 @@ func (t LocalTotal) text() string {
 	if t.Orphaned {
 		text += " (" + orphanedNote("subscription", Retries) + ")"
 	}
+	for _, w := range t.Waits {
+		text += fmt.Sprintf("\n  %d waiting to publish to %s", w.Retries, term.Escape(w.Awaits, valueLimit))
+	}
 	return text + "\n"
 }
 
@@ -83,13 +99,17 @@ func heldKeysText(keys []HeldKey, now time.Time) string {
 		return ""
 	}
 	var b strings.Builder
-	var byRetry, byLetter string
+	var byRetry, byLetter, byDestination string
 	b.WriteString("\nHELD KEY\tSUBSCRIPTION\tHELD\tWAITS FOR\n")
 	for _, k := range keys[:min(len(keys), shownKeys)] {
 		holder := "dead letter " + k.DeadLetter
-		if k.DeadLetter != "" {
+		switch {
+		case k.DeadLetter != "":
 			byLetter = "To release a key from its dead letter: longshore dlq replay, or dlq delete.\n"
-		} else {
+		case k.Awaits != "":
+			holder = "retry " + k.Retry + ", which awaits " + term.Escape(k.Awaits, cellLimit)
+			byDestination = "A key that awaits a destination continues once that accepts publishes. See longshore status.\n"
+		default:
 			holder = "retry " + k.Retry + ", due " + relativeTime(k.Due, now)
 			byRetry = "To release a key from its retry: longshore retries run-now, or retries cancel.\n"
 		}
@@ -98,5 +118,5 @@ func heldKeysText(keys []HeldKey, now time.Time) string {
 	if len(keys) > shownKeys {
 		b.WriteString("More keys are held. Use --key, or --output json with --limit.\n")
 	}
-	return b.String() + byRetry + byLetter
+	return b.String() + byRetry + byLetter + byDestination
 }

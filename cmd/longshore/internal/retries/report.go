@@ -63,6 +63,8 @@ type Summary struct {
 	ScheduleName string            `json:"schedule_name,omitempty"`
 	// Publishes are what the handler of a local retry has published. A list leaves out their content.
 	Publishes []Publish `json:"publishes,omitempty"`
+	// Awaits is the endpoint or topic that must accept publishes first. If it is set, Due does not apply.
+	Awaits string `json:"awaits,omitempty"`
 
 	preview string
 	local   bool
@@ -99,7 +101,7 @@ func newSummary(e journal.Entry, orphaned bool) Summary {
 		ID: e.ID, MessageID: m.MessageID(), State: e.State, Kind: "publish", Due: e.Due.UTC(), Endpoint: c.To.Endpoint, Name: c.To.Name,
 		From: c.Endpoint, Subscription: c.Subscription, Attempt: e.Attempt, Failures: e.Failures, Error: m.LatestError(),
 		Size: len(c.Message.Payload), Orphaned: orphaned, preview: payloadCell(c.Message), local: e.Local,
-		ScheduleName: e.Name,
+		ScheduleName: e.Name, Awaits: stored.AwaitsName(e.Awaits),
 	}
 	if e.OrderKey != "" {
 		s.Key = new(letterfile.NewBytes([]byte(e.OrderKey)))

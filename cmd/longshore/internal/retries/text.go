@@ -91,9 +91,12 @@ func (d Detail) Text(now time.Time) string {
 	b.add("Message ID", d.MessageID)
 	b.add("State", d.State)
 	b.add("Kind", d.Kind)
-	if d.State == journal.StateHeld {
+	switch {
+	case d.State == journal.StateHeld:
 		b.add("Due", "after the earlier messages of its key")
-	} else {
+	case d.Awaits != "":
+		b.add("Due", "once "+d.Awaits+" accepts publishes")
+	default:
 		b.add("Due", d.dueAt(now))
 	}
 	switch queue, id := stored.ParseQueuedID(d.ID); {
@@ -197,6 +200,8 @@ func (s Summary) dueIn(now time.Time) string {
 		return "never"
 	case s.State == journal.StateHeld:
 		return "-"
+	case s.Awaits != "":
+		return "awaits " + term.Escape(s.Awaits, cellLimit)
 	}
 	return relativeTime(s.Due, now)
 }
