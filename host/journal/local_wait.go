@@ -78,6 +78,10 @@ func (d *database) countWaiting(changes map[int64]int64) error {
 // setAwaits changes what entries await. If awaits is zero, the caller must call rewindCursors too.
 func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 	if awaits.IsZero() {
+		var anyWaits bool // if not, ordinary retries are spared a lookup of each entry
+		if err := d.queryRow("SELECT EXISTS (SELECT * FROM local_waits)", nil, &anyWaits); err != nil || !anyWaits {
+			return err
+		}
 		_, err := d.exec("UPDATE local_entries SET wait = NULL WHERE wait IS NOT NULL AND "+idInList, numberList(ids))
 		return err
 	}
