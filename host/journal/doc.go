@@ -16,6 +16,9 @@
 // stored. Only the first can be due, and the others are held. A dead letter can hold a key
 // too, until it is replayed successfully, deleted or expired.
 //
+// A local retry can await a destination instead of its due time. The journal counts such retries
+// for each destination, and returns the oldest first when the host asks for them.
+//
 // # Scheduled messages
 //
 // A scheduled message is one that the application has published for a later time. It is not a
@@ -43,6 +46,9 @@
 // the files of a new journal. After a crash, PATH-wal holds the latest retries, so move or
 // copy it together with PATH. The file reuses the space of removed entries but does not
 // shrink.
+//
+// Claims and removals are writes too, so a backlog may not drain while the disk is full. Nothing
+// stored is lost, and the journal continues once there is room.
 //
 // Open upgrades a file from an earlier release, which cannot open it afterwards. OpenAdmin
 // never upgrades a file.
