@@ -160,6 +160,27 @@ test("shows held keys as text, and releases them", async () => {
   await see("This dead letter is no longer stored");
 });
 
+test("shows what retries await in place of their due time", async () => {
+  const text = { encoding: "text", data: "k", size: 1 };
+  const shared = { endpoint: "in", subscription: "orders", awaits: "uplink", due: new Date(0).toISOString() };
+  const lists = {
+    retries: { id: "1", state: "waiting", local: true, attempt: 0, payload: text },
+    "held-keys": { key: text, held: 1, retry: "1" },
+    waits: { retries: 7 },
+  };
+  for (const [name, fields] of Object.entries(lists)) {
+    await page.route(new RegExp(`v1/${name}`), (route) =>
+      route.fulfill({ json: { items: [{ ...shared, ...fields }] } }),
+    );
+  }
+  await open("retries");
+  await see("awaits uplink");
+  await see("A publish to uplink");
+  const counts = page.locator("section", { hasText: "Waiting to publish" }).locator("td");
+  assert.deepEqual(await counts.allTextContents(), ["orders on in", "uplink", "7"]);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 test("cancels one waiting retry and runs another now", async () => {
   await follow("Retries");
   await click("Cancel", row('{"unwanted":true}'));
