@@ -38,7 +38,7 @@ func (s *suite) groupsByAwaits() bool {
 	if groups {
 		group = uplink
 	}
-	equal(s, "ClaimLocal of an entry with Awaits", s.finishWaiting(group, 9), names("probe"))
+	equal(s, "ClaimLocal of an entry with Awaits", s.finishWaiting(group), names("probe"))
 	return groups
 }
 
@@ -56,9 +56,9 @@ func (s *suite) claimWaiting(to core.Destination, n int) []localretry.Entry {
 	return must(s.local.ClaimLocal(s.ctx, c))
 }
 
-// finishWaiting claims and removes n entries of a group, and returns their names.
-func (s *suite) finishWaiting(to core.Destination, n int) []string {
-	claimed := s.claimWaiting(to, n)
+// finishWaiting claims and removes the ready entries of a group, and returns their names.
+func (s *suite) finishWaiting(to core.Destination) []string {
+	claimed := s.claimWaiting(to, hugeLimit)
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
 	return mapSlice(claimed, localName)
 }
@@ -105,7 +105,7 @@ func checkWaitsRoundTrip(s *suite) {
 	}
 	equal(s, "Waits", s.waits(), want)
 	for _, w := range want {
-		equal(s, "ClaimLocal of a group", s.finishWaiting(w.Awaits, 9), []string{w.Awaits.Name, w.Awaits.Name})
+		equal(s, "ClaimLocal of a group", s.finishWaiting(w.Awaits), []string{w.Awaits.Name, w.Awaits.Name})
 	}
 	equal(s, "LocalStats at the end", s.localStats(), nil)
 }
@@ -123,11 +123,11 @@ func checkWaitsStrandNothing(s *suite) {
 	s.rescheduleOldest(uplink, core.Destination{}, 1)
 	equal(s, "due entries after one has lost its Awaits", s.finishDue(), names("refused"))
 	s.finishLaterEntry()
-	equal(s, "ClaimLocal of a group", s.finishWaiting(uplink, 9), names("first"))
+	equal(s, "ClaimLocal of a group", s.finishWaiting(uplink), names("first"))
 	equal(s, "due entries after the first of a line has left", s.finishDue(), names("held"))
 
 	s.addLocal(localEntry("early", "", 0), awaiting(uplink, localEntry("late", "", 200)))
-	equal(s, "ClaimLocal of a group", s.finishWaiting(uplink, 9), names("late"))
+	equal(s, "ClaimLocal of a group", s.finishWaiting(uplink), names("late"))
 	equal(s, "due entries after the claim of a group", s.finishDue(), names("early"))
 }
 
@@ -145,9 +145,9 @@ func checkMoveMergesWaits(s *suite) {
 	s.addLocal(awaiting(uplink, entryOf(oldName, "third", "", 0)))
 	equal(s, "Move", must(s.mover.Move(s.ctx, oldName, newName)), journal.Moved{Retries: 3})
 	equal(s, "Waits", s.waits(), []localretry.Wait{{Awaits: uplink, Entries: 4, Ready: true}, {Awaits: uplinkTopic, Entries: 1, Ready: true}})
-	equal(s, "ClaimLocal of the merged group", s.finishWaiting(uplink, 9), names("first second third"))
-	equal(s, "the next ClaimLocal", s.finishWaiting(uplink, 9), names("held"))
-	equal(s, "ClaimLocal of the moved group", s.finishWaiting(uplinkTopic, 9), names("other"))
+	equal(s, "ClaimLocal of the merged group", s.finishWaiting(uplink), names("first second third"))
+	equal(s, "the next ClaimLocal", s.finishWaiting(uplink), names("held"))
+	equal(s, "ClaimLocal of the moved group", s.finishWaiting(uplinkTopic), names("other"))
 	s.addLocal(entryOf(oldName, "ordinary", "", 0))
 	equal(s, "Waits at the end", s.waits(), nil)
 }
