@@ -16,6 +16,9 @@ func (c *checker) checkPolicy(path string, p *Policy) {
 	if p.Backoff != nil {
 		c.checkBackoff(path+".backoff", p.Backoff)
 	}
+	if p.ByKey != "" && p.ByTopic != nil && *p.ByTopic {
+		c.fail(path+".by_topic", "keep one of them", "contradicts by_key")
+	}
 	if w := path + ".window"; p.Window != nil && !c.has(w+".messages") && !c.has(w+".bytes") {
 		c.fail(w, "set messages, bytes or both", "sets no limit")
 	}

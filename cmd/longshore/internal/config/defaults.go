@@ -94,6 +94,18 @@ func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	return order
 }
 
+// IsKeyedByTopic reports whether by_topic applies to s. The nearest level that sets by_topic or
+// by_key decides.
+func (f *File) IsKeyedByTopic(s *Subscription) bool {
+	nearest := &s.Policy
+	f.eachDefaults(s, func(_ string, d *Defaults) {
+		if nearest.ByTopic == nil && nearest.ByKey == "" {
+			nearest = &d.Policy
+		}
+	})
+	return nearest.ByTopic != nil && *nearest.ByTopic
+}
+
 // WindowOf returns the window that applies to s. Unset limits are zero.
 func (f *File) WindowOf(s *Subscription) Window {
 	window := s.Window

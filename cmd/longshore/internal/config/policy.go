@@ -15,7 +15,8 @@ type Policy struct {
 
 	Workers         int32            `json:"workers" doc:"Number of messages handled concurrently. Default: 1, in order." min:"1" max:"10000" without:"one"`
 	ByKey           string           `json:"by_key" doc:"Header that holds the ordering key, such as partition-key. Messages with the same key are handled one at a time." like:"^[!-~]+$" as:"the name of a header"`
-	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key, and implies retry: local."`
+	ByTopic         *bool            `json:"by_topic" doc:"Use the topic on which a message arrived as its ordering key, in place of by_key."`
+	KeepOrder       *KeepOrder       `json:"keep_order" doc:"Set to true to make later messages of a key wait while one is retried. Needs by_key or by_topic, and implies retry: local."`
 	Window          *Window          `json:"window" doc:"Limit on in-flight messages."`
 	RateLimit       *RateLimit       `json:"rate_limit" doc:"Limit on handler calls per second, for this subscription in one process."`
 	SharedRateLimit *SharedRateLimit `json:"shared_rate_limit" doc:"Limit on handler calls per second that subscriptions share by name. With a PostgreSQL journal it covers all replicas."`

@@ -101,7 +101,7 @@ var yamlNames = map[string]string{
 
 	"add StoreDeadLetters":   "set dead_letter: {store: true}",
 	"use StoreDeadLetters":   "set dead_letter: {store: true}",
-	"add ByKey or ByKeyFunc": "add by_key: HEADER, or set keep_order: false",
+	"add ByKey or ByKeyFunc": "add by_key: HEADER, or by_topic: true, or set keep_order: false",
 	"add a journal, so":      "add journal: {path: FILE}, so",
 
 	"add a journal with WithJournal":       "add journal: {path: FILE}",
@@ -144,6 +144,9 @@ func toYAMLNames(text string) string {
 // file.
 func FormatFinding(f *config.File, fd host.Finding) string {
 	fd.Option = fieldForOption(fd.Option)
+	if fd.Option == "by_key" && isKeyedByTopic(f, fd) {
+		fd.Option = "by_topic" // both fields become the same rule
+	}
 	if own := subscriptionPath(f, fd); own != "" && !f.Has(own+"."+fd.Option) && f.Has(own+"."+optionsPrefix+fd.Option) {
 		fd.Option = optionsPrefix + fd.Option // the transport reports options without this prefix
 	}
@@ -208,6 +211,13 @@ func subscriptionPath(f *config.File, fd host.Finding) (path string) {
 		}
 	}
 	return path
+}
+
+// isKeyedByTopic reports whether by_topic applies to a finding's subscription.
+func isKeyedByTopic(f *config.File, fd host.Finding) bool {
+	return slices.ContainsFunc(f.Subscriptions, func(s *config.Subscription) bool {
+		return s.From == fd.Endpoint && s.Name == fd.Subscription && f.IsKeyedByTopic(s)
+	})
 }
 
 func appendField(paths []string, field string) []string {

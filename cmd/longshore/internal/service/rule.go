@@ -22,8 +22,11 @@ func subscriptionRules(f *config.File, s *config.Subscription) []host.Rule {
 	if s.RetryTo != nil {
 		rs = append(rs, retryTo(s.RetryTo))
 	}
-	// The host has no rule that turns off an inherited KeepOrder. So keep_order is
-	// never passed as a default, and is resolved for each subscription here.
+	// The host has no rule that turns off an inherited key or KeepOrder. So by_topic and
+	// keep_order are never passed as defaults, and are resolved for each subscription here.
+	if f.IsKeyedByTopic(s) {
+		rs = append(rs, host.ByKeyFunc(func(m core.Message) string { return m.Name }))
+	}
 	if o := f.KeepOrderOf(s); o != nil && o.HoldOnDeadLetter {
 		rs = append(rs, host.KeepOrder(host.HoldOnDeadLetter()))
 	} else if o != nil {

@@ -79,3 +79,48 @@ func TestKeepOrderComesFromTheNearestLevel(t *testing.T) {
 		}
 	}
 }
+
+func TestRetryHoldsOnlyItsOwnTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const failsOnce = `exec: {command: [sh, -c, 'p=$(cat); [ $p@$LONGSHORE_ATTEMPT != a1@1 ] && printf $p']}`
+		s := startHandler(t, hosttest.Group(), failsOnce+", by_topic: true, keep_order: true, max_attempts: 2, backoff: {delays: [1s], jitter: 0}")
+		for _, payload := range []string{"a1", "a2", "b1"} {
+			s.broker.Deliver("in", hosttest.Message{Name: payload[:1], Payload: []byte(payload)})
+		}
+		var got []string
+		for _, m := range s.broker.WaitPublished(t, "out", 3) {
+			got = append(got, m.Text())
+		}
+		if want := []string{"b1", "a1", "a2"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+// With one worker, the host warns that the key has no effect. The warning shows which key applies.
+func TestKeyComesFromTheNearestLevel(t *testing.T) {
+	for _, tt := range []struct{ top, own, want string }{
+		{"by_topic: true", "", "by_topic"},
+		{"by_topic: true", "by_key: k", "by_key"},
+		{"by_topic: true", "by_topic: false", ""},
+		{"by_topic: true", "no_defaults: true", ""},
+		{"by_key: partition-key", "by_topic: true", "by_topic"},
+		{"by_key: k", "by_topic: false", "by_key"},
+	} {
+		f := load(t, fmt.Sprintf("defaults: {%s}\nendpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, exec: cat, %s}]", tt.top, tt.own))
+		h, _ := Build(f, Options{Logger: slog.New(slog.DiscardHandler), Host: []host.Option{hosttest.NewBroker().Replace()}})
+		found, err := h.Check(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, fd := range found {
+			if before, _, ok := strings.Cut(FormatFinding(f, fd), ": has no effect"); ok {
+				got = before[strings.LastIndex(before, " ")+1:]
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+	}
+}

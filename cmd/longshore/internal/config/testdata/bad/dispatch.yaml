@@ -17,3 +17,4 @@ subscriptions:
   - {from: in, name: n, forward: {to: in, name: x}, circuit_breaker: {share: 1.01, pause: 1m, longest: 5s}}
   - {from: in, name: o, forward: {to: in, name: x}, circuit_breaker: true}
   - {from: in, name: p, forward: {to: in, name: x}, paused: yes please}
+  - {from: in, name: q, forward: {to: in, name: x}, by_key: k, by_topic: true}
