@@ -202,7 +202,8 @@ func (e *endpoint) publishing(r core.Retention) core.Publishing {
 	return core.Publishing{
 		Confirms: core.ConfirmStored, Retains: r, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
 		MaxBytes: min(e.settings.MaxPacketSize-packetRoom, MaxMessage), MaxHeaders: min(int(e.settings.MaxPacketSize/headerRoom), MaxHeaders),
-		Drops: true, // a broker limits the queue of each session
+		Drops:         true, // a broker limits the queue of each session
+		ForwardsCarry: true,
 	}
 }
 

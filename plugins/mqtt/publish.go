@@ -69,7 +69,25 @@ func fill(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) *co
 	if o.Expiry != 0 {
 		p.Deadline = time.Now().Add(time.Duration(o.Expiry)).UnixMilli()
 	}
+	if o.AsReceived {
+		keepRetainAndExpiry(p, m)
+	}
 	return nil
+}
+
+// keepRetainAndExpiry applies the retain flag and the expiry of a forward's original. Any process
+// may have received the original, so the carry's instance does not matter.
+func keepRetainAndExpiry(p *outbox.Post, m *pluginapi.Outgoing) {
+	if m.Message.Headers.Value(message.Retained) == "true" {
+		p.Retain = true
+	}
+	original, ok := carry.Parse(m.Carry)
+	if !ok || original.Deadline == 0 {
+		return
+	}
+	if p.Deadline == 0 || original.Deadline < p.Deadline {
+		p.Deadline, p.DropIfExpired = original.Deadline, true
+	}
 }
 
 // origin returns the connection that delivered the original of a copy or dead letter,

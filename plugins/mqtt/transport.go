@@ -47,7 +47,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		},
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true,
-			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders, Drops: true,
+			MaxBytes: MaxMessage, MaxHeaders: MaxHeaders, Drops: true, ForwardsCarry: true,
 		},
 		Requests:          true,
 		LinkStates:        true,

@@ -136,4 +136,11 @@ type PublishOptions struct {
 	Expiry core.Duration `json:"expiry,omitempty" default:"0s" min:"0s" doc:"Message lifetime; 0s is unlimited."`
 	// ContentType overrides the content-type header.
 	ContentType string `json:"content_type,omitempty" doc:"Overrides the content-type header."`
+	// AsReceived makes a forward keep the retain flag and the expiry of the MQTT message that it
+	// forwards. Set [SubscribeOptions.RetainAsPublished] too, or the broker clears the flag of live
+	// messages. Retain still retains every message, and Expiry can only shorten the lifetime.
+	//
+	// The lifetime counts from the original's arrival, by the system clock. A forward that outlives
+	// it is logged, counted as lost and confirmed without being sent.
+	AsReceived bool `json:"as_received,omitempty" doc:"Keep a forwarded message's retain flag and remaining expiry. Subscribe with retain_as_published too."`
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package carry encodes the data that travels with a delivery and returns with its
-// copies and dead letters.
+// copies, dead letters and forwards. Journals store it, so the layout is fixed.
 package carry
 
 import (

@@ -84,6 +84,8 @@ type Post struct {
 	Copy        bool        // a retry copy or dead letter
 	Carry       carry.Carry // the original delivery, if Carried
 	Carried     bool
+	// DropIfExpired treats an expired message like an expired copy, instead of failing it.
+	DropIfExpired bool
 	// Done is called once with I and the receipt, without the mutex.
 	Done func(i int, r pluginapi.Receipt)
 	I    int

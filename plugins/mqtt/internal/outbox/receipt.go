@@ -93,12 +93,12 @@ func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
 	return f
 }
 
-// expire returns the receipt of an expired message. A copy is confirmed, since the
-// broker would have dropped it too and retrying cannot help.
+// expire returns the receipt of an expired message. A copy or forward is confirmed, since the
+// broker would have dropped its original too and retrying cannot help.
 func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 	name := e.post.Message.Name
 	switch {
-	case e.post.Copy:
+	case e.post.Copy, e.post.DropIfExpired:
 		o.expired.note(name)
 		o.c.Lost.Add(1)
 		return pluginapi.Confirmed()
@@ -126,7 +126,7 @@ func (o *Outbox) unsent(e *entry, why *core.Fault) pluginapi.Receipt {
 
 const noticeEvery = time.Second
 
-// notice counts expired copies for a rate-limited warning.
+// notice counts expired messages for a rate-limited warning.
 type notice struct {
 	count  int
 	name   string
@@ -148,6 +148,6 @@ func (n *notice) take(all bool) notice {
 
 func (o *Outbox) logExpired(n notice) {
 	if n.count > 0 {
-		o.c.Log.Warn("expired retry copies were not sent", "count", n.count, "topic", n.name)
+		o.c.Log.Warn("expired messages were not sent", "count", n.count, "topic", n.name)
 	}
 }

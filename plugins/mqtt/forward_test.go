@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package mqtt_test
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
+	"github.com/longshore-go/longshore/plugins/mqtt/settings"
+)
+
+// hour is an expiry in seconds that outlasts any test.
+const hour = 3600
+
+// startGateway forwards in/+ to out through a second plugin process, in the order of each topic.
+func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath string) *service {
+	t.Helper()
+	j, err := journal.Open(journalPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newServiceWith(t, b, host.WithJournal(j), keptSession)
+	s.CloseAtExit(j)
+	uplink := s.Endpoint("uplink", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, at(uplinkURL, b.Name("uplink")))
+	host.Handle[[]byte](s.readsWith("in/+", settings.SubscribeOptions{Filter: true, RetainAsPublished: true}), nil,
+		host.ForwardWith(uplink.To(b.Name("out")), host.Forwarding{Options: settings.PublishOptions{AsReceived: true}}),
+		host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder(), host.MaxAttempts(2), host.StoreDeadLetters())
+	s.Start()
+	return s
+}
+
+// retainAndExpiry describes messages in sorted order. It rounds the expiry up to hours.
+func retainAndExpiry(messages []mosquitto.Message) (lines []string) {
+	for _, m := range messages {
+		lines = append(lines, fmt.Sprintf("%s retain=%t expiry=%dh", m.Payload, m.Retain, (m.Expiry+hour-1)/hour))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+func TestForwardKeepsRetainAndExpiry(t *testing.T) {
+	t.Parallel()
+	b := shared.For(t)
+	out := b.Subscribe(1, []string{"out"}, "--retain-as-published")
+	b.Publish(mosquitto.Message{Topic: "in/a", Payload: []byte("earlier"), QoS: 1, Retain: true})
+	s := startGateway(t, b, b.URL(), filepath.Join(t.TempDir(), "journal.db"))
+	b.Publish(
+		mosquitto.Message{Topic: "in/a", Payload: []byte("live"), QoS: 1, Retain: true, Expiry: hour},
+		mosquitto.Message{Topic: "in/a", Payload: []byte("plain"), QoS: 1},
+	)
+	servicetest.Expect(t, "forwards", retainAndExpiry(out.Messages(3)),
+		"earlier retain=true expiry=0h", "live retain=true expiry=1h", "plain retain=false expiry=0h")
+	s.Stop()
+}
+
+func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
+	t.Parallel()
+	const shortExpiry = 5 // seconds
+	b, path := shared.For(t), filepath.Join(t.TempDir(), "journal.db")
+	out := b.Subscribe(1, []string{"out"}, "--retain-as-published")
+	uplink := proxy.Start(t, b.Address())
+	s := startGateway(t, b, uplink.URL(), path)
+	uplink.Refuse()
+	uplink.Cut()
+	// The first message of each topic waits as a stored publish. The others are held.
+	messages := []mosquitto.Message{
+		{Topic: "in/a", Payload: []byte("stored, expired"), QoS: 1, Expiry: shortExpiry},
+		{Topic: "in/a", Payload: []byte("held, expired"), QoS: 1, Expiry: shortExpiry},
+		{Topic: "in/a", Payload: []byte("held"), QoS: 1, Retain: true, Expiry: hour},
+		{Topic: "in/b", Payload: []byte("stored"), QoS: 1, Retain: true, Expiry: hour},
+	}
+	b.Publish(messages...)
+	b.Await(len(messages), "Received PUBACK from "+clientID)
+	expired := time.After(shortExpiry * time.Second)
+	s.Stop()
+	<-expired // the plugin's process has no fake clock
+
+	s = startGateway(t, b, b.URL(), path)
+	got := out.Messages(2)
+	servicetest.Expect(t, "forwards", retainAndExpiry(got), "held retain=true expiry=1h", "stored retain=true expiry=1h")
+	for _, m := range got {
+		if m.Expiry > hour-shortExpiry {
+			t.Errorf("%s: got an expiry of %ds, which ignores the time in the journal", m.Payload, m.Expiry)
+		}
+	}
+	s.Eventually("the expired forwards are counted", func() bool {
+		return slices.ContainsFunc(s.Health().Endpoints, func(e host.EndpointHealth) bool { return e.Name == "uplink" && e.Lost == 2 })
+	})
+	s.Stop()
+	s.codes(nil)
+	if len(s.Log.Lines("expired messages were not sent")) == 0 {
+		t.Errorf("the expired forwards are not logged:\n%s", s.Log)
+	}
+	servicetest.Expect(t, "further forwards", out.Drain())
+}
+
+func TestAsReceivedWithOtherOptionsAndCarries(t *testing.T) {
+	t.Parallel()
+	b := shared.For(t)
+	out := b.Subscribe(1, []string{"out"}, "--retain-as-published")
+	d := connectAs(t, b.URL(), b.Name("uplink"))
+	twoHours := carry.Append(nil, &carry.Carry{Deadline: time.Now().Add(2 * time.Hour).UnixMilli()})
+	for _, tt := range []struct {
+		name    string
+		options settings.PublishOptions
+		carry   []byte
+		want    string
+	}{
+		{"without the option", settings.PublishOptions{}, twoHours, "x retain=false expiry=0h"},
+		{"shorter expiry", settings.PublishOptions{AsReceived: true, Expiry: core.Duration(time.Hour)}, twoHours, "x retain=true expiry=1h"},
+		{"longer expiry", settings.PublishOptions{AsReceived: true, Expiry: core.Duration(3 * time.Hour)}, twoHours, "x retain=true expiry=2h"},
+		{"another transport's carry", settings.PublishOptions{AsReceived: true}, []byte(`{"expiration":"1000"}`), "x retain=true expiry=0h"},
+	} {
+		m := servicetest.Message(b.Name("out"), "x", "mqtt-retained", "true")
+		m.Options, m.Carry = options(t, tt.options), tt.carry
+		d.confirmed(m)
+		servicetest.Expect(t, tt.name, retainAndExpiry(out.Messages(1)), tt.want)
+	}
+}
