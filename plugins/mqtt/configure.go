@@ -51,6 +51,9 @@ func (e *endpoint) check() []core.Diagnostic {
 				"raise session_expiry, or shorten it")
 		}
 	}
+	if s.Birth != nil {
+		problems.birth(s.Birth, s.MaxPacketSize)
+	}
 	return problems
 }
 
@@ -115,13 +118,27 @@ func (w *diagnostics) tls(server client.Address, s *settings.Settings) {
 }
 
 func (w *diagnostics) will(will *settings.Will, limit int64) {
-	if message, fix := badTopic(will.Topic); message != "" {
-		w.add("will.topic", message, fix)
-	}
+	w.topic("will.topic", will.Topic)
 	w.text("will.content_type", will.ContentType)
-	if n := int64(len(will.Payload)); n > packet.MaxString || n > limit-packetRoom {
-		w.add("will.payload", fmt.Sprintf("has %d bytes", n), fmt.Sprintf("use at most %d", min(packet.MaxString, limit-packetRoom)))
-	}
+	w.payload("will.payload", will.Payload, limit)
 	w.seconds("will.delay", will.Delay)
 	w.seconds("will.expiry", will.Expiry)
+}
+
+func (w *diagnostics) birth(birth *settings.Birth, limit int64) {
+	w.topic("birth.topic", birth.Topic)
+	w.text("birth.content_type", birth.ContentType)
+	w.payload("birth.payload", birth.Payload, limit)
+}
+
+func (w *diagnostics) topic(path, name string) {
+	if message, fix := badTopic(name); message != "" {
+		w.add(path, message, fix)
+	}
+}
+
+func (w *diagnostics) payload(path, payload string, maxPacket int64) {
+	if limit := min(packet.MaxString, maxPacket-packetRoom); int64(len(payload)) > limit {
+		w.add(path, fmt.Sprintf("has %d bytes", len(payload)), fmt.Sprintf("use at most %d", limit))
+	}
 }

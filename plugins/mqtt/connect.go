@@ -126,6 +126,22 @@ func (e *endpoint) session(name string) session.Config {
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,
 			// Brokers count up from 1, and some confuse our identifiers with their own.
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
+			Birth:   e.birth(name),
+		},
+	}
+}
+
+// birth returns the birth message of a connection, or nil. Only the main one has it.
+func (e *endpoint) birth(name string) *outbox.Post {
+	b := e.settings.Birth
+	if b == nil || name != "" {
+		return nil
+	}
+	return &outbox.Post{
+		Message: core.Message{Name: b.Topic, Payload: []byte(b.Payload)},
+		QoS:     byte(*b.QoS), Retain: b.Retain, ContentType: b.ContentType,
+		Done: func(_ int, r pluginapi.Receipt) {
+			e.log.Warn("the birth message failed; it is sent again after the next connect", "reason", r.Fault.Error())
 		},
 	}
 }

@@ -80,6 +80,7 @@ func TestConfigureRefuses(t *testing.T) {
 		{"a will after the session", `{` + url + `"session_expiry":"1m","will":{"topic":"a","delay":"61s"}}`,
 			[]string{"will.delay: is 1m1s; expires after 1m0s; raise session_expiry"}},
 		{"a large will", `{` + url + `"will":{"topic":"a","payload":"` + strings.Repeat("x", 1<<16) + `"}}`, []string{"will.payload: 65536 bytes; 65535"}},
+		{"a bad birth", `{` + url + `"birth":{"topic":"a/+","content_type":"\u0001"}}`, []string{"birth.topic: a/+", "birth.content_type: U+0001"}},
 		{"a will without a topic", `{` + url + `"will":{"qos":3}}`, []string{"will.topic: missing", "will.qos: at most 2"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

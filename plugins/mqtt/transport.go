@@ -53,7 +53,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		LinkStates:        true,
 		CloudEventsPrefix: new(""),
 		Tools: &pluginapi.Tools{
-			Identity:       []string{"client_id", "clean_start", "session_expiry", "will"},
+			Identity:       []string{"client_id", "clean_start", "session_expiry", "will", "birth"},
 			Timeout:        "connect_timeout",
 			Watches:        []pluginapi.Watch{{Names: "[+#]", Options: `{"filter": true}`}, {}},
 			ImplicitTopics: true,

@@ -31,7 +31,7 @@ func For(name string) Transport {
 			CloudEventsPrefix: new(""),
 			Typical:           new(session()),
 			Tools: &transportpb.Tools{
-				Identity:       []string{"client_id", "clean_start", "session_expiry", "will"},
+				Identity:       []string{"client_id", "clean_start", "session_expiry", "will", "birth"},
 				Timeout:        "connect_timeout",
 				Watches:        []*transportpb.Watch{{Names: "[+#]", Options: `{"filter": true}`}, {}},
 				ImplicitTopics: true,

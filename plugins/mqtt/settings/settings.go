@@ -74,6 +74,20 @@ type Settings struct {
 	// connection pauses for up to 1 ms between reads. Only plain TCP connections pause, above 3,000
 	// messages a second, and only if they neither publish nor receive QoS 0.
 	LowLatency bool `json:"low_latency,omitempty" doc:"Read each message at once, which uses more CPU. By default a busy connection pauses for up to 1 ms between reads."`
+	// Birth is the counterpart of Will.
+	Birth *Birth `json:"birth,omitempty" doc:"Message to publish after every connect, for example to replace a retained will."`
+}
+
+// Birth is a message that the endpoint publishes after every connect, ahead of any waiting
+// messages. If the broker refuses it, the plugin logs a warning.
+type Birth struct {
+	Topic   string `json:"topic" required:"true" doc:"Topic of the birth message."`                     // required
+	Payload string `json:"payload,omitempty" doc:"Payload, as a string."`                               // at most 65,535 bytes
+	QoS     *int   `json:"qos,omitempty" default:"1" min:"0" max:"1" doc:"Quality of service: 0 or 1."` // default 1
+	// Retain makes it the topic's retained message.
+	Retain bool `json:"retain,omitempty" doc:"Retain the message."`
+	// ContentType describes the payload.
+	ContentType string `json:"content_type,omitempty" doc:"Content type, such as application/json."`
 }
 
 // Will is a message that the broker publishes if the client disappears without a

@@ -23,6 +23,9 @@ func (o *Outbox) Ack(l Link, a *packet.Ack) error {
 	switch {
 	case a.Type == packets.PUBCOMP && o.ids.clearStale(a.ID):
 		return nil
+	case a.Type == packets.PUBACK && a.ID == birthID && o.birth.unacked != nil:
+		o.ackBirth(a)
+		return nil
 	case e == nil:
 		return o.stray(a)
 	case !e.given && !e.sent && !e.rel:

@@ -37,6 +37,7 @@ func (o *Outbox) Up(l Link, s Server) {
 		o.pubrel(e.id, packet.CodeSuccess)
 	}
 	o.next = o.queue.first
+	o.birth = birth{due: o.c.Birth != nil}
 	o.startIsolation()
 	o.pump()
 	o.unlock()
@@ -93,6 +94,7 @@ func (o *Outbox) unlink(end End) {
 	written := o.link.Written()
 	o.confirmWritten(written)
 	o.unwritten = nil
+	o.endBirth(end)
 	o.blame(written, end)
 	o.suspect.endIsolation(o)
 	for e := o.queue.first; e != nil && e != o.next; e = e.next {

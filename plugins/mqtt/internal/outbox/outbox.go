@@ -34,7 +34,7 @@ const (
 	defaultWait = 20 * time.Second
 )
 
-// MaxID is the highest packet identifier for publishes.
+// MaxID is the highest packet identifier for queued publishes.
 const MaxID = 0xFEFF
 
 // Config configures an [Outbox]. All fields are optional.
@@ -52,6 +52,8 @@ type Config struct {
 	Returns func(*carry.Carry) bool
 	Log     *slog.Logger
 	Lost    *pluginapi.LossCounter
+	// Birth is published first on every link, at QoS 0 or 1. Its Done is called for each failure.
+	Birth *Post
 }
 
 // Link is one connection, as client.Link documents. Call [Outbox.Flush] whenever
@@ -105,6 +107,7 @@ type Outbox struct {
 	begun     bool // there has been a connection
 	strays    int  // unexpected PUBRECs on link
 	releasing bool // releaseStale has run on link
+	birth     birth
 
 	queue     list     // until PUBACK or PUBREC
 	next      *entry   // first in queue that link does not have

@@ -17,6 +17,9 @@ const maxBuffered = 256 << 10
 
 // pump passes queued messages to the link while there is room.
 func (o *Outbox) pump() {
+	if o.birth.due && o.inflight < o.quota {
+		o.sendBirth()
+	}
 	for o.link != nil && !o.broken && o.next != nil && o.link.Waiting() < maxBuffered {
 		e := o.next
 		if r, ok := o.unsendable(e); ok {

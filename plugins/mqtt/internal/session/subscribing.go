@@ -21,7 +21,7 @@ import (
 
 // Packet identifiers for SUBSCRIBE and UNSUBSCRIBE. The outbox uses the lower ones.
 const (
-	firstID = 0xff00
+	firstID = 0xff01
 	lastID  = 0xffff
 )
 

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package outbox
+
+import (
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/fault"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
+	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
+)
+
+// birthID is reserved, because the messages of an earlier link can hold all other identifiers.
+const birthID = MaxID + 1
+
+// birth is the state of [Config.Birth] on the current link. The message stays out of the queue, so
+// it does not wait behind a backlog or pile up while the link flaps.
+type birth struct {
+	due     bool // it has not been sent yet
+	unacked *entry
+}
+
+func (o *Outbox) sendBirth() {
+	o.birth.due = false
+	e := &entry{post: *o.c.Birth}
+	p := message.Encode(&e.post.Message, e.post.ContentType)
+	p.QoS, p.Retain = e.post.QoS, e.post.Retain
+	e.size = message.Size(p)
+	if f := o.checkLimits(e); f != nil {
+		o.failBirth(pluginapi.Refused(f))
+		return
+	}
+	if p.QoS > 0 {
+		p.PacketID = birthID
+		o.birth.unacked = e
+		o.inflight++
+	}
+	if _, ok := o.link.Publish(p); !ok {
+		o.broken = true
+	}
+	o.unflushed = true
+}
+
+func (o *Outbox) ackBirth(a *packet.Ack) {
+	if r := o.birth.unacked.receipt(a); r.Fault != nil {
+		o.failBirth(r)
+	}
+	o.birth.unacked = nil
+	o.inflight--
+}
+
+// endBirth reports a birth message that may have caused a disconnect.
+func (o *Outbox) endBirth(end End) {
+	if o.birth.unacked != nil && end != EndOther {
+		f := fault.Transient(core.FaultUnavailable, "if this repeats, check that the broker allows the topic",
+			"%s: the connection ended before the broker answered", fault.PublishTo(o.c.Birth.Message.Name))
+		o.failBirth(pluginapi.Unknown(f))
+	}
+	o.birth = birth{}
+}
+
+func (o *Outbox) failBirth(r pluginapi.Receipt) {
+	o.answers = append(o.answers, answer{done: o.c.Birth.Done, i: o.c.Birth.I, receipt: r})
+}
