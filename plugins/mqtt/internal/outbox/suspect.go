@@ -15,6 +15,10 @@ import (
 // over 200 levels. Resending it forever would block all others. So after repeated
 // disconnects we resend one message at a time, and score each further disconnect
 // against the message that was alone on the connection.
+//
+// A flapping link disconnects too, but it does so without the message. So once a message
+// has a score, each connection starts with a quiet period in which no message is sent. A
+// disconnect in that period clears the score.
 const (
 	// isolateAfter is the number of disconnects with the same oldest message.
 	isolateAfter = 3
@@ -25,6 +29,9 @@ const (
 	blameWindow = 2 * time.Second
 	// isolationTimeout is how long an unanswered message delays the others.
 	isolationTimeout = 5 * time.Second
+	// quietFactor is the quiet period as a multiple of the time that the suspect takes to end a
+	// connection. A flapping link is unlikely to last that much longer several times in a row.
+	quietFactor = 4
 	// blockTime is how long identical messages are refused afterwards. It is longer for
 	// copies, which the host keeps retrying.
 	blockTime     = time.Minute
@@ -48,8 +55,11 @@ type suspect struct {
 	e     *entry
 	links int // consecutive disconnects
 	score int
+	// slowest is the longest time from sending e to a disconnect that was scored against it.
+	slowest time.Duration
 
 	isolating bool // resending one message at a time
+	quiet     bool // the isolation is in its quiet period
 	sentAt    time.Time
 	answers   int // acks on this link
 	timer     *time.Timer
@@ -59,6 +69,11 @@ type suspect struct {
 
 // blame scores a disconnect against the oldest message, if the broker saw any of it.
 func (o *Outbox) blame(written uint64, end End) {
+	s := &o.suspect
+	if s.quiet {
+		s.score = 0
+		return
+	}
 	e := o.released.first
 	if e == nil {
 		e = o.queue.first
@@ -66,9 +81,8 @@ func (o *Outbox) blame(written uint64, end End) {
 			return
 		}
 	}
-	s := &o.suspect
 	if s.e != e {
-		s.e, s.links, s.score = e, 0, 0
+		s.track(e)
 		if s.isolating {
 			s.links = isolateAfter
 		}
@@ -77,7 +91,16 @@ func (o *Outbox) blame(written uint64, end End) {
 	if end == EndRejected {
 		s.links = max(s.links, isolateAfter)
 	}
-	s.score += o.scoreOf(e, written, end)
+	score := o.scoreOf(e, written, end)
+	s.score += score
+	if score > 0 && !e.rel {
+		s.slowest = max(s.slowest, time.Since(s.sentAt))
+	}
+}
+
+// track makes e the suspect, with a clean record. e may be nil.
+func (s *suspect) track(e *entry) {
+	s.e, s.links, s.score, s.slowest = e, 0, 0, 0
 }
 
 func (o *Outbox) scoreOf(e *entry, written uint64, end End) int {
@@ -127,7 +150,7 @@ func (o *Outbox) giveUp() {
 func (s *suspect) answered(e *entry) {
 	s.answers++
 	if s.e == e {
-		s.e, s.links, s.score = nil, 0, 0
+		s.track(nil)
 	}
 }
 
@@ -164,34 +187,50 @@ func blockTimeOf(p *Post) time.Duration {
 func (o *Outbox) startIsolation() {
 	s := &o.suspect
 	s.isolating, s.answers = s.e != nil && s.links >= isolateAfter, 0
-	if s.isolating {
+	switch {
+	case !s.isolating:
+	case s.score > 0 && s.slowest > 0:
+		s.quiet = true
+		s.after(o, quietFactor*s.slowest, func() {
+			s.quiet = false
+			s.watch(o)
+		})
+	default:
 		s.watch(o)
 	}
 }
 
 // watch ends the isolation if the broker neither answers nor disconnects.
 func (s *suspect) watch(o *Outbox) {
-	link, answers := o.link, s.answers
+	answers := s.answers
+	s.after(o, isolationTimeout, func() {
+		if s.answers != answers {
+			s.watch(o)
+		} else {
+			s.isolating = false
+		}
+	})
+}
+
+// after calls f with the mutex held and resumes sending, unless the isolation ends within d.
+func (s *suspect) after(o *Outbox, d time.Duration, f func()) {
+	link := o.link
 	o.timers.Add(1)
-	s.timer = time.AfterFunc(isolationTimeout, func() {
+	s.timer = time.AfterFunc(d, func() {
 		defer o.timers.Done()
 		o.mu.Lock()
 		if o.link != link || !s.isolating {
 			o.mu.Unlock()
 			return
 		}
-		if s.answers != answers {
-			s.watch(o)
-		} else {
-			s.isolating = false
-			o.pump()
-		}
+		f()
+		o.pump()
 		o.unlock()
 	})
 }
 
 func (s *suspect) endIsolation(o *Outbox) {
-	s.isolating = false
+	s.isolating, s.quiet = false, false
 	if s.timer != nil && s.timer.Stop() {
 		o.timers.Done()
 	}
@@ -204,7 +243,7 @@ func (o *Outbox) mustWait(e *entry) bool {
 	switch {
 	case !s.isolating:
 		return false
-	case o.inflight > 0 || len(o.unwritten) > 0:
+	case s.quiet || o.inflight > 0 || len(o.unwritten) > 0:
 		return true
 	}
 	if !e.tried { // all suspects have been resent

@@ -4,6 +4,7 @@ package outbox
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -258,4 +259,57 @@ func TestRejectedMessageDoesNotBlockOthers(t *testing.T) {
 		r.want(bad, pluginapi.ReceiptUnknown)
 		r.want(after, pluginapi.ReceiptConfirmed)
 	})
+}
+
+func TestFlappingLinkCostsNoMessage(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 1))
+	for _, tt := range []struct {
+		name     string
+		end      End
+		lifetime func() time.Duration
+	}{
+		{"closed every second", EndByServer, func() time.Duration { return time.Second }},
+		{"reset every three seconds", EndReset, func() time.Duration { return 3 * time.Second }},
+		{"closed at random", EndByServer, func() time.Duration { return time.Duration(random.ExpFloat64() * float64(time.Second)) }},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newRig(t, Config{})
+				good := r.add(1)
+				for range 1000 {
+					r.up(Server{Present: true})
+					time.Sleep(tt.lifetime())
+					r.endAs(tt.end)
+				}
+				r.want(good, 0)
+				r.up(Server{Present: true})
+				time.Sleep(time.Minute)
+				r.wantSent("PUBLISH q1 #1 dup t/0\n")
+				r.ack(packets.PUBACK, 1, 0)
+				r.want(good, pluginapi.ReceiptConfirmed)
+			})
+		})
+	}
+}
+
+func TestMessageThatEndsConnectionsIsCaughtOnASlowLink(t *testing.T) {
+	for _, tt := range []struct {
+		transfer time.Duration
+		score    int
+	}{{300 * time.Millisecond, strongScore}, {3 * time.Second, weakScore}} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t, Config{})
+			bad := r.add(1)
+			for range isolateAfter + giveUpScore/tt.score {
+				r.up(Server{Present: true})
+				for r.sent() == "" {
+					time.Sleep(10 * time.Millisecond)
+					synctest.Wait()
+				}
+				time.Sleep(tt.transfer)
+				r.down()
+			}
+			r.want(bad, pluginapi.ReceiptUnknown)
+		})
+	}
 }
