@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/coder/websocket"
+	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
@@ -45,6 +46,7 @@ func (c *Client) dial(ctx context.Context) (socket, error) {
 	s := socket{stream: tcp, tcp: tcp, raw: rawOf(tcp)}
 	if s.raw != nil {
 		setUserTimeout(s.raw, c.times.stall)
+		limitUnsent(s.raw)
 	}
 	if c.address.TLS {
 		s.stream, err = startTLS(ctx, tcp, secure)
@@ -80,6 +82,14 @@ func rawOf(conn net.Conn) syscall.RawConn {
 		}
 	}
 	return nil
+}
+
+// limitUnsent stops the kernel from buffering megabytes that it cannot send yet. On a slow link,
+// a ping or a write would time out behind them. Data in flight is not limited.
+func limitUnsent(socket syscall.RawConn) {
+	_ = socket.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, writeChunk)
+	})
 }
 
 func startTLS(ctx context.Context, conn net.Conn, config *tls.Config) (net.Conn, error) {

@@ -257,3 +257,31 @@ func TestBackoffKeepsGrowingWhileConnectionsAreShortLived(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowLinkStaysUp(t *testing.T) {
+	const (
+		messages = 60
+		size     = 50_000
+		transfer = size * 8 * time.Second / 128_000 // at 128 kbit/s
+	)
+	synctest.Test(t, func(t *testing.T) {
+		s, peers := piped(t, paho.Connect{KeepAlive: 60})
+		s.start(t)
+		p := <-peers
+		p.admit(connack)
+		l := <-s.ups
+		for range messages {
+			l.Publish(outgoing(make([]byte, size)))
+		}
+		l.Flush()
+		for i := range messages {
+			time.Sleep(transfer)
+			if _, err := packet.ReadFrame(p.r, packet.MaxSize); err != nil {
+				t.Fatalf("the link ended at message %d: %v", i, <-s.downs)
+			}
+			p.raw("\x40\x02\x00\x01") // PUBACK
+		}
+		p.answers(true)
+		s.mustClose(t)
+	})
+}

@@ -14,6 +14,7 @@ func TestSocketOptions(t *testing.T) {
 	srv := serve(t)
 	_, l, _ := up(t, srv, Config{})
 	want := map[int]int{unix.TCP_USER_TIMEOUT: 30_000, unix.TCP_KEEPIDLE: 15, unix.TCP_KEEPINTVL: 5, unix.TCP_KEEPCNT: 3, unix.TCP_NODELAY: 1}
+	want[unix.TCP_NOTSENT_LOWAT] = writeChunk // or pings time out behind a slow link's backlog
 	err := l.socket.raw.Control(func(fd uintptr) {
 		for option, w := range want {
 			if got, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option); err != nil || got != w {
