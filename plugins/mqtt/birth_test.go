@@ -5,7 +5,6 @@
 package mqtt_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
@@ -15,21 +14,16 @@ import (
 
 func TestBirthReplacesRetainedWill(t *testing.T) {
 	t.Parallel()
-	for qos := range 2 {
-		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
-			t.Parallel()
-			b := shared.For(t)
-			status := b.Subscribe(1, []string{"status"})
-			p := proxy.Start(t, b.Address())
-			d := connectAs(t, p.URL(), b.Name(clientID), func(s *settings.Settings) {
-				s.Will = &settings.Will{Topic: b.Name("status"), Payload: "offline", Retain: true}
-				s.Birth = &settings.Birth{Topic: b.Name("status"), Payload: "online", Retain: true, QoS: new(qos)}
-			})
-			d.subscribe(registration(t, b.Name("t"), settings.SubscribeOptions{Connection: "second"}))
-			servicetest.Expect(t, "after the first connect", status.Strings(1), "status online")
-			p.Cut()
-			servicetest.Expect(t, "after a reconnect", status.Strings(2), "status offline", "status online")
-			servicetest.Expect(t, "retained", b.Subscribe(1, []string{"status"}).Strings(1), "status online")
-		})
-	}
+	b := shared.For(t)
+	status := b.Subscribe(1, []string{"status"})
+	p := proxy.Start(t, b.Address())
+	d := connectAs(t, p.URL(), b.Name(clientID), func(s *settings.Settings) {
+		s.Will = &settings.Will{Topic: b.Name("status"), Payload: "offline", Retain: true}
+		s.Birth = &settings.Birth{Topic: b.Name("status"), Payload: "online", Retain: true}
+	})
+	d.subscribe(registration(t, b.Name("t"), settings.SubscribeOptions{Connection: "second"}))
+	servicetest.Expect(t, "after the first connect", status.Strings(1), "status online")
+	p.Cut()
+	servicetest.Expect(t, "after a reconnect", status.Strings(2), "status offline", "status online")
+	servicetest.Expect(t, "retained", b.Subscribe(1, []string{"status"}).Strings(1), "status online")
 }

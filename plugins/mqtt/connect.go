@@ -139,7 +139,7 @@ func (e *endpoint) birth(name string) *outbox.Post {
 	}
 	return &outbox.Post{
 		Message: core.Message{Name: b.Topic, Payload: []byte(b.Payload)},
-		QoS:     byte(*b.QoS), Retain: b.Retain, ContentType: b.ContentType,
+		Retain:  b.Retain, ContentType: b.ContentType,
 		Done: func(_ int, r pluginapi.Receipt) {
 			e.log.Warn("the birth message failed; it is sent again after the next connect", "reason", r.Fault.Error())
 		},

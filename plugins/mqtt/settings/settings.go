@@ -79,11 +79,10 @@ type Settings struct {
 }
 
 // Birth is a message that the endpoint publishes after every connect, ahead of any waiting
-// messages. If the broker refuses it, the plugin logs a warning.
+// messages. It uses QoS 1. If the broker refuses it, the plugin logs a warning.
 type Birth struct {
-	Topic   string `json:"topic" required:"true" doc:"Topic of the birth message."`                     // required
-	Payload string `json:"payload,omitempty" doc:"Payload, as a string."`                               // at most 65,535 bytes
-	QoS     *int   `json:"qos,omitempty" default:"1" min:"0" max:"1" doc:"Quality of service: 0 or 1."` // default 1
+	Topic   string `json:"topic" required:"true" doc:"Topic of the birth message."` // required
+	Payload string `json:"payload,omitempty" doc:"Payload, as a string."`           // at most 65,535 bytes
 	// Retain makes it the topic's retained message.
 	Retain bool `json:"retain,omitempty" doc:"Retain the message."`
 	// ContentType describes the payload.

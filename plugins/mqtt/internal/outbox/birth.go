@@ -11,7 +11,7 @@ import (
 )
 
 // birthID is reserved, because the messages of an earlier link can hold all other identifiers.
-const birthID = MaxID + 1
+const birthID = 0xFFFF
 
 // birth is the state of [Config.Birth] on the current link. The message stays out of the queue, so
 // it does not wait behind a backlog or pile up while the link flaps.
@@ -23,6 +23,8 @@ type birth struct {
 func (o *Outbox) sendBirth() {
 	o.birth.due = false
 	e := &entry{post: *o.c.Birth}
+	// Without an ack, a disconnect that the birth causes would be blamed on the next message.
+	e.post.QoS = min(1, o.server.MaximumQoS)
 	p := message.Encode(&e.post.Message, e.post.ContentType)
 	p.QoS, p.Retain = e.post.QoS, e.post.Retain
 	e.size = message.Size(p)

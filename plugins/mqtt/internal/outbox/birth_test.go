@@ -15,11 +15,11 @@ import (
 
 const (
 	birthIndex = -1 // of its receipts in a rig
-	sentBirth  = "PUBLISH q1 #65280 status\n"
+	sentBirth  = "PUBLISH q1 #65535 status\n"
 )
 
 func newBirthRig(t *testing.T) *rig {
-	p := &Post{Message: core.Message{Name: "status"}, QoS: 1, Retain: true, I: birthIndex}
+	p := &Post{Message: core.Message{Name: "status"}, Retain: true, I: birthIndex}
 	r := newRig(t, Config{Birth: p, Window: 1})
 	p.Done = r.done
 	return r
@@ -59,7 +59,7 @@ func TestFailedBirthIsReported(t *testing.T) {
 
 func TestBirthThatEndsConnectionsCostsNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, Config{Birth: &Post{Message: core.Message{Name: "status"}, QoS: 1, Done: func(int, pluginapi.Receipt) {}}})
+		r := newRig(t, Config{Birth: &Post{Message: core.Message{Name: "status"}, Done: func(int, pluginapi.Receipt) {}}})
 		good := r.add(1)
 		for range isolateAfter + giveUpScore {
 			r.up(Server{})

@@ -52,7 +52,7 @@ type Config struct {
 	Returns func(*carry.Carry) bool
 	Log     *slog.Logger
 	Lost    *pluginapi.LossCounter
-	// Birth is published first on every link, at QoS 0 or 1. Its Done is called for each failure.
+	// Birth is published first on every link, at QoS 1. Its Done is called for each failure.
 	Birth *Post
 }
 

@@ -19,10 +19,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// Packet identifiers for SUBSCRIBE and UNSUBSCRIBE. The outbox uses the lower ones.
+// Packet identifiers for SUBSCRIBE and UNSUBSCRIBE. The outbox uses the others.
 const (
-	firstID = 0xff01
-	lastID  = 0xffff
+	firstID = 0xff00
+	lastID  = 0xfffe
 )
 
 // Backoff after a refused resubscribe.
@@ -297,7 +297,7 @@ func (s *subscriptions) free() uint16 {
 	for range lastID - firstID + 1 {
 		id := s.next
 		s.next++
-		if s.next < firstID {
+		if s.next > lastID {
 			s.next = firstID
 		}
 		if _, taken := s.asks[id]; !taken {
