@@ -288,7 +288,7 @@ func TestInspectPublishing(t *testing.T) {
 			}
 			u.Destinations = []pluginapi.Target{{Name: "a", Purpose: pluginapi.PurposeApplication, Options: options}}
 			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, min(int(tt.want.MaxBytes+512)/64, mqtt.MaxHeaders)
-			tt.want.HeaderOrder, tt.want.Drops = true, true
+			tt.want.HeaderOrder, tt.want.Drops, tt.want.ForwardsCarry = true, true, true
 			got := configure(t, tt.set).Inspect(u).Destinations[0]
 			if diff := cmp.Diff(tt.want, got.Publishing); diff != "" || len(atStartup(got.Findings)) > 0 {
 				t.Errorf("%s %+v", diff, got.Findings)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
@@ -227,12 +228,24 @@ func (m *model) endDead() {
 	}
 }
 
+// skipQuietPeriod advances the clock by a millisecond, and then until the outbox may send.
+func (m *model) skipQuietPeriod() {
+	for quiet := true; quiet; {
+		time.Sleep(time.Millisecond)
+		synctest.Wait()
+		m.o.mu.Lock()
+		quiet = m.o.suspect.quiet
+		m.o.mu.Unlock()
+	}
+}
+
 // drain lets the server do all there is to do.
 func (m *model) drain() {
 	for range 10_000 {
 		if !m.up {
 			m.connect(rapid.Bool().Draw(m.t, "present at last"))
 		}
+		m.skipQuietPeriod()
 		m.w.write(1 << 20)
 		m.o.Flush()
 		m.take(1 << 20)
@@ -253,23 +266,25 @@ func (m *model) drain() {
 // TestModel publishes through random servers, connections and losses: each message
 // has one receipt, and it is true.
 func TestModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
-		m := newModel(rt)
-		for range rapid.IntRange(0, 120).Draw(rt, "steps") {
-			m.step()
-		}
-		ctx, cancel := context.WithCancel(t.Context())
-		if complete := rapid.Bool().Draw(rt, "complete"); complete {
-			m.drain()
-		} else {
-			cancel()
-		}
-		_ = m.o.Close(ctx)
+	rapid.Check(t, func(rt *rapid.T) { rapid.SyncTest(rt, runModel) })
+}
+
+func runModel(rt *rapid.T) {
+	m := newModel(rt)
+	for range rapid.IntRange(0, 120).Draw(rt, "steps") {
+		m.step()
+	}
+	ctx, cancel := context.WithCancel(rt.Context())
+	if complete := rapid.Bool().Draw(rt, "complete"); complete {
+		m.drain()
+	} else {
 		cancel()
-		for i := range m.n {
-			m.check(i)
-		}
-	})
+	}
+	_ = m.o.Close(ctx)
+	cancel()
+	for i := range m.n {
+		m.check(i)
+	}
 }
 
 func (m *model) check(i int) {
