@@ -91,7 +91,13 @@ func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 }
 
 func (a admin) LocalStats(ctx context.Context) (all []localretry.Stats, err error) {
-	err = a.read(ctx, func() error { all, err = a.d.localStats(ctx); return err })
+	err = a.read(ctx, func() error {
+		if err := a.d.findWaits(ctx); err != nil {
+			return err
+		}
+		all, err = a.d.localStats(ctx)
+		return err
+	})
 	return all, err
 }
 
@@ -207,6 +213,7 @@ func (a admin) RunNow(ctx context.Context, f journal.Filter) (journal.Result, er
 	named := func(c *condition) string {
 		return "UPDATE longshore.scheduled SET due = least(due, " + c.arg(now) + ")"
 	}
+	// A trigger makes the entries that await a destination ordinary.
 	return a.change(ctx, f, named, "UPDATE longshore.entries SET damaged = false, due = least(due, $3)", now)
 }
 

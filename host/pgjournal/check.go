@@ -53,7 +53,8 @@ func (j *Journal) Check(ctx context.Context) (replicas []host.Replica, warnings 
 			`run "ALTER SEQUENCE longshore.outbox_id_seq CACHE 1" as its owner`)
 	case version < len(migrations):
 		warnings = append(warnings, fmt.Sprintf(`the schema has version %d, but the latest is %d; scheduling a message by name needs version 4, `+
-			`find and erase need version 5 to know the queues, a shared rate limit needs version 6, and version 7 adds a missing grant: `+
+			`find and erase need version 5 to know the queues, a shared rate limit needs version 6, version 7 adds a missing grant, `+
+			`and version 8 lets publishes wait for a broker without being retried: `+
 			`run "longshore journal migrate", or start the service with migrations on, as the owner of the tables`, version, len(migrations)))
 	case counters.epoch == (outboxEpoch{}):
 		warnings = append(warnings, "this role cannot read the outbox's sequences, so a backup slows the outbox down: "+

@@ -180,6 +180,9 @@ func (j *Journal) claimEntries(ctx context.Context, commit claimCommit, query st
 // replica is still live.
 var claimQuery = "SELECT CASE WHEN " + isLiveSQL("$2") + " THEN longshore.claim($1, $2, $3, $4, $5, $6, $7, $8) END"
 
+// claimLocalQuery is like claimQuery, for longshore.claim_local.
+var claimLocalQuery = "SELECT CASE WHEN " + isLiveSQL("$2") + " THEN longshore.claim_local($1, $2, $3, $4, $5, $6, $7, $8) END"
+
 // readClaimed reads the given entries. It returns the intact ones in the order of ids,
 // and the IDs of the damaged ones.
 func (d *database) readClaimed(ctx context.Context, ids []int64) (intact []entryRow, damaged []int64, err error) {

@@ -41,6 +41,7 @@ type database struct {
 	sizes        tableSizes
 	scheduleSeen atomic.Bool // see hasSchedule
 	sourcesSeen  atomic.Bool // see hasSources
+	hasWaits     atomic.Bool // without the table of waits, the journal ignores Awaits; see queueFindWaits
 	keyLanes     atomic.Bool // see shared.Outbox.UseKeyLanes
 
 	standbyMissing atomic.Bool // see checkStandby

@@ -17,10 +17,13 @@ import (
 // neverDue is the due time of a damaged copy.
 const neverDue int64 = math.MaxInt64
 
+// isClaimable is a SQL condition that all indexes for claims have.
+const isClaimable = "owner IS NULL AND NOT held AND NOT damaged"
+
 // Subqueries for the earliest due time and the earliest lease expiry in the queue with
 // the alias q.
 const (
-	earliestDue   = "(SELECT due FROM longshore.entries WHERE queue = q.id AND owner IS NULL AND NOT held AND NOT damaged ORDER BY due LIMIT 1)"
+	earliestDue   = "(SELECT due FROM longshore.entries WHERE queue = q.id AND " + isClaimable + " ORDER BY due LIMIT 1)"
 	earliestLease = "(SELECT lease FROM longshore.entries WHERE queue = q.id AND owner IS NOT NULL ORDER BY lease LIMIT 1)"
 )
 
@@ -92,6 +95,7 @@ type entryRow struct {
 	local, recovered                 bool
 	endpoint, subscription, orderKey string
 	body, history                    []byte
+	awaits                           core.Destination // not set by claims
 	size                             int              // the message's size; set only for inserts
 	retry                            localretry.Entry // set by decode for a local retry
 }

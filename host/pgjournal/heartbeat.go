@@ -142,6 +142,7 @@ func (r *replica) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		d.readReplicas(b, &view.Replicas)
 		d.readPauses(b, view.Pauses)
 		d.readCrashes(b, view.Crashes)
+		d.queueFindWaits(b)
 		r.leaseRelays(b, owner, view)
 		if hasSources {
 			r.sources.refresh(b, d.service)

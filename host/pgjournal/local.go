@@ -39,9 +39,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 			letters[i].reservedKeys = []string{l.HoldKey}
 		}
 	}
-	rescheduled, rows := latestByID(batch.Reschedule, func(e *localretry.Entry) (string, []any) {
-		return e.ID, []any{d.toDBNanos(e.Due), stored.AppendLocal(nil, e)}
-	})
+	reschedule, rescheduled, rows := d.rescheduleLocal(batch.Reschedule)
 	if j.repeating.Load() {
 		if batch.Add, err = d.withoutFinished(ctx, batch.Add); err != nil {
 			return err
@@ -52,8 +50,7 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 	return j.writeFenced(ctx, func(b *pgx.Batch, f *fence) {
 		d.insertLetters(b, f, letters)
 		f.queueChange(b, "DELETE FROM longshore.entries", true, removed)
-		queueRows(b, "UPDATE longshore.entries SET "+clearClaim+`, damaged = false, recovered = false, due = u.due, body = u.body
-			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body) WHERE id = entry AND local AND `+fenceCondition, rows, f.args(rescheduled)...)
+		queueRows(b, reschedule, rows, f.args(rescheduled)...)
 		f.queueChange(b, "UPDATE longshore.entries SET "+clearClaim, true, batch.Release)
 		d.insertLocal(b, added)
 		if deadline, ok := ctx.Deadline(); ok && addsToKey(&batch) {
@@ -62,13 +59,33 @@ func (j *Journal) WriteLocal(ctx context.Context, batch localretry.Batch) (err e
 	})
 }
 
+// rescheduleLocal returns a fenced statement that reschedules the entries, with their IDs and its rows.
+func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string, ids []string, rows [][]any) {
+	withAwaits := d.hasWaits.Load() && slices.ContainsFunc(entries, func(e localretry.Entry) bool { return !e.Awaits.IsZero() })
+	ids, rows = latestByID(entries, func(e *localretry.Entry) (string, []any) {
+		row := []any{d.toDBNanos(e.Due), stored.AppendLocal(nil, e)}
+		if withAwaits {
+			row = appendAwaits(row, e.Awaits)
+		}
+		return e.ID, row
+	})
+	statement = "UPDATE longshore.entries SET " + clearClaim + ", damaged = false, recovered = false, due = u.due, body = u.body"
+	if withAwaits {
+		statement += `, awaits = u.awaits, awaits_endpoint = u.endpoint, awaits_name = u.name, awaits_updates = coalesce(awaits_updates, 0) + 1
+			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bytea[], $10::bytea[]) u (entry, due, body, awaits, endpoint, name)`
+	} else { // a trigger makes the entries ordinary
+		statement += " FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body)"
+	}
+	return statement + " WHERE id = entry AND local AND " + fenceCondition, ids, rows
+}
+
 func localRows(entries []localretry.Entry) []entryRow {
 	rows := make([]entryRow, len(entries))
 	for i := range rows {
 		e := &entries[i]
 		rows[i] = entryRow{
 			JournalEntry: host.JournalEntry{Due: e.Due, Key: e.Key}, endpoint: e.Endpoint, subscription: e.Subscription, orderKey: e.OrderKey,
-			size: e.Message.Size() + len(e.State), body: stored.AppendLocal(nil, e),
+			awaits: e.Awaits, size: e.Message.Size() + len(e.State), body: stored.AppendLocal(nil, e),
 		}
 	}
 	return rows
@@ -128,6 +145,7 @@ func (d *database) failAfter(b *pgx.Batch, deadline time.Time) {
 
 // insertLocal adds statements to the batch that insert local retries, in order.
 func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
+	withAwaits := d.hasWaits.Load() && slices.ContainsFunc(entries, func(e entryRow) bool { return !e.awaits.IsZero() })
 	queues, rows := d.newQueueSet(), make([][]any, len(entries))
 	for i := range entries {
 		e := &entries[i]
@@ -139,21 +157,38 @@ func (d *database) insertLocal(b *pgx.Batch, entries []entryRow) {
 			dedup = d.dedupValue("local", e.Key)
 		}
 		rows[i] = []any{queues.id(true, e.endpoint, e.subscription), line, d.toDBNanos(e.Due), e.size, []byte(e.subscription), dedup, []byte(e.Key), []byte(e.orderKey), e.body}
+		if withAwaits {
+			rows[i] = appendAwaits(rows[i], e.awaits)
+		}
+	}
+	columns := "queue, line, due, size, subscription, dedup, key, order_key, body"
+	arrays := "$2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bytea[], $7::bytea[], $8::bytea[], $9::bytea[], $10::bytea[]"
+	if withAwaits {
+		columns += ", awaits, awaits_endpoint, awaits_name"
+		arrays += ", $11::bigint[], $12::bytea[], $13::bytea[]"
 	}
 	queues.create(b)
-	queueRows(b, `INSERT INTO longshore.entries (service, local, held, queue, line, due, size, subscription, dedup, key, order_key, body)
-		SELECT $1, true, line IS NOT NULL, * FROM unnest($2::bigint[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bytea[], $7::bytea[], $8::bytea[], $9::bytea[], $10::bytea[])
+	queueRows(b, "INSERT INTO longshore.entries (service, local, held, "+columns+") SELECT $1, true, line IS NOT NULL, * FROM unnest("+arrays+`)
 		u (queue, line) ON CONFLICT (dedup) WHERE dedup IS NOT NULL DO NOTHING`, rows, d.service)
 }
 
 // ClaimLocal implements [localretry.Store]. For each order key, it returns held entries
-// only up to the first one that is claimed, damaged or due later than c.Now. If this
-// replica lost a claim in a takeover, it does not claim that entry again until the host
-// has written a result for the lost claim.
+// only up to the first one that is claimed, damaged, due later than c.Now or awaits a
+// destination other than c.Awaits. If this replica lost a claim in a takeover, it does not
+// claim that entry again until the host has written a result for the lost claim.
 func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries []localretry.Entry, err error) {
-	d := j.db
-	rows, err := j.claimEntries(ctx, mayBeLost, claimQuery, func(owner int64) []any {
-		return []any{d.localQueueID(c.Endpoint, c.Subscription), owner, d.toDBNanos(c.Now), nil, max(c.Messages, 0), c.Followers, c.Bytes, j.claims.awaitingResult(owner)}
+	d, query := j.db, claimLocalQuery
+	if !d.hasWaits.Load() {
+		if !c.Awaits.IsZero() {
+			return nil, nil
+		}
+		query = claimQuery // its fourth parameter is a lease, which is also NULL
+	}
+	rows, err := j.claimEntries(ctx, mayBeLost, query, func(owner int64) []any {
+		return []any{
+			d.localQueueID(c.Endpoint, c.Subscription), owner, d.toDBNanos(c.Now), awaitsID(c.Awaits),
+			max(c.Messages, 0), c.Followers, c.Bytes, j.claims.awaitingResult(owner),
+		}
 	})
 	for i := range rows {
 		entries = append(entries, rows[i].retry)
@@ -163,7 +198,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 
 // LocalStats implements [localretry.Store]. The result is sorted by endpoint and
 // subscription. It omits subscriptions that another live replica serves and this one
-// does not.
+// does not. Waits needs schema version 8.
 func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 	if err := j.releaseUnknownClaims(ctx); err != nil {
 		return nil, err
@@ -174,12 +209,21 @@ func (j *Journal) LocalStats(ctx context.Context) ([]localretry.Stats, error) {
 	}), j.db.wrapError(err)
 }
 
+// usedLocalQueues selects the queues that LocalStats describes, with the alias q. $1 is the service.
+const usedLocalQueues = "longshore.queues q WHERE service = $1 AND local AND entries + lines > 0"
+
 func (d *database) localStats(ctx context.Context) (all []localretry.Stats, err error) {
+	if d.hasWaits.Load() {
+		return d.localStatsWithWaits(ctx)
+	}
 	var s localretry.Stats
-	err = d.eachRow(ctx, "SELECT endpoint, subscription, entries, held, lines, "+earliestDue+`
-		FROM longshore.queues q WHERE service = $1 AND local AND entries + lines > 0 ORDER BY endpoint, subscription`, []any{d.service},
-		[]any{scanText(&s.Endpoint), scanText(&s.Subscription), &s.Waiting, &s.Held, &s.HeldKeys, d.scanTime(&s.NextDue)}, func() { all = append(all, s) })
+	err = d.eachRow(ctx, "SELECT endpoint, subscription, entries, held, lines, "+earliestDue+" FROM "+usedLocalQueues+" ORDER BY endpoint, subscription",
+		[]any{d.service}, d.statsDest(&s), func() { all = append(all, s) })
 	return all, err
+}
+
+func (d *database) statsDest(s *localretry.Stats) []any {
+	return []any{scanText(&s.Endpoint), scanText(&s.Subscription), &s.Waiting, &s.Held, &s.HeldKeys, d.scanTime(&s.NextDue)}
 }
 
 // HeldKeys implements [localretry.Store].

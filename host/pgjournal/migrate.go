@@ -45,6 +45,8 @@ var (
 	rateLimitsSchema string
 	//go:embed schema/7_grants.sql
 	grantsSchema string
+	//go:embed schema/8_waits.sql
+	waitsSchema string
 )
 
 // migration is one step of the schema. Released steps never change: append a new one.
@@ -60,6 +62,7 @@ type migration struct {
 var migrations = []migration{
 	{replicasSchema + messagesSchema, 1}, {editsSchema, 1}, {primaryKeySchema, 1},
 	{locksSchema + outboxPositionSchema + scheduledSchema, 1}, {sourcesSchema, 1}, {rateLimitsSchema, 1}, {grantsSchema, 1},
+	{waitsSchema, 1},
 }
 
 // minSchema is the oldest schema that this program works with. It can do without the later steps,
@@ -101,7 +104,10 @@ func (d *database) prepare(ctx context.Context, migrate bool) error {
 	if err != nil {
 		return err
 	}
-	return d.checkPrivileges(ctx)
+	if err := d.checkPrivileges(ctx); err != nil {
+		return err
+	}
+	return d.findWaits(ctx)
 }
 
 func (d *database) checkServer(ctx context.Context) error {

@@ -106,7 +106,7 @@ func (s *shop) checkNoPlaceIsMissing(names []string) {
 		}
 	}
 	withoutMessages := strings.Fields(`crash_marks cursors dedup_ids deliveries groups holds imports inbox letter_groups
-		migrations pauses queues rate_limits relays replays replicas sources`)
+		migrations pauses queues rate_limits relays replays replicas sources waits`)
 	for _, table := range s.tablesWith("alice", false) {
 		if !slices.Contains(withoutMessages, table) {
 			s.Errorf("no message waits in the table %s: add it to places, or to withoutMessages", table)
