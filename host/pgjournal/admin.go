@@ -168,12 +168,18 @@ func (a admin) listing() stored.Listing {
 }
 
 func (a admin) listNumbered(ctx context.Context, s stored.Selection, after int64, limit int) (page []journal.Entry, err error) {
+	endpoint, name, err := a.awaitsColumns(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var row entryRow
 	var state journal.State
 	query, c := a.entriesQuery(s, "*", after, false, limit)
-	query = "SELECT " + entryColumns + ", " + entryState + " FROM " + limitByBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
-	if err := a.eachRow(ctx, query, c, append(row.dest(a.d), &state), func() {
-		e := journal.Entry{State: state, Local: row.local, OrderKey: row.orderKey}
+	query = "SELECT " + entryColumns + ", " + entryState + ", " + endpoint + ", " + name +
+		" FROM " + limitByBytes(query, "id", c.arg(stored.PageBytes)) + " e ORDER BY id"
+	dest := append(row.dest(a.d), &state, scanText(&row.awaits.Endpoint), scanText(&row.awaits.Name))
+	if err := a.eachRow(ctx, query, c, dest, func() {
+		e := journal.Entry{State: state, Local: row.local, OrderKey: row.orderKey, Awaits: row.awaits}
 		if r := row; r.local {
 			e.ID, e.Due, e.Key = stored.FormatID(r.id), r.Due, r.Key
 			stored.ShowLocal(&e, r.endpoint, r.subscription, r.body)
@@ -197,14 +203,21 @@ func (a admin) HeldKeys(ctx context.Context, f journal.Filter, limit int) (keys 
 	if err := stored.CheckPage("", limit); err != nil {
 		return nil, err
 	}
+	endpoint, name, err := a.awaitsColumns(ctx)
+	if err != nil {
+		return nil, err
+	}
 	const first = " FROM longshore.entries WHERE line = l.id AND l.letters = 0 ORDER BY id + 0 LIMIT 1)"
 	var k journal.HeldKey
 	c := a.d.newCondition()
 	query := "SELECT " + queueNamesSQL("l") + ", key, held, coalesce((SELECT id::text" + first + ", ''), (SELECT due" + first + `,
-		coalesce((SELECT min(letter + 0)::text FROM longshore.holds WHERE line = l.id), '')
+		coalesce((SELECT min(letter + 0)::text FROM longshore.holds WHERE line = l.id), ''), (SELECT ` + endpoint + first + ", (SELECT " + name + first + `
 		FROM (SELECT *, longshore.held_in(entries, letters) AS held FROM longshore.lines WHERE ` + lineCondition(c, f.Endpoint, f.Subscription, f.OrderKey) + " ORDER BY held DESC, key, id LIMIT " + c.arg(limit) + ") l ORDER BY held DESC, key, id"
-	err = a.eachRow(ctx, query, c, []any{scanText(&k.Endpoint), scanText(&k.Subscription), scanText(&k.Key), &k.Held, &k.First, a.d.scanTime(&k.Due), &k.DeadLetter},
-		func() { keys = append(keys, k) })
+	dest := []any{
+		scanText(&k.Endpoint), scanText(&k.Subscription), scanText(&k.Key), &k.Held, &k.First, a.d.scanTime(&k.Due), &k.DeadLetter,
+		scanText(&k.Awaits.Endpoint), scanText(&k.Awaits.Name),
+	}
+	err = a.eachRow(ctx, query, c, dest, func() { keys = append(keys, k) })
 	return keys, err
 }
 

@@ -43,6 +43,9 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 		return Imported{}, err
 	}
 	defer from.close()
+	if err := j.db.findWaits(ctx); err != nil {
+		return Imported{}, j.db.wrapError(err)
+	}
 	im := &importer{d: j.db, from: from}
 	if err := j.db.writeLock.with(ctx, func() error {
 		return j.db.pool.runTx(ctx, func(tx pgx.Tx) error {

@@ -17,13 +17,14 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// The SQLite schema versions that added dead letters, local retries, edits and named messages.
+// The SQLite schema versions that added dead letters, local retries, edits, named messages and waits.
 // Importing a later version needs a change here.
 const (
 	sqliteLettersVersion = 2
 	sqliteLocalVersion   = 3
 	sqliteEditVersion    = 4
 	sqliteNamedVersion   = 5
+	sqliteWaitsVersion   = 6
 )
 
 // sqliteSource reads a snapshot of a SQLite journal. It queries the tables directly,
@@ -62,7 +63,7 @@ func (s *sqliteSource) begin(ctx context.Context, path string) (err error) {
 	if s.tx, err = s.db.BeginTx(ctx, nil); err != nil {
 		return err
 	}
-	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteNamedVersion {
+	if err = s.tx.QueryRowContext(ctx, "PRAGMA user_version").Scan(&s.version); err == nil && s.version > sqliteWaitsVersion {
 		err = fmt.Errorf("format %d cannot be imported: upgrade longshore", s.version)
 	}
 	return err
@@ -110,18 +111,26 @@ func (s *sqliteSource) eachRow(ctx context.Context, version int, query string, d
 }
 
 func (s *sqliteSource) copies(ctx context.Context, visit visitor[entryRow]) error {
-	return s.entries(ctx, 1, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message FROM entries ORDER BY id", visit)
+	return s.entries(ctx, 1, false, "SELECT id, endpoint, subscription, '', coalesce(key, ''), due, attempt, failures, reason, message, '', '' FROM entries ORDER BY id", visit)
 }
 
 func (s *sqliteSource) local(ctx context.Context, visit visitor[entryRow]) error {
-	return s.entries(ctx, sqliteLocalVersion, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body
-		FROM local_entries e CROSS JOIN local_queues q ON q.id = e.queue ORDER BY e.id`, visit)
+	awaits := "'', ''"
+	if s.version >= sqliteWaitsVersion {
+		awaits = "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
+	}
+	return s.entries(ctx, sqliteLocalVersion, true, `SELECT e.id, endpoint, subscription, coalesce((SELECT key FROM local_lines WHERE id = e.line), ''), coalesce(key, ''), due, 0, 0, '', body,
+		`+awaits+` FROM local_entries e CROSS JOIN local_queues q ON q.id = e.queue ORDER BY e.id`, visit)
 }
 
 func (s *sqliteSource) entries(ctx context.Context, version int, local bool, query string, visit visitor[entryRow]) error {
 	row := entryRow{local: local}
 	var due int64
-	return s.eachRow(ctx, version, query, []any{&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body}, func() error {
+	dest := []any{
+		&row.id, &row.endpoint, &row.subscription, &row.orderKey, &row.Key, &due, &row.attempt, &row.Failures, &row.Reason, &row.body,
+		&row.awaits.Endpoint, &row.awaits.Name,
+	}
+	return s.eachRow(ctx, version, query, dest, func() error {
 		e := row
 		_ = e.decode() // a damaged entry is imported too, and is parked when it is claimed
 		e.Due, e.size, e.body = time.Unix(0, due), e.Copy.Message.Size()+e.retry.Message.Size(), append([]byte{}, e.body...)

@@ -70,3 +70,12 @@ func (d *database) localStatsWithWaits(ctx context.Context) (all []localretry.St
 	})
 	return all, err
 }
+
+// awaitsColumns returns SQL expressions for the endpoint and the name that an entry awaits.
+func (a admin) awaitsColumns(ctx context.Context) (endpoint, name string, err error) {
+	err = a.read(ctx, func() error { return a.d.findWaits(ctx) })
+	if !a.d.hasWaits.Load() {
+		return "NULL::bytea", "NULL::bytea", err
+	}
+	return "awaits_endpoint", "awaits_name", err
+}

@@ -56,14 +56,17 @@ subscriptions:
 
 func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 	for _, release := range earlierReleases {
-		t.Run(release.name, func(t *testing.T) { checkRollout(t, release) })
+		t.Run(release.name, func(t *testing.T) {
+			programs := buildRelease(t, release.name, "postgres")
+			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
+			t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
+		})
 	}
 }
 
 // Each round attempts all remaining orders once. Some succeed, and the others wait in the journal.
-func checkRollout(t *testing.T, release earlierRelease) {
+func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	const rounds, ordersPerRound = 4, 10
-	programs := buildRelease(t, release.name, "postgres")
 	url := postgres.New(t, "fsync=off").Database(t)
 	handler := new(roundHandler)
 	server := httptest.NewServer(handler)

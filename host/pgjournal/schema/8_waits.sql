@@ -32,15 +32,15 @@ WHERE local AND awaits IS NULL AND owner IS NULL AND NOT held AND NOT damaged;
 CREATE INDEX entries_awaiting ON longshore.entries (queue, awaits, (id + 0))
 WHERE awaits IS NOT NULL AND owner IS NULL AND NOT held AND NOT damaged;
 
--- An entry becomes ordinary when it is parked, or when a statement assigns its due time without
--- incrementing awaits_updates. So any program's "retries run-now" and an older replica's backoff take effect.
+-- An entry becomes ordinary when it is parked, or when a statement assigns its due time or body without
+-- incrementing awaits_updates. That covers "retries run-now", an erasure and an older replica's backoff.
 CREATE FUNCTION longshore.clear_awaits() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	new.awaits := NULL;
 	new.awaits_endpoint := NULL;
 	new.awaits_name := NULL;
 	RETURN new;
 END $$;
-CREATE TRIGGER clear_awaits_of_rescheduled BEFORE UPDATE OF due ON longshore.entries
+CREATE TRIGGER clear_awaits_of_changed BEFORE UPDATE OF due, body ON longshore.entries
 FOR EACH ROW WHEN (new.awaits IS NOT NULL AND new.awaits_updates IS NOT DISTINCT FROM old.awaits_updates) EXECUTE FUNCTION longshore.clear_awaits();
 CREATE TRIGGER clear_awaits_of_parked BEFORE UPDATE OF damaged ON longshore.entries
 FOR EACH ROW WHEN (new.awaits IS NOT NULL AND new.damaged) EXECUTE FUNCTION longshore.clear_awaits();
