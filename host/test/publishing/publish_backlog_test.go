@@ -18,9 +18,12 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
+	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
 // twoTopics is a service with a journal. It publishes messages that end in "!" to the topic
@@ -273,5 +276,77 @@ func parkLargePublish(t *testing.T, order ...host.Rule) {
 		makeRoom()
 		o.StallsAfter(10 * time.Minute)
 		store.Expect("[large] 301 []", o.Published()[len(small):], o.Runs.Load(), o.Health().Problems)
+	})
+}
+
+// ungrouped is a journal that ignores what its entries await.
+type ungrouped struct{ *journal.Journal }
+
+func (j ungrouped) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	for _, entries := range [][]localretry.Entry{b.Add, b.Reschedule} {
+		for i := range entries {
+			entries[i].Awaits = core.Destination{}
+		}
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
+
+func TestJournalThatIgnoresAwaitsRetriesEvery30Seconds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTwoTopics(t, hosttest.Kafka())
+		r.Wrap = ungrouped{r.Store.J}
+		r.start()
+		r.Send("a!", "b!", "c!")
+		r.After(5 * time.Minute)
+		r.Expect("true", strings.HasPrefix(r.Health().Stalls[0].Reason, "3 messages wait in the journal"))
+		r.Broker.Heal("deleted")
+		r.After(31 * time.Second)
+		r.Expect("3 []", len(r.published("deleted")), r.DeadLetters())
+	})
+}
+
+// newChosenTopics starts a service that publishes each message to the topic that is its payload.
+func newChosenTopics(t *testing.T, rules ...host.Rule) (*rig.Local, *memory.Broker) {
+	r, out := rig.NewLocal(t, withAckTimeout(), true), memtest.Broker(t)
+	sub := r.Declare()
+	plugin := host.Plugin{InProcess: transport.New(transport.Dial(out.Dial))}
+	p := host.To[[]byte](r.Host, r.Endpoint("out", plugin, settings.Settings{Address: "in process"}).To("unused"))
+	host.Handle(sub, func(_ context.Context, m *rig.RawMessage) error {
+		return p.PublishWith(m, m.Value, host.WithName(string(m.Value)))
+	}, append(rules, host.MaxAttempts(1), host.StoreDeadLetters(), host.Publishes(p))...)
+	r.Launch(t)
+	synctest.Wait()
+	return r, out
+}
+
+func TestSilentChosenTopicIsSentOnceAndHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := newChosenTopics(t)
+		answer := out.HoldReceipts("silent")
+		out.Down()
+		r.Send("silent", "silent", "silent", "healthy")
+		r.After(2 * time.Minute)
+		out.Up()
+		r.After(time.Minute)
+		r.Expect("1 3", len(out.Published("healthy")), r.Health().Waiting)
+
+		r.After(5 * time.Minute)
+		cancelled, err := r.Store.Cancel(t.Context(), journal.Filter{IDs: []string{"3"}})
+		r.Expect("1 <nil>", cancelled.Changed, err)
+		answer()
+		r.After(2 * time.Second)
+		r.Expect("3 0 []", len(out.Published("silent")), r.Health().Waiting, r.DeadLetters())
+	})
+}
+
+func TestHealthBlamesTheEndpointForStoredPublishesAndTheirKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := newChosenTopics(t, host.ByKey(), host.KeepOrder())
+		out.Down()
+		r.Send("a", "a", "b")
+		r.After(5 * time.Minute)
+		h := r.Health()
+		r.Expect("2 true", len(h.Problems), h.OverdueSince.IsZero())
+		r.Expect("broker backlog 3 messages wait safely in the journal.", h.Problems[0].Kind, h.Problems[1].Kind, h.Problems[1].Impact)
 	})
 }

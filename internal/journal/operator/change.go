@@ -22,7 +22,7 @@ const (
 	// parkDelay is when a message that an operator has parked is tried again. It leaves time to fix
 	// the destination, or to cancel the message.
 	parkDelay = 5 * time.Minute
-	// A host tries waiting publishes in rounds. Park looks for the gap between two for this long.
+	// A host probes with the oldest waiting publish. Park looks for the gap between two probes for this long.
 	parkTimeout  = 20 * time.Second
 	parkInterval = 50 * time.Millisecond
 )

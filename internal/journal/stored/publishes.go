@@ -23,15 +23,15 @@ type Publishes struct {
 	encoded []byte
 	// delaysFrom is zero in the entries of earlier releases, whose delays count from the publish.
 	delaysFrom time.Time
-	// waits has three varints for each publish: Chosen, Tries.Lost and Tries.Flight. Earlier releases
+	// waits has three varints for each publish: Chosen, Tries.Suspicion and Tries.Flight. Earlier releases
 	// leave it out, and store only publishes to fixed topics.
 	waits []byte
 }
 
 // Tries describes the unconfirmed tries of a publish.
 type Tries struct {
-	Lost   uint8  // how many may have broken their connection
-	Flight uint64 // identifies the one that is in flight, to the process that sent it; or 0
+	Suspicion uint8  // grows with each that may have broken its connection
+	Flight    uint64 // identifies the one that is in flight, to the process that sent it; or 0
 }
 
 // EncodePublishes returns publishes that share no memory with all. Of a message's Carry, it keeps
@@ -52,7 +52,7 @@ func EncodePublishes(all []Outgoing) Publishes {
 		for _, h := range c.Message.Headers {
 			b = appendFlagged(protowire.AppendString(b, h.Name), h.Value)
 		}
-		for _, n := range [...]uint64{protowire.EncodeBool(all[i].Chosen), uint64(all[i].Tries.Lost), all[i].Tries.Flight} {
+		for _, n := range [...]uint64{protowire.EncodeBool(all[i].Chosen), uint64(all[i].Tries.Suspicion), all[i].Tries.Flight} {
 			waits = protowire.AppendVarint(waits, n)
 		}
 	}
@@ -66,6 +66,22 @@ func appendFlagged(b, v []byte) []byte {
 
 // Empty reports whether there are no publishes.
 func (p Publishes) Empty() bool { return len(p.encoded) == 0 }
+
+// InFlight reports whether a publish was in flight when they were stored.
+func (p Publishes) InFlight() bool {
+	for r := (wireReader{rest: p.waits}); len(r.rest) > 0; {
+		if _, tries := r.wait(); tries.Flight != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// wait reads one publish's part of Publishes.waits.
+func (r *wireReader) wait() (chosen bool, _ Tries) {
+	chosen = r.number() != 0
+	return chosen, Tries{Suspicion: uint8(r.number()), Flight: r.number()}
+}
 
 // Decode reverses EncodePublishes. carry is that of the retry. The result shares memory with p.
 func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
@@ -86,8 +102,7 @@ func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
 		for ; headers > 0 && !r.failed; headers-- {
 			c.Message.Headers = append(c.Message.Headers, core.Header{Name: string(r.field()), Value: r.flagged()})
 		}
-		o.Chosen = waits.number() != 0
-		o.Tries = Tries{Lost: uint8(waits.number()), Flight: waits.number()}
+		o.Chosen, o.Tries = waits.wait()
 		all = append(all, o)
 	}
 	if r.failed {

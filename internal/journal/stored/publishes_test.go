@@ -45,7 +45,7 @@ func TestPublishesKeepTheirStoredFormat(t *testing.T) {
 }
 
 func TestPublishesKeepWhoChoseTheirTopicAndTheirTries(t *testing.T) {
-	want := []Outgoing{{}, {Chosen: true, Tries: Tries{Lost: 3, Flight: 1 << 62}}}
+	want := []Outgoing{{}, {Chosen: true, Tries: Tries{Suspicion: 3, Flight: 1 << 62}}}
 	state := new(HostData{Publishes: EncodePublishes(want)}).Encode()
 	got, err := DecodeHostData(state).Publishes.Decode(nil)
 	if diff := cmp.Diff(want, got); diff != "" || err != nil {

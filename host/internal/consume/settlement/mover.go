@@ -55,17 +55,15 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
 	outgoing := make([]stored.Outgoing, len(unsent))
-	inFlight := false
 	for i := range unsent {
 		p := &unsent[i]
 		outgoing[i] = stored.NewOutgoing(p.To.Endpoint, new(p.Frame(s.item.Delivery().Carry)))
 		outgoing[i].Chosen, outgoing[i].Tries = !p.Fixed, p.Tries
-		inFlight = inFlight || p.Tries.Flight != 0
 	}
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || inFlight && !failing { // it comes back at once, to await its receipt
+	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // it comes back at once, to await its receipt
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // it may point into the frame

@@ -21,7 +21,7 @@ type flight struct {
 	answered  bool
 	receipt   frame.Receipt
 	blame     Blame
-	lostTries uint8
+	suspicion uint8
 }
 
 // Leave is like Cancel, for a message that moves to the journal. If p is in flight, Leave sets its
@@ -59,7 +59,7 @@ func (w *Window) startFlight(p *Item) {
 // endFlight passes on the receipt of a publish whose message has left, or keeps it for join.
 func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	f := w.flights[left.Tries.Flight]
-	f.answered, f.receipt, f.blame, f.lostTries = true, r, w.blame(r), left.Tries.Lost
+	f.answered, f.receipt, f.blame, f.suspicion = true, r, w.blame(r), left.Tries.Suspicion
 	if p := f.joined; p != nil {
 		w.takeFlight(p, f)
 		if !w.suspend(p, r) && !w.deferRefused(p, r) {
@@ -91,5 +91,5 @@ func (w *Window) join(p *Item) bool {
 // takeFlight makes an answered flight the latest try of p.
 func (w *Window) takeFlight(p *Item, f *flight) {
 	delete(w.flights, p.Tries.Flight)
-	p.stage, p.Tries = stageQueued, stored.Tries{Lost: f.lostTries}
+	p.stage, p.Tries = stageQueued, stored.Tries{Suspicion: f.suspicion}
 }

@@ -7,20 +7,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-const (
-	// maxResends bounds how often a publish that was lost in flight is sent again, in case it is
-	// the cause.
-	maxResends = 3
-	// flakyAfter is how often a publish must have been lost for its confirmation to show that the
-	// link breaks by itself. A message that breaks the link takes others with it, but rarely twice.
-	flakyAfter = 2
-	// linkLag is how long a plugin gets to report the lost connection behind a lost publish.
-	linkLag = 100 * time.Millisecond
-)
+// linkLag is how long a plugin gets to report the lost connection behind a lost publish.
+const linkLag = 100 * time.Millisecond
 
 // outage has the publishes that wait for the plugin to restart or reconnect.
 //
@@ -30,14 +21,11 @@ type outage struct {
 	suspended    queue // in the order of Send
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
-	flaky        bool        // see flakyAfter; it holds for one connection
+	lossWeight   uint8       // what a loss on the current connection adds to a suspicion
 	lag          *time.Timer // nil unless it is running
 	began, ended time.Time   // of the last outage
 	lost         *core.Fault // nil unless the endpoint is lost permanently
 }
-
-// Suspect reports whether a publish has been lost so often that it counts as the cause.
-func Suspect(t stored.Tries) bool { return t.Lost > maxResends }
 
 // SetConnected notes the state of the plugin's connection to its broker.
 func (w *Window) SetConnected(up bool) {
@@ -118,7 +106,7 @@ func (w *Window) noteRecovery() {
 	if w.interrupted() {
 		return
 	}
-	w.outage.flaky = false
+	w.outage.lossWeight = strongLoss
 	for _, p := range w.conn.sent {
 		p.connected = true
 	}
@@ -152,16 +140,6 @@ func (w *Window) suspendQueued() {
 			w.waitingQueue(p).insert(p)
 		}
 		p = next
-	}
-}
-
-// countLoss counts a try that may have broken the connection.
-func (w *Window) countLoss(p *Item, r frame.Receipt) {
-	switch o := &w.outage; {
-	case r.Status == frame.ReceiptConfirmed:
-		o.flaky = o.flaky || p.Tries.Lost >= flakyAfter
-	case r.Status != frame.ReceiptRefused && w.blame(r) == BlameConnection && p.connected && !o.flaky:
-		p.Tries.Lost++
 	}
 }
 

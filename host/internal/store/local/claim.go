@@ -180,9 +180,9 @@ func (q *Queue) inject(entries []localretry.Entry, lease shared.Lease, g *waitGr
 		e, l := &entries[i], &locals[i]
 		q.claimed[e.ID] = struct{}{}
 		q.bytes += int64(e.Message.Size())
-		g.add(e, 1)
 		l.LeasedUntil, l.Recovered = leasedUntil, e.Recovered
 		l.Delivery, l.Past = restore(e)
+		g.noteClaim(e, l.Past)
 		l.Done = func() { q.settle(e, l, g) }
 		if e.OrderKey != "" && q.keepOrder {
 			l.Follower = lines[e.OrderKey] != nil
@@ -209,8 +209,7 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	delete(q.claimed, e.ID)
 	q.bytes -= int64(e.Message.Size())
 	w, now := q.result(e, l), time.Now()
-	g.add(e, -1)
-	g.noteResult(&w, now)
+	g.noteResult(e, &w, now)
 	switch {
 	case l.Line == nil:
 	// After any other result, the rest of the line waits for its commit. A crash would otherwise

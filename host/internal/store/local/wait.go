@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
@@ -22,6 +23,7 @@ const probePatience = 10 * time.Second
 type waitGroup struct {
 	awaits core.Destination
 	usage
+	failing  bool      // its destination
 	limit    int       // on the claimed entries
 	grown    time.Time // when the limit last changed
 	returned time.Time // when an entry last came back
@@ -33,18 +35,27 @@ type usage struct {
 	bytes   int64
 }
 
-// add counts a claimed entry, or the end of its claim if sign is -1. g may be nil.
-func (g *waitGroup) add(e *localretry.Entry, sign int) {
-	if g != nil {
-		g.entries += sign
-		g.bytes += int64(sign * e.Message.Size())
+// noteClaim counts a claimed entry. g may be nil.
+func (g *waitGroup) noteClaim(e *localretry.Entry, past *stream.Past) {
+	if g == nil {
+		return
+	}
+	g.entries++
+	g.bytes += int64(e.Message.Size())
+	if !g.failing && past.Publishes.InFlight() { // it sends nothing, and the next one's receipt may be waiting
+		g.grow(1, time.Now())
 	}
 }
 
-// noteResult adjusts the limit to the result of a claimed entry. g may be nil.
-func (g *waitGroup) noteResult(w *write, now time.Time) {
+// noteResult ends the claim of an entry, and adjusts the limit to its result. g may be nil.
+func (g *waitGroup) noteResult(e *localretry.Entry, w *write, now time.Time) {
+	if g == nil {
+		return
+	}
+	g.entries--
+	g.bytes -= int64(e.Message.Size())
 	switch {
-	case g == nil, w.op == opRelease:
+	case w.op == opRelease:
 	case w.op == opReschedule && w.entry.Awaits == g.awaits:
 		g.limit, g.returned = 1, now
 	default:
@@ -62,8 +73,9 @@ func (g *waitGroup) room(groups int) usage {
 
 // due returns when the group may be claimed from. probeDelay is the result of Target.ProbeDelay.
 func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
+	g.failing = probeDelay > 0
 	switch {
-	case g.entries == 0 || probeDelay > 0:
+	case g.entries == 0 || g.failing:
 		g.grown = now
 	case now.Sub(g.grown) >= probePatience:
 		g.grow(g.limit, now)

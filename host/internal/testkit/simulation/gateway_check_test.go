@@ -72,6 +72,7 @@ func (j attemptWatcher) WriteLocal(ctx context.Context, b localretry.Batch) erro
 	for _, e := range slices.Concat(b.Add, b.Reschedule) {
 		r := j.g.readingIn(e.Message.Payload)
 		r.attemptsUsed = max(r.attemptsUsed, int(e.Attempts))
+		r.awaits = e.Awaits.Endpoint != ""
 	}
 	return nil
 }

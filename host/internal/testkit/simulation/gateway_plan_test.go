@@ -20,6 +20,8 @@ type gatewayPlan struct {
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
 	SourceLimit int
+	Prefetch    int // the host's window; 0 for the default
+	NoJournal   bool
 
 	Output    string // forward has a fixed topic; template and with-name choose one for each message
 	KeepOrder bool
@@ -166,6 +168,17 @@ var gatewayScenarios = []struct {
 	{"input at twice the rate of the link", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 4400, 20*time.Millisecond, 50
 		p.Bandwidth = 25 * p.Size
+	}},
+	{"slow link without a journal", func(p *gatewayPlan) {
+		p.NoJournal, p.Topics = true, 60
+		p.Messages, p.Size, p.Bandwidth = 60, 50_000, 16_000
+	}},
+	{"window that fills before a publish has waited for a second", func(p *gatewayPlan) {
+		p.Messages, p.Interval, p.Bandwidth = 900, 20*time.Millisecond, 25*p.Size
+		p.Prefetch, p.SourceLimit = 8, 100
+	}},
+	{"one topic that is faster than its receipts", func(p *gatewayPlan) {
+		p.Topics, p.Latency, p.SourceLimit = 1, 300*time.Millisecond, 20
 	}},
 	{"silent cut", func(p *gatewayPlan) {
 		p.Messages, p.Interval, p.Burst = 2400, 20*time.Millisecond, 50

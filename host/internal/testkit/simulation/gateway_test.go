@@ -55,6 +55,7 @@ type reading struct {
 	entries        int // how many the journal has now
 	storedAs       int // its place among all that were stored, from 1
 	wasClaimed     bool
+	awaits         bool // its entry has Awaits, which that of a new message in flight on a slow link lacks
 	confirmedAt    time.Duration
 
 	// What the faults excuse.
@@ -184,11 +185,13 @@ func (g *gateway) start() *gatewayProcess {
 
 func (p *gatewayProcess) declare() {
 	g := p.g
-	p.host = host.New(
-		host.WithServiceDefaults(),
-		host.WithJournal(attemptWatcher{p.journal.Alone(), g}),
-		host.WithLogger(slog.New(slog.NewTextHandler(p, nil))),
-	)
+	options := []host.Option{host.WithLogger(slog.New(slog.NewTextHandler(p, nil)))}
+	if g.NoJournal {
+		options = append(options, host.WithDefaults(host.LocalRetries()))
+	} else {
+		options = append(options, host.WithServiceDefaults(), host.WithJournal(attemptWatcher{p.journal.Alone(), g}))
+	}
+	p.host = host.New(options...)
 	local := p.host.Endpoint("local", host.Plugin{InProcess: gatewayPlugin{p.connectLocal}}, nil)
 	remote := p.host.Endpoint("uplink", host.Plugin{InProcess: gatewayPlugin{p.connectUplink}, Optional: true}, nil)
 	rules := []host.Rule{host.Workers(g.Workers), host.MaxAttempts(gatewayAttempts)}
@@ -204,7 +207,11 @@ func (p *gatewayProcess) declare() {
 		p.publisher = host.To[[]byte](p.host, remote.To("site"))
 		rules = append(rules, host.Publishes(p.publisher))
 	}
-	host.Handle(local.Subscription("sensors/#"), p.handle, rules...)
+	var window []host.SubscriptionOption
+	if g.Prefetch > 0 {
+		window = append(window, host.Window(g.Prefetch, 1<<20))
+	}
+	host.Handle(local.Subscription("sensors/#", window...), p.handle, rules...)
 }
 
 func (p *gatewayProcess) handle(_ context.Context, m *host.Message[[]byte]) error {

@@ -161,7 +161,7 @@ func (u *uplink) pending() []*post {
 
 func (u *uplink) accept(p *post) {
 	u.g.note(p.reading, "reaches the plugin")
-	p.fromJournal = p.wasClaimed
+	p.fromJournal = p.wasClaimed && p.awaits
 	switch {
 	case u.g.now() < u.blockedUntil[p.reading]:
 		u.answer(p, pluginapi.Refused(errBreaking))

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package publish
+
+import (
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+)
+
+// A message can break its connection or crash its plugin, so it is not sent again forever. Each time
+// that it is lost in flight adds to its suspicion, unless the link is known to break by itself.
+const (
+	strongLoss   = 4 // the connection had confirmed nothing
+	weakLoss     = 1 // it had confirmed other publishes
+	maxSuspicion = 4 * strongLoss
+	// clearsOthers is the suspicion at which a publish's confirmation shows that the link breaks by
+	// itself. A message that breaks the link takes others with it, but rarely twice.
+	clearsOthers = strongLoss + weakLoss
+)
+
+// Suspect reports whether a publish has been lost so often that it counts as the cause.
+func Suspect(t stored.Tries) bool { return t.Suspicion >= maxSuspicion }
+
+// countLoss updates the suspicions after the receipt of a sent publish. The lock is held.
+func (w *Window) countLoss(p *Item, r frame.Receipt) {
+	switch o := &w.outage; {
+	case r.Status == frame.ReceiptConfirmed && p.Tries.Suspicion >= clearsOthers:
+		o.lossWeight = 0
+	case r.Status == frame.ReceiptConfirmed:
+		o.lossWeight = min(o.lossWeight, weakLoss)
+	case r.Status != frame.ReceiptRefused && w.blame(r) == BlameConnection && p.connected:
+		p.Tries.Suspicion += o.lossWeight
+	}
+}
