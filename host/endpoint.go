@@ -33,6 +33,9 @@ type Plugin struct {
 	// Optional lets the host start while the broker is unreachable, and keeps it running
 	// if the plugin keeps crashing. The host then reports that it is not ready. It tries
 	// to connect every few seconds, and restarts a crashing plugin once a minute.
+	//
+	// Startup waits up to four seconds for the broker, and fails if the broker refuses the
+	// settings in that time. [Host.Health] reports a later refusal.
 	Optional bool
 	// InProcess runs the given transport inside the host process instead of
 	// starting an executable. Of the other fields, only Optional and Stdio apply.

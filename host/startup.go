@@ -93,16 +93,11 @@ func (r *run) logStartup(found []Finding) {
 }
 
 // awaitOpen waits for each endpoint's first attempt to open, and returns the errors
-// that prevent startup. It ignores transient failures of optional endpoints.
+// that prevent startup. It ignores optional endpoints that are slow or fail transiently.
 func (top *topology) awaitOpen(ctx context.Context) []Finding {
 	return errorsOnly(top.eachEndpoint(func(a *attachedEndpoint) []Finding {
-		var err error
-		select {
-		case err = <-a.supervisor.Opened():
-		case <-ctx.Done():
-			return nil
-		}
-		if err == nil {
+		err := a.supervisor.AwaitOpen(ctx)
+		if err == nil || ctx.Err() != nil {
 			return nil
 		}
 		found := a.openFindings(err)

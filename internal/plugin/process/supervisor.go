@@ -64,6 +64,9 @@ type Supervisor struct {
 	// EndContext bounds the wait for a generation to end. Once it is done, a process is
 	// killed and an in-process transport is abandoned. Set it before calling Run.
 	EndContext context.Context
+	// AnswersStartup reports whether the host's startup receives the error of g's Up hook. By
+	// default, it receives that of the first generation. Set it before calling Run.
+	AnswersStartup func(g Generation) bool
 
 	start   func(ctx context.Context, generation uint64) (Generation, error)
 	hooks   Hooks
@@ -73,7 +76,14 @@ type Supervisor struct {
 
 // NewSupervisor returns a supervisor that creates generations by calling start.
 func NewSupervisor(start func(ctx context.Context, generation uint64) (Generation, error), p RestartPolicy, h Hooks) *Supervisor {
-	return &Supervisor{EndContext: context.Background(), start: start, hooks: h, firstUp: make(chan struct{}), breaker: newBreaker(p)}
+	return &Supervisor{
+		EndContext:     context.Background(),
+		AnswersStartup: func(g Generation) bool { return g.Generation() == 1 },
+		start:          start,
+		hooks:          h,
+		firstUp:        make(chan struct{}),
+		breaker:        newBreaker(p),
+	}
 }
 
 // First is closed when the first generation is up.
@@ -230,14 +240,14 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *supervi
 }
 
 // isOutage reports whether an error from Up calls for waiting for the broker. A plugin that has never
-// been up waits only if it is Optional. Its first permanent fault is still left to fail startup.
+// been up waits only if it is Optional. A permanent fault is still left to fail a startup that waits for it.
 func (s *Supervisor) isOutage(g Generation, err error) bool {
 	optional := s.breaker.policy.Optional
 	fault, isFault := errors.AsType[*core.Fault](err)
 	if !isFault {
 		return optional && errors.Is(err, context.DeadlineExceeded)
 	}
-	return isOutageFault(fault) && (monitor.Closed(s.firstUp) || optional && (fault.Transient || g.Generation() > 1))
+	return isOutageFault(fault) && (monitor.Closed(s.firstUp) || optional && (fault.Transient || !s.AnswersStartup(g)))
 }
 
 // isOutageFault reports whether a connect fault can mean a temporary broker outage.

@@ -125,10 +125,10 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 		return nil // shutdown may still publish copies, but receives no more messages
 	}
 	s.mu.Lock()
-	afterStartup := s.history.Generation > 0 || s.o.Restart.Optional && g.Generation.Generation() > 1
+	wasUp := s.history.Generation > 0
 	s.mu.Unlock()
 	// Startup does not wait for an optional endpoint, whose plugin is restarted instead.
-	retries := !afterStartup && !s.o.Restart.Optional
+	retries := !wasUp && !s.o.Restart.Optional
 	retrying, stopRetrying := context.WithTimeout(ctx, s.o.ConnectTimeout)
 	defer stopRetrying()
 	attachments := make([]*stream.Attachment, len(s.subs))
@@ -149,6 +149,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 		})
 	}
 	all.Wait()
+	afterStartup := wasUp || s.o.Restart.Optional && !s.answersStartup(g.Generation)
 	if slices.ContainsFunc(errs, func(err error) bool { return err != nil && (!afterStartup || !mayRecover(err)) }) {
 		for _, at := range attachments {
 			if at != nil {

@@ -14,7 +14,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
-	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -70,7 +69,7 @@ type Options struct {
 // Supervisor runs one endpoint. It is safe for concurrent use once it has started.
 //
 //  1. AddSubscription adds each subscription.
-//  2. Start takes over the first plugin, and Opened reports the result.
+//  2. Start takes over the first plugin, and AwaitOpen reports the result.
 //  3. Close must be called after Start.
 type Supervisor struct {
 	o      Options
@@ -92,6 +91,7 @@ type Supervisor struct {
 	lost        bool  // the endpoint is optional and has failed permanently
 	killReason  error // why the host killed the last generation, if it did
 	history     history
+	startup     startupWait
 }
 
 // Generation is one connected instance of a plugin.
@@ -136,9 +136,6 @@ func (s *Supervisor) Start() {
 	}()
 }
 
-// Opened receives the result of the first attempt to open the endpoint. Read it only once.
-func (s *Supervisor) Opened() <-chan error { return s.opened }
-
 // Current returns the live generation, or nil if the endpoint is down.
 func (s *Supervisor) Current() *Generation {
 	s.mu.Lock()
@@ -169,6 +166,7 @@ func (s *Supervisor) supervise(ctx, exitWait context.Context) {
 		Resume: func(_ process.Generation, resume []byte) { s.setResume(resume) },
 	})
 	plugins.EndContext = exitWait
+	plugins.AnswersStartup = s.answersStartup
 	err := plugins.Run(ctx)
 	s.reportOpened(err)
 	s.detach(err)
@@ -226,14 +224,9 @@ func (s *Supervisor) onUpFailed(g process.Generation, cause error, outage bool) 
 			s.outageLogged = time.Now()
 			s.o.Log.Warn("broker is unreachable; trying again", "generation", g.Generation(), "error", cause)
 		}
-	case g.Generation() > 1: // startup reports the first error
+	case !s.answersStartup(g):
 		s.o.Log.Warn("endpoint could not be opened", "generation", g.Generation(), "error", cause)
 	}
-}
-
-// reportOpened does not block, because startup reads only the first result.
-func (s *Supervisor) reportOpened(err error) {
-	monitor.TrySend(s.opened, err)
 }
 
 // onStats records the plugin's figures for a subscription, and its problem.

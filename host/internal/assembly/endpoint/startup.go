@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+)
+
+// optionalWait is how long startup waits for an optional endpoint. It gives a reachable broker time
+// to refuse wrong settings, even one that delays a failed login by three seconds.
+const optionalWait = 4 * time.Second
+
+var errStillConnecting = errors.New("still connecting to the broker")
+
+// startupWait says whether startup receives the result of the first attempt to open the endpoint.
+type startupWait uint8
+
+const (
+	startupWaiting   startupWait = iota
+	startupAnswered              // the attempt ended in time
+	startupContinued             // startup stopped waiting first
+)
+
+// AwaitOpen returns the result of the first attempt to open the endpoint. If an optional endpoint
+// takes longer than optionalWait, it returns an error and the attempt continues. Call it only once.
+func (s *Supervisor) AwaitOpen(ctx context.Context) error {
+	var timeout <-chan time.Time
+	if s.o.Restart.Optional {
+		timeout = time.After(optionalWait)
+	}
+	for {
+		select {
+		case err := <-s.opened:
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-timeout:
+			if s.continueStartup() {
+				return errStillConnecting
+			}
+		}
+	}
+}
+
+// continueStartup ends the wait for the first attempt. It returns false if that has just ended.
+func (s *Supervisor) continueStartup() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.startup == startupAnswered {
+		return false
+	}
+	s.startup = startupContinued
+	s.history.Reason = errStillConnecting.Error()
+	return true
+}
+
+// answersStartup reports whether startup receives the result of the attempt to open g, which must
+// have ended. If so, AwaitOpen no longer times out, so a refusal either fails startup or is retried.
+func (s *Supervisor) answersStartup(g process.Generation) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if g.Generation() > 1 || s.startup == startupContinued {
+		return false
+	}
+	s.startup = startupAnswered
+	return true
+}
+
+// reportOpened does not block, because startup reads only the first result.
+func (s *Supervisor) reportOpened(err error) {
+	monitor.TrySend(s.opened, err)
+}
