@@ -47,8 +47,9 @@ type Settings struct {
 	// MaxMessageSize is the largest published message in bytes. Without chunking, the broker's
 	// limit also applies. 512 bytes are reserved for metadata.
 	MaxMessageSize int64 `json:"max_message_size,omitempty" default:"5242880" min:"1024" max:"67108864" doc:"The largest published message in bytes. Without chunking, the broker's limit also applies. 512 bytes are reserved for metadata."`
-	// PublishTimeout is the timeout for a publish to be confirmed. If a sent message times out, all
-	// of its topic's unconfirmed publishes have an unknown outcome.
+	// PublishTimeout is the timeout for a publish to be confirmed. It restarts while earlier publishes
+	// to the topic are being confirmed. If a sent message times out, all of its topic's unconfirmed
+	// publishes have an unknown outcome.
 	PublishTimeout core.Duration `json:"publish_timeout,omitempty" default:"30s" min:"100ms" max:"10m" doc:"The timeout for a publish to be confirmed."`
 	// PublishWindow is the maximum number of unconfirmed publishes per partition. A full or
 	// unavailable partition can delay the topic's other partitions.

@@ -25,7 +25,7 @@ type post struct {
 	message  *lib.ProducerMessage
 	done     func(pluginapi.Receipt)           // nil once it has a receipt
 	check    func(context.Context) *core.Fault // may be nil
-	deadline time.Time
+	addedAt  time.Time
 	producer *producer // set once the library has it
 }
 
@@ -48,6 +48,7 @@ type lane struct {
 	timer    *time.Timer // set while a timeout check is due
 	obstacle *core.Fault // why there is no producer
 	usedAt   time.Time
+	movedAt  time.Time // when the first of posts was last confirmed
 }
 
 func newLane(o *Outbox, to Destination) *lane {
@@ -60,7 +61,7 @@ func newLane(o *Outbox, to Destination) *lane {
 // add is called with Outbox.mu held.
 func (l *lane) add(p *post) {
 	l.usedAt = time.Now()
-	p.deadline = l.usedAt.Add(l.timeout)
+	p.addedAt = l.usedAt
 	l.posts = append(l.posts, p)
 	if l.timer == nil {
 		l.timer = time.AfterFunc(l.timeout, l.expire)
@@ -212,6 +213,15 @@ func (l *lane) setObstacle(f *core.Fault) {
 	l.obstacle = f
 }
 
+// deadline returns when p times out. The timeout restarts whenever the oldest message is confirmed,
+// so that a queue on a slow link is not sent twice. It is called with Outbox.mu held.
+func (l *lane) deadline(p *post) time.Time {
+	if l.movedAt.After(p.addedAt) {
+		return l.movedAt.Add(l.timeout)
+	}
+	return p.addedAt.Add(l.timeout)
+}
+
 // expire fails the messages whose deadline has passed.
 func (l *lane) expire() {
 	o, now := l.outbox, time.Now()
@@ -223,12 +233,12 @@ func (l *lane) expire() {
 	}
 	why = fault.Wrap(fmt.Sprintf("timed out after %v", l.timeout), why)
 	why.Transient = true
-	l.fail(why, func(p *post) bool { return !p.deadline.After(now) })
+	l.fail(why, func(p *post) bool { return !l.deadline(p).After(now) })
 
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(l.posts) > 0 {
-		l.timer.Reset(time.Until(l.posts[0].deadline))
+		l.timer.Reset(time.Until(l.deadline(l.posts[0])))
 	} else {
 		l.timer = nil
 	}
@@ -259,6 +269,9 @@ func (l *lane) fail(why *core.Fault, match func(*post) bool) {
 // finish delivers p's receipt, unless it already has one.
 func (l *lane) finish(p *post, r pluginapi.Receipt) {
 	l.outbox.mu.Lock()
+	if r.Status == pluginapi.ReceiptConfirmed && len(l.posts) > 0 && l.posts[0] == p {
+		l.movedAt = time.Now()
+	}
 	done := l.remove(p)
 	l.outbox.mu.Unlock()
 	if done != nil {

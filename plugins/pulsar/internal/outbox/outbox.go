@@ -28,7 +28,7 @@ type Destination struct {
 	Schema lib.Schema // nil for plain bytes
 }
 
-// Outbox publishes messages and gives each one receipt within publish_timeout.
+// Outbox publishes messages and gives each one receipt. See lane.deadline for the timeout.
 type Outbox struct {
 	client      *client.Client
 	slots       chan struct{} // one for each open lane, up to max_producers
