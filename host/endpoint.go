@@ -35,7 +35,8 @@ type Plugin struct {
 	// to connect every few seconds, and restarts a crashing plugin once a minute.
 	//
 	// Startup waits up to four seconds for the broker, and fails if the broker refuses the
-	// settings in that time. [Host.Health] reports a later refusal.
+	// settings in that time. [Host.Health] reports a later refusal. A broker certificate
+	// that has expired or is not valid yet counts as an outage.
 	Optional bool
 	// InProcess runs the given transport inside the host process instead of
 	// starting an executable. Of the other fields, only Optional and Stdio apply.

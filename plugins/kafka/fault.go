@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 )
 
 // remedies gives the fault code and suggested fix for each permanent broker error.
@@ -47,6 +48,9 @@ func fault(action string, err error) *core.Fault {
 		if errors.Is(err, r.err) {
 			return permanent(r.code, r.fix)
 		}
+	}
+	if certdate.Invalid(err) {
+		return permanent(core.FaultDenied, certdate.Fix)
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return permanent(core.FaultDenied, "check tls_ca and tls_server_name")

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 	"github.com/longshore-go/longshore/plugins/internal/abortive"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/kafka/internal/login"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -109,7 +110,9 @@ func (s *session) dialFault(err error, answered bool) *core.Fault {
 	case ok:
 		return fault(action, err)
 	}
-	return s.pingFault("reach "+s.settings.Brokers, err)
+	f := s.pingFault("reach "+s.settings.Brokers, err)
+	f.Transient = f.Transient || certdate.Invalid(err)
+	return f
 }
 
 // pingFault is like fault, but gives the fix for this session's kind of login if that was refused.

@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/secret"
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
@@ -134,8 +135,8 @@ func tlsOptions(s *settings.Settings) ([]nats.Option, error) {
 	return options, err
 }
 
-// connectError returns a fault for authentication and TLS errors, which retrying would not fix. It
-// returns other errors as plain errors.
+// connectError returns a fault for authentication and TLS errors. It returns other
+// errors as plain errors.
 func connectError(s *settings.Settings, err error) error {
 	var fix string
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
@@ -146,6 +147,8 @@ func connectError(s *settings.Settings, err error) error {
 		fix = "check username and password, token, credentials_file or nkey_file" + redact.PasswordHint(password)
 	case errors.Is(err, nats.ErrNkeysNotSupported):
 		fix = "add the user's nkey to the server, or replace nkey_file with another login"
+	case certdate.Invalid(err):
+		return transient(core.FaultDenied, "connect to %v: %v; %s", s.URL, err, certdate.Fix)
 	case untrusted:
 		fix = "check tls_ca and tls_server_name"
 	case notTLS && s.TLSFirst:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 )
 
 var (
@@ -50,6 +51,8 @@ func (db *database) convert(err error) error {
 				return &fault
 			}
 		}
+	} else if certdate.Invalid(err) {
+		text += ": " + certdate.Fix
 	} else if errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errReadOnly) {
 		text += ": check that PostgreSQL is running, and the URL's host, port and sslmode"
 	} else if pgconn.Timeout(err) {

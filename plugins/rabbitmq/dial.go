@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/redact"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/internal/abortive"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
@@ -161,13 +162,15 @@ func clientConfig(set *settings.Settings, s server, password string) (config amq
 	return config, nil
 }
 
-// loginError returns a fault for configuration errors, which retrying would not fix. It returns
+// loginError returns a fault for configuration and certificate errors. It returns
 // other errors as plain errors.
 func loginError(action, vhost, password string, err error) error {
 	e, _ := errors.AsType[*amqp.Error](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
+	case certdate.Invalid(err):
+		return transientf(core.FaultDenied, "%s: %v; %s", action, err, certdate.Fix)
 	case untrusted:
 		return faultf(core.FaultDenied, "%s: %v; check tls_ca and tls_server_name", action, err)
 	case strings.Contains(err.Error(), "remote error: tls:"): // the client keeps only the text of a TLS alert

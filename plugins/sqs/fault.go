@@ -15,6 +15,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 )
 
 var errNotSQS = errors.New("the server does not speak the SQS protocol")
@@ -84,7 +85,11 @@ func (r request) convert(err error) error {
 	if !errors.Is(err, context.Canceled) {
 		r.client.transport.CloseIdleConnections() // they may be dead too
 	}
-	text := fmt.Sprintf("no answer from AWS in %s: %v; check the network, the region and the endpoint", r.to.region, networkCause(err))
+	fix := "check the network, the region and the endpoint"
+	if certdate.Invalid(err) {
+		fix = certdate.Fix
+	}
+	text := fmt.Sprintf("no answer from AWS in %s: %v; %s", r.to.region, networkCause(err), fix)
 	if inOwnRegion && !r.to.isTopic {
 		return errors.New(text)
 	}

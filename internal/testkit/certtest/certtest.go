@@ -26,7 +26,7 @@ type Certificate struct{ tls.Certificate }
 // NewAuthority returns a self-signed authority.
 func NewAuthority() Certificate {
 	return sign(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "test authority"}, NotAfter: time.Now().Add(validity),
+		Subject: pkix.Name{CommonName: "test authority"}, NotBefore: time.Now().Add(-validity), NotAfter: time.Now().Add(validity),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}, nil)
 }
@@ -39,8 +39,17 @@ func (c Certificate) Issue(names ...string) Certificate {
 
 // IssueUntil is like Issue, with an expiry that may be in the past.
 func (c Certificate) IssueUntil(expiry time.Time, names ...string) Certificate {
+	return c.issue(time.Now().Add(-validity), expiry, names)
+}
+
+// IssueFrom is like Issue, for a certificate that is not valid before start.
+func (c Certificate) IssueFrom(start time.Time, names ...string) Certificate {
+	return c.issue(start, start.Add(validity), names)
+}
+
+func (c Certificate) issue(start, expiry time.Time, names []string) Certificate {
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: names[0]}, NotAfter: expiry,
+		Subject: pkix.Name{CommonName: names[0]}, NotBefore: start, NotAfter: expiry,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, name := range names {
@@ -76,7 +85,6 @@ func writePEM(file, kind string, der []byte) error {
 // is nil, the certificate is self-signed.
 func sign(template *x509.Certificate, issuer *Certificate) Certificate {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	template.NotBefore = time.Now().Add(-validity)
 	parent, signer := template, any(key)
 	if issuer != nil {
 		parent, signer = issuer.Leaf, issuer.PrivateKey

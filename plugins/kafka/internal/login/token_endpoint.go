@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi/credential"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/secret"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
@@ -83,6 +84,9 @@ func tokenError(err error) *Error {
 		return &Error{Message: message + "; check the settings in oauth2", Denied: true}
 	}
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		if certdate.Invalid(err) {
+			return &Error{Message: prefix + untrusted.Error() + "; " + certdate.Fix}
+		}
 		return &Error{Message: prefix + untrusted.Error() + "; check oauth2.tls_ca", Denied: true}
 	}
 	if unreachable, ok := errors.AsType[*url.Error](err); ok {

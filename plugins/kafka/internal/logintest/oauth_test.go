@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
@@ -32,9 +33,14 @@ func acceptToken([]byte) (string, error) { return "", nil }
 // useTokenServer starts a token endpoint with TLS, and points the broker's settings at it.
 func (b *broker) useTokenServer(t *testing.T, handle http.HandlerFunc) {
 	t.Helper()
+	b.useTokenServerValidFrom(t, time.Now().Add(-time.Hour), handle)
+}
+
+func (b *broker) useTokenServerValidFrom(t *testing.T, start time.Time, handle http.HandlerFunc) {
+	t.Helper()
 	ca := certtest.NewAuthority()
 	server := httptest.NewUnstartedServer(handle)
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{ca.Issue("127.0.0.1").Certificate}}
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{ca.IssueFrom(start, "127.0.0.1").Certificate}}
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	t.Cleanup(server.Close)
@@ -164,6 +170,13 @@ func TestTheTokenEndpointsCertificateIsChecked(t *testing.T) {
 	expectFault(t, b.connect(t), core.FaultDenied, "check oauth2.tls_ca")
 	b.settings.OAuth2.CA += ".missing"
 	expectFault(t, b.connect(t), core.FaultInvalid, "oauth2.tls_ca")
+}
+
+func TestATokenEndpointIsUnavailableUntilItsCertificateIsValid(t *testing.T) {
+	t.Parallel()
+	b := newBroker(t, "OAUTHBEARER", acceptToken)
+	b.useTokenServerValidFrom(t, time.Now().Add(time.Hour), func(w http.ResponseWriter, _ *http.Request) { writeToken(w, secret) })
+	expectFault(t, b.connect(t), core.FaultUnavailable, "clock")
 }
 
 func TestABadTokenFileFailsStartup(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -171,6 +172,7 @@ func (c *Client) run() {
 		} else {
 			refusals++
 			if refusals == len(addresses) || f.Code == core.FaultConflict || is[*core.Fault](err) {
+				f.Transient = certdate.Invalid(err) // the host decides whether to wait for that
 				c.final = f
 				if c.links > 0 {
 					c.config.Handler.Fatal(f)

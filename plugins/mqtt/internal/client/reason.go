@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/text/redact"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -134,12 +135,11 @@ func (e *ReasonError) retryable(connected bool) bool {
 
 // tlsAdvice returns the zero advice unless a TLS setting or certificate explains err.
 func tlsAdvice(err error) advice {
-	certificate, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case is[x509.HostnameError](err):
 		return advice{core.FaultDenied, "tls_server_name", "use a name from the broker's certificate, here or in url"}
-	case invalid && certificate.Reason == x509.Expired:
-		return advice{core.FaultDenied, "url", "renew the broker's certificate, or correct this machine's clock"}
+	case certdate.Invalid(err):
+		return advice{core.FaultDenied, "url", certdate.Fix}
 	case is[*tls.CertificateVerificationError](err):
 		return advice{core.FaultDenied, "tls_ca", "name the authority that signed the broker's certificate"}
 	case is[tls.RecordHeaderError](err):

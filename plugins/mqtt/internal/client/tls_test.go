@@ -179,7 +179,7 @@ func TestReconnectSurvivesCertificateRotation(t *testing.T) {
 
 	server.Store(presenting(ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")))
 	l.cut(ErrLost)
-	s.retrying(t, "renew the broker's certificate")
+	s.retrying(t, "renew the server's certificate")
 	server.Store(presenting(ca.Issue("elsewhere.example")))
 	s.retrying(t, "tls_server_name")
 	server.Store(asking(next.Issue("127.0.0.1"), next))

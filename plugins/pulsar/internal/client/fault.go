@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/text/redact"
+	"github.com/longshore-go/longshore/plugins/internal/certdate"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
@@ -76,8 +77,12 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 	switch {
 	case errors.As(err, new(x509.HostnameError)):
 		return settingFault(core.FaultDenied, text, "url", "use a host name from the broker's certificate, or set tls_verify_hostname: false")
+	case certdate.Invalid(err):
+		f := settingFault(core.FaultDenied, text, "url", certdate.Fix)
+		f.Transient = true
+		return f
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return settingFault(core.FaultDenied, text, "tls_ca", "trust the authority that signed the broker's certificate, and check that it has not expired")
+		return settingFault(core.FaultDenied, text, "tls_ca", "trust the authority that signed the broker's certificate")
 	case errors.As(err, new(tls.RecordHeaderError)):
 		return settingFault(core.FaultUnsupported, text, "url", "use the broker's TLS port, or pulsar://")
 	case strings.Contains(text, "remote error: tls:"):

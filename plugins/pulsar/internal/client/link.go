@@ -150,9 +150,10 @@ func (l *Link) connected(host string) {
 func (l *Link) failed(f *core.Fault) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	rejected := !f.Transient || f.Code == core.FaultDenied
 	if l.up {
 		l.rejection = f
-		if f.Transient {
+		if !rejected {
 			l.rejection = nil
 		}
 		return
@@ -164,7 +165,7 @@ func (l *Link) failed(f *core.Fault) {
 		l.log.Warn("Pulsar connection attempt failed", "reason", f.Message, "tries", l.attempts)
 		l.notify()
 	}
-	if !f.Transient && !l.wasUp {
+	if rejected && !l.wasUp {
 		l.fail(f)
 	}
 }
