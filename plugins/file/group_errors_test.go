@@ -53,7 +53,7 @@ func TestGroupRefuses(t *testing.T) {
 					t.Fatal(err)
 				}
 			},
-			code: core.FaultConflict, texts: []string{"beyond the end", "remove", "billing/orders.pos"},
+			code: core.FaultConflict, texts: []string{"beyond the end", "power failure", "fsync: each", "remove", "billing/orders.pos"},
 		},
 		"the file was written anew from an older copy": {
 			spoil: func(t *testing.T, path, _ string) {
@@ -64,7 +64,7 @@ func TestGroupRefuses(t *testing.T) {
 				b.put("orders", strings.Split(strings.Repeat("x ", 20), " ")...)
 				b.end()
 			},
-			code: core.FaultConflict, texts: []string{"has been replaced", "remove", "billing/orders.pos"},
+			code: core.FaultConflict, texts: []string{"has been replaced", "power failure", "fsync: each", "remove", "billing/orders.pos"},
 		},
 		"the position is damaged": {
 			spoil: func(t *testing.T, _, position string) {
@@ -258,5 +258,5 @@ func TestGroupOverRotations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).refusesGroup(core.FaultConflict, "(ms) no longer exists", "remove")
+	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).refusesGroup(core.FaultConflict, "(ms) no longer exists", "rotate.keep", "remove")
 }

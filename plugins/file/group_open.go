@@ -118,6 +118,15 @@ func (e *positionMismatchError) Error() string {
 
 func (e *positionMismatchError) Unwrap() error { return e.cause }
 
+// fix says how to start the group again, and how to avoid the likely cause.
+func (e *positionMismatchError) fix() string {
+	fix := "restore the original stream files, or remove " + e.path + " to reset the group"
+	if p, ok := errors.AsType[*reader.Problem](e.cause); ok && p.Kind == reader.Gone {
+		return fix + "; if rotation deleted the file, raise the writer's rotate.keep"
+	}
+	return fix + "; if a power failure lost unsynced records, set fsync: each on the writer"
+}
+
 // groupFault is like faultOf, but also recognizes errors about a consumer group's saved
 // position and adds a fix for them.
 func groupFault(op string, err error) *core.Fault {
@@ -127,7 +136,7 @@ func groupFault(op string, err error) *core.Fault {
 	var corrupt *position.CorruptError
 	switch {
 	case errors.As(err, &mismatch):
-		fix = "restore the original stream files, or remove " + mismatch.path + " to reset the group"
+		fix = mismatch.fix()
 	case is[*position.LockedError](err):
 		fix = "stop the other reader, or use another group"
 	case errors.As(err, &corrupt):
