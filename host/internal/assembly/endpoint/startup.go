@@ -31,7 +31,9 @@ const (
 func (s *Supervisor) AwaitOpen(ctx context.Context) error {
 	var timeout <-chan time.Time
 	if s.o.Restart.Optional {
-		timeout = time.After(optionalWait)
+		timer := time.NewTimer(optionalWait)
+		defer timer.Stop()
+		timeout = timer.C
 	}
 	for {
 		select {
