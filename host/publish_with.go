@@ -65,7 +65,8 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // starts, and m is acked once all are confirmed. This is not a transaction: if one
 // is not confirmed, m is retried and the others remain published. While an endpoint
 // restarts or reconnects, its messages wait, and that costs m no attempt. They also wait
-// for a destination that is missing, full or not answering, unless [WithName] chose it.
+// for a slow link, and for a destination that is missing, full or not answering. If [WithName]
+// chose the destination, a refusal costs an attempt, and so does silence without a journal.
 //
 // Messages with [WithScheduleName] are stored first. Without the [Inbox] rule, they stay scheduled
 // if another publish fails, and a retry of m schedules them again. If several messages of a batch

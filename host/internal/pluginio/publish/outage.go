@@ -145,8 +145,13 @@ func (w *Window) suspendQueued() {
 
 // suspend keeps a sent publish for another try if an outage explains its receipt.
 func (w *Window) suspend(p *Item, r frame.Receipt) bool {
-	o := &w.outage
-	if !p.Waits || r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
+	if r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
+		return false
+	}
+	if p.Kind == KindHandler { // even if p no longer waits, it explains the refusals that follow
+		w.noteLostLink()
+	}
+	if !p.Waits {
 		return false
 	}
 	if r.Status != frame.ReceiptRefused {
@@ -155,18 +160,22 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 		}
 		p.resent = true
 	}
-	if w.interrupted() {
+	q := w.waitingQueue(p)
+	w.unlink(p)
+	p.stage = stageQueued
+	q.insert(p)
+	return true
+}
+
+// noteLostLink stops sending, because a publish has failed for lack of a connection.
+func (w *Window) noteLostLink() {
+	if o := &w.outage; w.interrupted() {
 		o.stalled = o.disconnected
 	} else {
 		w.beginOutage()
 		o.lag = time.AfterFunc(linkLag, w.endLag)
 		w.suspendQueued()
 	}
-	q := w.waitingQueue(p)
-	w.unlink(p)
-	p.stage = stageQueued
-	q.insert(p)
-	return true
 }
 
 func (w *Window) endLag() {

@@ -202,6 +202,11 @@ var gatewayScenarios = []struct {
 		p.Cuts, p.FailOnce = cutBeforeInput(3*time.Minute), []int{0, 50, 200}
 		p.Stops = []stop{{At: 40 * time.Second}}
 	}},
+	{"connection that ends during a shutdown", func(p *gatewayPlan) {
+		p.Bandwidth, p.Window = 2*p.Size, 2
+		p.Cuts = []cut{{At: 30 * time.Second, Length: 10 * time.Second, Silent: true}}
+		p.Stops = []stop{{At: 35 * time.Second}}
+	}},
 	{"kill during a cut", func(p *gatewayPlan) {
 		p.Cuts = cutBeforeInput(3 * time.Minute)
 		p.Stops = []stop{{At: 40 * time.Second, Kill: true}}
