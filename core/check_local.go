@@ -44,7 +44,7 @@ func (c *checker) checkOrder(source *Capabilities) {
 	case source.Order == OrderNone && source.Unsettled == UnsettledOnDisconnect:
 		c.addWarning("KeepOrder", "order is kept only within one run of one instance: this source spreads a key over replicas, and can redeliver out of order",
 			"make the handler detect older messages, or use a source that keeps each key in order")
-	case source.Order == OrderNone:
+	case source.Order == OrderNone && !source.Exclusive:
 		c.addWarning("KeepOrder", "order is kept only within one instance: this source does not keep a key in order or on one replica",
 			"run one instance, or use a subscription that keeps each key on one replica")
 	case source.Order == OrderPerScope && privateJournal:

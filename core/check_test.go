@@ -71,6 +71,7 @@ func TestCheck(t *testing.T) {
 		{name: "key order on a queue that redelivers in any order", p: thriceLocally, s: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}, retry: localStored, d: core.Declared{KeepOrder: true}, warns: "KeepOrder"},
 		{name: "key order kept by the broker", p: thriceLocally, s: core.Capabilities{Ack: core.AckSingle, MaxHold: time.Minute, Unsettled: core.UnsettledOnTimeout, OrdersKeys: true}, retry: localStored, d: core.Declared{KeepOrder: true, SharedJournal: true}},
 		{name: "key order kept by the broker, with a journal for each replica", p: thriceLocally, s: core.Capabilities{Ack: core.AckSingle, MaxHold: time.Minute, Unsettled: core.UnsettledOnTimeout, OrdersKeys: true}, retry: localStored, d: core.Declared{KeepOrder: true}, warns: "KeepOrder"},
+		{name: "key order on a source that no replica shares", p: thriceLocally, s: core.Capabilities{Exclusive: true}, retry: localStored, d: core.Declared{KeepOrder: true}},
 		{name: "key order on an ordered source", p: thriceLocally, s: core.Capabilities{Order: core.OrderTotal}, retry: localStored, d: core.Declared{KeepOrder: true}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
