@@ -233,6 +233,9 @@ func (b *Broker) logIfFailed() {
 	}
 }
 
+// Server returns the broker's process and directory.
+func (b *Broker) Server() *daemon.Server { return b.server }
+
 // Port returns the broker's port.
 func (b *Broker) Port() int { return b.port }
 

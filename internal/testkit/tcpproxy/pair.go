@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"net"
 	"sync"
+	"time"
 )
 
 // pair is a client connection and its matching broker connection.
@@ -33,6 +34,7 @@ func (c *pair) forward(d Direction) {
 		if err != nil {
 			return
 		}
+		time.Sleep(time.Duration(c.p.pace[d].Load()))
 		if !c.p.waitWhileStalled(c, d) {
 			return
 		}

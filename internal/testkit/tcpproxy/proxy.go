@@ -14,7 +14,9 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -61,6 +63,7 @@ type Proxy struct {
 	target     string
 	readPacket Protocol
 	goroutines sync.WaitGroup
+	pace       [2]atomic.Int64 // a time.Duration for each direction
 
 	mu          sync.Mutex
 	changed     chan struct{}  // closed and replaced by update
@@ -246,6 +249,9 @@ func (p *Proxy) Drop(d Direction, kind, n int) { p.CutAt(d, kind, n, dropPacket)
 
 // Refuse makes the proxy close new connections at once. Existing ones stay open.
 func (p *Proxy) Refuse() { p.update(func() { p.refusing = true }) }
+
+// Pace makes each packet in a direction take an interval, as on a slow link. Zero restores full speed.
+func (p *Proxy) Pace(d Direction, interval time.Duration) { p.pace[d].Store(int64(interval)) }
 
 // Stall holds back packets in the given directions until Resume. Without arguments it
 // stalls both.
