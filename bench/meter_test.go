@@ -138,13 +138,34 @@ func (s *sample) reportPluginMemory() {
 	s.ReportMetric(s.peakResident(pids[1]), "plugin-rss-B")
 }
 
+// reportMemory reports the peak resident sizes of a process and its plugins, added up.
+func (s *sample) reportMemory(host int) {
+	var total float64
+	for _, pid := range withPlugins(host) {
+		total += s.peakResident(pid)
+	}
+	if total > 0 {
+		s.ReportMetric(total, "rss-B")
+	}
+}
+
 // peakResident returns a Linux process's peak resident size in bytes.
-func (s *sample) peakResident(pid int) float64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+func (s *sample) peakResident(pid int) float64 { return s.procField(pid, "status", "VmHWM") * 1024 }
+
+// bytesWritten returns how much some Linux processes have written to disks.
+func (s *sample) bytesWritten(pids []int) (total float64) {
+	for _, pid := range pids {
+		total += s.procField(pid, "io", "write_bytes")
+	}
+	return total
+}
+
+// procField returns a number from one of a process's files in /proc.
+func (s *sample) procField(pid int, file, field string) (value float64) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	s.check(err)
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	var kib float64
-	_, err = fmt.Sscan(peak, &kib)
+	_, rest, _ := strings.Cut(string(text), field+":")
+	_, err = fmt.Sscan(rest, &value)
 	s.check(err)
-	return kib * 1024
+	return value
 }

@@ -107,7 +107,7 @@ func (s *sample) runShop(url string, roundTrip time.Duration, ordered bool, star
 	report := s.span(withPlugins(p.pid))
 	p.await(workload.Measured)
 	report(s.n - s.n/5)
-	p.reportMemory()
+	s.reportMemory(p.pid)
 	s.checkShipments(db, ordered)
 }
 

@@ -75,14 +75,3 @@ func (p *consumerProgram) reportWaits(ordered bool) {
 	p.s.ReportMetric(float64(median), "p50-ns")
 	p.s.ReportMetric(float64(p99), "p99-ns")
 }
-
-// reportMemory reports the peak resident sizes of the program and its plugin, added up.
-func (p *consumerProgram) reportMemory() {
-	var total float64
-	for _, pid := range withPlugins(p.pid) {
-		total += p.s.peakResident(pid)
-	}
-	if total > 0 {
-		p.s.ReportMetric(total, "rss-B")
-	}
-}

@@ -134,7 +134,7 @@ func (c postgresCase) backlog(l library) variant {
 			s.ReportMetric(float64(serverTo-serverFrom)/float64(measured), "postgres-cpu-ns/msg")
 		}
 		p.finish(c.keepOrder)
-		p.reportMemory()
+		s.reportMemory(p.pid)
 	}}
 }
 

@@ -162,7 +162,7 @@ func (c realisticCase) backlog(start starter) func(*sample) {
 		from, to := p.read(workload.Warm), p.read(workload.Measured)
 		s.reportRate(s.n-2*(s.n/5), from, to)
 		p.finish(c.keepOrder)
-		p.reportMemory()
+		s.reportMemory(p.pid)
 	}
 }
 
