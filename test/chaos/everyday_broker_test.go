@@ -42,8 +42,10 @@ var everydayBrokers = []everydayBroker{
 	{name: "RabbitMQ", start: startRabbit},
 	{name: "Pulsar", start: startPulsar, partitioned: true, interrupts: true, forgetsAcks: true},
 	{name: "PostgresQueue", start: startPostgres, refusesOldAcks: true},
-	{name: "MQTT", start: startMosquitto, oneReplica: true, needsSession: true},
+	mqttBroker,
 }
+
+var mqttBroker = everydayBroker{name: "MQTT", start: startMosquitto, oneReplica: true, needsSession: true}
 
 // server is a running broker.
 type server struct {

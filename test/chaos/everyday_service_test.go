@@ -65,6 +65,7 @@ type everydayJob struct {
 	Fault    string
 	Settings object
 	Sources  map[flow]source
+	Uplink   *uplinkJob // nil unless the fault forwards
 }
 
 func (c child) runEveryday(log *slog.Logger) error {
@@ -78,10 +79,19 @@ func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {
 	j := c.Everyday
 	fault := everydayFaults[slices.IndexFunc(everydayFaults, func(f everydayFault) bool { return f.name == j.Fault })]
 	e := h.Endpoint(endpointName, c.Plugin, j.Settings)
+	var uplink *host.Endpoint
+	if j.Uplink != nil {
+		uplink = h.Endpoint("uplink", j.Uplink.Plugin, object{"url": j.Uplink.URL})
+	}
 	for f, s := range j.Sources {
 		sub := e.Subscription(s.Topic, host.Options(s.Options))
 		handler := &faultyHandler{child: c, flow: f, fault: fault, host: h, sub: sub, hurry: hurry}
-		host.Handle(sub, c.reporting(f, handler.handle), slices.Concat(f.rules(), fault.rules)...)
+		rules := slices.Concat(f.rules(), fault.rules)
+		if uplink != nil {
+			to := uplink.To(string(f) + "/{header:" + keyHeader + "}")
+			rules = append(rules, host.ForwardWith(to, host.Forwarding{Template: true}))
+		}
+		host.Handle(sub, c.reporting(f, handler.handle), rules...)
 	}
 	go c.watchHealth(h)
 }

@@ -47,6 +47,7 @@ type everydayFault struct {
 	long     bool // so it runs beside the other faults
 	restarts bool // the broker, so it runs alone
 	deploys  bool
+	forwards bool // to an uplink
 }
 
 func (f everydayFault) String() string { return f.name }
@@ -57,6 +58,7 @@ var everydayFaults = []everydayFault{
 	{name: "hang", handle: (*faultyHandler).hang, run: func(tr *everydayTrial) { tr.awaitStalls(2) }},
 	{name: "rate-limit", rules: limitRules, handle: (*faultyHandler).timeLimit, run: (*everydayTrial).awaitLimit},
 	{name: "pause", handle: (*faultyHandler).pause, run: func(tr *everydayTrial) { tr.awaitStalls(1) }},
+	{name: "uplink-cut", handle: (*faultyHandler).crawl, run: (*everydayTrial).cutUplink, forwards: true},
 	{name: "rolling-deploy", handle: (*faultyHandler).crawl, run: (*everydayTrial).deploy, deploys: true},
 	{name: "broker-restart", handle: (*faultyHandler).crawl, run: (*everydayTrial).restartBroker, restarts: true},
 }

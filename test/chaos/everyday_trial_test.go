@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/history"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -38,6 +39,7 @@ type everydayTrial struct {
 	fault  everydayFault
 	broker everydayBroker
 	server server
+	uplink *proxy.Proxy  // nil unless the fault forwards
 	limits history.Costs // of each flow; the fault raises them
 
 	job      job
@@ -83,6 +85,7 @@ func (tr *everydayTrial) run(t *testing.T, journals *postgres.Server) {
 	for _, f := range everydayFlows {
 		tr.audit(f)
 	}
+	tr.auditUplink()
 }
 
 // prepare creates the topics and the replicas' job.
@@ -96,6 +99,9 @@ func (tr *everydayTrial) prepare(journalURL string) {
 	tr.job = job{
 		Team: serviceTeam, Journal: journalURL, Plugin: buildPlugin(tr.T, tr.broker),
 		Everyday: &everydayJob{Fault: tr.fault.name, Settings: tr.server.settings(), Sources: sources},
+	}
+	if tr.fault.forwards {
+		tr.job.Everyday.Uplink = tr.startUplink()
 	}
 }
 
@@ -198,6 +204,7 @@ func (tr *everydayTrial) promises(f flow) history.Promises {
 		MayDuplicate:  func(string) bool { return redelivers },
 		FirstRunOrder: !redelivers,
 		KeyOrder:      f == keepOrderFlow || f == keyFuncFlow && !sharesKeys,
+		Forwards:      tr.fault.forwards,
 	}
 }
 
