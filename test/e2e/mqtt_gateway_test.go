@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/bulk"
+	"github.com/longshore-go/longshore/internal/testkit/mosquitto/proxy"
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
+)
+
+// overflow is more than a default Mosquitto keeps for a subscriber: 1,000 in flight and 1,000 queued.
+const overflow = 2200
+
+func TestGatewayForwardsEverythingThroughCutsASlowLinkAndAKill(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+
+	t.Log("boot offline")
+	s.uplink.Refuse()
+	s.startGateway()
+	s.send(overflow)
+
+	t.Log("kill the gateway while it is offline")
+	s.localLink.Await(proxy.ToServer, proxy.Puback, s.sent)
+	s.localLink.Stall(proxy.ToServer) // so that the journal has messages that the broker will send again
+	s.ledger.allowRepeats(s.sent, s.sent+sensors)
+	s.send(sensors)
+	s.awaitStored(s.sent)
+	s.gateway.kill()
+	s.localLink.Cut()
+	s.localLink.Resume()
+	s.send(sensors / 2)
+	s.startGateway()
+
+	t.Log("cut the uplink in the middle of the drain")
+	s.cutAfter(overflow / 2)
+	s.uplink.Resume()
+	s.checkDrain()
+
+	t.Log("send at twice the uplink's rate")
+	s.uplink.Pace(proxy.ToServer, 2*sendInterval)
+	s.send(2 * overflow)
+	s.uplink.Pace(proxy.ToServer, 0)
+	s.checkDrain()
+
+	t.Log("cut the uplink, and keep sending through the reconnect")
+	s.uplink.Refuse()
+	s.cutAfter(sensors)
+	s.send(overflow)
+	s.uplink.Resume()
+	waittest.Until(t, "the gateway reconnects", func() bool {
+		s.send(1)
+		return s.uplink.Open() > 0
+	})
+	s.send(sensors)
+	s.checkDrain()
+	s.checkRetained()
+	s.gateway.terminate()
+}
+
+func TestGatewayUsesNoAttemptsOnAFlappingLink(t *testing.T) {
+	t.Parallel()
+	const flaps = 6 // four lost connections can cost an attempt
+	s := newSite(t)
+	s.edit("max_attempts: 10", "max_attempts: 1")
+	s.startGateway()
+	for flap := range flaps {
+		s.uplink.Await(proxy.ToClient, proxy.Connack, flap+1)
+		s.cutAfter(2 * bulk.Window)
+		s.send(2 * sensors)
+	}
+	s.checkDrain()
+}
+
+func TestGatewayDrainsABacklogBehindABadTopic(t *testing.T) {
+	t.Parallel()
+	for name, topic := range map[string]string{
+		"forbidden": "sensors/forbidden",
+		// Mosquitto disconnects a client whose topic has over 200 slashes. The gateway adds the last one.
+		"breaks the connection": "sensors" + strings.Repeat("/x", 200),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t)
+			s.edit("max_attempts: 10", "max_attempts: 1")
+			s.uplink.Refuse()
+			s.startGateway()
+			s.devices.Publish(topic, []byte("bad"), false)
+			s.send(4 * sensors)
+			s.awaitStored(s.sent + 1)
+			s.uplink.Resume()
+			s.checkDrain(topic)
+		})
+	}
+}
