@@ -38,7 +38,7 @@ const (
 // BenchmarkGateway forwards from one Mosquitto to another through a cut of the uplink, with
 // longshore run and a SQLite journal. It reports:
 //
-//   - disk-B/msg: the size of the journal's files, with the whole backlog stored
+//   - disk-B/msg: the largest size of the journal, without SQLite's log of up to 35 MB
 //   - idle-%core and idle-written-B/min: the cost of the host and its plugins while the backlog waits
 //   - first-ns: the time from the reconnect to the first message
 //   - msg/s: the rate of the drain, from its first message to its last
@@ -64,8 +64,9 @@ func (s *sample) gateway(policy string) {
 	s.publishSensors(local, s.n)
 	path := filepath.Join(g.Dir, "gateway.db")
 	s.awaitStored(path)
-	s.reportDisk(path, path+"-wal")
 	drain := s.waitAndDrain(up, g.Process.PID())
+	s.check(g.Process.Stop()) // moves the log into the file, which never shrinks
+	s.reportDisk(path)
 	s.ReportMetric(direct, "direct-msg/s")
 	s.ReportMetric(drain/direct, "drain/direct")
 }
@@ -159,14 +160,10 @@ func (s *sample) awaitStored(path string) {
 	})
 }
 
-func (s *sample) reportDisk(paths ...string) {
-	var size int64
-	for _, path := range paths {
-		info, err := os.Stat(path)
-		s.check(err)
-		size += info.Size()
-	}
-	s.ReportMetric(float64(size)/float64(s.n), "disk-B/msg")
+func (s *sample) reportDisk(path string) {
+	info, err := os.Stat(path)
+	s.check(err)
+	s.ReportMetric(float64(info.Size())/float64(s.n), "disk-B/msg")
 }
 
 // waitAndDrain measures a process that holds the whole backlog, and returns the rate of the drain.
