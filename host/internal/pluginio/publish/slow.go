@@ -35,6 +35,9 @@ func (s *slowness) silent() bool {
 func (w *Window) Advanced(p *Item) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if p.stage == stageNew || p.stage == stageDone { // its message is the caller's
+		return p.advanced
+	}
 	switch d := w.destinationOf(p); {
 	case d != nil && d.slow && (p.list == &d.queued || p.stage == stageJoined):
 		return d.answeredAt
