@@ -9,6 +9,7 @@ package bulk
 import (
 	"bufio"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -65,12 +66,9 @@ func Listen(tb testing.TB, brokerURL, filter string, receive func(topic string, 
 	ended := make(chan error)
 	go func() { ended <- c.receiveAll(receive) }()
 	tb.Cleanup(func() {
-		select {
-		case err := <-ended:
+		_ = c.conn.Close()
+		if err := <-ended; !errors.Is(err, net.ErrClosed) {
 			tb.Errorf("listen to %s: %v", filter, err)
-		default:
-			_ = c.conn.Close()
-			<-ended
 		}
 	})
 }
