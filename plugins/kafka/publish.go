@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// publishTimeout is how long the client tries to deliver one round of records. See sendRound.
+	// publishTimeout is how long the client tries to deliver a topic's records without a confirmation.
 	publishTimeout = 30 * time.Second
 	// stickyBytes is how much keyless data goes to one partition before the next is chosen.
 	stickyBytes = 64 << 10
@@ -68,6 +68,7 @@ func (s *session) producerOptions() []kgo.Opt {
 		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(stickyBytes, true, true, hasher)),
 		kgo.AllowIdempotentProduceCancellation(), // otherwise a record that was sent never times out
 		kgo.MaxBufferedRecords(math.MaxInt32),    // the host's window is the limit; see responseGate
+		kgo.WithHooks(&s.timeouts),
 	}
 }
 
@@ -119,8 +120,8 @@ func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
 		}
 		return
 	}
-	ctx, cancel := context.WithTimeout(via.ctx, publishTimeout)
-	defer cancel()
+	ctx, stop := s.timeouts.start(via.ctx, name)
+	defer stop()
 	for len(round) > 0 {
 		n := d.nextRun(round)
 		s.produce(ctx, d, refuseChained(round[:n], d.breaksChain))
@@ -198,13 +199,16 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 			p.done(p.index, pluginapi.Confirmed())
 			continue
 		}
+		if errors.Is(err, ctx.Err()) {
+			err = context.Cause(ctx) // tells a timeout from an abort
+		}
 		switch f := fault("publish to "+d.name, err); {
 		case f.Code != core.FaultTooLarge && f.Code != core.FaultInvalid:
 			// The outcome is unknown whatever the error is. The client retries internally, so the
 			// broker may have stored an earlier attempt.
 			d.checked, f.Code, f.Transient = false, core.FaultTimeout, true
 			if errors.Is(err, context.DeadlineExceeded) {
-				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas, or max_message_size may exceed the broker's limit on a request"
+				f.Message += "; no broker confirmed the record, so its partition may have no leader or too few in-sync replicas, the link may be too slow, or max_message_size may exceed the broker's limit on a request"
 			}
 			p.done(p.index, pluginapi.Unknown(f))
 		case len(round) == 1:

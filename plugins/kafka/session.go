@@ -53,6 +53,7 @@ type session struct {
 	client     *kgo.Client
 	admin      *kadm.Client // uses client
 	producers  atomic.Pointer[producers]
+	timeouts   roundTimeouts
 	pinger     pinger // used only by Ping
 
 	ctx    context.Context //nolint:containedctx // canceled by Close
