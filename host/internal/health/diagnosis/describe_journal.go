@@ -9,7 +9,7 @@ import (
 
 // This file words the problems of the journal and of the messages in it.
 
-const storedWait = "Retries and the outbox wait. Nothing is lost."
+const storedWait = "Retries and the outbox wait. Stored messages are safe, but a source with a limited queue may drop new ones."
 
 // Corrupt is the headline of a journal that cannot recover.
 const Corrupt = "The journal's file is corrupt"
@@ -47,7 +47,7 @@ func describeLock(f *Finding) text {
 func describePool(f *Finding) text {
 	return text{
 		headline: "Handlers cannot get a database connection",
-		impact:   sentences(f.waitingText(), "The messages are safe in the broker."),
+		impact:   sentences(f.waitingText(), "The messages wait in the broker."),
 		advice: "Search the log for the code L-SLOW, which marks slow handlers that keep the connections. " +
 			"Otherwise raise pool_max_conns in the database URL, or the server's connection limit.",
 	}

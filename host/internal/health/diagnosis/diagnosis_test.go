@@ -167,9 +167,16 @@ func TestFailingJournalHidesItsStaleCounts(t *testing.T) {
 	}
 }
 
+func TestFailingJournalWarnsOfDroppedMessages(t *testing.T) {
+	p := List([]Report{{Findings: []Finding{JournalFailure(errors.New("full"))}}})[0]
+	if !strings.Contains(p.Impact, "may drop new ones") {
+		t.Errorf("got %+v", p)
+	}
+}
+
 func TestCorruptJournalIsNotCalledHarmless(t *testing.T) {
 	p := List([]Report{{Findings: []Finding{JournalFailure(Explain(errors.New("malformed"), Corrupt, ""))}}})[0]
-	if strings.Contains(p.Impact, "Nothing is lost") || !strings.HasPrefix(p.Advice, "Stop the service") {
+	if strings.Contains(p.Impact, "are safe") || !strings.HasPrefix(p.Advice, "Stop the service") {
 		t.Errorf("got %+v", p)
 	}
 }
