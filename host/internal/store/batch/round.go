@@ -26,7 +26,7 @@ type Round func(ctx context.Context) (wait time.Duration, err error)
 // Start runs round repeatedly on a new goroutine, until Close.
 func (w *Writer[W]) Start(round Round) { w.goroutine.Go(func() { w.run(round) }) }
 
-// Wake starts the next round now, unless the last one failed.
+// Wake starts the next round now, unless the last one failed for a reason other than a full disk.
 func (w *Writer[W]) Wake() { monitor.Signal(w.now) }
 
 // WakeSoon is like Wake, but waits for Linger first.
@@ -46,9 +46,12 @@ func (w *Writer[W]) run(round Round) {
 			return // Close cancelled the round, so err says nothing about the journal
 		}
 		w.o.Health.Set(err)
-		if err != nil {
+		switch {
+		case w.fullErr != nil && time.Now().Before(w.fullUntil):
+			w.sleep(timer, time.Until(w.fullUntil), w.now, w.soon, nil)
+		case err != nil:
 			w.sleep(timer, PollInterval, nil, nil, nil)
-		} else {
+		default:
 			w.sleep(timer, min(wait, PollInterval), w.now, w.soon, w.read)
 		}
 	}

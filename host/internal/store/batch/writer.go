@@ -9,6 +9,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
@@ -37,6 +39,9 @@ type Options[W any] struct {
 	Refuse func(w W, err error)
 	// IsRemoval reports whether a write only deletes data.
 	IsRemoval func(w W) bool
+	// IsUpdate, if set, reports whether a write only changes a stored entry. On a full disk, such
+	// writes may be committed before earlier ones that add entries.
+	IsUpdate func(w W) bool
 	// Skip, if set, is called with the lock held before each try of a write. If it returns true,
 	// the writer drops the write, and Skip must report its result.
 	Skip func(w W) bool
@@ -54,7 +59,7 @@ type Options[W any] struct {
 // Writer queues writes and commits them in order. It does not bound the queue: its owner must.
 //
 //  1. Start begins the rounds. A failed write stays at the front of the queue, and is tried
-//     again once a second.
+//     again once a second. On a full disk, removals and updates continue in between.
 //  2. After Stop, a failed write is refused, so that shutdown does not wait for the journal.
 //  3. Close refuses all remaining and later writes.
 type Writer[W any] struct {
@@ -63,6 +68,11 @@ type Writer[W any] struct {
 	open            context.Context
 	close           context.CancelFunc
 	goroutine       sync.WaitGroup
+
+	// Only rounds use these fields. After a full disk has failed a commit with fullErr, only
+	// removals and updates are tried until fullUntil.
+	fullErr   error
+	fullUntil time.Time
 
 	// Guarded by o.Lock.
 	queued  []W
@@ -113,7 +123,7 @@ func (w *Writer[W]) Close(ctx context.Context) {
 // Commit stores all queued writes in one transaction. Only a Round may call it.
 func (w *Writer[W]) Commit(ctx context.Context) error {
 	writes := w.take(w.o.Postpone)
-	err := w.apply(ctx, writes)
+	err := w.applyUnlessFull(ctx, writes)
 	if err == nil {
 		return nil
 	}
@@ -124,12 +134,47 @@ func (w *Writer[W]) Commit(ctx context.Context) error {
 		return err
 	}
 	// On a full disk the removals alone may succeed, and they free space for the other writes.
-	removals := slices.DeleteFunc(slices.Clone(writes), func(write W) bool { return !w.o.IsRemoval(write) })
-	if len(removals) < len(writes) && w.apply(ctx, removals) == nil {
-		writes = slices.DeleteFunc(writes, w.o.IsRemoval)
+	if w.fullErr != nil || slices.ContainsFunc(writes, not(w.o.IsRemoval)) {
+		writes = w.applyOnly(ctx, writes, w.o.IsRemoval)
+	}
+	// An entry whose update is queued stays claimed, so it could never finish and free its space.
+	if w.fullErr != nil && w.o.IsUpdate != nil {
+		writes = w.applyOnly(ctx, writes, w.o.IsUpdate)
 	}
 	w.refuse(w.onFailure(writes, err), err)
 	return err
+}
+
+// applyUnlessFull is like apply, but tries a full disk only once a second until Stop.
+func (w *Writer[W]) applyUnlessFull(ctx context.Context, writes []W) error {
+	if w.fullErr != nil && time.Now().Before(w.fullUntil) && !w.lockedStopped() {
+		return w.fullErr
+	}
+	err := w.apply(ctx, writes)
+	w.fullErr = nil
+	if errors.Is(err, syscall.ENOSPC) {
+		w.fullErr, w.fullUntil = err, time.Now().Add(PollInterval)
+	}
+	return err
+}
+
+func (w *Writer[W]) lockedStopped() bool {
+	w.o.Lock.Lock()
+	defer w.o.Lock.Unlock()
+	return w.stopped
+}
+
+// applyOnly tries the writes that match, and returns all that are still not stored.
+func (w *Writer[W]) applyOnly(ctx context.Context, writes []W, match func(W) bool) []W {
+	if w.apply(ctx, slices.DeleteFunc(slices.Clone(writes), not(match))) != nil {
+		w.fullErr = nil // these writes must wait a second too
+		return writes
+	}
+	return slices.DeleteFunc(writes, match)
+}
+
+func not[W any](match func(W) bool) func(W) bool {
+	return func(w W) bool { return !match(w) }
 }
 
 // take removes the writes from the queue that postpone does not keep there, and returns those

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,7 @@ func newRig(t *testing.T, noGaps bool) *rig {
 		Apply:     r.store,
 		Refuse:    func(w string, _ error) { r.note("refused " + w) },
 		IsRemoval: func(w string) bool { return w == "removal" },
+		IsUpdate:  func(w string) bool { return w == "update" },
 	})
 	r.Start(func(ctx context.Context) (time.Duration, error) { return PollInterval, r.Commit(ctx) })
 	t.Cleanup(func() { r.Close(context.Background()) })
@@ -115,6 +117,38 @@ func TestRemovalsAreTriedAloneWhenTheirBatchFails(t *testing.T) {
 		r.answer(nil)
 		r.answer(nil)
 		r.want("stored removal", "stored a")
+	})
+}
+
+func TestRemovalsAndUpdatesDoNotWaitForAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, start := newRig(t, true), time.Now()
+		r.write("a")
+		r.answer(syscall.ENOSPC)
+		r.write("b", "update")
+		r.answer(nil)
+		r.write("removal")
+		r.answer(nil)
+		if got := time.Since(start); got != 0 {
+			t.Errorf("they waited %v, want 0", got)
+		}
+		r.answer(nil)
+		r.want("stored update", "stored removal", "stored a b")
+	})
+}
+
+func TestRemovalThatFailsOnAFullDiskWaitsASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, start := newRig(t, true), time.Now()
+		r.write("a", "removal", "update")
+		r.answer(syscall.ENOSPC)
+		r.answer(syscall.ENOSPC)
+		r.write("b")
+		r.answer(nil)
+		r.want("stored a removal update b")
+		if got := time.Since(start); got != PollInterval {
+			t.Errorf("tried again after %v, want %v", got, PollInterval)
+		}
 	})
 }
 

@@ -41,6 +41,10 @@ const (
 
 func (w write) isRemoval() bool { return w.op == opRemove }
 
+func (w write) isUpdate() bool {
+	return w.op == opReschedule || w.op == opRelease || w.op == opDeadLetter && w.letter.Replaces != ""
+}
+
 // finish reports the write's result to the delivery that waits for it, if there is one.
 func (w write) finish(err error) {
 	if w.done != nil {

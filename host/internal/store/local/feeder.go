@@ -70,7 +70,7 @@ func NewFeeder(store localretry.Store, replicas shared.Store, log *slog.Logger) 
 	}
 	f.writer = batch.NewWriter(batch.Options[write]{
 		Lock: &f.mu, Health: f.health,
-		Apply: f.apply, Refuse: write.finish, IsRemoval: write.isRemoval, Read: f.lookUpAlone,
+		Apply: f.apply, Refuse: write.finish, IsRemoval: write.isRemoval, IsUpdate: write.isUpdate, Read: f.lookUpAlone,
 		Skip: f.skip, Postpone: f.postpone,
 		// If an earlier message of a key goes back to the broker, a later one must not be stored.
 		NoGaps: true,
