@@ -50,7 +50,8 @@ type database struct {
 	conn       *sql.Conn // nil after close
 	statements map[string]*sql.Stmt
 	durability durability
-	migrated   bool // a host has migrated the file, and its lock keeps the version from changing
+	reserve    *reserve // nil unless a host uses the connection
+	migrated   bool     // a host has migrated the file, and its lock keeps the version from changing
 }
 
 // connect opens the file at an absolute path.
@@ -81,7 +82,7 @@ func (d *database) close() error {
 	for _, s := range d.statements {
 		err = errors.Join(err, s.Close())
 	}
-	err = errors.Join(err, d.conn.Close(), d.pool.Close())
+	err = errors.Join(err, d.conn.Close(), d.pool.Close(), d.reserve.close())
 	d.conn = nil
 	return err
 }
@@ -109,9 +110,22 @@ func retryWhileBusy(ctx context.Context, f func() error) error {
 	return ctx.Err()
 }
 
-// write is like read, and runs f in a transaction.
+// write is like read, and runs f in a transaction. On a full disk, a host rolls back and calls f again.
 func (d *database) write(ctx context.Context, level durability, f func() error) error {
-	return d.read(ctx, func() error { return d.transact(level, f) })
+	if level == unsynced { // such a transaction stores no messages
+		return d.writeLeaving(ctx, level, forDraining, f)
+	}
+	return d.writeLeaving(ctx, level, forAdding, f)
+}
+
+// writeLeaving is like write, and leaves the given share of the reserve.
+func (d *database) writeLeaving(ctx context.Context, level durability, share logShare, f func() error) error {
+	return d.read(ctx, func() error {
+		if d.reserve == nil {
+			return d.transact(level, f)
+		}
+		return d.transactWithReserve(level, share, f)
+	})
 }
 
 func (d *database) transact(level durability, f func() error) error {

@@ -47,8 +47,10 @@
 // copy it together with PATH. The file reuses the space of removed entries but does not
 // shrink.
 //
-// Claims and removals are writes too, so a backlog may not drain while the disk is full. Nothing
-// stored is lost, and the journal continues once there is room.
+// Claims and removals need disk space too. On Linux, an open journal reserves it with fallocate:
+// up to 16 MiB in PATH-wal, and up to about 32 MiB in an unlinked file, which it gives back when the
+// disk is full. Without fallocate, or on a copy-on-write file system, a backlog may not drain until
+// there is room again.
 //
 // Open upgrades a file from an earlier release, which cannot open it afterwards. OpenAdmin
 // never upgrades a file.

@@ -46,12 +46,17 @@ var (
 	}
 )
 
+// fullError matches ENOSPC, by which the host recognizes a full disk.
+type fullError struct{ error }
+
+func (e fullError) Unwrap() []error { return []error{e.error, syscall.ENOSPC} }
+
 // resultCode returns the primary SQLite result code for err, or 0.
 func resultCode(err error) int {
 	if e, ok := errors.AsType[*sqlite.Error](err); ok {
 		return e.Code() & 0xff
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return sqlite3.SQLITE_FULL
 	}
 	return 0
@@ -63,7 +68,11 @@ func wrapError(path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	f := failureByCode[resultCode(err)]
+	code := resultCode(err)
+	if code == sqlite3.SQLITE_FULL {
+		err = fullError{err}
+	}
+	f := failureByCode[code]
 	switch {
 	case f.replacement != nil:
 		err = f.replacement

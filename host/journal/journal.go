@@ -83,6 +83,9 @@ func open(path string) (*Journal, error) {
 	if err := retryWhileBusy(context.Background(), j.initialize); err != nil {
 		return nil, errors.Join(err, j.Close())
 	}
+	if err := retryWhileBusy(context.Background(), j.db.openReserve); err != nil {
+		return nil, errors.Join(err, j.Close())
+	}
 	j.db.migrated = true
 	return j, nil
 }
@@ -92,6 +95,8 @@ func (j *Journal) initialize() error {
 	if err := j.db.execScript("PRAGMA journal_mode = WAL"); err != nil {
 		return err
 	}
+	// A crash frees the space that was reserved for this checkpoint. The journal may work without it.
+	_ = j.db.execScript("PRAGMA wal_checkpoint(PASSIVE)")
 	return j.db.transact(synced, func() (err error) {
 		if err := j.db.migrate(); err != nil {
 			return err
@@ -120,7 +125,8 @@ func (j *Journal) Close() error {
 // After an error, such as a full disk, the journal remains usable.
 func (j *Journal) Write(ctx context.Context, b host.JournalBatch) ([]string, error) {
 	var ids []string
-	err := j.db.write(ctx, synced, func() (err error) {
+	share := shareFor(len(b.Add)+len(b.DeadLetters), len(b.Reschedule))
+	err := j.db.writeLeaving(ctx, synced, share, func() (err error) {
 		if ids, err = j.db.addCopies(b.Add); err != nil {
 			return err
 		}

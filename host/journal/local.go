@@ -24,15 +24,18 @@ func (j *Journal) WriteLocal(ctx context.Context, b localretry.Batch) error {
 	for i := range b.Reschedule {
 		released = append(released, stored.ParseID(b.Reschedule[i].ID))
 	}
+	var replaced int
 	for i := range b.DeadLetters {
 		if id := b.DeadLetters[i].Replaces; id != "" {
 			removed = append(removed, stored.ParseID(id))
+			replaced++
 		}
 	}
 	j.claimsMu.Lock()
 	defer j.claimsMu.Unlock()
 	ended := j.claims.remove(released)
-	err := j.db.write(ctx, level, func() error {
+	share := shareFor(len(b.Add)+len(b.DeadLetters)-replaced, len(b.Reschedule)+replaced)
+	err := j.db.writeLeaving(ctx, level, share, func() error {
 		if err := j.db.rescheduleLocal(b.Reschedule); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 
 // child returns a command that runs this test again, with path in childEnv.
 func child(t *testing.T, path string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 	cmd.Env = append(cmd.Environ(), childEnv+"="+path)
 	return cmd
 }

@@ -66,7 +66,7 @@ func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[str
 func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.db
 	var entries []host.JournalEntry
-	err := d.write(ctx, synced, func() error {
+	err := d.writeLeaving(ctx, synced, forUpdating, func() error {
 		before, err := d.lastID()
 		if err != nil {
 			return err
