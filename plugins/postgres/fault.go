@@ -3,13 +3,13 @@
 package postgres
 
 import (
+	"crypto/x509"
 	"errors"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
-	"github.com/longshore-go/longshore/plugins/internal/certdate"
 )
 
 var (
@@ -51,8 +51,8 @@ func (db *database) convert(err error) error {
 				return &fault
 			}
 		}
-	} else if certdate.Invalid(err) {
-		text += ": " + certdate.Fix
+	} else if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		text += ": correct this machine's clock, or renew the server's certificate"
 	} else if errors.As(err, new(*pgconn.ConnectError)) && !errors.Is(err, errReadOnly) {
 		text += ": check that PostgreSQL is running, and the URL's host, port and sslmode"
 	} else if pgconn.Timeout(err) {

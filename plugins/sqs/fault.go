@@ -4,6 +4,7 @@ package sqs
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -15,7 +16,6 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/plugins/internal/certdate"
 )
 
 var errNotSQS = errors.New("the server does not speak the SQS protocol")
@@ -86,8 +86,8 @@ func (r request) convert(err error) error {
 		r.client.transport.CloseIdleConnections() // they may be dead too
 	}
 	fix := "check the network, the region and the endpoint"
-	if certdate.Invalid(err) {
-		fix = certdate.Fix
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		fix = "correct this machine's clock, or renew the server's certificate"
 	}
 	text := fmt.Sprintf("no answer from AWS in %s: %v; %s", r.to.region, networkCause(err), fix)
 	if inOwnRegion && !r.to.isTopic {
