@@ -74,6 +74,9 @@ func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names co
 func (r *Report) checkWaits(s localretry.Stats, names configuredNames) {
 	for _, w := range stored.Waits(s) {
 		detail := fmt.Sprintf("messages of %q that wait to publish to %q: %d", s.Subscription, stored.AwaitsName(w.Awaits), w.Entries)
+		if s.Held > 0 {
+			detail += fmt.Sprintf(", not counting %d behind blocked keys", s.Held)
+		}
 		if names.lacksEndpoint(w.Awaits.Endpoint) {
 			r.Warn("journal", detail+"; this service lacks that endpoint, so add it again, or cancel them")
 		} else {
