@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/local"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 const (
@@ -55,7 +56,7 @@ func (e *Executor) Backlogs() (all []Backlog) {
 
 // AwaitedEndpoint returns an endpoint that stored messages wait for, because it fails or is slow, or "".
 func (e *Executor) AwaitedEndpoint() string {
-	for _, w := range local.Waits(new(e.o.Local.Stats())) {
+	for _, w := range stored.Waits(e.o.Local.Stats()) {
 		return w.Awaits.Endpoint
 	}
 	for to := range e.outages.congestion.current() {

@@ -169,7 +169,8 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 
 // noteLostLink stops sending, because a publish has failed for lack of a connection.
 func (w *Window) noteLostLink() {
-	if o := &w.outage; w.interrupted() {
+	o := &w.outage
+	if w.interrupted() {
 		o.stalled = o.disconnected
 	} else {
 		w.beginOutage()

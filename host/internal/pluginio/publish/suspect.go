@@ -23,7 +23,8 @@ func Suspect(t stored.Tries) bool { return t.Suspicion >= maxSuspicion }
 
 // countLoss updates the suspicions after the receipt of a sent publish. The lock is held.
 func (w *Window) countLoss(p *Item, r frame.Receipt) {
-	switch o := &w.outage; {
+	o := &w.outage
+	switch {
 	case r.Status == frame.ReceiptConfirmed && p.Tries.Suspicion >= clearsOthers:
 		o.lossWeight = 0
 	case r.Status == frame.ReceiptConfirmed:

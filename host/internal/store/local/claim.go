@@ -70,7 +70,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	groups, next := q.dueGroups(s, now)
 	sharing := len(groups)
 	if q.claimFailed || !s.NextDue.IsZero() && !s.NextDue.After(now) {
-		groups = append(groups, nil)
+		groups = append(groups, nil) // for the entries that await nothing
 	} else {
 		next = clock.Earliest(next, s.NextDue)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
 // probePatience is how long unanswered entries can keep their group's limit from growing. Until then
@@ -86,7 +87,7 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 // dueGroups returns the groups to claim from now, and when the next of the others is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
 	// Backward, because a chosen topic's oldest entries are in a group of its own if it has one.
-	for _, w := range slices.Backward(Waits(s)) {
+	for _, w := range slices.Backward(stored.Waits(*s)) {
 		if !w.Ready {
 			continue
 		}
@@ -113,7 +114,7 @@ func (q *Queue) forgetGroups() {
 
 // Awaiting returns how many entries wait for a destination. It is 0 if the journal does not record that.
 func Awaiting(s *localretry.Stats, to core.Destination) int {
-	for _, w := range Waits(s) {
+	for _, w := range stored.Waits(*s) {
 		if w.Awaits == to {
 			return w.Entries
 		}
@@ -123,13 +124,5 @@ func Awaiting(s *localretry.Stats, to core.Destination) int {
 
 // claimable reports whether the subscription has entries that a claim returns now or later.
 func claimable(s *localretry.Stats) bool {
-	return !s.NextDue.IsZero() || slices.ContainsFunc(Waits(s), func(w localretry.Wait) bool { return w.Ready })
-}
-
-// Waits returns the groups of s.
-func Waits(s *localretry.Stats) []localretry.Wait {
-	if s.Waits == nil {
-		return nil
-	}
-	return *s.Waits
+	return !s.NextDue.IsZero() || slices.ContainsFunc(stored.Waits(*s), func(w localretry.Wait) bool { return w.Ready })
 }

@@ -194,7 +194,8 @@ func (x *excuses) mayHaveBeenRepublished(name string) bool {
 // publishMayCostAttempts reports whether a message's output may have failed its attempts.
 func (x *excuses) publishMayCostAttempts(name string) bool {
 	w, l := x.w, x.lives[name]
-	switch inFlight := (span{l.began, l.last}); {
+	inFlight := (span{l.began, l.last})
+	switch {
 	case w.Output == "reply":
 		return x.isDisrupted(inFlight)
 	case w.outputTimesOut():

@@ -176,7 +176,8 @@ func (g *gateway) start() *gatewayProcess {
 	g.locked(func() { g.note(nil, "the host starts") })
 	go func() {
 		defer close(p.exited)
-		if err := p.host.Run(p.running); p.running.Err() == nil {
+		err := p.host.Run(p.running)
+		if p.running.Err() == nil {
 			g.locked(func() { g.fail(checkLoss, nil, "the host stopped by itself: %v", err) })
 		}
 	}()
