@@ -149,7 +149,7 @@ func TestOperatorSeesAndCancelsAPublishThatWaitsInTheJournal(t *testing.T) {
 				r.start(host.ByKey(), host.KeepOrder())
 				r.Send("a1!", "a2")
 				r.After(3 * time.Minute)
-				if r.stored()[0].State == journal.StateRunning { // each probe claims it for up to a second
+				if r.stored()[0].State == journal.StateRunning { // each probe claims it briefly
 					r.After(2 * time.Second)
 				}
 				first, stalls := r.stored()[0], r.Health().Stalls
@@ -163,6 +163,25 @@ func TestOperatorSeesAndCancelsAPublishThatWaitsInTheJournal(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestProbeOfARefusingDestinationIsClaimedOnlyBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTwoTopics(t, hosttest.Kafka())
+		r.start()
+		r.Send("a!")
+		r.After(2 * time.Minute)
+		claimed := 0
+		for range 300 {
+			r.After(100 * time.Millisecond)
+			if r.stored()[0].State == journal.StateRunning {
+				claimed++
+			}
+		}
+		r.Broker.Heal("deleted")
+		r.After(6 * time.Second)
+		r.Expect("true [a!]", claimed <= 6, r.published("deleted"))
+	})
 }
 
 func TestStoredPublishesUseNoneOfTheRateLimit(t *testing.T) {
@@ -346,7 +365,9 @@ func TestHealthBlamesTheEndpointForStoredPublishesAndTheirKeys(t *testing.T) {
 		r.Send("a", "a", "b")
 		r.After(5 * time.Minute)
 		h := r.Health()
-		r.Expect("2 true", len(h.Problems), h.OverdueSince.IsZero())
+		if len(h.Problems) != 2 || !h.OverdueSince.IsZero() {
+			t.Fatalf("got %+v, overdue since %v; want two problems and nothing overdue", h.Problems, h.OverdueSince)
+		}
 		r.Expect("broker backlog 3 messages wait safely in the journal.", h.Problems[0].Kind, h.Problems[1].Kind, h.Problems[1].Impact)
 	})
 }

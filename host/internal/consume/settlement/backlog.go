@@ -25,7 +25,7 @@ const (
 	// for. It is short enough for the destination to count as failing from one try to the next.
 	plainRetry = 30 * time.Second
 	// refusedRetry is the time between the probes of a destination that refuses messages.
-	refusedRetry = 4 * time.Second
+	refusedRetry = 5 * time.Second
 )
 
 // backlogs counts a subscription's messages that wait in the journal for failing destinations. At

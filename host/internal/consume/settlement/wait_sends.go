@@ -77,13 +77,17 @@ func sendAll(s *Settlement) {
 		mover{s}.move(publishes)
 		return
 	}
+	probes := ok && s.stored() && d.outage().blame == fate.BlameDestination
 	e.Lock.Lock()
 	more := s.item.Backlogged()
 	d.token = s.waiter.start(d)
 	s.waiter.setAlarm(d.began.Add(e.o.PublishTimeout))
-	if !ok {
+	switch {
+	case !ok:
 		s.waiter.end()
-	} else if d.inOutage.Refuge != fate.None || s.Probe != 0 {
+	case probes:
+		e.outages.checkIn(probeCheck)
+	case d.inOutage.Refuge != fate.None || s.Probe != 0:
 		e.outages.start()
 	}
 	returns := s.item.Returns()

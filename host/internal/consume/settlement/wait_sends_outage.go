@@ -17,6 +17,8 @@ import (
 const (
 	outageCheck   = time.Second
 	overflowCheck = 250 * time.Millisecond // if its source drops its overflow
+	// probeCheck returns a refused probe to the journal, where an operator can cancel it.
+	probeCheck = 20 * time.Millisecond
 )
 
 // outageWatch finds the deliveries whose publishes have waited for too long, and moves them in the
@@ -24,7 +26,7 @@ const (
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm
-	set        bool
+	due        time.Time // of the next check, or zero
 	congestion congestion
 	// moving is held until the deliveries of a check are queued for the journal, so that a newer one
 	// cannot get there first. It is taken before the subscription's lock.
@@ -33,17 +35,20 @@ type outageWatch struct {
 
 // start makes sure that a check follows. The lock is held.
 func (w *outageWatch) start() {
-	if w.e.o.DropsOverflow {
+	switch {
+	case !w.due.IsZero():
+	case w.e.o.DropsOverflow:
 		w.checkIn(overflowCheck)
-	} else {
+	default:
 		w.checkIn(outageCheck)
 	}
 }
 
+// checkIn makes sure that a check follows within d. The lock is held.
 func (w *outageWatch) checkIn(d time.Duration) {
-	if !w.set {
-		w.set = true
-		w.e.Clock.Set(&w.alarm, time.Now().Add(d))
+	if due := time.Now().Add(d); w.due.IsZero() || due.Before(w.due) {
+		w.due = due
+		w.e.Clock.Set(&w.alarm, due)
 	}
 }
 
@@ -57,7 +62,7 @@ func (w *outageWatch) onAlarm() {
 	w.congestion.update(e)
 	waiting := w.moveOverdue(true) || probing
 	e.backlogs.review()
-	w.set = false
+	w.due = time.Time{}
 	if waiting {
 		w.start()
 	} else if len(e.backlogs.all) > 0 && e.Phase() == Running {
