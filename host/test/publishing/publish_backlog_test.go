@@ -358,6 +358,22 @@ func TestSilentChosenTopicIsSentOnceAndHoldsUpNoOther(t *testing.T) {
 	})
 }
 
+func TestRefusalThatPrecedesTheReportOfALostLinkCostsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, out := newChosenTopics(t)
+		out.FailPublishes("a", memory.PublishFault{
+			Status: memory.PublishRefused, Times: 1, Fault: &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "no connection"},
+		})
+		r.Send("a")
+		r.After(10 * time.Millisecond)
+		out.Down()
+		r.After(time.Minute)
+		out.Up()
+		r.After(time.Minute)
+		r.Expect("1 []", len(out.Published("a")), r.DeadLetters())
+	})
+}
+
 func TestHealthBlamesTheEndpointForStoredPublishesAndTheirKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, out := newChosenTopics(t, host.ByKey(), host.KeepOrder())

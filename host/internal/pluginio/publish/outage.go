@@ -19,6 +19,7 @@ const linkLag = 100 * time.Millisecond
 // them one at a time, until it fails one for lack of a connection.
 type outage struct {
 	suspended    queue // in the order of Send
+	doubtful     queue // see awaitLinkReport
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
 	lossWeight   uint8       // what a loss on the current connection adds to a suspicion
@@ -126,6 +127,7 @@ func (w *Window) waitingQueue(p *Item) *queue {
 
 func (w *Window) refuseWaiting() {
 	w.refuseAll(&w.outage.suspended)
+	w.refuseAll(&w.outage.doubtful)
 	for d := range w.queueing {
 		w.refuseAll(&d.deferred)
 	}
@@ -133,14 +135,40 @@ func (w *Window) refuseWaiting() {
 
 // suspendQueued makes the queued publishes that can wait do so.
 func (w *Window) suspendQueued() {
-	for p := w.others.first; p != nil; {
-		next := p.next
-		if p.Waits && w.ended() == nil {
-			w.others.remove(p)
-			w.waitingQueue(p).insert(p)
+	for _, q := range [...]*queue{&w.outage.doubtful, &w.others} {
+		for p := q.first; p != nil; {
+			next := p.next
+			if p.Waits && w.ended() == nil {
+				q.remove(p)
+				w.waitingQueue(p).insert(p)
+			}
+			p = next
 		}
-		p = next
 	}
+}
+
+// awaitLinkReport withholds a refusal that would cost an attempt, if it may have overtaken the
+// report of a lost connection. If that follows within linkLag, the publish is suspended.
+func (w *Window) awaitLinkReport(p *Item, r frame.Receipt) bool {
+	unavailable := r.Status == frame.ReceiptRefused && r.Fault != nil && r.Fault.Transient && r.Fault.Code == core.FaultUnavailable
+	if !unavailable || !p.Waits || p.Fixed || p.isReply() || w.interrupted() {
+		return false
+	}
+	if d := w.destinationOf(p); d != nil && d.fault != nil { // it was refusing before
+		return false
+	}
+	w.unlink(p)
+	p.stage = stageQueued
+	w.outage.doubtful.push(p)
+	time.AfterFunc(linkLag, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if p.list == &w.outage.doubtful {
+			w.noteReceipt(p, r)
+			w.fail(p, r)
+		}
+	})
+	return true
 }
 
 // suspend keeps a sent publish for another try if an outage explains its receipt.

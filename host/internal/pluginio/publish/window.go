@@ -419,6 +419,9 @@ func (w *Window) pass(p *Item, r frame.Receipt) {
 
 // answer appends the receipt of a sent publish, unless that waits to be sent again.
 func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
+	if w.awaitLinkReport(p, r) {
+		return answers
+	}
 	w.noteReceipt(p, r)
 	w.countLoss(p, r)
 	if w.suspend(p, r) || w.deferRefused(p, r) {
