@@ -99,7 +99,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 		expect(t, 3, "longshore journal migrate", args...)
 	}
 	expect(t, 0, "Created the schema", "journal", "migrate", manual)
-	expect(t, 0, `"from": 7`, "journal", "migrate", url, "-o", "json")
+	expect(t, 0, `"from": 8`, "journal", "migrate", url, "-o", "json")
 
 	expect(t, 3, "missing.db", "journal", "import", file, "missing.db")
 	expect(t, 0, "Imported 1 retry and 1 dead letter.", "journal", "import", file, "retries.db")
