@@ -133,6 +133,9 @@ func (w *Window) noteAdvance(slow map[*destination]bool) {
 		return
 	}
 	w.answeredAt = time.Now()
+	for p := c.ready.first; p != nil; p = p.next { // the writer has yet to take these
+		p.advanced = w.answeredAt
+	}
 	overtaken := make(map[*destination]bool)
 	for id, p := range c.sent {
 		if id > c.firstAnswered {
