@@ -238,8 +238,9 @@ func (c *Consumer) State() State {
 func (c *Consumer) Delays() Delays {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	stats := c.o.Local.Stats()
 	return Delays{
-		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: c.o.Local.Stats().NextDue, Stored: c.o.Local.Stats().Waiting,
+		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: stats.NextDue, Stored: stats.Waiting,
 		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()), Awaited: c.executor.AwaitedEndpoint(),
 	}
 }

@@ -157,9 +157,7 @@ func (w *Window) awaitLinkReport(p *Item, r frame.Receipt) bool {
 	if d := w.destinationOf(p); d != nil && d.fault != nil { // it was refusing before
 		return false
 	}
-	w.unlink(p)
-	p.stage = stageQueued
-	w.outage.doubtful.push(p)
+	w.requeue(p, &w.outage.doubtful)
 	time.AfterFunc(linkLag, func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -188,10 +186,7 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 		}
 		p.resent = true
 	}
-	q := w.waitingQueue(p)
-	w.unlink(p)
-	p.stage = stageQueued
-	q.insert(p)
+	w.requeue(p, w.waitingQueue(p))
 	return true
 }
 

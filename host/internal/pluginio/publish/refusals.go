@@ -89,9 +89,7 @@ func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
 		}
 		p.resent = true
 	}
-	w.unlink(p)
-	p.stage = stageQueued
-	w.deferredQueue(d).insert(p)
+	w.requeue(p, w.deferredQueue(d))
 	return true
 }
 

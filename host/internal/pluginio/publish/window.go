@@ -390,6 +390,13 @@ func (w *Window) unlink(p *Item) {
 	}
 }
 
+// requeue takes an answered publish out of the window, to wait in q.
+func (w *Window) requeue(p *Item, q *queue) {
+	w.unlink(p)
+	p.stage = stageQueued
+	q.insert(p)
+}
+
 func (w *Window) remove(p *Item) {
 	w.unlink(p)
 	p.stage = stageDone
