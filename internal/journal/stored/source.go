@@ -18,6 +18,7 @@ type Source struct {
 	GroupUnknown bool   `json:"group_unknown,omitempty"` // the plugin is too old to report it
 	Address      string `json:"address,omitempty"`       // the destination of its retry copies
 	Temporary    bool   `json:"temporary,omitempty"`     // the broker keeps nothing for it while the service is down
+	SharedQueue  bool   `json:"shared_queue,omitempty"`  // all services that read this name compete for its messages
 	Inbox        bool   `json:"inbox,omitempty"`
 	KeyFunc      bool   `json:"key_func,omitempty"` // only the service can compute a message's key
 }
