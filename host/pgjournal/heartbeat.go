@@ -222,7 +222,7 @@ func encodeMember(m shared.Member) []byte {
 	for _, e := range m.Endpoints {
 		s.Endpoints = append(s.Endpoints, []byte(e))
 	}
-	for _, at := range m.Subscriptions {
+	for _, at := range m.Served() {
 		s.Subscriptions = append(s.Subscriptions, [2][]byte{[]byte(at.Endpoint), []byte(at.Name)})
 	}
 	if m.Problems != nil {

@@ -140,7 +140,7 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 	s.longshore(0, "move status URL", "outbox-1 to invoices", "limit of 200")
 	s.longshore(0, "move status URL -o json", `"drained": true`, `"refused": 1`)
 	s.longshore(0, "retries cancel URL --outbox outbox-1 --yes")
-	s.longshore(2, "move finish URL", "must subscribe", "invoices", "--yes")
+	s.longshore(2, "move finish URL", "must subscribe", "invoices", "  orders\n", "--yes")
 	s.locked(func() { servicetest.Expect(t, "handled before the finish", s.handled, "dan running") })
 	s.longshore(0, "move finish URL --yes")
 	awaitProblem(next, "move", false)
@@ -214,6 +214,46 @@ func TestUnplannedChangeIsReportedUntilItIsDismissed(t *testing.T) {
 	s.longshore(1, "move begin URL --endpoint broker", "give all of them the old settings")
 	s.Stop()
 	awaitProblem(next, "source_changed", true)
-	s.longshore(0, "move dismiss URL", `Subscription "orders" has changed from postgres (group "shipping") to hosttest without a drain`)
+	s.longshore(0, "move dismiss URL", `Subscription "orders" has changed from postgres (group "shipping") to hosttest outside a move`)
 	awaitProblem(next, "source_changed", false)
+}
+
+// startMailer starts a program of the shop that reads the topic "mails" on an endpoint of its own.
+func (s *shop) startMailer(schema, group string) *servicetest.Service {
+	mailer := s.newReplica()
+	post := mailer.Endpoint("post", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url), Schema: schema})
+	mailer.Handle(post.Subscription("mails", host.Options(settings.SubscribeOptions{Group: group})), nil)
+	mailer.Start()
+	return mailer
+}
+
+func TestFormerQueueStoreIsReportedAndEraseDoesNotOverlookIt(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.startMailer("first", "mailer").Stop()
+	awaitProblem(s.Service, "source_unread", true)
+	s.sql("SELECT first.publish('mails', 'alice')")
+	s.startMailer("second", "mailer")
+	s.longshore(0, "move status URL", `Subscription "mails" has changed from postgres (group "mailer") in the store "first@`)
+	s.longshore(11, "erase URL --text alice --yes --queued", "could not search the endpoint post")
+	s.longshore(0, "queue forget URL --endpoint post")
+	s.longshore(0, "move status URL -o json", `"changes": []`, `"unread": []`)
+	s.longshore(0, "find URL alice")
+}
+
+func TestFinishShowsWhatTheGroupOfAnAbortedMoveHasCollected(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	old := s.startMailer("post", "first")
+	s.longshore(0, "move begin URL --endpoint post")
+	s.startMailer("post", "second").Stop()
+	s.longshore(0, "move abort URL")
+	s.longshore(0, "move status URL", `No replica reads subscription "mails" on postgres (group "second")`)
+	s.sql("SELECT post.publish('mails', 'x') FROM generate_series(1, 5)")
+
+	s.longshore(0, "move begin URL --endpoint post")
+	s.longshore(0, "move status URL --wait 3m")
+	old.Stop()
+	s.startMailer("post", "second")
+	s.longshore(0, "move finish URL --wait 3m", "mails: 5 unread", "already has a backlog of 5")
 }

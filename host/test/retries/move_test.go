@@ -4,6 +4,7 @@ package retries_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,8 +38,12 @@ func newMovingGroup(t *testing.T) *movingGroup {
 }
 
 func (g *movingGroup) start(source core.Capabilities, register func(*host.Subscription)) *rig.Service {
+	return g.startLinked(nil, source, register)
+}
+
+func (g *movingGroup) startLinked(link memjournal.Link, source core.Capabilities, register func(*host.Subscription)) *rig.Service {
 	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
-	s := rig.NewService(host.WithJournal(g.db.Open("replica", nil)))
+	s := rig.NewService(host.WithJournal(g.db.Open("replica", link)))
 	register(s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set).Subscription("orders"))
 	s.Serve(g.t)
 	return s
@@ -158,6 +163,46 @@ func TestReplicasTogetherStoreNoMoreThanTheLimit(t *testing.T) {
 	})
 }
 
+func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
+	for name, source := range map[string]core.Capabilities{"log": hosttest.Kafka(), "queue": hosttest.Queue()} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newMovingGroup(t)
+				var cut atomic.Bool
+				late := g.startLinked(func(_ context.Context, _ memjournal.Call, transact func()) error {
+					if cut.Load() {
+						return errors.New("no route to the database")
+					}
+					transact()
+					return nil
+				}, source, func(s *host.Subscription) { host.Handle(s, rig.Acks) })
+				g.begin(0)
+				g.publish(10)
+				time.Sleep(time.Minute)
+				cut.Store(true)
+				next := g.start(source, g.returning(nil))
+				time.Sleep(time.Minute)
+				g.update(func(s *sources.State) error { return s.Finish("in", true) })
+				cut.Store(false)
+				time.Sleep(time.Minute)
+
+				g.publish(40)
+				time.Sleep(2 * time.Minute)
+				if got := g.handled.Load(); got != 50 || !next.Health().Ready {
+					t.Errorf("the new replica: got %d handled messages and the problems %v, want 50 and a ready host", got, next.Health().Problems)
+				}
+				if h := late.Health(); h.Ready || len(h.Problems) != 1 || !hasProblem(late, "move_missed") {
+					t.Errorf("the late replica: got the problems %v, want an unready host that names only the move", h.Problems)
+				}
+				_, facts, _ := g.db.Read(t.Context())
+				if got := facts.Live; len(got) != 2 || len(got[0].Subscriptions)+len(got[1].Subscriptions) != 1 {
+					t.Errorf("got the replicas %v, want two, of which one takes replays", got)
+				}
+			})
+		})
+	}
+}
+
 func TestMoveRefusesASourceWhoseMessagesItCouldLose(t *testing.T) {
 	redriven := hosttest.RabbitMQ()
 	redriven.Reject = core.RejectDeadLetters
@@ -173,22 +218,22 @@ func TestMoveRefusesASourceWhoseMessagesItCouldLose(t *testing.T) {
 	}
 }
 
-func TestSQLiteJournalReportsARenameUntilItIsDismissed(t *testing.T) {
+func TestSQLiteJournalReportsAnUnreadSourceUntilItIsDismissed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := rig.OpenSQLite(t)
 		rig.ServeOrders(t, rig.NewQueues(), rig.Acks, host.WithJournal(j)).ShutDown(t)
 		s := rig.NewService(host.WithJournal(j))
 		host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders-v2"), rig.Acks)
 		s.Serve(t)
-		if !hasProblem(s, "source_changed") || !s.Health().Ready {
-			t.Fatalf("got %+v, want a ready host that reports the rename", s.Health())
+		if !hasProblem(s, "source_unread") || !s.Health().Ready {
+			t.Fatalf("got %+v, want a ready host that reports the former subscription", s.Health())
 		}
 		_, err := sources.Update(t.Context(), j.Sources(), func(s *sources.State) error {
 			_, err := s.Dismiss(core.Destination{})
 			return err
 		})
 		time.Sleep(10 * time.Second)
-		if err != nil || hasProblem(s, "source_changed") {
+		if err != nil || hasProblem(s, "source_unread") {
 			t.Errorf("got %v and the problems %v after dismissing it", err, s.Health().Problems)
 		}
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// checkSources reports the service's moves, and the sources that it has left without a drain or would
+// checkSources reports the service's moves, and the sources that it has left behind or would
 // leave with these settings. A move is no risk, because its deploy must pass.
 func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers []queue.Broker) {
 	const name = "sources"
@@ -32,7 +32,17 @@ func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers 
 	for _, b := range brokers {
 		planned = append(append(planned, b.Source), b.Subscriptions...)
 	}
-	for _, c := range s.ChangesWith(planned) {
-		r.addRisk(name, c.Headline+". "+c.Advice)
+	changes := s.ChangesWith(planned)
+	for _, n := range append(changes, s.Unread()...) {
+		if n.Risk {
+			r.addRisk(name, n.Headline+". "+n.Advice)
+		} else {
+			r.Warn(name, n.Headline+". "+n.Advice)
+		}
+	}
+	for _, p := range s.AllProgress() { // with these settings as the new ones
+		for _, warning := range p.Warnings {
+			r.Warn(name, warning)
+		}
 	}
 }

@@ -46,10 +46,10 @@ func RequestOf(ctx context.Context) *[]Broker {
 }
 
 // Recorded returns the brokers of a journal's record, without connections. An endpoint has one for each
-// transport that it has had.
+// transport and store that it has had.
 func Recorded(sources []stored.Source) (all []Broker) {
 	for _, s := range sources {
-		i := slices.IndexFunc(all, func(b Broker) bool { return b.Endpoint == s.Endpoint && b.Transport == s.Transport })
+		i := slices.IndexFunc(all, func(b Broker) bool { return b.Endpoint == s.Endpoint && b.SameBroker(&s) })
 		if i < 0 {
 			i = len(all)
 			all = append(all, Broker{Source: s, Err: ErrNoConnection})
@@ -64,7 +64,7 @@ func Recorded(sources []stored.Source) (all []Broker) {
 // Merge returns a host's brokers, with the endpoints and subscriptions that only the record has.
 func Merge(live, recorded []Broker) []Broker {
 	for _, r := range recorded {
-		i := slices.IndexFunc(live, func(b Broker) bool { return b.Endpoint == r.Endpoint && b.sameAs(&r) })
+		i := slices.IndexFunc(live, func(b Broker) bool { return b.Endpoint == r.Endpoint && b.SameBroker(&r.Source) })
 		if i < 0 {
 			live = append(live, r)
 			continue
@@ -76,11 +76,6 @@ func Merge(live, recorded []Broker) []Broker {
 		}
 	}
 	return live
-}
-
-// sameAs reports whether b and other may be the same broker. An unknown identity does not tell them apart.
-func (b *Broker) sameAs(other *Broker) bool {
-	return b.Transport == other.Transport && (b.Store == other.Store || b.Store == "" || other.Store == "")
 }
 
 func (b *Broker) subscription(name string) *stored.Source {
@@ -172,7 +167,8 @@ func (s *Set) addQueues(ctx context.Context, b *Broker) error {
 	for _, listed := range r.GetQueues() {
 		q := newQueue(b, listed)
 		if slices.ContainsFunc(s.Queues[:earlier], func(other *Queue) bool { return other.QueueName == q.QueueName }) { // their IDs would be ambiguous
-			return errors.New("another transport of the endpoint has queues of the same names: give only the journal's URL")
+			return errors.New("another transport or store of the endpoint has queues of the same names: " +
+				`give only the journal's URL, or run "longshore queue forget" once the former one is empty`)
 		}
 		// Two endpoints can share a broker. A queue then belongs to the one that reads it.
 		switch i := slices.IndexFunc(s.Queues[:earlier], q.sameAs); {

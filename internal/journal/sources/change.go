@@ -11,38 +11,88 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// longestDeploy is how long replicas with a subscription's old and new name may run side by side.
-// After that, they are taken for different programs.
-const longestDeploy = 24 * time.Hour
-
 // plannedReplica is the ID of a replica that has not started.
 const plannedReplica = -1
 
-// Change is a source that was replaced without a drain, and so may have messages that nothing reads.
-type Change struct {
+// Notice tells an operator that a source may have messages which nothing reads. It is part of the JSON output.
+type Notice struct {
 	Endpoint     string `json:"endpoint"`
 	Subscription string `json:"subscription"`
 	Headline     string `json:"headline"`
 	Advice       string `json:"advice"`
+	Count        Count  `json:"count,omitzero"` // the source's last
+	Risk         bool   `json:"risk,omitempty"` // it fails doctor --strict
 
-	from, to *Source
+	from, to *Source // to is nil if the source is only unread
 }
 
-// Changes returns the unplanned changes that nobody has dismissed.
-func (s *State) Changes() (all []Change) {
+// Changes returns the sources whose transport, group or store has changed outside a move, and those on
+// which replicas disagree.
+func (s *State) Changes() (all []Notice) {
 	for _, from := range s.Sources {
-		if !from.keepsMessages() && !s.splitsOutbox(from) || from.Dismissed || !s.inUse(from) && from.drained() {
+		if !s.isReportable(from) || from.Target {
 			continue
 		}
-		if to := s.successor(from); to != nil && !s.isPlanned(from, to) {
-			all = append(all, s.describe(from, to))
+		switch to := s.successor(from); {
+		case to == nil, to.Old && s.inUse(from): // a move can lead back to an earlier source
+		case !s.inUse(from):
+			all = append(all, describeChange(from, to))
+		case from.Subscription != "":
+			all = append(all, describeDisagreement(from, to, !from.sameGroup(&to.Source)))
+		default:
+			all = append(all, s.splitOutbox(from, to)...)
 		}
 	}
 	return all
 }
 
-// ChangesWith is like Changes, as if a replica with the given sources had started. s must not be stored afterwards.
-func (s *State) ChangesWith(planned []stored.Source) []Change {
+// Unread returns the sources that keep messages and that no replica reads, apart from those of Changes.
+func (s *State) Unread() (all []Notice) {
+	for _, source := range s.Sources {
+		if !source.keepsMessages() || !s.isReportable(source) || source.UnreadDismissed || s.isRead(source) {
+			continue
+		}
+		if source.Target && !s.Moving(source.Endpoint) || !source.Target && s.successor(source) == nil {
+			all = append(all, describeUnread(source))
+		}
+	}
+	return all
+}
+
+// isReportable reports whether a source may get a Notice.
+func (s *State) isReportable(source *Source) bool {
+	switch {
+	case source.Temporary, source.Dismissed, source.Old:
+		return false
+	case source.Watched, source.Target, s.inUse(source):
+		return true
+	default:
+		return source.keepsMessages() && !source.drained()
+	}
+}
+
+// isRead reports whether a live replica reads a source, on an endpoint of any name.
+func (s *State) isRead(source *Source) bool {
+	// A replica of an earlier release reports only its names.
+	mayRead := func(r Replica) bool { return s.Members[r.ID] == nil && slices.Contains(r.Subscriptions, source.at()) }
+	return slices.ContainsFunc(s.Live, mayRead) ||
+		s.first(func(other *Source) bool { return other.readsSame(&source.Source) && s.inUse(other) }) != nil
+}
+
+// splitOutbox describes an endpoint on which replicas disagree, unless one of its subscriptions shows that.
+// The outbox may then go to a broker that no subscription reads.
+func (s *State) splitOutbox(from, to *Source) []Notice {
+	read := s.all(func(other *Source) bool {
+		return other.Endpoint == from.Endpoint && other.keepsMessages() && s.inUse(other)
+	})
+	if len(read) == 0 && !from.Watched || slices.ContainsFunc(read, func(other *Source) bool { return s.rival(other) != nil }) {
+		return nil
+	}
+	return []Notice{describeDisagreement(from, to, len(read) > 0 && from.Transport != to.Transport)}
+}
+
+// ChangesWith adds a replica with the given sources, and returns the Changes. s must not be stored afterwards.
+func (s *State) ChangesWith(planned []stored.Source) []Notice {
 	actual, r := s.Changes(), Report{Replica: plannedReplica}
 	for _, source := range planned {
 		r.Readings = append(r.Readings, Reading{Source: source})
@@ -54,116 +104,53 @@ func (s *State) ChangesWith(planned []stored.Source) []Change {
 
 	all := s.Changes()
 	for i, c := range all {
-		if j := slices.IndexFunc(actual, func(other Change) bool { return other.from == c.from && other.to == c.to }); j >= 0 {
+		switch j := slices.IndexFunc(actual, func(other Notice) bool { return other.from == c.from && other.to == c.to }); {
+		case j >= 0:
 			all[i] = actual[j]
-			continue
+		case s.Members[plannedReplica].has(c.from): // it returns to an earlier source
+			all[i] = describePlan(c.to, c.from)
+		default:
+			all[i] = describePlan(c.from, c.to)
 		}
-		if s.Members[plannedReplica].has(c.from) { // it returns to an earlier source
-			c.from, c.to = c.to, c.from
-		}
-		all[i].Headline = fmt.Sprintf("These settings change %s %s without a drain", nameOf(c.from.at()), difference(c.from, c.to))
-		all[i].Advice = "Drain it before you deploy them: see longshore move --help. " +
-			"If you do not need its messages, run longshore move dismiss with --subscription."
 	}
 	return all
 }
 
-// splitsOutbox reports whether the source is an endpoint on whose transport a replica without subscriptions
-// disagrees. The outbox may then go to a broker that no subscription reads.
-func (s *State) splitsOutbox(source *Source) bool {
-	if source.Subscription != "" || !s.inUse(source) {
-		return false
-	}
-	read := s.all(func(other *Source) bool {
-		return other.Endpoint == source.Endpoint && other.keepsMessages() && s.inUse(other)
-	})
-	return len(read) > 0 && !slices.ContainsFunc(read, func(other *Source) bool { return s.rival(other) != nil })
-}
-
 // successor returns the source that has replaced the given one, or nil.
 func (s *State) successor(source *Source) *Source {
-	if current := s.current(source); current != source {
+	// An earlier release ignores stores, so it can make two sources equal.
+	if current := s.current(source); !current.readsSame(&source.Source) {
 		return current
-	}
-	// A replica of an earlier release reports only its names.
-	served := s.inUse(source) || slices.ContainsFunc(s.Live, func(r Replica) bool { return slices.Contains(r.Subscriptions, source.at()) })
-	if other := s.byID(source.OtherName); other != nil && !served && s.compareUse(other, source) > 0 {
-		return other
 	}
 	return nil
 }
-
-// isPlanned reports whether a change is part of a move. A move can lead back to an earlier source.
-func (s *State) isPlanned(from, to *Source) bool { return from.Old || to.Old && s.inUse(from) }
 
 // rival returns another source of the same name that is in use, or nil.
 func (s *State) rival(source *Source) *Source {
 	return s.first(func(other *Source) bool { return other != source && other.at() == source.at() && s.inUse(other) })
 }
 
-func (s *State) describe(from, to *Source) Change {
-	c := Change{Endpoint: from.Endpoint, Subscription: from.Subscription, from: from, to: to}
-	if s.inUse(from) {
-		c.Headline = fmt.Sprintf("Replicas disagree on %s: some use %s, and others %s", nameOf(from.at()), from.place(), to.place())
-		c.Advice = "Keep a replica on the source that you are leaving until it has no backlog and no delayed messages. " +
-			"If the difference is intended, run longshore move dismiss."
-		return c
-	}
-	c.Headline = fmt.Sprintf("Subscription %q has changed %s without a drain", c.Subscription, difference(from, to))
-	c.Advice = "Run one replica with the old settings until it has no backlog and no delayed messages. " +
-		"If nothing is left there, run longshore move dismiss."
-	return c
-}
-
-func difference(from, to *Source) string {
-	if from.Subscription != to.Subscription {
-		return fmt.Sprintf("to the name %q", to.Subscription)
-	}
-	return fmt.Sprintf("from %s to %s", from.place(), to.place())
-}
-
-// noteRenames links each new name among a replica's sources with the names that the replica lacks.
-// Sources up to lastID were known before.
-func (s *State) noteRenames(own []*Source, lastID int) {
-	for _, source := range own {
-		if slices.Contains(own, s.byID(source.OtherName)) || s.outlastsRename(source) {
-			source.OtherName = 0
-		}
-		isKnownName := s.first(func(other *Source) bool { return other.ID <= lastID && other.at() == source.at() }) != nil
-		if isKnownName || !source.keepsMessages() {
-			continue
-		}
-		for _, former := range s.Sources {
-			related := former.Endpoint == source.Endpoint || former.Subscription == source.Subscription
-			kept := slices.ContainsFunc(own, func(o *Source) bool { return o.at() == former.at() || o.readsSame(&former.Source) })
-			if related && !kept && former.keepsMessages() {
-				former.OtherName = source.ID
-				source.OtherName = former.ID // a rollback leaves the new name behind
-			}
-		}
-	}
-}
-
-// outlastsRename reports whether a source that is in use has run beside its other name for too long.
-func (s *State) outlastsRename(source *Source) bool {
-	other := s.byID(source.OtherName)
-	return other != nil && s.inUse(other) && min(s.Now().Sub(source.Added), s.Now().Sub(other.Added)) > longestDeploy
-}
-
-// Dismiss ends the reports that match the non-empty fields of at, and returns their headlines. If at names a
-// subscription without a report, it dismisses the next change instead.
+// Dismiss ends the notices that match the non-empty fields of at, and returns their headlines. If at names a
+// subscription that has not changed, it dismisses the next change too.
 func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
-	for _, c := range s.Changes() {
-		if !c.from.matches(at) {
+	s.removeGone()
+	var changed bool
+	for _, n := range append(s.Changes(), s.Unread()...) {
+		switch {
+		case !n.from.matches(at):
 			continue
+		case n.to == nil:
+			n.from.UnreadDismissed = true
+		case s.inUse(n.from):
+			n.from.Dismissed = true
+		default:
+			n.from.assumeDrained(s.Now())
+			n.from.Watched = false
 		}
-		c.from.Dismissed, c.from.OtherName = true, 0
-		if c.to.OtherName == c.from.ID {
-			c.to.OtherName = 0
-		}
-		dismissed = append(dismissed, c.Headline)
+		changed = changed || s.successor(n.from) != nil
+		dismissed = append(dismissed, n.Headline)
 	}
-	if len(dismissed) > 0 || at.Name == "" {
+	if changed || at.Name == "" {
 		return dismissed, nil
 	}
 	matching := s.all(func(source *Source) bool { return source.matches(at) })
@@ -173,14 +160,13 @@ func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 	for _, source := range matching {
 		source.Dismissed = true
 	}
-	return nil, nil
+	return append(dismissed, fmt.Sprintf("A change of %s in the next deploy", nameOf(at))), nil
 }
 
-func nameOf(at core.Destination) string {
-	if at.Name == "" {
-		return fmt.Sprintf("endpoint %q", at.Endpoint)
-	}
-	return fmt.Sprintf("subscription %q", at.Name)
+// assumeDrained records an operator's word as a count of zero. Every release understands that, and the next
+// use of the source undoes it.
+func (s *Source) assumeDrained(now time.Time) {
+	s.Count, s.ActiveAt = Count{At: now}, time.Time{}
 }
 
 func unknownName(at core.Destination) error {
@@ -203,6 +189,8 @@ func (s *State) Forget(at core.Destination) error {
 	case len(former) > 0:
 		s.Sources = slices.DeleteFunc(s.Sources, func(source *Source) bool { return slices.Contains(former, source) })
 		return nil
+	case served && at.Name == "":
+		return stored.Invalid("a running replica still uses it: deploy the service without it first, or add --subscription")
 	case served:
 		return stored.Invalid("a running replica still uses it: deploy the service without it first")
 	default:

@@ -39,8 +39,20 @@ type Check struct {
 	At       time.Time `json:"at"` // when it began; zero if there was none
 	Refused  int       `json:"refused"`
 	Refusals []Refusal `json:"refusals,omitempty"` // the first few
-	// Destinations lists those that the service does not read itself. An empty name stands for further ones.
+	// Destinations lists all that the service is known to publish to, in order. An empty name stands for further ones.
 	Destinations []string `json:"other_destinations,omitempty"`
+}
+
+// AddDestinations adds the names that are not listed yet.
+func (c *Check) AddDestinations(names ...string) {
+	for _, name := range names {
+		if len(c.Destinations) >= MaxListed && !slices.Contains(c.Destinations, name) {
+			name = ""
+		}
+		if i, listed := slices.BinarySearch(c.Destinations, name); !listed {
+			c.Destinations = slices.Insert(c.Destinations, i, name)
+		}
+	}
 }
 
 // Refusal is a stored publish that the new transport would refuse.
@@ -58,11 +70,12 @@ type Part struct {
 
 // PartReport is what a replica adds to its Report for each move.
 type PartReport struct {
-	Halted      bool
-	PublishedAt time.Time      // it has published nothing after this that a subscription could receive
-	Direct      map[string]int // since its previous report
-	Storing     int            // the messages that are on their way to the journal
-	WantsRoom   bool           // it has more to store
+	Halted       bool
+	PublishedAt  time.Time      // it has published nothing after this that a subscription could receive
+	Direct       map[string]int // since its previous report
+	Destinations []string       // those that it has declared
+	Storing      int            // the messages that are on their way to the journal
+	WantsRoom    bool           // it has more to store
 }
 
 // Checked reports whether Check is as recent as was requested.
@@ -73,8 +86,7 @@ func (r *Record) Moving(endpoint string) bool { return r != nil && r.Moves[endpo
 
 // Drains reports whether a move stores the messages of a source.
 func (r *Record) Drains(source *stored.Source) bool {
-	found := r.Find(source)
-	return found != nil && found.Old && found.keepsMessages()
+	return r.first(func(s *Source) bool { return s.Old && s.keepsMessages() && s.is(source) }) != nil
 }
 
 // Reads reports whether the service has, or once had, a subscription.
@@ -114,7 +126,7 @@ func (s *State) Begin(endpoint string, limit int) error {
 	}
 	for _, source := range old {
 		if rival := s.rival(source); rival != nil {
-			return fmt.Errorf("some replicas use %s, and others %s: give all of them the old settings first", source.place(), rival.place())
+			return fmt.Errorf("some replicas use %s, and others %s: give all of them the old settings first", source.placeBeside(rival), rival.placeBeside(source))
 		}
 		if source.Unmovable != "" && s.inUse(source) {
 			return errors.New(printable(source.Unmovable))
@@ -123,11 +135,7 @@ func (s *State) Begin(endpoint string, limit int) error {
 	for _, source := range old {
 		source.Old, source.Dismissed, source.ActiveAt = true, false, s.Now()
 	}
-	m := &Move{Began: s.Now(), Limit: cmp.Or(limit, DefaultLimit)}
-	for _, r := range s.Live {
-		m.Replicas = append(m.Replicas, r.ID)
-	}
-	put(&s.Moves, endpoint, m)
+	put(&s.Moves, endpoint, &Move{Began: s.Now(), Limit: cmp.Or(limit, DefaultLimit), Replicas: s.liveIDs()})
 	return nil
 }
 
@@ -147,6 +155,10 @@ func (s *State) ApplyPart(replica int64, endpoint string, r *PartReport) (room i
 	m, member := s.Moves[endpoint], s.Members[replica]
 	for name, n := range r.Direct {
 		CountDirect(&m.Direct, name, n)
+		m.Check.AddDestinations(name)
+	}
+	if !slices.Contains(m.Replicas, replica) {
+		m.Check.AddDestinations(r.Destinations...)
 	}
 	if !s.IsNew(replica, endpoint) { // its publishes also reach the subscriptions of other programs
 		for _, source := range s.oldSources(endpoint) {
@@ -178,41 +190,4 @@ func (s *State) IsNew(replica int64, endpoint string) bool {
 
 func (r *Record) oldSources(endpoint string) []*Source {
 	return r.all(func(source *Source) bool { return source.Endpoint == endpoint && source.Old })
-}
-
-// Finish ends a move after the deploy.
-func (s *State) Finish(endpoint string, force bool) error {
-	p, err := s.Progress(endpoint)
-	if err != nil {
-		return err
-	}
-	if err := p.Err(); err != nil && !force {
-		return err
-	}
-	s.end(endpoint)
-	return nil
-}
-
-// Abort ends a move before the deploy.
-func (s *State) Abort(endpoint string, force bool) error {
-	p, err := s.Progress(endpoint)
-	if err != nil {
-		return err
-	}
-	if len(p.NewReplicas) > 0 && !force {
-		return fmt.Errorf("replicas %q have the new settings, and would publish to the new broker: roll them back first", p.NewReplicas)
-	}
-	s.end(endpoint)
-	return nil
-}
-
-func (s *State) end(endpoint string) {
-	s.removeGone()
-	delete(s.Moves, endpoint)
-	for _, source := range s.oldSources(endpoint) {
-		source.Old = false
-	}
-	for _, m := range s.Members {
-		delete(m.Parts, endpoint)
-	}
 }

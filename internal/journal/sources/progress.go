@@ -32,6 +32,8 @@ type Progress struct {
 	Check         Check          `json:"stored_publishes,omitzero"`
 	// Blockers says why the move cannot finish, in the order in which to deal with them.
 	Blockers []string `json:"blockers"`
+	// Warnings says what the operator must judge before finishing.
+	Warnings []string `json:"warnings,omitempty"`
 
 	Deployed bool `json:"-"` // only the check of stored publishes can still block the move
 	Checked  bool `json:"-"` // Check is as recent as was requested
@@ -39,11 +41,12 @@ type Progress struct {
 
 // Drain is the state of one subscription.
 type Drain struct {
-	Name  string `json:"name"`
-	From  string `json:"from"`
-	To    string `json:"to,omitempty"`
-	State string `json:"state"`
-	Count Count  `json:"count,omitzero"`
+	Name     string `json:"name"`
+	From     string `json:"from"`
+	To       string `json:"to,omitempty"`
+	State    string `json:"state"`
+	Count    Count  `json:"count,omitzero"`
+	NewCount Count  `json:"new_count,omitzero"` // of the new source
 }
 
 // AllProgress returns the state of each move, by endpoint.
@@ -165,14 +168,18 @@ func (s *State) addReplicas(p *Progress, leaving []*Source) (halted bool) {
 func (s *State) addDrain(p *Progress, source *Source, halted bool) {
 	d := Drain{Name: source.Subscription, From: source.place(), State: Draining, Count: source.Count}
 	if next := s.rival(source); next != nil {
-		d.To = next.place()
+		d.From, d.To = source.placeBeside(next), next.placeBeside(source)
+		if next.Count.At.After(p.Since) {
+			d.NewCount = next.Count
+		}
+		p.warnOf(&d, next)
 	}
 	var remains string
 	fix := "wait"
 	switch c := source.Count; {
-	case c.At.IsZero(), c.Partial && c.total() == 0:
+	case c.unknown():
 		d.State, remains = Unknown, "has an unknown number of messages"
-		fix = "if that lasts, check the broker yourself, deploy, and finish with --force"
+		fix = "if that lasts, check the broker yourself, deploy, and finish with --assume-drained"
 	case c.total() > 0:
 		remains = fmt.Sprintf("has %d unread, %d unacked and %d delayed messages", c.Unread, c.Unacked, c.Delayed)
 	case !source.drained(), s.hasCrashedPublisher(source):
@@ -195,13 +202,25 @@ func (s *State) addDrain(p *Progress, source *Source, halted bool) {
 	p.block("subscription %q %s on %s: %s", d.Name, remains, d.From, fix)
 }
 
+// warnOf adds the warnings about a subscription's new source.
+func (p *Progress) warnOf(d *Drain, next *Source) {
+	if warning := next.sharingWarning(); warning != "" {
+		p.Warnings = append(p.Warnings, warning)
+	}
+	if n := d.NewCount.total(); n > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%q on %s already has a backlog of %d. "+
+			"Messages that the old source had too will run twice, unless the inbox knows them.", d.Name, d.To, n))
+	}
+}
+
 // checkSuccessor adds a blocker unless one new source is ready to replace an old one.
 func (s *State) checkSuccessor(p *Progress, old *Source) {
 	successors := s.all(func(other *Source) bool { return other != old && other.at() == old.at() && s.inUse(other) })
 	isOpen := func(r Replica) bool { return slices.Contains(s.Members[r.ID].Open, successors[0].ID) }
 	switch {
 	case len(successors) > 1:
-		p.block("some new replicas use %s, and others %s: give all of them the same settings", successors[0].place(), successors[1].place())
+		p.block("some new replicas use %s, and others %s: give all of them the same settings",
+			successors[0].placeBeside(successors[1]), successors[1].placeBeside(successors[0]))
 	case !old.keepsMessages():
 	case len(successors) == 0:
 		p.block("no new replica has the subscription %q: deploy it under the same name", old.Subscription)

@@ -3,8 +3,8 @@
 // Package sources keeps a service's record of the brokers and groups that it reads, and has the rules
 // for changing them.
 //
-// Each replica adds a [Report] to the record. [State.Changes] finds the sources that a deploy has left
-// behind. A [Move] is a planned change, and [State.Progress] decides when it may end.
+// Each replica adds a [Report] to the record. [State.Changes] and [State.Unread] find the sources that
+// were left behind. A [Move] is a planned change, and [State.Progress] decides when it may end.
 //
 // A journal stores the record as one JSON document, so all rules are here and none is in SQL.
 package sources
@@ -15,12 +15,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -62,6 +59,7 @@ type Record struct {
 	LastID  int               `json:"last_id"`
 	Members map[int64]*Member `json:"members,omitempty"` // by replica
 	Moves   map[string]*Move  `json:"moves,omitempty"`   // by endpoint
+	Ends    map[string]End    `json:"ends,omitempty"`    // by endpoint
 }
 
 // Source is a source that the service reads, or once read.
@@ -69,12 +67,16 @@ type Source struct {
 	stored.Source
 	ID    int       `json:"id"`
 	Added time.Time `json:"added"`
-	Seen  time.Time `json:"seen"` // when a replica last started or stopped with it
+	Seen  time.Time `json:"seen"` // when it was last known to be the current one of its name
 
-	// OtherName is the ID of a source that may be the same subscription, before or after a rename.
-	OtherName int  `json:"other_name,omitempty"`
-	Dismissed bool `json:"dismissed,omitempty"`
-	Old       bool `json:"old,omitempty"` // it was in use when its endpoint's move began
+	// Watched means that leaving it is reported even if it is empty. Use outside a move sets it, and a finished
+	// move or a dismissal clears it. An endpoint that only reads lacks it, as do the sources of earlier releases.
+	Watched bool `json:"watched,omitempty"`
+	Old     bool `json:"old,omitempty"`    // it was in use when its endpoint's move began
+	Target  bool `json:"target,omitempty"` // it was opened during a move, and has not been used outside it
+
+	Dismissed       bool `json:"dismissed,omitempty"`        // a disagreement on it, or its next change, is intended
+	UnreadDismissed bool `json:"unread_dismissed,omitempty"` // until a replica reads it again
 
 	// Replicas record these when they stop, and throughout a move.
 	Count    Count     `json:"count,omitzero"`
@@ -163,6 +165,13 @@ func Update(ctx context.Context, store Store, change func(*State) error) (*State
 // Now returns the time by the journal's clock.
 func (f *Facts) Now() time.Time { return f.journalTime(time.Now()) }
 
+func (f *Facts) liveIDs() (ids []int64) {
+	for _, r := range f.Live {
+		ids = append(ids, r.ID)
+	}
+	return ids
+}
+
 func (f *Facts) journalTime(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
@@ -184,12 +193,14 @@ func (s *State) List() (all []stored.Source) {
 	return all
 }
 
-// Find returns the record of a source, or nil.
-func (r *Record) Find(source *stored.Source) *Source {
-	return r.first(func(s *Source) bool { return s.Endpoint == source.Endpoint && s.readsSame(source) })
+// Find returns the record of a source, or nil. An unknown store or group stands for the most current one.
+func (s *State) Find(source *stored.Source) *Source {
+	matching := s.all(func(other *Source) bool { return other.is(source) })
+	if len(matching) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(matching, s.compareUse)
 }
-
-func (r *Record) byID(id int) *Source { return r.first(func(s *Source) bool { return s.ID == id }) }
 
 func (r *Record) first(match func(*Source) bool) *Source {
 	if i := slices.IndexFunc(r.Sources, match); i >= 0 {
@@ -233,11 +244,19 @@ func (s *State) current(source *Source) *Source {
 	return slices.MaxFunc(s.all(func(other *Source) bool { return other.at() == source.at() }), s.compareUse)
 }
 
-// readsSame reports whether two sources have the same messages. Addresses do not count, because one
-// broker can have many.
+func (s *Source) is(other *stored.Source) bool {
+	return s.Endpoint == other.Endpoint && s.readsSame(other)
+}
+
+// readsSame reports whether two sources have the same messages.
 func (s *Source) readsSame(other *stored.Source) bool {
-	sameGroup := s.Temporary == other.Temporary && (s.Temporary || s.Group == other.Group)
-	return s.Subscription == other.Subscription && s.Transport == other.Transport && (sameGroup || s.GroupUnknown || other.GroupUnknown)
+	return s.Subscription == other.Subscription && s.sameGroup(other) && s.SameBroker(other)
+}
+
+// sameGroup reports whether two sources have the same transport and group.
+func (s *Source) sameGroup(other *stored.Source) bool {
+	same := s.Temporary == other.Temporary && (s.Temporary || s.Group == other.Group)
+	return s.Transport == other.Transport && (same || s.GroupUnknown || other.GroupUnknown)
 }
 
 func (s *Source) at() core.Destination {
@@ -252,20 +271,10 @@ func (s *Source) drained() bool {
 	return s.Count.total() == 0 && !s.Count.Partial && s.Count.At.After(s.ActiveAt)
 }
 
-func (c *Count) total() int { return c.Unread + c.Unacked + c.Delayed }
+func (c Count) total() int { return c.Unread + c.Unacked + c.Delayed }
 
-// place returns a phrase such as `kafka (group "shipping")`.
-func (s *Source) place() string {
-	if s.Group == "" || s.Temporary {
-		return printable(s.Transport)
-	}
-	return fmt.Sprintf("%s (group %q)", printable(s.Transport), s.Group)
-}
-
-// printable removes control characters, which only a forged record has.
-func printable(text string) string {
-	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
-}
+// unknown reports whether the count shows neither that messages remain nor that none do.
+func (c Count) unknown() bool { return c.At.IsZero() || c.Partial && c.total() == 0 }
 
 // put sets an element of a map that may be nil.
 func put[K comparable, V any](m *map[K]V, key K, value V) {

@@ -3,6 +3,7 @@
 package sources
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -14,8 +15,8 @@ import (
 const maxFormer = 1000
 
 // maxCountAge is when a running replica's count shows that the broker has stopped answering. A transport
-// may count only once a minute.
-const maxCountAge = 2 * time.Minute
+// may count only once a minute, and date its count back by another.
+const maxCountAge = 4 * time.Minute
 
 // Report is what a replica knows about its sources. Its times are by the replica's clock.
 type Report struct {
@@ -27,72 +28,95 @@ type Report struct {
 // Reading is the state of one source. See [Source] and [Member] for the fields.
 type Reading struct {
 	stored.Source
-	Open     bool
-	Count    Count
-	ActiveAt time.Time
+	Publishes bool // it is an endpoint that does more than read
+	Open      bool
+	Count     Count
+	ActiveAt  time.Time
 }
+
+// needsWatch reports whether a change of the source could leave messages behind.
+func (r *Reading) needsWatch() bool { return r.Publishes || r.Subscription != "" && !r.Temporary }
 
 // Has reports whether Apply would add nothing, outside a move.
 func (s *State) Has(r *Report) bool {
 	m := s.Members[r.Replica]
 	return m != nil && !slices.ContainsFunc(r.Readings, func(reading Reading) bool {
 		source := s.Find(&reading.Source)
-		return source == nil || !m.has(source) || !source.Count.At.IsZero() || s.outlastsRename(source)
+		return source == nil || !m.has(source) || !source.Count.At.IsZero() || source.Target || reading.needsWatch() && !source.Watched
 	})
 }
 
 // Apply adds a replica's report to the record.
 func (s *State) Apply(r *Report) {
 	s.removeGone()
-	m, lastID := &Member{Left: r.Leaving}, s.LastID
+	m := &Member{Left: r.Leaving}
 	if earlier := s.Members[r.Replica]; earlier != nil {
 		m.Parts = earlier.Parts
 	}
-	put(&s.Members, r.Replica, m)
-
 	var own []*Source
 	for i := range r.Readings {
-		source := s.applyReading(r, &r.Readings[i])
+		source := s.findOrAdd(&r.Readings[i])
 		own = append(own, source)
 		m.Sources = append(m.Sources, source.ID)
 		if r.Readings[i].Open && s.Moving(source.Endpoint) {
 			m.Open = append(m.Open, source.ID)
 		}
 	}
-	s.noteRenames(own, lastID)
+	put(&s.Members, r.Replica, m)
+
+	for i, source := range own {
+		s.noteUse(source, r, &r.Readings[i])
+		s.noteCount(source, r, &r.Readings[i])
+	}
 	s.trim()
 }
 
-func (s *State) applyReading(r *Report, reading *Reading) *Source {
-	source := s.Find(&reading.Source)
-	if source == nil {
-		s.LastID++
-		source = &Source{Source: reading.Source, ID: s.LastID, Added: s.Now(), Seen: s.Now()}
-		s.Sources = append(s.Sources, source)
+func (s *State) findOrAdd(reading *Reading) *Source {
+	if source := s.Find(&reading.Source); source != nil {
+		if !reading.GroupUnknown || source.GroupUnknown {
+			store := cmp.Or(reading.Store, source.Store)
+			source.Source = reading.Source
+			source.Store = store
+		}
+		return source
 	}
-	if !reading.GroupUnknown || source.GroupUnknown {
-		source.Source = reading.Source
-	}
+	s.LastID++
+	source := &Source{Source: reading.Source, ID: s.LastID, Added: s.Now(), Seen: s.Now()}
+	s.Sources = append(s.Sources, source)
+	return source
+}
 
-	if r.Starting || r.Leaving {
+func (s *State) noteUse(source *Source, r *Report, reading *Reading) {
+	switch rival := s.rival(source); {
+	case r.Leaving && rival != nil: // it stays the current one even if its replicas crash
+		rival.Seen = s.Now()
+	case r.Starting && rival == nil: // it is in ordinary use again
+		source.Seen, source.Dismissed = s.Now(), false
+	case r.Starting, r.Leaving:
 		source.Seen = s.Now()
 	}
-	if r.Starting && s.rival(source) == nil { // it is in ordinary use again
-		source.Dismissed = false
+	source.UnreadDismissed = false
+	if s.Moving(source.Endpoint) {
+		source.Target = !source.Old && !source.Watched
+	} else {
+		source.Target = false
+		source.Watched = source.Watched || reading.needsWatch()
 	}
-	if !r.Leaving && !source.Old {
+}
+
+func (s *State) noteCount(source *Source, r *Report, reading *Reading) {
+	if !r.Leaving && !s.Moving(source.Endpoint) {
 		source.Count = Count{} // it would be out of date after a crash
-		return source
+		return
 	}
 	source.noteActivity(s.journalTime(reading.ActiveAt))
 	if at := s.journalTime(reading.Count.At); at.After(source.Count.At) {
 		source.Count = reading.Count
 		source.Count.At = at
 	}
-	if s.Now().Sub(source.Count.At) > maxCountAge {
-		source.Count = Count{}
+	if at := source.Count.At; !at.IsZero() && s.Now().Sub(at) > maxCountAge {
+		source.Count.Partial = true
 	}
-	return source
 }
 
 func (s *Source) noteActivity(at time.Time) {

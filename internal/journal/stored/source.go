@@ -22,3 +22,9 @@ type Source struct {
 	Inbox        bool   `json:"inbox,omitempty"`
 	KeyFunc      bool   `json:"key_func,omitempty"` // only the service can compute a message's key
 }
+
+// SameBroker reports whether s and other may be on the same broker. An unknown store does not tell them
+// apart. Addresses do not count either, because one broker can have many.
+func (s *Source) SameBroker(other *Source) bool {
+	return s.Transport == other.Transport && (s.Store == other.Store || s.Store == "" || other.Store == "")
+}

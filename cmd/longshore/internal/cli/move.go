@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 func (a *App) moveCommand() *cobra.Command {
@@ -27,7 +28,7 @@ func (a *App) moveCommand() *cobra.Command {
 
 A move needs the PostgreSQL journal. Without one, or to rename a topic, stop the
 publishers, and deploy once there is no backlog and no delayed message. After a
-rename, run longshore retries move.
+rename, run longshore retries move. End with longshore move dismiss.
 
 ` + journalAccessHelp,
 		Example: `  longshore move begin service.yaml
@@ -83,15 +84,15 @@ func (a *App) moveStatusCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "status JOURNAL",
-		Short: "Show the progress of moves, and any unplanned changes",
-		Long: `Show the progress of moves, and any unplanned changes. A subscription is in one of
-these states:
+		Short: "Show the progress of moves, and the sources that were left behind",
+		Long: `Show the progress of moves, the sources that have changed outside a move, and those
+that no replica reads. A moving subscription is in one of these states:
 
   drained   the broker has no unread, unacked or delayed messages
   draining  some remain, or may have arrived since the broker's last count
   unknown   the transport has reported no complete count
 
-JSON output has moves and changes.`,
+JSON output has moves, changes and unread.`,
 		Args: exactlyOne("JOURNAL"),
 		RunE: a.withMoves(func(cmd *cobra.Command, m *retries.Moves) error {
 			var waitErr error
@@ -112,8 +113,8 @@ JSON output has moves and changes.`,
 
 func (a *App) moveFinishCommand() *cobra.Command {
 	var (
-		wait       time.Duration
-		force, yes bool
+		wait               time.Duration
+		force, yes, assume bool
 	)
 	cmd := &cobra.Command{
 		Use:   "finish JOURNAL",
@@ -122,23 +123,29 @@ func (a *App) moveFinishCommand() *cobra.Command {
 old replica is running, the source is not drained, a new subscription is not open,
 or the new transport would refuse a stored publish.
 
-If the service publishes to topics that it does not read, it lists them and asks
-whether their readers have subscribed. Some brokers discard their messages otherwise.`,
+It shows the new sources' backlogs and every destination of the service, and asks
+whether all readers have subscribed. They can miss messages otherwise.
+
+If a drain's state is unknown, check at the old broker that no unread, unacked or
+delayed message is left, and add --assume-drained. All other checks still apply.`,
 		Args: exactlyOne("JOURNAL"),
 		RunE: a.withMoves(func(cmd *cobra.Command, m *retries.Moves) error {
+			m.AssumeDrained = assume
 			p, err := m.PrepareFinish(cmd.Context(), wait, force)
 			if err != nil {
 				return a.listBlockers(err)
 			}
-			a.note(retries.DestinationsText(p))
-			if len(p.Check.Destinations) > 0 && !yes && !force {
-				if err := a.confirmReaders(cmd); err != nil {
+			a.note(retries.OutlookText(p))
+			if !yes && !force {
+				if err := a.confirmFinish(cmd, p); err != nil {
 					return err
 				}
 			}
-			if err := m.Finish(cmd.Context(), force); err != nil {
+			assumed, err := m.Finish(cmd.Context(), force)
+			if err != nil {
 				return a.listBlockers(err)
 			}
+			a.note(retries.ListText("Assumed to be drained:", assumed))
 			a.note(retries.ListText("Ignored because of --force:", p.Blockers))
 			return a.print("text", nil, fmt.Sprintf("The move of endpoint %q has finished, and its work resumes.\n"+
 				"Check the old source once more, remove its groups, and run longshore queue forget.\n", p.Endpoint))
@@ -146,15 +153,25 @@ whether their readers have subscribed. Some brokers discard their messages other
 	}
 	durationFlag(cmd, &wait, "wait", 0, "wait this long for the deploy before refusing")
 	cmd.Flags().BoolVar(&force, "force", false, "finish without the checks, which can leave messages behind")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the other destinations' readers have subscribed")
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "confirm that the destinations' readers have subscribed, and accept any warnings")
+	cmd.Flags().BoolVar(&assume, "assume-drained", false, "vouch that the sources whose state is unknown are empty")
 	return cmd
 }
 
-func (a *App) confirmReaders(cmd *cobra.Command) error {
+// confirmFinish asks what only the operator can know. Warnings alone do not stop a script.
+func (a *App) confirmFinish(cmd *cobra.Command, p *sources.Progress) error {
+	if len(p.Warnings) > 0 && term.IsTerminal(a.In) {
+		if err := a.confirm("Finish despite the warnings", "the move continues"); err != nil {
+			return err
+		}
+	}
+	if len(p.Check.Destinations) == 0 {
+		return nil
+	}
 	if err := a.requireTerminal(cmd, "confirm that those readers have subscribed"); err != nil {
 		return err
 	}
-	return a.confirm("Have they subscribed at the new broker", "the move continues")
+	return a.confirm("Have all readers subscribed at the new broker", "the move continues")
 }
 
 // listBlockers prints the reasons of a sources.BlockedError, and returns err.
@@ -188,9 +205,9 @@ func (a *App) moveDismissCommand() *cobra.Command {
 	var subscription string
 	cmd := &cobra.Command{
 		Use:   "dismiss JOURNAL",
-		Short: "End the report of an unplanned change",
-		Long: `End the report that a subscription's transport, name or group has changed without a
-drain. Any messages stay at the old source.
+		Short: "End the reports of changed and unread sources",
+		Long: `End the reports that a transport, group or queue store has changed outside a move, that
+replicas disagree, or that no replica reads a source. Any messages stay where they are.
 
 If --subscription names one that has not changed yet, its change in the next deploy
 is not reported.`,
@@ -202,13 +219,11 @@ is not reported.`,
 				return err
 			case len(dismissed) > 0:
 				return a.print("text", nil, retries.ListText("Dismissed:", dismissed))
-			case subscription != "":
-				return a.print("text", nil, "A change of the subscription in the next deploy will not be reported.\n")
 			default:
-				return a.print("text", nil, "No change is reported.\n")
+				return a.print("text", nil, "Nothing is reported.\n")
 			}
 		}),
 	}
-	cmd.Flags().Var((*nameValue)(&subscription), "subscription", "only the subscription with this old `NAME`")
+	cmd.Flags().Var((*nameValue)(&subscription), "subscription", "only the subscription with this `NAME`")
 	return cmd
 }

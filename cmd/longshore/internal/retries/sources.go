@@ -32,8 +32,11 @@ func (s *Store) Forget(ctx context.Context, at core.Destination) error {
 type Moves struct {
 	// Endpoint is empty until a method has needed one and found the only candidate, unless the user gave it.
 	Endpoint string
-	store    sources.Store
-	shared   bool
+	// AssumeDrained makes PrepareFinish and Finish use sources.State.AssumeDrained.
+	AssumeDrained bool
+
+	store  sources.Store
+	shared bool
 }
 
 // Moves returns the moves of an endpoint, or of all if that is empty.
@@ -44,22 +47,27 @@ func (s *Store) Moves(endpoint string) *Moves {
 // MoveStatus is the output of longshore move status.
 type MoveStatus struct {
 	Moves   []*sources.Progress `json:"moves"`
-	Changes []sources.Change    `json:"changes"`
+	Changes []sources.Notice    `json:"changes"`
+	Unread  []sources.Notice    `json:"unread"`
 
 	endpoint string // the only one that it covers, if set
 }
 
-// Status returns the moves and the unplanned changes.
+// Status returns the moves and the notices.
 func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
 	s, err := sources.Read(ctx, m.store)
 	if err != nil {
 		return nil, err
 	}
 	isOther := func(endpoint string) bool { return m.Endpoint != "" && m.Endpoint != endpoint }
+	covered := func(all []sources.Notice) []sources.Notice {
+		return slices.DeleteFunc(append([]sources.Notice{}, all...), func(n sources.Notice) bool { return isOther(n.Endpoint) })
+	}
 	return &MoveStatus{
 		endpoint: m.Endpoint,
 		Moves:    slices.DeleteFunc(append([]*sources.Progress{}, s.AllProgress()...), func(p *sources.Progress) bool { return isOther(p.Endpoint) }),
-		Changes:  slices.DeleteFunc(append([]sources.Change{}, s.Changes()...), func(c sources.Change) bool { return isOther(c.Endpoint) }),
+		Changes:  covered(s.Changes()),
+		Unread:   covered(s.Unread()),
 	}, nil
 }
 
@@ -100,21 +108,35 @@ func (m *Moves) choose(candidates []string, none string) error {
 	return nil
 }
 
-func (m *Moves) progress(s *sources.State) (*sources.Progress, error) {
+// requireMove chooses the endpoint, and fails unless that is moving.
+func (m *Moves) requireMove(s *sources.State) error {
 	if err := m.choose(slices.Collect(maps.Keys(s.Moves)), `no endpoint is moving: start with "longshore move begin"`); err != nil {
-		return nil, err
+		return err
 	}
-	return s.Progress(m.Endpoint)
+	_, err := s.Progress(m.Endpoint)
+	return err
+}
+
+// vouch returns the subscriptions that count as drained only because of AssumeDrained.
+func (m *Moves) vouch(s *sources.State) []string {
+	if !m.AssumeDrained {
+		return nil
+	}
+	return s.AssumeDrained(m.Endpoint)
 }
 
 // await returns the progress once it meets a condition, or the wait is over.
 func (m *Moves) await(ctx context.Context, wait time.Duration, done func(*sources.Progress) bool) (*sources.Progress, error) {
 	for deadline := time.Now().Add(wait); ; backoff.Sleep(ctx, movePoll) {
 		s, err := sources.Read(ctx, m.store)
+		if err == nil {
+			err = m.requireMove(s)
+		}
 		if err != nil {
 			return nil, err
 		}
-		if p, err := m.progress(s); err != nil || done(p) || !time.Now().Before(deadline) {
+		m.vouch(s)
+		if p, err := s.Progress(m.Endpoint); err != nil || done(p) || !time.Now().Before(deadline) {
 			return p, err
 		}
 	}
@@ -123,7 +145,7 @@ func (m *Moves) await(ctx context.Context, wait time.Duration, done func(*source
 // update changes the record, provided that the endpoint is moving.
 func (m *Moves) update(ctx context.Context, change func(*sources.State) error) error {
 	_, err := sources.Update(ctx, m.store, func(s *sources.State) error {
-		if _, err := m.progress(s); err != nil {
+		if err := m.requireMove(s); err != nil {
 			return err
 		}
 		return change(s)
@@ -162,9 +184,13 @@ func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force boo
 	return p, p.Err()
 }
 
-// Finish calls sources.State.Finish.
-func (m *Moves) Finish(ctx context.Context, force bool) error {
-	return m.update(ctx, func(s *sources.State) error { return s.Finish(m.Endpoint, force) })
+// Finish calls sources.State.Finish, and returns the subscriptions that it has assumed to be drained.
+func (m *Moves) Finish(ctx context.Context, force bool) (assumed []string, err error) {
+	err = m.update(ctx, func(s *sources.State) error {
+		assumed = m.vouch(s)
+		return s.Finish(m.Endpoint, force)
+	})
+	return assumed, err
 }
 
 // Abort calls sources.State.Abort.

@@ -30,7 +30,7 @@ func (s *MoveStatus) Text() string {
 	default:
 		parts = append(parts, "No endpoint is moving.\n")
 	}
-	for _, c := range s.Changes {
+	for _, c := range slices.Concat(s.Changes, s.Unread) {
 		parts = append(parts, ListText(c.Headline+":", []string{c.Advice}))
 	}
 	return strings.Join(parts, "\n")
@@ -55,7 +55,7 @@ func progressText(p *sources.Progress) string {
 		fmt.Sprintf("Replicas: %d old, %d new\n", len(p.OldReplicas), len(p.NewReplicas)),
 		ListText("Direct publishes, which bypass the outbox and keep no order:", direct),
 		checkText(&p.Check),
-		DestinationsText(p),
+		OutlookText(p),
 		ListText("Next:", p.Next()),
 	}, "")
 }
@@ -66,9 +66,8 @@ func drainText(d *sources.Drain) string {
 		text += " to " + d.To
 	}
 	text += ": " + d.State
-	c := d.Count
 	if d.State != sources.Unknown {
-		text += fmt.Sprintf(", with %d unread, %d unacked and %d delayed at %s", c.Unread, c.Unacked, c.Delayed, c.At.Format(time.RFC3339))
+		text += ", with " + d.Count.String()
 	}
 	return text
 }
@@ -87,13 +86,24 @@ func checkText(c *sources.Check) string {
 	return ListText(fmt.Sprintf("Stored publishes: the new transport would refuse %d, such as:", c.Refused), lines)
 }
 
-// DestinationsText lists the destinations that the service does not read, if there are any.
-func DestinationsText(p *sources.Progress) string {
-	var names []string
-	for _, name := range p.Check.Destinations {
-		names = append(names, cmp.Or(name, "(and others that are not listed)"))
+// OutlookText says what an operator must know about the new broker before finishing.
+func OutlookText(p *sources.Progress) string {
+	var backlogs, names []string
+	for _, d := range p.Subscriptions {
+		switch {
+		case d.To == "":
+		case d.NewCount.At.IsZero():
+			backlogs = append(backlogs, d.Name+": not counted")
+		default:
+			backlogs = append(backlogs, d.Name+": "+d.NewCount.String())
+		}
 	}
-	return ListText("Other destinations, whose readers must subscribe at the new broker first:", names)
+	for _, name := range p.Check.Destinations {
+		names = append(names, cmp.Or(name, "(not all are listed)"))
+	}
+	return ListText("Backlogs of the new sources:", backlogs) +
+		ListText("Destinations, whose readers in every service must subscribe at the new broker first:", names) +
+		ListText("Warnings:", p.Warnings)
 }
 
 // ListText returns a heading with indented lines, or "" if there are none.

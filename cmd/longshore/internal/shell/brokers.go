@@ -30,7 +30,8 @@ var (
 	errNeedsFile = errors.New("give a service file that has this endpoint, or use the admin API; " +
 		`if the service no longer has it, run "longshore queue forget"`)
 	errOtherDatabase = fmt.Errorf("its queues are not known to be in this database: %w", errNeedsFile)
-	errOtherBroker   = errors.New("the service last used another broker than its service file names: check the file's variables, or restart the service")
+	errOtherBroker   = errors.New("the service has used another broker than its service file names: check the file's variables; " +
+		`if nothing is left there, restart the service and run "longshore queue forget"`)
 )
 
 // Brokers connects the journal's commands to a service's queues. It starts only plugins that the

@@ -29,9 +29,3 @@ func (r *Runtime) AddSources(e *move.Endpoint) {
 
 // Sources returns the tracker of the host's sources, which may be nil.
 func (r *Runtime) Sources() *move.Tracker { return r.sources }
-
-// moving reports whether an endpoint's stored publishes must wait for its move to end.
-func (r *Runtime) moving(endpoint string) bool {
-	j := &r.o.Journal
-	return j.IsShared() && j.parts.Shared.View().Sources.Moving(endpoint)
-}

@@ -44,7 +44,7 @@ func newNamed(r *Runtime, wake func()) *named {
 func (n *named) canPublish(endpoint string) bool {
 	e := n.r.endpoints[endpoint]
 	down, _ := e.Window.Outage()
-	return e.Ready() && !down && !n.r.moving(endpoint)
+	return e.Ready() && !down && !n.r.sources.Halted(endpoint)
 }
 
 func (n *named) count(ctx context.Context) (counts namedCounts, err error) {

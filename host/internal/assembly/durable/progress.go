@@ -56,7 +56,7 @@ func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 		return w, false
 	}
 	view := j.parts.Shared.View()
-	if view.Err != nil || view.Outbox[endpoint] == 0 || !slices.Contains(view.Relays, endpoint) || r.moving(endpoint) {
+	if view.Err != nil || view.Outbox[endpoint] == 0 || !slices.Contains(view.Relays, endpoint) || r.sources.Halted(endpoint) {
 		return w, false
 	}
 	w = stall.Wait{

@@ -102,6 +102,7 @@ type Runtime struct {
 // New returns a runtime that has not started.
 func New(o Options) *Runtime {
 	r := &Runtime{o: o, endpoints: make(map[string]Endpoint), targets: make(map[core.Destination]replay.Target)}
+	r.sources = r.newTracker()
 	r.copies = copies.New(copies.Options{
 		Logger: o.Log, Clock: o.Clock, PublishWindows: r.Window, PublishTimeout: o.PublishTimeout,
 		Messages: o.WaitingMessages, Bytes: o.WaitingBytes, Store: r.newCopyStore(), Route: o.Route, Reader: o.Reader,
@@ -115,10 +116,11 @@ func New(o Options) *Runtime {
 	if j.parts.Counter != nil {
 		r.letters = newCounter(j.parts.Counter.DeadLetterStats, countInterval, countInterval)
 	}
-	r.sources = r.newTracker()
 	if j.IsShared() {
-		r.relay = relay.New(relay.Options{Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey})
-		self := shared.Member{Connected: r.relay.Claim, Problems: r.problems.load}
+		r.relay = relay.New(relay.Options{
+			Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey, Moving: r.sources.Halted,
+		})
+		self := shared.Member{Connected: r.relay.Claim, Retired: r.sources.Missed, Problems: r.problems.load}
 		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard, sources: r.sources}
 	}
 	return r
@@ -138,7 +140,7 @@ func (r *Runtime) newCopyStore() copies.Store {
 	}
 	o := copies.BatchOptions{Journal: j.parts.Batches, Logger: r.o.Log, PublishTimeout: r.o.PublishTimeout, Configured: r.configured}
 	if j.IsShared() {
-		o.NewKey, o.Moving = shared.NewKeys(), r.moving
+		o.NewKey, o.Moving = shared.NewKeys(), r.sources.Halted
 	}
 	var store *copies.BatchStore
 	if j.KeepsNames() {
@@ -158,7 +160,9 @@ func (r *Runtime) configured(endpoint string) bool {
 // AddEndpoint adds an endpoint.
 func (r *Runtime) AddEndpoint(e Endpoint) {
 	r.endpoints[e.Name] = e
-	r.relay.Add(e.Endpoint)
+	relayed := e.Endpoint
+	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // so that another replica takes the role
+	r.relay.Add(relayed)
 	r.member.addEndpoint(e.Name)
 }
 

@@ -5,7 +5,6 @@ package move
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
@@ -30,18 +29,15 @@ func (t *Tracker) check(ctx context.Context, e *Endpoint, s *sources.State) erro
 	defer e.checks.rest(time.Now())
 
 	c := checker{Endpoint: e, state: s, result: sources.Check{At: s.Now()}}
-	for _, name := range e.Broker().Destinations {
-		c.addDestination(name)
-	}
 	if err := t.o.Mover.EachStored(ctx, func(page []*stored.Message) error { return c.checkPage(ctx, page) }); err != nil {
 		return fmt.Errorf("check the stored publishes: %w", err)
 	}
-	slices.Sort(c.result.Destinations)
 
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	_, err := sources.Update(ctx, t.o.Store, func(s *sources.State) error {
 		if current := s.Moves[e.Name]; current != nil && current.Began.Equal(m.Began) && c.result.At.After(current.Check.At) {
+			c.result.AddDestinations(current.Check.Destinations...)
 			current.Check = c.result
 		}
 		return nil
@@ -75,7 +71,7 @@ func (c *checker) checkPublish(ctx context.Context, id string, p *journaltype.Co
 	if p.To.Endpoint != c.Name {
 		return nil
 	}
-	c.addDestination(p.To.Name)
+	c.result.AddDestinations(p.To.Name)
 	reason, err := c.Refusal(ctx, new(stored.FrameOf(p)))
 	if p.Purpose == pluginapi.PurposeRetry && c.state.IsOldAddress(c.Name, p.To.Name) {
 		reason = "it is a retry for the old source: start a replica with the old settings, which stores it"
@@ -89,16 +85,4 @@ func (c *checker) checkPublish(ctx context.Context, id string, p *journaltype.Co
 		c.result.Refusals = append(c.result.Refusals, refusal)
 	}
 	return nil
-}
-
-func (c *checker) addDestination(name string) {
-	listed := &c.result.Destinations
-	if c.state.Reads(c.Name, name) || slices.Contains(*listed, name) {
-		return
-	}
-	if len(*listed) < sources.MaxListed {
-		*listed = append(*listed, name)
-	} else if len(*listed) == sources.MaxListed {
-		*listed = append(*listed, "")
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/sources"
+	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -36,8 +38,13 @@ type Endpoint struct {
 	// HasCopies reports whether the journal has retries to publish to the endpoint.
 	HasCopies func() bool
 
-	record atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
-	quota  quota
+	record  atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
+	quota   quota
+	retired bool // only retire uses it
+
+	mu       sync.Mutex
+	follower sources.Follower
+	own      []stored.Source // as of the latest sample
 
 	// Only Tracker.report uses these.
 	sampled   time.Time // when the move of the latest sample began, or zero
@@ -62,6 +69,28 @@ type Subscription struct {
 	// Only Tracker.report uses these.
 	reading  sources.Reading
 	activity engine.Activity
+}
+
+// missed reports whether a move has left this process behind. That lasts until the process ends.
+func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.follower.Missed(record, e.Name, replica, e.own)
+}
+
+// retire stops the handlers permanently, and leaves their messages to the other replicas.
+func (e *Endpoint) retire() {
+	if !e.retired {
+		e.retired = true
+		e.Log.Error("a move has ended with other settings than this replica's; the endpoint's handlers, outbox and timers stay halted",
+			"fix", "restart it with the current settings")
+	}
+	e.record.Store(nil)
+	for _, s := range e.Subscriptions {
+		if !s.Collects {
+			s.Consumer.Retire()
+		}
+	}
 }
 
 // follow stops or resumes the handlers, as the record says.
@@ -93,7 +122,13 @@ func (e *Endpoint) follow(record *sources.Record) {
 func (e *Endpoint) sample() []sources.Reading {
 	e.samplePublishes(e.record.Load())
 	b := e.Broker()
-	readings := []sources.Reading{{Source: b.Source}}
+	e.mu.Lock()
+	e.own = append([]stored.Source{b.Source}, b.Subscriptions...)
+	e.mu.Unlock()
+	e.part.Destinations = b.Destinations
+
+	publishes := len(e.Subscriptions) == 0 || len(b.Destinations) > 0 || e.publishes != publish.Counts{}
+	readings := []sources.Reading{{Source: b.Source, Publishes: publishes}}
 	for i, s := range e.Subscriptions {
 		s.reading.Source = b.Subscriptions[i]
 		s.sample(e.part.PublishedAt)

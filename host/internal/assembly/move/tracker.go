@@ -10,6 +10,8 @@
 //  3. The collector stores the messages that the old broker would not deliver soon.
 //  4. On a new replica, the checker tries the stored publishes against the new transport's limits.
 //  5. Tracker.report records the progress after each heartbeat, and renews the replica's quota.
+//
+// A replica that was cut off when the move ended resumes only if it has the right settings; see Tracker.Missed.
 package move
 
 import (
@@ -62,7 +64,8 @@ type Tracker struct {
 // snapshot is a state and what follows from it. It must not be modified.
 type snapshot struct {
 	*sources.State
-	changes []sources.Change
+	changes []sources.Notice
+	unread  []sources.Notice
 	moves   []*sources.Progress
 }
 
@@ -110,9 +113,28 @@ func (t *Tracker) OnHeartbeat(view *shared.View) {
 		return
 	}
 	for _, e := range t.endpoints {
-		e.follow(view.Sources)
+		if e.missed(view.Sources, view.Lease.Owner) {
+			e.retire()
+		} else {
+			e.follow(view.Sources)
+		}
 	}
 	t.Wake()
+}
+
+// Halted reports whether a move keeps this replica from publishing an endpoint's stored messages.
+func (t *Tracker) Halted(endpoint string) bool {
+	// In the other order, a heartbeat between the two could end the move unnoticed.
+	return t != nil && (t.view().Sources.Moving(endpoint) || t.Missed(endpoint))
+}
+
+// Missed reports whether an endpoint's move has ended with other settings than this replica's.
+func (t *Tracker) Missed(endpoint string) bool {
+	if t == nil || t.o.Membership == nil {
+		return false
+	}
+	view := t.view()
+	return slices.ContainsFunc(t.endpoints, func(e *Endpoint) bool { return e.Name == endpoint && e.missed(view.Sources, view.Lease.Owner) })
 }
 
 // Wake makes the tracker sample the sources, and report them if that is needed.
@@ -130,7 +152,7 @@ func (t *Tracker) Leave(ctx context.Context) {
 	t.stop()
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	_ = monitor.Join(ctx, func() { // without the report, a later change counts as unplanned
+	_ = monitor.Join(ctx, func() { // without the report, a later change has no count
 		t.goroutines.Wait()
 		t.report(ctx, true)
 	})
@@ -150,6 +172,9 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 	r := &sources.Report{Replica: view.Lease.Owner, Starting: t.recorded == nil, Leaving: leaving}
 	own := []stored.Source{}
 	for _, e := range t.endpoints {
+		if t.Missed(e.Name) { // it no longer uses its sources
+			continue
+		}
 		for _, reading := range e.sample() {
 			r.Readings = append(r.Readings, reading)
 			own = append(own, reading.Source)
@@ -171,7 +196,7 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 func (t *Tracker) isCurrent(view *shared.View, r *sources.Report) bool {
 	known := t.latest.Load()
 	if view.Sources == nil {
-		return len(known.changes) == 0 // only a new read shows whether they were dismissed
+		return known.Has(r) && len(known.changes)+len(known.unread) == 0 // only a new read shows whether they were dismissed
 	}
 	s := &sources.State{Record: view.Sources, Facts: sources.Facts{Live: shared.Live(view.Replicas), Skew: known.Skew}}
 	if len(s.Moves) > 0 || !s.Has(r) {
@@ -191,6 +216,11 @@ func (t *Tracker) write(ctx context.Context, r *sources.Report) error {
 	}
 	rooms := make([]int, len(t.endpoints))
 	s, err := sources.Update(ctx, t.o.Store, func(s *sources.State) error {
+		for _, e := range t.endpoints {
+			if e.missed(s.Record, r.Replica) { // since the sample
+				r.Readings = slices.DeleteFunc(r.Readings, func(reading sources.Reading) bool { return reading.Endpoint == e.Name })
+			}
+		}
 		s.Apply(r)
 		clear(rooms)
 		for i, e := range t.endpoints {
@@ -214,14 +244,14 @@ func (t *Tracker) write(ctx context.Context, r *sources.Report) error {
 }
 
 func (t *Tracker) remember(s *sources.State) {
-	t.latest.Store(&snapshot{s, s.Changes(), s.AllProgress()})
+	t.latest.Store(&snapshot{s, s.Changes(), s.Unread(), s.AllProgress()})
 }
 
 // scan does the work of a move that reads many messages, and so must not delay the reports.
 func (t *Tracker) scan(ctx context.Context) {
 	for _, e := range t.endpoints {
 		s := t.latest.Load().State
-		if !s.Moving(e.Name) {
+		if !s.Moving(e.Name) || t.Missed(e.Name) {
 			continue
 		}
 		err := (&collector{Endpoint: e, store: t.o.Mover}).run(ctx, s.Record)
@@ -234,14 +264,17 @@ func (t *Tracker) scan(ctx context.Context) {
 	}
 }
 
-// Findings returns the service's moves and unplanned changes, without I/O.
+// Findings returns the service's moves and notices, without I/O.
 func (t *Tracker) Findings() (all []diagnosis.Finding) {
 	if t == nil {
 		return nil
 	}
 	known := t.latest.Load()
-	for _, c := range known.changes {
-		all = append(all, diagnosis.Finding{Kind: diagnosis.SourceChanged, Endpoint: c.Endpoint, Subscription: c.Subscription, Cause: c.Headline, Detail: c.Advice})
+	all = append(findingsOf(diagnosis.SourceChanged, known.changes), findingsOf(diagnosis.SourceUnread, known.unread)...)
+	for _, e := range t.endpoints {
+		if t.Missed(e.Name) {
+			all = append(all, diagnosis.Finding{Kind: diagnosis.MoveMissed, Endpoint: e.Name})
+		}
 	}
 	record := t.view().Sources // it stops the handlers, so it must show even while reports fail
 	if record == nil {
@@ -253,6 +286,13 @@ func (t *Tracker) Findings() (all []diagnosis.Finding) {
 			f.Detail = known.moves[i].Next()[0]
 		}
 		all = append(all, f)
+	}
+	return all
+}
+
+func findingsOf(kind diagnosis.Kind, notices []sources.Notice) (all []diagnosis.Finding) {
+	for _, n := range notices {
+		all = append(all, diagnosis.Finding{Kind: kind, Endpoint: n.Endpoint, Subscription: n.Subscription, Cause: n.Headline, Detail: n.Advice})
 	}
 	return all
 }

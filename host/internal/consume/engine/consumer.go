@@ -67,6 +67,7 @@ type Consumer struct {
 	dispatcher *dispatch.Dispatcher
 	progress   progress
 	left       bool // see SetCutOff
+	retired    bool // it never comes back
 }
 
 // State is a snapshot of a Consumer.

@@ -29,7 +29,7 @@ func (c *Consumer) SetCutOff(cutOff bool) {
 			lograte.Log(log, slog.LevelWarn, core.LogJournal, "subscription gives way to other replicas",
 				"reason", fault.Message, "fix", "check the database, and this replica's connection to it")
 		})
-	case !cutOff && c.left:
+	case !cutOff && c.left && !c.retired:
 		c.left = false
 		c.mu.Notify()
 		c.mu.After(func() {

@@ -17,6 +17,15 @@ func (c *Consumer) SetMoving(on bool, quota dispatch.Quota) {
 	c.locked(func() { c.dispatcher.SetMoving(on, quota) })
 }
 
+// Retire stops the handlers permanently. It leaves the source if other replicas would have to wait for this one.
+func (c *Consumer) Retire() {
+	c.locked(func() {
+		c.dispatcher.SetMoving(true, nil)
+		c.retired = true
+		c.left = c.left || c.source.Leave() != nil
+	})
+}
+
 // QuotaChanged lets the consumer store the messages that have waited for its quota.
 func (c *Consumer) QuotaChanged() { c.locked(c.dispatcher.UpdateCredit) }
 

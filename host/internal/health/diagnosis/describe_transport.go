@@ -178,11 +178,28 @@ func describeMoving(f *Finding) text {
 	}
 }
 
+func describeMoveMissed(f *Finding) text {
+	return text{
+		headline: fmt.Sprintf("A replica has missed the end of the move of endpoint %s", name(f.Endpoint)),
+		impact:   "Its settings are out of date, so the endpoint's handlers, outbox and timers stay halted there. Direct publishes still use those settings.",
+		advice:   "Stop that replica, or restart it with the current settings. If it publishes outside the outbox, check its broker for messages.",
+	}
+}
+
 // Cause is the headline, and Detail the advice. Doctor uses the same words.
 func describeSourceChanged(f *Finding) text {
 	return text{
-		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "A subscription has changed without a drain"),
-		impact:   "Messages may be left at the old source, and newer ones of their keys can overtake them.",
+		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "A source has changed outside a move"),
+		impact:   "Messages may wait where nothing reads them, and newer ones of their keys can overtake them.",
 		advice:   cmp.Or(f.Detail, "Check the old source."),
+	}
+}
+
+// Cause is the headline, and Detail the advice.
+func describeSourceUnread(f *Finding) text {
+	return text{
+		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "No replica reads a source"),
+		impact:   "The broker keeps its messages, and new ones may pile up.",
+		advice:   cmp.Or(f.Detail, "Check that source."),
 	}
 }

@@ -175,7 +175,7 @@ func (p *pump) round() (time.Duration, error) {
 }
 
 // moving reports whether no publish may start. Those in flight finish, so that none is repeated at the new broker.
-func (p *pump) moving() bool { return p.r.Store.View().Sources.Moving(p.Name) }
+func (p *pump) moving() bool { return p.r.Moving(p.Name) }
 
 // record deletes the messages that the finished lanes have published. It keeps those of an earlier
 // tenure: another relay may have repeated only the first of them, so the rest must follow again.

@@ -45,6 +45,7 @@ type Options struct {
 	Clock          *clock.Clock
 	PublishTimeout time.Duration
 	ByKey          bool // keep the order of each key, instead of each destination
+	Moving         func(endpoint string) bool
 }
 
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.

@@ -138,7 +138,7 @@ func (j *Journal) renew(ctx context.Context, owner int64) (*shared.View, error) 
 		if r == nil {
 			return nil
 		}
-		r.Seen, r.Endpoints, r.Subscriptions = time.Now(), j.member.Endpoints, j.member.Subscriptions
+		r.Seen, r.Endpoints, r.Subscriptions = time.Now(), j.member.Endpoints, j.member.Served()
 		if j.member.Problems != nil {
 			r.Problems = j.member.Problems()
 		}

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sources
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+func noticeOf(from, to *Source) Notice {
+	n := Notice{Endpoint: from.Endpoint, Subscription: from.Subscription, from: from, to: to}
+	if from.keepsMessages() {
+		n.Count = from.Count
+		n.Risk = to != nil && !from.sameGroup(&to.Source) && !from.drained()
+	}
+	return n
+}
+
+func describeChange(from, to *Source) Notice {
+	n := noticeOf(from, to)
+	n.Headline = fmt.Sprintf("%s has changed %s outside a move", capitalize(nameOf(from.at())), difference(from, to))
+	var harmless string
+	if from.sameGroup(&to.Source) {
+		harmless = "An upgrade or restore that kept all messages is harmless: run longshore queue forget after one."
+	}
+	// A replica with the old settings would send the outbox and the timers to the old broker.
+	fix := fmt.Sprintf("To read what is left, subscribe to the old source on a second endpoint, and keep all destinations on %q. "+
+		"Once nothing is left there and nobody publishes there, run longshore move dismiss.", from.Endpoint)
+	if from.Subscription == "" {
+		fix = "Its messages no longer reach readers at the old broker. Once they have emptied it and switched too, run longshore move dismiss."
+	}
+	n.Advice = sentences(from.lastCount(), harmless, fix, to.sharingWarning())
+	return n
+}
+
+func describeDisagreement(from, to *Source, risk bool) Notice {
+	n := noticeOf(from, to)
+	n.Risk = risk
+	n.Headline = fmt.Sprintf("Replicas disagree on %s: some use %s, and others %s", nameOf(from.at()), from.placeBeside(to), to.placeBeside(from))
+	n.Advice = sentences("Give all replicas the same settings, because each sends the outbox and timers to its own broker. "+
+		"If the difference is intended, run longshore move dismiss.", to.sharingWarning())
+	return n
+}
+
+func describePlan(from, to *Source) Notice {
+	n := noticeOf(from, to)
+	n.Headline = fmt.Sprintf("These settings change %s %s outside a move", nameOf(from.at()), difference(from, to))
+	fix := "Stop its publishers and drain it before you deploy them: see longshore move --help. " +
+		"If you do not need its messages, run longshore move dismiss with --subscription."
+	if from.Subscription == "" {
+		fix = "Its readers must switch too: see longshore move --help."
+	}
+	n.Advice = sentences(from.lastCount(), fix, to.sharingWarning())
+	return n
+}
+
+func describeUnread(source *Source) Notice {
+	n := noticeOf(source, nil)
+	n.Headline = fmt.Sprintf("No replica reads %s on %s", nameOf(source.at()), source.place())
+	fix := "Start the program that reads it. If it is no longer needed, remove it at the broker, and run longshore queue forget with --subscription."
+	if source.Target {
+		fix = "It was opened during a move, and the service has not switched to it. Check its messages, remove it at the broker, and run longshore queue forget."
+	}
+	n.Advice = sentences(source.lastCount(), fix, "To leave it as it is, run longshore move dismiss.")
+	return n
+}
+
+// lastCount returns a sentence, or "" for an endpoint.
+func (s *Source) lastCount() string {
+	switch c := s.Count; {
+	case !s.keepsMessages():
+		return ""
+	case c.At.IsZero():
+		return "No count of its messages was recorded."
+	case c.total() == 0 && !s.drained():
+		return fmt.Sprintf("Its last count was %v, which may not cover all messages.", c)
+	default:
+		return fmt.Sprintf("Its last count was %v.", c)
+	}
+}
+
+// String returns the figures and their time.
+func (c Count) String() string {
+	return fmt.Sprintf("%d unread, %d unacked and %d delayed at %s", c.Unread, c.Unacked, c.Delayed, c.At.Format(time.RFC3339))
+}
+
+// sharingWarning returns "" unless other services could take the source's messages.
+func (s *Source) sharingWarning() string {
+	if !s.SharedQueue {
+		return ""
+	}
+	return fmt.Sprintf("%q on %s does not fan out: services that read it share its messages. If several do, give each a queue of its own.",
+		s.Subscription, s.place())
+}
+
+func difference(from, to *Source) string {
+	return fmt.Sprintf("from %s to %s", from.placeBeside(to), to.placeBeside(from))
+}
+
+// place returns a phrase such as `kafka (group "shipping")`.
+func (s *Source) place() string {
+	if s.Group == "" || s.Temporary {
+		return printable(s.Transport)
+	}
+	return fmt.Sprintf("%s (group %q)", printable(s.Transport), s.Group)
+}
+
+// placeBeside is like place, and adds the store if that tells s from other.
+func (s *Source) placeBeside(other *Source) string {
+	if s.Transport != other.Transport || s.SameBroker(&other.Source) {
+		return s.place()
+	}
+	return fmt.Sprintf("%s in the store %q", s.place(), s.Store)
+}
+
+func nameOf(at core.Destination) string {
+	if at.Name == "" {
+		return fmt.Sprintf("endpoint %q", at.Endpoint)
+	}
+	return fmt.Sprintf("subscription %q", at.Name)
+}
+
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+
+// sentences joins the parts that are not empty.
+func sentences(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), " ")
+}
+
+// printable removes control characters, which only a forged record has.
+func printable(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
+}
