@@ -222,7 +222,8 @@ func TestUnplannedChangeIsReportedUntilItIsDismissed(t *testing.T) {
 func (s *shop) startMailer(schema, group string) *servicetest.Service {
 	mailer := s.newReplica()
 	post := mailer.Endpoint("post", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url), Schema: schema})
-	mailer.Handle(post.Subscription("mails", host.Options(settings.SubscribeOptions{Group: group})), nil)
+	mails := post.Subscription("mails", host.Options(settings.SubscribeOptions{Group: group}))
+	host.Handle(mails, func(context.Context, *host.Message[[]byte]) error { return nil })
 	mailer.Start()
 	return mailer
 }

@@ -109,6 +109,11 @@ func (p *Progress) Next() []string {
 	}
 }
 
+// Counted reports whether every new source has a count.
+func (p *Progress) Counted() bool {
+	return !slices.ContainsFunc(p.Subscriptions, func(d Drain) bool { return d.NewCount.At.IsZero() })
+}
+
 // BlockedError has the reasons why a move cannot finish. The caller shows them.
 type BlockedError struct{ Blockers []string }
 
@@ -169,9 +174,7 @@ func (s *State) addDrain(p *Progress, source *Source, halted bool) {
 	d := Drain{Name: source.Subscription, From: source.place(), State: Draining, Count: source.Count}
 	if next := s.rival(source); next != nil {
 		d.From, d.To = source.placeBeside(next), next.placeBeside(source)
-		if next.Count.At.After(p.Since) {
-			d.NewCount = next.Count
-		}
+		d.NewCount = next.Count
 		p.warnOf(&d, next)
 	}
 	var remains string

@@ -109,6 +109,9 @@ func (s *State) noteCount(source *Source, r *Report, reading *Reading) {
 		source.Count = Count{} // it would be out of date after a crash
 		return
 	}
+	if r.Starting && !source.Old {
+		source.Count = Count{} // it may date from an aborted move
+	}
 	source.noteActivity(s.journalTime(reading.ActiveAt))
 	if at := s.journalTime(reading.Count.At); at.After(source.Count.At) {
 		source.Count = reading.Count

@@ -20,6 +20,8 @@ const (
 	movePoll = 200 * time.Millisecond
 	// minCheckWait is the least that finish waits for a replica to check the stored publishes.
 	minCheckWait = time.Minute
+	// countWait is how long finish waits for the backlogs of the new sources. Some transports never report one.
+	countWait = 10 * time.Second
 )
 
 // Forget calls sources.State.Forget.
@@ -171,6 +173,9 @@ func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force boo
 	}
 	if !p.Deployed {
 		return nil, p.Err()
+	}
+	if _, err := m.await(ctx, countWait, (*sources.Progress).Counted); err != nil {
+		return nil, err
 	}
 	if err := m.update(ctx, func(s *sources.State) error {
 		s.Moves[m.Endpoint].CheckRequested = s.Now()
