@@ -35,7 +35,7 @@ type Health struct {
 	Waiting int `json:"waiting"`
 	// Scheduled is the number of messages that the application has published for a later time, and
 	// that wait in a SQLite or PostgreSQL journal. Other journals count them in Waiting. The count of
-	// those with a name lags by 5 s, or by up to a minute if there are millions.
+	// those with a name, or from a move, lags by 5 s, or by up to a minute if there are millions.
 	Scheduled int `json:"scheduled,omitempty"`
 	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
 	// tried again.

@@ -20,6 +20,7 @@ const (
 	StateHeld       State = "held"       // behind an earlier message or a dead letter of its order key
 	StateRunning    State = "running"    // a local retry that a running host has claimed
 	// StateScheduled is a message that the application has published for a later time. It is not a retry.
+	// If a move has taken it from the old broker, it is also [Entry].Local.
 	StateScheduled State = "scheduled"
 )
 

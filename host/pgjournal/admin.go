@@ -29,7 +29,7 @@ var (
 
 const (
 	// isUnnamed is a SQL condition for the entries that are scheduled messages.
-	isUnnamed = "(NOT local AND subscription = '' AND failures = 0)"
+	isUnnamed = "(NOT local AND subscription = '' AND failures = 0 OR " + isDelayed + ")"
 	// countUnnamed counts them in the queue q, by reading all entries.
 	countUnnamed = "(SELECT count(*) FROM longshore.entries WHERE queue = q.id AND " + isUnnamed + ")"
 )
@@ -86,6 +86,13 @@ func (a admin) Stats(ctx context.Context) (all []host.JournalStats, err error) {
 		return err
 	}); err != nil {
 		return nil, err
+	}
+	delayed, err := a.CountDelayed(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for at, n := range delayed {
+		all = schedule.AddCount(all, at.Endpoint, n, time.Time{})
 	}
 	return schedule.AddToStats(ctx, all, a.j.Schedule())
 }

@@ -80,8 +80,8 @@ func (m *mover) run(ctx context.Context) error {
 	if err := m.send(ctx, func(b *pgx.Batch) {
 		m.d.lockMessages(b)
 		m.d.readReplicas(b, &live)
-		queueEach(b, "SELECT id, local, subscription, entries, CASE WHEN local THEN 0 ELSE "+countUnnamed+
-			" END FROM longshore.queues q WHERE service = $1 AND endpoint = $2 AND $3::bytea IN ('', subscription)",
+		queueEach(b, "SELECT id, local, subscription, entries, "+countUnnamed+
+			" FROM longshore.queues q WHERE service = $1 AND endpoint = $2 AND $3::bytea IN ('', subscription)",
 			[]any{m.d.service, []byte(m.from.Endpoint), []byte(m.from.Name)}, []any{&q.id, &q.local, scanText(&q.subscription), &q.entries, &q.scheduled},
 			func() { sources = append(sources, q) })
 	}); err != nil {

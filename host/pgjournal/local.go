@@ -69,7 +69,7 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string
 		}
 		return e.ID, row
 	})
-	statement = "UPDATE longshore.entries SET " + clearClaim + ", damaged = false, recovered = false, due = u.due, body = u.body"
+	statement = "UPDATE longshore.entries SET " + clearClaim + ", damaged = false, recovered = false, attempt = 1, due = u.due, body = u.body" // see isDelayed
 	if withAwaits {
 		statement += `, awaits = u.awaits, awaits_endpoint = u.endpoint, awaits_name = u.name, awaits_updates = coalesce(awaits_updates, 0) + 1
 			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bytea[], $10::bytea[]) u (entry, due, body, awaits, endpoint, name)`

@@ -23,6 +23,8 @@ const (
 
 	// briefLockWait keeps a name that an application has locked from holding up the other names.
 	briefLockWait = "SELECT set_config('lock_timeout', '20ms', true)"
+	// gentleScans keeps a count of a whole table to one processor.
+	gentleScans = "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"
 )
 
 // claimScheduled moves due messages to the entries, and returns their IDs there. Its parameters are
@@ -137,7 +139,7 @@ func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 			return err
 		}
 		return d.transact(ctx, 0, func(b *pgx.Batch) {
-			b.Queue("SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)")
+			b.Queue(gentleScans)
 			queueEach(b, "SELECT endpoint, count(*) FROM longshore.scheduled WHERE service = $1 GROUP BY 1", []any{d.service},
 				[]any{scanText(&endpoint), &n}, func() { counts[endpoint] = n })
 		})

@@ -69,8 +69,8 @@ func checkMove(t *testing.T, server *postgres.Server, release string) {
 	s.wantCalls("alice", "alice 1, attempt 1", "alice 2 \x00\xff, attempt 1", "alice 3, attempt 1")
 	q.consume(shipments, "shipment, attempt 1")
 	waittest.Until(t, "only the delayed order remains, at its time", func() bool {
-		entries := append(s.entries(retries), s.entries(scheduled)...)
-		return len(entries) == 1 && time.Until(entries[0].Due) > century/2
+		entries := s.entries(scheduled)
+		return len(s.entries(retries)) == 0 && len(entries) == 1 && time.Until(entries[0].Due) > century/2
 	})
 }
 

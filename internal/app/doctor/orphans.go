@@ -37,15 +37,20 @@ func (n configuredNames) lacksSubscription(endpoint, name string) bool {
 func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names configuredNames) error {
 	const fix = `if it was renamed, run "longshore retries move"; otherwise keep it until they have finished, or cancel them`
 	local, localErr := j.LocalStats(ctx)
+	delayed, delayedErr := operator.Of(j).CountDelayed(ctx)
 	for _, s := range local {
 		if !names.lacksSubscription(s.Endpoint, s.Subscription) {
 			r.checkWaits(s, names)
 			continue
 		}
 		lacks := fmt.Sprintf("this service lacks the subscription %q on the endpoint %q", s.Subscription, s.Endpoint)
-		if s.Waiting > 0 {
-			r.Warn("journal", fmt.Sprintf("%s, so it cannot run its waiting retries (%d); %s", lacks, s.Waiting, fix))
-		} else {
+		scheduled := delayed[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}]
+		if scheduled > 0 && !names.lacksEndpoint(s.Endpoint) { // a missing endpoint is reported below
+			r.Warn("scheduled", fmt.Sprintf("%s, so it cannot run its scheduled messages (%d); %s", lacks, scheduled, fix))
+		}
+		if retries := s.Waiting - scheduled; retries > 0 {
+			r.Warn("journal", fmt.Sprintf("%s, so it cannot run its waiting retries (%d); %s", lacks, retries, fix))
+		} else if s.HeldKeys > 0 {
 			r.Warn("journal", fmt.Sprintf(`%s, whose dead letters hold keys (%d); if it was renamed, run "longshore retries move"; otherwise delete them`, lacks, s.HeldKeys))
 		}
 	}
@@ -67,7 +72,7 @@ func (r *Report) checkOrphans(ctx context.Context, j journal.Inspector, names co
 	if scheduled > 0 {
 		r.Add("scheduled", fmt.Sprintf("messages that wait for their time: %d", scheduled), nil)
 	}
-	return cmp.Or(localErr, copiesErr)
+	return cmp.Or(localErr, delayedErr, copiesErr)
 }
 
 // checkWaits counts a subscription's retries for each destination that they await.

@@ -43,6 +43,9 @@ type Replicated interface {
 	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
 	// HasMark reports whether the inbox has a mark.
 	HasMark(ctx context.Context, mark []byte) (bool, error)
+	// CountDelayed returns how many local entries of each subscription are delayed messages that a move has
+	// stored. Stats counts them as scheduled, but LocalStats includes them too. It may read all entries.
+	CountDelayed(ctx context.Context) (map[core.Destination]int, error)
 }
 
 // Journal is a journal as the tools see it. The parts that it lacks are nil.
@@ -79,6 +82,14 @@ func (j *Journal) Outbox() (Outbox, error) {
 		return nil, stored.Invalid("this journal has no outbox: give the service's PostgreSQL journal")
 	}
 	return j.Replicated, nil
+}
+
+// CountDelayed is like that of Replicated, for any journal.
+func (j *Journal) CountDelayed(ctx context.Context) (map[core.Destination]int, error) {
+	if j.Replicated == nil {
+		return nil, nil
+	}
+	return j.Replicated.CountDelayed(ctx)
 }
 
 // Get returns a retry, or a scheduled, queued or outbox message. Its error can match

@@ -83,7 +83,7 @@ func FromEntry(e *journaltype.Entry) *Message {
 		m.Kind = KindOutbox
 	case m.Table == Queued:
 		m.Kind = KindQueued
-	case !e.Local && IsScheduled(&e.JournalEntry):
+	case e.State == journaltype.StateScheduled, !e.Local && IsScheduled(&e.JournalEntry):
 		m.Kind = KindScheduled
 	}
 	data := DecodeHostData(e.HostData)

@@ -13,8 +13,8 @@ type Selection struct {
 	// Filter has no State if it asks for scheduled messages, which may also be publishing.
 	journaltype.Filter
 
-	Retries bool // local retries, and the copies that are not Unnamed
-	Unnamed bool // scheduled messages without a name: the copies with no subscription and no failures
+	Retries bool // the local entries and copies that are not Unnamed
+	Unnamed bool // scheduled messages without a name: see IsScheduled and DelayedKeyPrefix
 	Named   bool // scheduled messages with a name, for which only Endpoint and Names remain to check
 
 	Names []string // the names in IDs; if it is empty, any name matches

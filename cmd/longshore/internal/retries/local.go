@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -47,13 +48,21 @@ type HeldKey struct {
 
 func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {
 	stats, err := s.LocalStats(ctx)
-	totals := make([]LocalTotal, len(stats))
-	for i, t := range stats {
+	if err != nil {
+		return nil, err
+	}
+	delayed, err := s.CountDelayed(ctx)
+	totals := []LocalTotal{}
+	for _, t := range stats {
+		waiting := max(t.Waiting-t.Held-delayed[core.Destination{Endpoint: t.Endpoint, Name: t.Subscription}], 0)
+		if waiting+t.HeldKeys == 0 {
+			continue
+		}
 		var waits []Wait
 		for _, w := range stored.Waits(t) {
 			waits = append(waits, Wait{stored.AwaitsName(w.Awaits), w.Entries})
 		}
-		totals[i] = LocalTotal{t.Endpoint, t.Subscription, t.Waiting - t.Held, t.HeldKeys, t.Held, s.lacksSubscription(t.Endpoint, t.Subscription), waits}
+		totals = append(totals, LocalTotal{t.Endpoint, t.Subscription, waiting, t.HeldKeys, t.Held, s.lacksSubscription(t.Endpoint, t.Subscription), waits})
 	}
 	return totals, err
 }

@@ -80,12 +80,32 @@ func (s *Store) LeftOutNote(ctx context.Context, f journal.Filter) (string, erro
 		return "", nil
 	}
 	stats, err := s.Stats(ctx)
-	return leftOutText(countScheduled(stats, f.Endpoint)), err
+	if err != nil {
+		return "", err
+	}
+	n, err := s.countLeftOut(ctx, f, stats)
+	return leftOutText(n), err
+}
+
+// countLeftOut counts the scheduled messages with the endpoint and the subscription of f. Only those that
+// a move has stored have a subscription.
+func (s *Store) countLeftOut(ctx context.Context, f journal.Filter, stats []host.JournalStats) (int, error) {
+	if all := countScheduled(stats, f.Endpoint); all == 0 || f.Subscription == "" {
+		return all, nil
+	}
+	delayed, err := s.CountDelayed(ctx)
+	var total int
+	for at, n := range delayed {
+		if at.Name == f.Subscription && (f.Endpoint == "" || f.Endpoint == at.Endpoint) {
+			total += n
+		}
+	}
+	return total, err
 }
 
 // leavesOutScheduled reports whether f would select scheduled messages if they were retries.
 func leavesOutScheduled(f journal.Filter) bool {
-	return !namesMessages(f) && f.Subscription == "" && f.OrderKey == "" && (f.State == "" || f.State == journal.StateWaiting)
+	return !namesMessages(f) && f.OrderKey == "" && (f.State == "" || f.State == journal.StateWaiting)
 }
 
 // countScheduled counts the scheduled messages for an endpoint, or for all if it is empty.

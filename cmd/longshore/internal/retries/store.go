@@ -89,8 +89,8 @@ func (s *Store) Page(ctx context.Context, f journal.Filter, afterID string, limi
 		}
 	}
 	p.Scheduled = countScheduled(stats, "")
-	if leavesOutScheduled(f) {
-		p.leftOut = countScheduled(stats, f.Endpoint)
+	if err == nil && leavesOutScheduled(f) {
+		p.leftOut, err = s.countLeftOut(ctx, f, stats)
 	}
 	if err == nil {
 		p.noun, err = s.Noun(ctx, f)

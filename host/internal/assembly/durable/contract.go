@@ -58,6 +58,7 @@ type Parts struct {
 	PostProblems func(encoded []byte) error
 	Recorder     Recorder
 	Mover        shared.Mover
+	Delayed      shared.DelayCounter
 }
 
 // PartsOf finds out what a built-in or a third party's journal can do.
@@ -72,6 +73,7 @@ func PartsOf(j journaltype.Journal) Parts {
 	case Replicated:
 		p.Named, p.Shared = j.Schedule(), j.Shared()
 		p.Mover, _ = p.Shared.(shared.Mover)
+		p.Delayed, _ = p.Shared.(shared.DelayCounter)
 	case Single:
 		p.Named, p.PostProblems = j.Schedule(), j.PostProblems
 	}

@@ -47,6 +47,9 @@ func (c *counter[T]) start(ctx context.Context) {
 
 // startAfter is like start, but does not wait for the first count.
 func (c *counter[T]) startAfter(rest time.Duration) {
+	if c == nil {
+		return
+	}
 	c.goroutine.Go(func() {
 		for backoff.Sleep(c.open, rest) {
 			rest = c.count(c.open)

@@ -23,7 +23,7 @@ type Journal struct {
 // NewJournal wraps the parts of j, so that their calls are recorded and their panics become errors.
 func NewJournal(j journaltype.Journal) Journal {
 	c, has := newCalls(), PartsOf(j)
-	p := Parts{Plain: guardedPlain{j}, Counter: has.Counter, PostProblems: has.PostProblems, Recorder: has.Recorder, Mover: has.Mover}
+	p := Parts{Plain: guardedPlain{j}, Counter: has.Counter, PostProblems: has.PostProblems, Recorder: has.Recorder, Mover: has.Mover, Delayed: has.Delayed}
 	if has.Batches != nil {
 		p.Batches = guardedBatches{guardedPlain{j}, has.Batches, c}
 	}

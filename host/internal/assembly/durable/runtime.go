@@ -91,6 +91,7 @@ type Runtime struct {
 	guard    *crash.Guard
 	replayer *replay.Replayer
 	letters  *counter[[]dlq.Stats]
+	delayed  *counter[map[core.Destination]int]
 	named    *named
 	relay    *relay.Relay
 	member   *membership
@@ -109,8 +110,12 @@ func New(o Options) *Runtime {
 	})
 	j := &o.Journal
 	r.limits = ratelimit.New(j.parts.Shared, o.Log)
+	if j.parts.Delayed != nil {
+		r.delayed = newDelayCounter(&j.parts)
+	}
 	if j.StoresLocalRetries() {
 		r.feeder = local.NewFeeder(j.parts.Local, j.parts.Shared, o.Log)
+		r.feeder.Delayed = r.delayed.latest
 		r.guard = crash.NewGuard(j.parts.Local, j.parts.Shared, o.Log)
 	}
 	if j.parts.Counter != nil {
@@ -219,6 +224,7 @@ func (r *Runtime) Load(ctx context.Context) error {
 		}
 	}
 	r.letters.start(ctx)
+	r.delayed.startAfter(0)
 	r.named.start()
 	r.sources.Start(ctx)
 	return nil
@@ -273,5 +279,6 @@ func (r *Runtime) Close(ctx context.Context) {
 func (r *Runtime) Leave(ctx context.Context) {
 	r.member.leave(ctx)
 	r.letters.close(ctx)
+	r.delayed.close(ctx)
 	r.named.stopCounting(ctx)
 }

@@ -44,7 +44,7 @@ func (r *Runtime) Status() Status {
 	copied, local, named := r.copies.Status(), r.feeder.Status(), r.named.counts()
 	s := Status{
 		Waiting:     copied.Waiting + local.Waiting,
-		Scheduled:   copied.Scheduled + named.waiting,
+		Scheduled:   copied.Scheduled + local.Scheduled + named.waiting,
 		Parked:      copied.Parked,
 		Orphaned:    copied.Orphaned + local.Orphaned + named.orphaned,
 		NextDue:     clock.Earliest(copied.NextDue, local.NextDue),
@@ -53,9 +53,9 @@ func (r *Runtime) Status() Status {
 		DeadLetters: r.letters.latest(),
 	}
 	switch {
-	case copied.Orphaned+local.Orphaned > 0:
+	case copied.Orphaned+local.Orphaned > local.OrphanedScheduled:
 		s.OrphanedIn = diagnosis.InRetries
-	case named.orphaned > 0:
+	case named.orphaned+local.OrphanedScheduled > 0:
 		s.OrphanedIn = diagnosis.InScheduled
 	default:
 		s.OrphanedIn = diagnosis.InOutbox

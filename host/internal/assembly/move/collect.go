@@ -153,11 +153,11 @@ func (s *Subscription) entriesOf(page []*stored.Message) (entries []localretry.E
 		from, data := m.Entry, stored.DecodeHostData(m.Entry.HostData)
 		e := localretry.Entry{
 			Endpoint: m.At.Endpoint, Subscription: m.At.Name, Message: from.Copy.Message, Due: from.Due, History: from.History,
-			Key: fmt.Sprint("moved ", m.ID, " ", data.PublishedAt),
 		}
 		if m.Kind != stored.KindQueued || !s.LocalRetries {
 			e.Attempts = from.Attempt
 		}
+		e.Key = stored.MovedKey(m, e.Attempts)
 		key := stored.OrderKey(s.OrderKey(&e.Message))
 		if from.State == journaltype.StateScheduled {
 			data.KeyWhenDue = key

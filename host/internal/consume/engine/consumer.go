@@ -239,7 +239,7 @@ func (c *Consumer) State() State {
 func (c *Consumer) Delays() Delays {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	stats := c.o.Local.Stats()
+	stats := c.o.Local.Retries()
 	return Delays{
 		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: stats.NextDue, Stored: stats.Waiting,
 		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()), Awaited: c.executor.AwaitedEndpoint(),

@@ -18,7 +18,7 @@ func (c *Consumer) NewReplayInjector() *stream.Injector {
 func (c *Consumer) Waiting() dispatch.Waiting {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w, stored := c.dispatcher.Waiting(), c.o.Local.Stats()
+	w, stored := c.dispatcher.Waiting(), c.o.Local.Retries()
 	w.Retries += stored.Waiting - stored.Held
 	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed entry is in both
 	w.Blocked += stored.Held

@@ -30,6 +30,9 @@ import (
 //  3. Stop ends the claiming. Writes continue.
 //  4. Close writes the remaining results.
 type Feeder struct {
+	// Delayed, if set before Load, returns a recent result of shared.DelayCounter without blocking.
+	Delayed func() map[core.Destination]int
+
 	store   localretry.Store
 	shared  shared.Store  // nil unless replicas share the journal
 	newKey  func() string // nil unless replicas share the journal
@@ -44,18 +47,21 @@ type Feeder struct {
 	mu     monitor.Monitor // also guards the queues
 	writer *batch.Writer[write]
 	// staleStats is set from a commit until the stats are read again.
-	staleStats bool
-	orphaned   int
-	closing    context.Context // that of Close, once it has released the claimed entries
+	staleStats        bool
+	orphaned          int
+	orphanedScheduled int
+	closing           context.Context // that of Close, once it has released the claimed entries
 }
 
 // Status describes a Feeder.
 type Status struct {
-	Waiting  int       // entries of the host's subscriptions
-	Orphaned int       // entries of other subscriptions
-	NextDue  time.Time // the earliest due time of an unclaimed entry, or zero
-	Busy     bool      // a write is pending, or an entry is running or scheduled to run
-	Err      error     // why the journal does not work, or nil
+	Waiting           int       // retries of the host's subscriptions
+	Scheduled         int       // their delayed messages, which a move has stored
+	Orphaned          int       // entries of other subscriptions
+	OrphanedScheduled int       // the delayed messages among those
+	NextDue           time.Time // the earliest due time of an unclaimed entry, or zero
+	Busy              bool      // a write is pending, or an entry is running or scheduled to run
+	Err               error     // why the journal does not work, or nil
 }
 
 // NewFeeder returns a feeder without queues. replicas is nil unless the journal is shared.
@@ -119,9 +125,11 @@ func (f *Feeder) Status() (s Status) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s = Status{Orphaned: f.orphaned, Busy: f.writing(), Err: f.health.Err()}
+	s = Status{Orphaned: f.orphaned, OrphanedScheduled: f.orphanedScheduled, Busy: f.writing(), Err: f.health.Err()}
 	for _, q := range f.queues {
-		s.Waiting += q.stats.Waiting
+		scheduled := f.scheduled(&q.stats)
+		s.Waiting += q.stats.Waiting - scheduled
+		s.Scheduled += scheduled
 		s.Busy = s.Busy || len(q.claimed) > 0 || claimable(&q.stats)
 		s.NextDue = clock.Earliest(s.NextDue, q.stats.NextDue)
 	}

@@ -113,6 +113,18 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
+// Retries is like Stats, for reports. Its Waiting leaves out delayed messages.
+func (q *Queue) Retries() localretry.Stats {
+	if q == nil {
+		return localretry.Stats{}
+	}
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	s := q.stats
+	s.Waiting -= q.f.scheduled(&s)
+	return s
+}
+
 // loadKeys rebuilds the key counts from the journal and the queued writes. It must not run
 // during a commit, because it would miss the writes that are being committed.
 func (q *Queue) loadKeys(ctx context.Context) error {

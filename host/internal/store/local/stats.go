@@ -55,7 +55,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 	defer f.orphans.Update(orphans) // after the lock is released
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.orphaned = 0
+	f.orphaned, f.orphanedScheduled = 0, 0
 	for _, q := range f.queues {
 		q.stats, q.busy = localretry.Stats{}, false
 	}
@@ -64,6 +64,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 			q.stats = s
 		} else {
 			f.orphaned += s.Waiting
+			f.orphanedScheduled += f.scheduled(&s)
 			orphans[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}] = s.Waiting
 		}
 	}
@@ -71,6 +72,14 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 		q.forgetGroups()
 	}
 	return stats, nil
+}
+
+// scheduled returns how many of a subscription's entries are delayed messages. Their count is older than s.
+func (f *Feeder) scheduled(s *localretry.Stats) int {
+	if f.Delayed == nil {
+		return 0
+	}
+	return min(f.Delayed()[core.Destination{Endpoint: s.Endpoint, Name: s.Subscription}], s.Waiting-s.Held)
 }
 
 func (f *Feeder) queueOf(s *localretry.Stats) *Queue {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/journaltype"
@@ -23,12 +24,18 @@ func AddToStats(ctx context.Context, all []journaltype.JournalStats, named Store
 		return nil, err
 	}
 	for endpoint, due := range next {
-		i, found := slices.BinarySearchFunc(all, endpoint, func(s journaltype.JournalStats, endpoint string) int { return cmp.Compare(s.Endpoint, endpoint) })
-		if !found {
-			all = slices.Insert(all, i, journaltype.JournalStats{Endpoint: endpoint})
-		}
-		all[i].Scheduled += counts[endpoint]
-		all[i].NextDue = clock.Earliest(all[i].NextDue, due)
+		all = AddCount(all, endpoint, counts[endpoint], due)
 	}
 	return all, nil
+}
+
+// AddCount adds n scheduled messages to totals that are sorted by endpoint. due may be zero.
+func AddCount(all []journaltype.JournalStats, endpoint string, n int, due time.Time) []journaltype.JournalStats {
+	i, found := slices.BinarySearchFunc(all, endpoint, func(s journaltype.JournalStats, endpoint string) int { return cmp.Compare(s.Endpoint, endpoint) })
+	if !found {
+		all = slices.Insert(all, i, journaltype.JournalStats{Endpoint: endpoint})
+	}
+	all[i].Scheduled += n
+	all[i].NextDue = clock.Earliest(all[i].NextDue, due)
+	return all
 }

@@ -171,6 +171,13 @@ type Mover interface {
 	Adopt(ctx context.Context, entries []localretry.Entry, copies []string) error
 }
 
+// DelayCounter is the optional part of a Store that tells delayed messages from local retries.
+type DelayCounter interface {
+	// CountDelayed returns how many local entries of each subscription are delayed messages that a move
+	// has stored. It may read all entries.
+	CountDelayed(ctx context.Context) (map[core.Destination]int, error)
+}
+
 // Pause is the stored state of a subscription. Version grows with each request.
 type Pause struct {
 	Paused  bool

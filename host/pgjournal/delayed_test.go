@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build integration
+
+package pgjournal
+
+import (
+	"testing"
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+)
+
+func TestMovedMessageIsScheduledOnlyUntilAHandlerHasHadIt(t *testing.T) {
+	j, _ := twoReplicas(t)
+	b := retries("", "", "", "")
+	for i, attempts := range []struct{ queued, kept uint64 }{{0, 0}, {0, 0}, {2, 2}, {2, 0}} {
+		var queued journal.Entry
+		queued.ID, queued.Attempt = stored.QueuedID(stored.QueueName{Topic: "orders"}, stored.FormatID(int64(i))), attempts.queued
+		b.Add[i].Attempts, b.Add[i].Key = attempts.kept, stored.MovedKey(stored.FromEntry(&queued), attempts.kept)
+		if i > 0 {
+			b.Add[i].Due = time.Now().Add(time.Hour)
+		}
+	}
+	succeed(t, j.WriteLocal(t.Context(), b))
+	equal(t, states(j), []string{"3 waiting", "4 waiting"})
+
+	// An outage reschedules an entry without counting an attempt.
+	succeed(t, j.WriteLocal(t.Context(), localretry.Batch{Reschedule: must(j.ClaimLocal(t.Context(), localClaim(9)))}))
+	equal(t, states(j), []string{"1 waiting", "3 waiting", "4 waiting"})
+}
+
+func TestRenameKeepsAMovedMessageScheduled(t *testing.T) {
+	j := open(t, newPool(t), "shop")
+	from, to := core.Destination{Endpoint: "bus", Name: "old"}, core.Destination{Endpoint: "bus", Name: "new"}
+	e := localretry.Entry{Endpoint: from.Endpoint, Subscription: from.Name, Key: stored.DelayedKeyPrefix + "1", Due: time.Now()}
+	succeed(t, sharedStore{j}.Adopt(t.Context(), []localretry.Entry{e}, nil))
+	a := admin{j, j.db}
+	equal(t, must(a.Move(t.Context(), from, to)), journal.Moved{Scheduled: 1})
+	equal(t, must(a.CountDelayed(t.Context())), map[core.Destination]int{to: 1})
+}
