@@ -118,6 +118,7 @@ func register(api router, h *host.Host, o Options, hidden redaction) {
 	}
 	j := operator.Of(o.Inspector)
 	j.Connect, j.Confined = operator.Through(h), true // a token for this service must not open the others' topics
+	j.Health = h.Health
 	findAPI{j, hidden, audit}.register(api)
 	if o.Inspector != nil {
 		retryAPI{j, audit}.register(api)

@@ -49,6 +49,8 @@ type shop struct {
 	to        map[string]*host.Publisher[[]byte]
 	unblock   func() // lets all handlers succeed from now on
 
+	subscriptions map[string]*host.Subscription
+
 	mu      sync.Mutex
 	blocked int
 	handled []string
@@ -67,12 +69,14 @@ func startShop(t *testing.T) *shop {
 
 	unblocked, unblock := context.WithCancel(t.Context())
 	s.unblock = unblock
+	s.subscriptions = make(map[string]*host.Subscription)
 	byName := host.ByKeyFunc(func(m core.Message) string { return strings.Fields(string(m.Payload))[0] })
 	for topic, rules := range map[string][]host.Rule{
 		"orders": nil, "ordered": {host.ByKey(), host.KeepOrder()}, "payments": {host.ByKey(), host.KeepOrder(), host.LocalRetries()},
 		"local": {host.LocalRetries()}, "refunds": {byName}, "receipts": {host.Inbox()},
 	} {
 		sub := broker.Subscription(topic, host.Options(settings.SubscribeOptions{Group: "shipping"}))
+		s.subscriptions[topic] = sub
 		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error { return s.handle(unblocked.Done(), m) }, rules...)
 		s.to[topic] = host.To[[]byte](s.Host, broker.To(topic))
 	}

@@ -60,6 +60,8 @@ type Journal struct {
 	Connect Connector
 	// Confined keeps the tool to the service's own topics, and its changes to the service's own groups.
 	Confined bool
+	// Health is set if the tool runs inside the service.
+	Health func() host.Health
 }
 
 // Of finds out what a built-in or a third party's Inspector can do. If i is nil, only the queues

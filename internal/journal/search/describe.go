@@ -10,6 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
@@ -41,7 +42,7 @@ type Match struct {
 	Preview  string        `json:"preview"`
 }
 
-func describe(m *stored.Message, field string, queues *queue.Set) Match {
+func describe(m *stored.Message, field string, queues *queue.Set, holds *operator.Holds) Match {
 	d := Match{
 		ID: m.ID, Kind: m.Kind, Endpoint: m.At.Endpoint, Name: m.At.Name, MessageID: m.MessageID(), Field: field,
 		Error: m.LatestError(), History: m.History, Preview: preview(m.Contents[0].Message),
@@ -59,6 +60,9 @@ func describe(m *stored.Message, field string, queues *queue.Set) Match {
 	case stored.KindScheduled:
 		d.Where = "the journal, scheduled for " + m.At.String()
 		d.explain("it was published for a later time", "it is sent")
+		if m.Entry.Local {
+			d.explain("it was delayed, and a move has stored it", "it runs")
+		}
 	case stored.KindQueued:
 		d.explainQueued(queues)
 	case stored.KindRetry:
@@ -66,6 +70,7 @@ func describe(m *stored.Message, field string, queues *queue.Set) Match {
 	case stored.KindDeadLetter:
 		d.explainLetter(m)
 	}
+	d.explainHolds(m, holds)
 	if missing := missingName(m, queues); missing != "" {
 		d.explainUntimed(d.Why, "nothing, until the service has "+missing+", or you move or cancel the message")
 	}
@@ -79,6 +84,30 @@ func (d *Match) explain(why, next string) { d.Why, d.Next = why, next }
 
 // explainUntimed is like explain, for a next step that has no due time.
 func (d *Match) explainUntimed(why, next string) { d.Why, d.Next, d.Due = why, next, time.Time{} }
+
+// explainHolds names the move or the pause that must end before the next step.
+func (d *Match) explainHolds(m *stored.Message, holds *operator.Holds) {
+	isQueued := m.Kind == stored.KindQueued
+	if m.Entry == nil || d.Foreign || m.InUse && !isQueued {
+		return
+	}
+	var conditions []string
+	if holds.Moving(m.At.Endpoint) {
+		conditions = append(conditions, "the move of "+m.At.Endpoint+" has ended")
+	}
+	if (isQueued || m.Entry.Local) && holds.Paused(m.At) { // a pause holds up no publish
+		conditions = append(conditions, "the paused subscription "+m.At.String()+" is resumed")
+	}
+	switch condition := strings.Join(conditions, " and "); {
+	case condition == "":
+	case m.InUse: // a replica may only have prefetched it
+		d.Next = "unless its handler has started, it waits until " + condition
+	case d.Due.After(time.Now()):
+		d.Next += " if " + condition
+	default:
+		d.explainUntimed(d.Why, "it waits until "+condition)
+	}
+}
 
 func (d *Match) explainHeld() {
 	d.explainUntimed("an earlier message of its key is unfinished", "it runs after that message")
@@ -121,7 +150,8 @@ func (d *Match) explainRetry(m *stored.Message) {
 	case !m.Entry.Local:
 		d.explain("its handler did not succeed", "it is published to "+m.Entry.Copy.To.String())
 	case d.Attempts == 0:
-		d.explain("it was snoozed or set aside before its first attempt", "it runs")
+		d.Where = "the journal, for " + m.At.String()
+		d.explain("it was stored by a move, snoozed or set aside before its first attempt", "it runs")
 	default:
 		d.explain(fmt.Sprintf("attempt %d has failed", d.Attempts), "it runs again")
 	}

@@ -78,6 +78,10 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 	if err != nil {
 		return Page{}, err
 	}
+	holds, err := j.Holds(ctx)
+	if err != nil {
+		return Page{}, err
+	}
 	p, match, isFull := Page{Items: []Match{}}, q.matcher(), false
 	for start := time.Now(); !scanner.Done() && !isFull && scanner.Examined < pageMessages && time.Since(start) < pageTime; {
 		if err := scanner.Step(ctx, func(m *stored.Message) bool {
@@ -85,7 +89,7 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 			case matches && len(p.Items) == limit:
 				isFull = true
 			case matches:
-				p.Items = append(p.Items, describe(m, hit.Field, scanner.Queues))
+				p.Items = append(p.Items, describe(m, hit.Field, scanner.Queues, &holds))
 			case hit.Binary || m.Damaged:
 				p.Opaque++
 			}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package operator
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/journal/sources"
+)
+
+// pausedKind is the kind of problem that a replica reports for a paused subscription.
+const pausedKind = "paused"
+
+// Holds are the moves and pauses that keep messages waiting.
+type Holds struct {
+	state    sources.State
+	problems []host.Problem
+}
+
+// Holds returns the current moves, and the pauses that running replicas have reported.
+func (j *Journal) Holds(ctx context.Context) (h Holds, err error) {
+	if j.Builtin != nil {
+		state, err := sources.Read(ctx, j.Builtin.Sources())
+		switch {
+		case err == nil:
+			h.state = *state
+		case !errors.Is(err, sources.ErrOldSchema) && !errors.Is(err, sources.ErrDamaged): // see Recorded
+			return h, err
+		}
+	}
+	switch {
+	case j.Health != nil:
+		h.problems = j.Health().Problems
+	case j.Builtin != nil:
+		h.problems, err = j.Builtin.Problems(ctx)
+	}
+	return h, err
+}
+
+// Moving reports whether an endpoint has a move.
+func (h *Holds) Moving(endpoint string) bool { return h.state.Moving(endpoint) }
+
+// Paused reports whether a subscription is paused on every replica that has it.
+func (h *Holds) Paused(at core.Destination) bool {
+	i := slices.IndexFunc(h.problems, func(p host.Problem) bool {
+		return p.Kind == pausedKind && p.Endpoint == at.Endpoint && p.Subscription == at.Name
+	})
+	if i < 0 {
+		return false
+	}
+	paused := h.problems[i].Replicas // empty unless the journal is shared
+	return len(paused) == 0 || !slices.ContainsFunc(h.state.Live, func(r sources.Replica) bool {
+		return slices.Contains(r.Subscriptions, at) && !slices.Contains(paused, r.Name)
+	})
+}
