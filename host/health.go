@@ -48,7 +48,7 @@ type Health struct {
 	// Orphaned and Outbox cover all replicas.
 	Outbox int `json:"outbox,omitempty"`
 	// OverdueSince is the due time of the oldest stored retry that has not started although it
-	// is due. It is zero if there is none.
+	// is due. It is zero if there is none. Waiting for a move does not make a retry overdue.
 	OverdueSince time.Time `json:"overdue_since,omitzero"`
 	// DeadLetters counts the stored dead letters, including those of subscriptions that are no
 	// longer configured. OldestDeadLetter is when the first was stored. Both lag by up to 5 s.
@@ -202,6 +202,9 @@ type SubscriptionHealth struct {
 	Hooks int `json:"hooks"`
 	// Paused reports [Subscription.Paused], even if another State takes precedence.
 	Paused bool `json:"paused,omitempty"`
+	// Moving means that "longshore move" keeps the handler from running. LocalRetries and Held then
+	// include the messages that the move has stored.
+	Moving bool `json:"moving,omitempty"`
 	// LocalRetries counts the messages that wait for a local retry, in the journal or in memory.
 	LocalRetries int `json:"local_retries,omitempty"`
 	// Snoozed counts the messages that wait in memory without using an attempt, after [Snooze] or
@@ -284,4 +287,6 @@ type Counters struct {
 	Lost    uint64 `json:"lost"`    // messages lost unintentionally
 	Failed  uint64 `json:"failed"`  // verdicts that failed or came too late
 	Reports uint64 `json:"reports"` // transport errors not tied to a delivery
+	// Moved is the part of Retried that "longshore move" has stored without calling the handler.
+	Moved uint64 `json:"moved,omitempty"`
 }

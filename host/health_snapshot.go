@@ -165,7 +165,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		Name: s.config.name, State: SubscriptionOpen, Counters: Counters(s.consumer.Counters()),
 		Since: latest(consumer.Since, st.Since, host.Since), Paused: consumer.Paused, OldestHandler: delays.OldestHandler,
 		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
-		RateLimited: consumer.Throttled,
+		RateLimited: consumer.Throttled, Moving: consumer.Moving,
 	}
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = clampInt(stats.GetUncommitted())

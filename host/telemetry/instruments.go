@@ -64,6 +64,7 @@ var (
 	localRetries = instrument{"longshore.local_retries.pending", unitMessage, "Messages that wait for a local retry."}
 	heldKeys     = instrument{"longshore.held.keys", "{key}", "Ordering keys that wait for a retry or a dead letter."}
 	heldMessages = instrument{"longshore.held.messages", unitMessage, "Messages that wait behind a held key."}
+	movePending  = instrument{"longshore.move.pending", unitMessage, "Stored messages that wait for a move to end."}
 )
 
 var subscriptionStates = []host.SubscriptionState{
@@ -74,7 +75,7 @@ var subscriptionStates = []host.SubscriptionState{
 func (m *Metrics) collectHost(c *collection, h host.Health) {
 	c.gauge(ready, oneIf(h.Ready))
 	c.gauge(uptime, c.secondsSince(m.start))
-	c.gauge(delayed, h.Waiting)
+	c.gauge(delayed, waitingRetries(&h))
 	c.gauge(scheduled, h.Scheduled)
 	c.gauge(parked, h.Parked)
 	c.gauge(orphaned, h.Orphaned)
@@ -145,8 +146,8 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 		c.gauge(subscriptionState, oneIf(s.State == state), endpoint, subscription, enumAttribute("state", state))
 	}
 	for result, count := range map[string]uint64{
-		"acked": n.Acked, "retried": n.Retried, "dropped": n.Dropped, "dead_lettered": n.DeadLettered,
-		"parked": n.Parked, "released": n.Released, "stale": n.Stale,
+		"acked": n.Acked, "retried": n.Retried - n.Moved, "dropped": n.Dropped, "dead_lettered": n.DeadLettered,
+		"parked": n.Parked, "released": n.Released, "stale": n.Stale, "moved": n.Moved,
 	} {
 		c.counter(settlements, count, endpoint, subscription, attribute.String("result", result))
 	}
@@ -160,9 +161,7 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 		c.gauge(queuedDelayed, s.QueuedDelayed, endpoint, subscription)
 	}
 	c.maxGauge(rateLimited, oneIf(s.RateLimited), endpoint, subscription)
-	c.gauge(localRetries, s.LocalRetries, endpoint, subscription)
-	c.gauge(heldKeys, s.HeldKeys, endpoint, subscription)
-	c.gauge(heldMessages, s.Held, endpoint, subscription)
+	collectWaiting(c, s, endpoint, subscription)
 	c.counter(lost, n.Lost, endpoint, subscription)
 	c.counter(duplicates, s.Duplicates, endpoint, subscription)
 	c.counter(settleFailures, n.Failed, endpoint, subscription)
@@ -176,6 +175,36 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	for name, d := range stats.byType.all {
 		d.collect(c, e.Transport, endpoint, subscription, destination, attribute.String("message_type", name))
 	}
+}
+
+// collectWaiting reports no retries or held keys during a move, because no failure holds up the messages.
+func collectWaiting(c *collection, s *host.SubscriptionHealth, labels ...attribute.KeyValue) {
+	retries, keys, held := s.LocalRetries, s.HeldKeys, s.Held
+	if s.Moving {
+		retries, keys, held = 0, 0, 0
+	}
+	c.gauge(localRetries, retries, labels...)
+	c.gauge(heldKeys, keys, labels...)
+	c.gauge(heldMessages, held, labels...)
+	c.gauge(movePending, waitingForMove(s), labels...)
+}
+
+func waitingForMove(s *host.SubscriptionHealth) int {
+	if !s.Moving {
+		return 0
+	}
+	return s.LocalRetries + s.Held
+}
+
+// waitingRetries returns h.Waiting without the messages that wait for a move.
+func waitingRetries(h *host.Health) int {
+	n := h.Waiting
+	for _, e := range h.Endpoints {
+		for i := range e.Subscriptions {
+			n -= waitingForMove(&e.Subscriptions[i])
+		}
+	}
+	return max(n, 0)
 }
 
 func (d *durations) collect(c *collection, transport string, labels ...attribute.KeyValue) {

@@ -14,7 +14,11 @@ type Activity struct {
 
 // SetMoving is dispatch.Dispatcher.SetMoving.
 func (c *Consumer) SetMoving(on bool, quota dispatch.Quota) {
-	c.locked(func() { c.dispatcher.SetMoving(on, quota) })
+	c.locked(func() {
+		c.executor.SetMoving(on)
+		c.o.Local.SetMoving(on)
+		c.dispatcher.SetMoving(on, quota)
+	})
 }
 
 // Retire stops the handlers permanently. It leaves the source if other replicas would have to wait for this one.

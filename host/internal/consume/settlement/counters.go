@@ -39,6 +39,7 @@ type Counters struct {
 	Lost    uint64 // logged as L-LOST, L-UNR or L-ABND
 	Failed  uint64 // verdicts that failed or came too late
 	Reports uint64 // receive errors, logged as L-STREAM
+	Moved   uint64 // part of Retried: stored by a move
 }
 
 // tally is the executor's part of Counters.
@@ -48,6 +49,8 @@ type tally struct {
 	lost      uint64
 	waiting   uint64
 	reporting int
+	moved     uint64
+	moving    bool
 }
 
 func (t *tally) add(r Result, lost bool) {
@@ -66,9 +69,12 @@ func (e *Executor) Counters() Counters {
 		Dropped: t.results[ResultDropped], DeadLettered: t.results[ResultDeadLettered],
 		Parked: t.results[ResultParked], Released: t.results[ResultReleased], Stale: t.results[ResultStale],
 		InWork: source.Received - t.ended, Waiting: t.waiting, Lost: t.lost,
-		Failed: source.Failed, Reports: source.Reports,
+		Failed: source.Failed, Reports: source.Reports, Moved: t.moved,
 	}
 }
+
+// SetMoving says whether the deliveries that begin from now on are stored by a move. The caller holds the lock.
+func (e *Executor) SetMoving(on bool) { e.tally.moving = on }
 
 // Reporting reports whether a counted delivery is still on its way to Options.Finished.
 // The caller holds the lock.

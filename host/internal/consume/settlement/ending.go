@@ -49,6 +49,9 @@ func (x ending) finish() (reusable bool) {
 	}
 	s.recycleItem()
 	e.tally.add(result, isLost)
+	if s.moved && result == ResultRetried {
+		e.tally.moved++
+	}
 	if isLost && r.interruption.byHost() {
 		e.abandoned.Lost++
 	}

@@ -28,7 +28,8 @@ type Settlement struct {
 	// of that key may start.
 	OwnsKey bool
 
-	index    int // in Executor.active
+	moved    bool // it began during a move
+	index    int  // in Executor.active
 	decision decision
 	run      run
 	waiter   waiter
@@ -41,6 +42,7 @@ func (s *Settlement) Begin(item *stream.Item) {
 	item.Begin()
 	s.item, s.caps = item, item.Caps
 	s.cancel, s.corrected, s.SnoozeTime = nil, false, 0
+	s.moved = s.e.tally.moving
 	s.index = len(s.e.active)
 	s.e.active = append(s.e.active, s)
 }

@@ -59,7 +59,7 @@ type Status struct {
 	Scheduled         int       // their delayed messages, which a move has stored
 	Orphaned          int       // entries of other subscriptions
 	OrphanedScheduled int       // the delayed messages among those
-	NextDue           time.Time // the earliest due time of an unclaimed entry, or zero
+	NextDue           time.Time // when the next unclaimed entry should start, or zero
 	Busy              bool      // a write is pending, or an entry is running or scheduled to run
 	Err               error     // why the journal does not work, or nil
 }
@@ -131,7 +131,7 @@ func (f *Feeder) Status() (s Status) {
 		s.Waiting += q.stats.Waiting - scheduled
 		s.Scheduled += scheduled
 		s.Busy = s.Busy || len(q.claimed) > 0 || claimable(&q.stats)
-		s.NextDue = clock.Earliest(s.NextDue, q.stats.NextDue)
+		s.NextDue = clock.Earliest(s.NextDue, q.lateFrom())
 	}
 	return s
 }

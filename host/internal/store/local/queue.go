@@ -50,6 +50,8 @@ type Queue struct {
 	// ownedUntil is when the source may give the subscription's keys to another replica.
 	ownedUntil time.Time
 	disowned   bool // shutdown has dropped a checked write
+	moving     bool
+	moveEnded  time.Time
 }
 
 // Queue adds a subscription. It returns nil if f is nil.
@@ -113,7 +115,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// Retries is like Stats, for reports. Its Waiting leaves out delayed messages.
+// Retries is like Stats, for reports. Its Waiting leaves out delayed messages, and its NextDue
+// leaves out the time of a move.
 func (q *Queue) Retries() localretry.Stats {
 	if q == nil {
 		return localretry.Stats{}
@@ -122,7 +125,33 @@ func (q *Queue) Retries() localretry.Stats {
 	defer q.f.mu.Unlock()
 	s := q.stats
 	s.Waiting -= q.f.scheduled(&s)
+	s.NextDue = q.lateFrom()
 	return s
+}
+
+// SetMoving notes whether a move keeps the entries from running. q may be nil.
+func (q *Queue) SetMoving(on bool) {
+	if q == nil {
+		return
+	}
+	q.f.mu.Lock()
+	defer q.f.mu.Unlock()
+	if q.moving && !on {
+		q.moveEnded = time.Now()
+	}
+	q.moving = on
+}
+
+// lateFrom returns when the next entry should start, or zero if none should. The caller holds the lock.
+func (q *Queue) lateFrom() time.Time {
+	switch due := q.stats.NextDue; {
+	case q.moving || due.IsZero():
+		return time.Time{}
+	case due.Before(q.moveEnded):
+		return q.moveEnded
+	default:
+		return due
+	}
 }
 
 // loadKeys rebuilds the key counts from the journal and the queued writes. It must not run
