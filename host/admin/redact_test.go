@@ -53,6 +53,8 @@ func (o withOutbox) ListOutbox(context.Context, operator.OutboxFilter, int) ([]j
 
 var _ operator.Replicated = withOutbox{}
 
+func (withOutbox) CountDelayed(context.Context) (map[core.Destination]int, error) { return nil, nil }
+
 func (withOutbox) HasMark(context.Context, []byte) (bool, error)               { return false, nil }
 func (withOutbox) Forget(context.Context, core.Destination, bool) (int, error) { return 0, nil }
 
