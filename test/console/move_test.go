@@ -124,8 +124,8 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 	s.commit("broker", "invoices", "small")
 	s.longshore(0, "move status URL --wait 3m", "and is drained", "2 to ordered", "Stored messages: 4 ", "deploy the new settings")
 	s.longshore(1, "move finish URL", "no replica has a new transport")
-	for _, payload := range []string{"ann waiting", "bob reminder"} {
-		if got := s.awaitRetry(payload, journal.StateWaiting).Due; got.Sub(due).Abs() > time.Minute {
+	for payload, state := range map[string]journal.State{"ann waiting": journal.StateWaiting, "bob reminder": journal.StateScheduled} {
+		if got := s.awaitRetry(payload, state).Due; got.Sub(due).Abs() > time.Minute {
 			t.Errorf("%s is due at %v, want %v", payload, got, due)
 		}
 	}
@@ -149,7 +149,7 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 
 	// The reminder has held no key. Once it is due, it waits behind its key's retry.
 	s.awaitRetry("bob fails", journal.StateWaiting)
-	s.longshore(0, "retries run-now URL "+s.awaitRetry("bob reminder", journal.StateWaiting).ID)
+	s.longshore(0, "retries run-now URL "+s.awaitRetry("bob reminder", journal.StateScheduled).ID)
 	s.awaitRetry("bob reminder", journal.StateHeld)
 	s.longshore(0, "retries run-now URL --all")
 	s.awaitHandled("ann waiting, attempt 2", "bob reminder, attempt 1")
