@@ -66,6 +66,7 @@ func (s *servedSubscription) describeSource(source stored.Source) stored.Source 
 		source.Group = *s.group
 	}
 	source.Temporary, source.Inbox, source.KeyFunc = s.isTemporary(), s.hasInbox(), s.rules().keyFunc != nil
+	source.SharedQueue = s.sharedQueue
 	if !source.Temporary && s.leavesDeadLettersToBroker() {
 		source.Unmovable = fmt.Sprintf("subscription %q leaves its dead letters to the broker, which a stored message cannot reach: "+
 			"deploy it with StoreDeadLetters or DeadLetterTo (dead_letter in a service file)", s.config.name)

@@ -62,6 +62,7 @@ type servedSubscription struct {
 	queues          []string // the transport's IDs of the queues that it reads
 	group           *string  // nil if the plugin does not report groups
 	temporary       bool     // see pluginapi.RegistrationReport
+	sharedQueue     bool     // the source does not fan out
 	policy          core.Policy
 	declared        core.Declared
 	retryRoute      core.Route

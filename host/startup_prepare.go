@@ -310,6 +310,7 @@ func (a *attachedEndpoint) applyInspection(report *transportpb.InspectResponse) 
 		s.profiles = convert.ToProfiles(r.GetProfiles())
 		s.profileNames = r.GetProfileNames()
 		s.queues, s.group, s.temporary = r.GetQueues(), r.Group, r.GetTemporary()
+		s.sharedQueue = r.GetSharedQueue()
 		if s.hasStartupError && len(s.profiles) == 0 {
 			continue // the plugin's findings would repeat the host's error about the options
 		}

@@ -161,12 +161,13 @@ func (call *inspectCall) response(inspection Inspection) (*transportpb.InspectRe
 		r := inspection.Registrations[next]
 		decl.profiles[call.hostIDs[next]] = r.Profiles
 		m.Registrations[i] = &transportpb.RegistrationReport{
-			Profiles:  convert.FromProfiles(r.Profiles),
-			Shares:    call.toHostIDs(r.Shares),
-			Findings:  findingsToProto(r.Findings),
-			Risks:     risksToProto(r.Findings),
-			Group:     new(convert.ValidUTF8(r.Group)),
-			Temporary: r.Temporary,
+			Profiles:    convert.FromProfiles(r.Profiles),
+			Shares:      call.toHostIDs(r.Shares),
+			Findings:    findingsToProto(r.Findings),
+			Risks:       risksToProto(r.Findings),
+			Group:       new(convert.ValidUTF8(r.Group)),
+			Temporary:   r.Temporary,
+			SharedQueue: r.SharedQueue,
 		}
 		for _, id := range r.Queues {
 			m.Registrations[i].Queues = append(m.Registrations[i].Queues, convert.ValidUTF8(id))

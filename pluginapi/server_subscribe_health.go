@@ -92,6 +92,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 		m.Backlog = new(uint64(max(stats.Backlog, 0)))
 		m.BacklogUnacked = min(uint64(max(stats.BacklogUnacked, 0)), m.GetBacklog())
 		m.BacklogRetries = min(uint64(max(stats.BacklogRetries, 0)), m.GetBacklogUnacked())
+		m.BacklogBlocked = min(uint64(max(stats.BacklogBlocked, 0)), m.GetBacklog())
 		m.Delayed = uint64(max(stats.Delayed, 0))
 		m.CountedAt = nanosOrZero(stats.CountedAt)
 	}

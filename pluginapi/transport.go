@@ -260,6 +260,9 @@ type RegistrationReport struct {
 	// Temporary means that the broker removes the group and its messages when the host has gone, so a
 	// deploy cannot leave any behind. Profiles that never redeliver imply it.
 	Temporary bool
+	// SharedQueue means that the source does not fan out: all services that subscribe under this name
+	// compete for its messages, and no group can separate them. A move to such a source warns of that.
+	SharedQueue bool
 }
 
 // TargetReport gives the capabilities of one destination.

@@ -190,6 +190,9 @@ type Stats struct {
 	BacklogUnacked int
 	// BacklogRetries is the part of BacklogUnacked that waits for a delayed redelivery.
 	BacklogRetries int
+	// BacklogBlocked is the part of Backlog that the broker cannot deliver yet, such as the records
+	// behind an open transaction. The host reports no stall for it.
+	BacklogBlocked int
 	// Delayed counts the messages that were published with a delay which has not ended. They are not
 	// part of Backlog. It is valid only if HasBacklog is set.
 	Delayed int

@@ -82,6 +82,8 @@ type Source struct {
 	Group string
 	// Temporary marks a group that does not outlast the host; see [pluginapi.RegistrationReport].
 	Temporary bool
+	// SharedQueue marks a source that does not fan out; see [pluginapi.RegistrationReport].
+	SharedQueue bool
 	// Matches reports whether a subscription to a pattern receives messages published to
 	// name. Leave it nil for a subscription to one exact name.
 	Matches func(name string) bool

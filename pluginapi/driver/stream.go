@@ -51,6 +51,7 @@ func (s *stream) Stats() pluginapi.Stats {
 		if b := sub.backlog.Load(); b != nil && time.Since(b.countedAt) < backlogLifetime {
 			stats.Backlog, stats.BacklogUnacked, stats.HasBacklog = b.stats.Backlog, b.stats.BacklogUnacked, true
 			stats.BacklogRetries, stats.Delayed, stats.CountedAt = b.stats.BacklogRetries, b.stats.Delayed, b.stats.CountedAt
+			stats.BacklogBlocked = b.stats.BacklogBlocked
 		}
 	}
 	return stats

@@ -82,6 +82,7 @@ func (e *endpoint[S]) Inspect(u pluginapi.Usage) (in pluginapi.Inspection) {
 		}
 		report.Profiles = []core.Capabilities{pluginapi.HeldCapabilities(sources[i].Capabilities)}
 		report.Queues, report.Group, report.Temporary = sources[i].Queues, sources[i].Group, sources[i].Temporary
+		report.SharedQueue = sources[i].SharedQueue
 		for _, f := range sources[i].Risks {
 			f.Risk = true
 			report.Findings = append(report.Findings, f)

@@ -152,6 +152,42 @@ func TestHostShowsTheBacklogWhileTheBrokerTellsIt(t *testing.T) {
 	})
 }
 
+// blockedCounter reports a growing backlog, and delivers none of it.
+type blockedCounter struct {
+	session
+	blocked int // of each 10 new messages
+}
+
+func (c *blockedCounter) Read(ctx context.Context, sub *driver.Subscription) error {
+	var stats pluginapi.Stats
+	sub.OnBacklogStats(func(context.Context) (pluginapi.Stats, error) {
+		stats.Backlog += 10
+		stats.BacklogBlocked += c.blocked
+		return stats, nil
+	})
+	return c.session.Read(ctx, sub)
+}
+
+func TestBlockedBacklogIsShownButIsNoStall(t *testing.T) {
+	exclusive := queue
+	exclusive.Exclusive = true
+	for blocked, stalls := range map[int]int{10: 0, 5: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			h := serve(t, driver.Driver[struct{}]{Capabilities: exclusive}, &blockedCounter{blocked: blocked}, func(_ *host.Host, e *host.Endpoint) {
+				host.Handle(e.Subscription("in"), func(context.Context, *host.Message[[]byte]) error { return nil })
+			})
+			time.Sleep(5 * time.Minute)
+			health := h.Health()
+			if len(health.Stalls) != stalls {
+				t.Errorf("with %d of 10 messages blocked, got the stalls %v, want %d", blocked, health.Stalls, stalls)
+			}
+			if n := health.Endpoints[0].Subscriptions[0].Backlog; n == nil || *n == 0 {
+				t.Error("Health shows no backlog")
+			}
+		})
+	}
+}
+
 func TestInstanceIDSurvivesAPluginRestartButIsNewForAnotherHost(t *testing.T) {
 	connect := func(resume []byte) (id string, kept []byte) {
 		d := transport

@@ -2666,7 +2666,10 @@ type RegistrationReport struct {
 	Group *string `protobuf:"bytes,7,opt,name=group,proto3,oneof" json:"group,omitempty"`
 	// The broker removes the group and its messages when the host has gone. Profiles
 	// that never redeliver imply it.
-	Temporary     bool `protobuf:"varint,8,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	Temporary bool `protobuf:"varint,8,opt,name=temporary,proto3" json:"temporary,omitempty"`
+	// The source does not fan out: all services that subscribe under this name compete
+	// for its messages, and no group can separate them.
+	SharedQueue   bool `protobuf:"varint,9,opt,name=shared_queue,json=sharedQueue,proto3" json:"shared_queue,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2753,6 +2756,13 @@ func (x *RegistrationReport) GetGroup() string {
 func (x *RegistrationReport) GetTemporary() bool {
 	if x != nil {
 		return x.Temporary
+	}
+	return false
+}
+
+func (x *RegistrationReport) GetSharedQueue() bool {
+	if x != nil {
+		return x.SharedQueue
 	}
 	return false
 }
@@ -6286,10 +6296,13 @@ type SubscriptionStats struct {
 	// of the backlog. 0 if unknown.
 	Delayed uint64 `protobuf:"varint,10,opt,name=delayed,proto3" json:"delayed,omitempty"`
 	// When the count of backlog and delayed began, Unix nanoseconds; 0 = unknown. Without it,
-	// the host never takes the subscription for drained.
-	CountedAt     int64 `protobuf:"varint,11,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// the host never takes the subscription for drained. If the broker's counts lag, subtract the lag.
+	CountedAt int64 `protobuf:"varint,11,opt,name=counted_at,json=countedAt,proto3" json:"counted_at,omitempty"`
+	// The part of the backlog that the broker cannot deliver yet, such as the records behind
+	// an open transaction. The host reports no stall for it. 0 if unknown.
+	BacklogBlocked uint64 `protobuf:"varint,12,opt,name=backlog_blocked,json=backlogBlocked,proto3" json:"backlog_blocked,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SubscriptionStats) Reset() {
@@ -6395,6 +6408,13 @@ func (x *SubscriptionStats) GetDelayed() uint64 {
 func (x *SubscriptionStats) GetCountedAt() int64 {
 	if x != nil {
 		return x.CountedAt
+	}
+	return 0
+}
+
+func (x *SubscriptionStats) GetBacklogBlocked() uint64 {
+	if x != nil {
+		return x.BacklogBlocked
 	}
 	return 0
 }
@@ -6547,7 +6567,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\aoptions\x18\x04 \x01(\fR\aoptions\"\xa0\x01\n" +
 	"\x0eInspectRequest\x12J\n" +
 	"\rregistrations\x18\x01 \x03(\v2$.longshore.transport.v1.RegistrationR\rregistrations\x12B\n" +
-	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\xe2\x02\n" +
+	"\fdestinations\x18\x02 \x03(\v2\x1e.longshore.transport.v1.TargetR\fdestinations\"\x85\x03\n" +
 	"\x12RegistrationReport\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12\x16\n" +
 	"\x06shares\x18\x02 \x03(\rR\x06shares\x12;\n" +
@@ -6556,7 +6576,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06queues\x18\x05 \x03(\tR\x06queues\x12#\n" +
 	"\rprofile_names\x18\x06 \x03(\tR\fprofileNames\x12\x19\n" +
 	"\x05group\x18\a \x01(\tH\x00R\x05group\x88\x01\x01\x12\x1c\n" +
-	"\ttemporary\x18\b \x01(\bR\ttemporaryB\b\n" +
+	"\ttemporary\x18\b \x01(\bR\ttemporary\x12!\n" +
+	"\fshared_queue\x18\t \x01(\bR\vsharedQueueB\b\n" +
 	"\x06_group\"\xff\x01\n" +
 	"\fTargetReport\x12B\n" +
 	"\n" +
@@ -6783,7 +6804,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06resume\x18\x03 \x01(\fH\x00R\x06resume\x12\x14\n" +
 	"\x04lost\x18\x04 \x01(\x04H\x00R\x04lost\x12A\n" +
 	"\x05stats\x18\x05 \x01(\v2).longshore.transport.v1.SubscriptionStatsH\x00R\x05statsB\x06\n" +
-	"\x04part\"\x84\x03\n" +
+	"\x04part\"\xad\x03\n" +
 	"\x11SubscriptionStats\x12\"\n" +
 	"\fregistration\x18\x01 \x01(\rR\fregistration\x12 \n" +
 	"\vuncommitted\x18\x02 \x01(\x04R\vuncommitted\x12\x1d\n" +
@@ -6797,7 +6818,8 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\adelayed\x18\n" +
 	" \x01(\x04R\adelayed\x12\x1d\n" +
 	"\n" +
-	"counted_at\x18\v \x01(\x03R\tcountedAtB\n" +
+	"counted_at\x18\v \x01(\x03R\tcountedAt\x12'\n" +
+	"\x0fbacklog_blocked\x18\f \x01(\x04R\x0ebacklogBlockedB\n" +
 	"\n" +
 	"\b_backlog*Q\n" +
 	"\aAckMode\x12\x18\n" +

@@ -165,7 +165,7 @@ func (c *Consumer) intakeWaits(flow *stream.Flow, n *settlement.Counters, around
 	w, waits := c.progress.intake.Sample(stall.Reading{
 		Profiles: flow.Profiles, Delivered: flow.Delivered, Busy: flow.Unsettled > 0, Released: n.Released + n.Failed,
 		Delaying: time.Now().Before(c.source.RetriesDue()), Alone: around.Alone,
-		Backlog: around.Stats.Backlog, Indirect: around.Stats.GetBacklogIndirect(), Uncommitted: around.Stats.GetUncommitted(),
+		Backlog: deliverableBacklog(around.Stats), Indirect: around.Stats.GetBacklogIndirect(), Uncommitted: around.Stats.GetUncommitted(),
 		Withheld: errtext.Screenful(around.Stats.GetStall()),
 	})
 	if !waits {
@@ -173,6 +173,14 @@ func (c *Consumer) intakeWaits(flow *stream.Flow, n *settlement.Counters, around
 	}
 	w.Place = c.place()
 	return []stall.Wait{w}
+}
+
+// deliverableBacklog returns the backlog without its blocked part, or nil if it is unknown.
+func deliverableBacklog(stats *transportpb.SubscriptionStats) *uint64 {
+	if stats.Backlog == nil {
+		return nil
+	}
+	return new(stats.GetBacklog() - min(stats.GetBacklogBlocked(), stats.GetBacklog()))
 }
 
 // retryWaits reports due retries that stay in the journal although there is room for them.
