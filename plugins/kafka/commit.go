@@ -135,24 +135,29 @@ func (m *member) commits(ctx context.Context) (starts, error) {
 }
 
 // backlog returns the group's lag: the number of offsets between its committed offsets and the end
-// of the topic.
-func (m *member) backlog(ctx context.Context) (int, error) {
+// of the topic. That includes the records behind an open transaction, which cannot be read yet.
+func (m *member) backlog(ctx context.Context) (pluginapi.Stats, error) {
+	began := time.Now()
 	commits, err := m.commits(ctx)
 	if err != nil {
-		return 0, err
+		return pluginapi.Stats{}, err
 	}
 	for id, at := range commits.times {
 		found, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionTime, Time: at})
 		if err != nil {
-			return 0, err
+			return pluginapi.Stats{}, err
 		}
 		commits.offsets[id] = found[id]
 	}
 	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
-	ends, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
-	var lag int64
+	ends, endsErr := m.highWatermarks(ctx)
+	// Ask for these last, so that records which arrive in between do not look blocked.
+	readable, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
+	var lag, blocked int64
 	for id, end := range ends {
-		lag += max(end-max(commits.offsets[id], oldest[id]), 0)
+		next := max(commits.offsets[id], oldest[id])
+		lag += max(end-next, 0)
+		blocked += max(end-max(next, readable[id]), 0)
 	}
-	return int(lag), cmp.Or(oldestErr, err)
+	return pluginapi.Stats{Backlog: int(lag), BacklogBlocked: int(blocked), CountedAt: began}, cmp.Or(oldestErr, endsErr, err)
 }

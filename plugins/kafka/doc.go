@@ -47,7 +47,8 @@
 // # Backlog
 //
 // The reported backlog is the group's lag in offsets. It can exceed the number of unread messages,
-// because compacted records and transaction markers have offsets too.
+// because compacted records and transaction markers have offsets too. It includes the records behind
+// an open transaction, although read_committed delivers them only after the transaction has ended.
 //
 // # Hosted services
 //

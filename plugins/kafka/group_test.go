@@ -6,6 +6,7 @@ package kafka_test
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -155,6 +156,53 @@ func TestTransactions(t *testing.T) {
 	r := e.subscribe()
 	r.ack(r.expect("committed")...)
 	f.awaitCommit(0, 6) // past the markers and the aborted record, so that no backlog remains
+}
+
+// openTransaction produces the record "open" in a transaction that outlasts the test, unless it is ended.
+func (f *fixture) openTransaction() *kgo.Client {
+	producer := f.newClient(kgo.TransactionalID(f.name), kgo.TransactionTimeout(2*waittest.Timeout))
+	f.must(producer.BeginTransaction())
+	f.produceWith(producer, 0, "open")
+	return producer
+}
+
+func TestStartAndSeekAtTheEndSkipNoOpenTransaction(t *testing.T) {
+	f := setup(t, 1)
+	f.produce(0, "before")
+	producer := f.openTransaction()
+	f.produce(0, "behind")
+	r := f.connect().subscribeWith(settings.SubscribeOptions{Start: "end"})
+	f.awaitCommit(0, 1)
+	f.must(r.seek(pluginapi.Position{Kind: pluginapi.PositionEnd}))
+	f.must(producer.EndTransaction(f.ctx, kgo.TryCommit))
+	r.expect("open", "behind")
+}
+
+func TestBacklogCountsTheRecordsBehindAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	for end, runs := range map[string]int{"commit": 51, "abort": 50} {
+		t.Run(end, func(t *testing.T) {
+			f := setup(t, 1)
+			producer := f.openTransaction()
+			f.produce(0, slices.Repeat([]string{"behind"}, 50)...)
+			s, e := f.service()
+			s.Handle(inGroup(e, f.name), servicetest.Always(nil))
+			s.Start()
+			defer s.Stop()
+			var backlog *int
+			isCounted := func() bool {
+				backlog = s.Health().Endpoints[0].Subscriptions[0].Backlog
+				return backlog != nil
+			}
+			s.Eventually("the backlog is known", isCounted)
+			if *backlog != 51 {
+				t.Errorf("got a backlog of %d, want 51", *backlog)
+			}
+			f.must(producer.EndTransaction(f.ctx, end == "commit"))
+			s.AwaitRuns(runs)
+			s.Eventually("the backlog is 0", func() bool { return isCounted() && *backlog == 0 })
+		})
+	}
 }
 
 func TestBacklogCountsTheGroupsUnfinishedRecords(t *testing.T) {

@@ -115,7 +115,7 @@ func (c *consumer) readAsMember(ctx context.Context, first starts, eager bool) e
 		return ctx.Err()
 	}
 	m.polling.Store(true)
-	c.sub.OnBacklog(m.backlog)
+	c.sub.OnBacklogStats(m.backlog)
 	c.sub.OnConfirm(m.confirm)
 	return c.poll(ctx)
 }

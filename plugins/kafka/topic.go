@@ -91,10 +91,19 @@ type offsets map[int32]int64
 // a time. With an error, it returns the offsets that it could find. It does not wait for a partition
 // that has no leader, and returns kerr.LeaderNotAvailable.
 func (c *consumer) offsetsAt(ctx context.Context, at pluginapi.Position) (offsets, error) {
+	return c.findOffsets(ctx, func() (kadm.ListedOffsets, error) { return c.listOffsets(ctx, at) })
+}
+
+// highWatermarks is like offsetsAt for the end, but does not stop at an open transaction.
+func (c *consumer) highWatermarks(ctx context.Context) (offsets, error) {
+	return c.findOffsets(ctx, func() (kadm.ListedOffsets, error) { return c.session.admin.ListEndOffsets(ctx, c.sub.Name) })
+}
+
+func (c *consumer) findOffsets(ctx context.Context, list func() (kadm.ListedOffsets, error)) (offsets, error) {
 	var listed kadm.ListedOffsets
 	var leaderless error
 	err := retry(ctx, func() (err error) {
-		listed, err = c.listOffsets(ctx, at)
+		listed, err = list()
 		err = cmp.Or(err, listed.Error())
 		if errors.Is(err, kerr.LeaderNotAvailable) {
 			leaderless = err
