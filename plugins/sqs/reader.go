@@ -22,6 +22,9 @@ import (
 const (
 	// stateLifetime is how long the backlog and the redrive policy are cached.
 	stateLifetime = time.Minute
+	// countLag is how long AWS may take to count a new message. A count is dated back by this much, so
+	// that a move does not take a queue for drained too early.
+	countLag = time.Minute
 	// busyPoll is how long a poll waits while the subscription has work. A shutdown lets such a poll
 	// end by itself, because a closed one would take the messages that are handed back.
 	busyPoll = time.Second
@@ -206,5 +209,5 @@ func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 		r.sub.Fail(errRedriveChanged)
 	}
 	s := &r.state
-	return pluginapi.Stats{Backlog: s.unread + s.unacked, BacklogUnacked: s.unacked, Delayed: s.delayed, CountedAt: s.readAt}, nil
+	return pluginapi.Stats{Backlog: s.unread + s.unacked, BacklogUnacked: s.unacked, Delayed: s.delayed, CountedAt: s.readAt.Add(-countLag)}, nil
 }

@@ -87,7 +87,7 @@ func TestIdleSubscriptionKeepsOneLongPoll(t *testing.T) {
 	servicetest.Expect(t, "requests", got, "GetQueueUrl", "GetQueueUrl", "GetQueueAttributes", deleteAction, hideAction, pollAction, pollAction)
 }
 
-func TestBacklogIsReadOnceAMinute(t *testing.T) {
+func TestBacklogIsReadOnceAMinuteAndDatedBackByItsLag(t *testing.T) {
 	s := newStub(t)
 	s.always("GetQueueAttributes", object{"Attributes": object{
 		"ApproximateNumberOfMessages": "7", "ApproximateNumberOfMessagesNotVisible": "2", "ApproximateNumberOfMessagesDelayed": "1",
@@ -102,7 +102,7 @@ func TestBacklogIsReadOnceAMinute(t *testing.T) {
 		r.state.readAt = r.state.readAt.Add(-step.after)
 		got, err := r.backlog(t.Context())
 		check(t, err)
-		want := pluginapi.Stats{Backlog: 9, BacklogUnacked: 2, Delayed: 1, CountedAt: r.state.readAt}
+		want := pluginapi.Stats{Backlog: 9, BacklogUnacked: 2, Delayed: 1, CountedAt: r.state.readAt.Add(-time.Minute)}
 		if requests := len(s.seen("GetQueueAttributes")); got != want || requests != step.requests {
 			t.Errorf("got %+v after %d requests, want %+v after %d", got, requests, want, step.requests)
 		}
