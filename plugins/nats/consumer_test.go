@@ -316,7 +316,7 @@ func TestWorkQueueServesAGroupAndRefusesTemporary(t *testing.T) {
 	wantFault(t, err, core.FaultUnsupported, "work queue")
 	sub := f.subscribe(f.name, options{Group: "g"})
 	_, err = f.open(f.name, options{Group: "other"})
-	wantFault(t, err, core.FaultInvalid, "workqueue")
+	wantFault(t, err, core.FaultInvalid, "workqueue stream; a work queue does not fan out")
 	sub.settle(ack, sub.expect("job")...)
 	waittest.Until(t, "an empty stream", func() bool { return f.stream().CachedInfo().State.Msgs == 0 })
 }

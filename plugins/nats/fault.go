@@ -27,6 +27,7 @@ const (
 	codeSubjectsOverlap     jetstream.ErrorCode = 10065
 	codeNotClustered        jetstream.ErrorCode = 10074
 	codeStoreFailed         jetstream.ErrorCode = 10077
+	codeWorkQueueTaken      jetstream.ErrorCode = 10100
 	codeSealed              jetstream.ErrorCode = 10109
 	codeMaxBytesRequired    jetstream.ErrorCode = 10113
 	codeNoTier              jetstream.ErrorCode = 10120
@@ -95,6 +96,8 @@ func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
 		return transient(core.FaultExhausted, "%s; free space in JetStream, or raise its limits", answer)
 	case codeStoreFailed:
 		return storeFault(answer, api.Description)
+	case codeWorkQueueTaken:
+		return fault(core.FaultInvalid, "%s; a work queue does not fan out, so use a stream with limits or interest retention for several groups", answer)
 	case codeSealed:
 		return fault(core.FaultDenied, "%s; move the subject to another stream", answer)
 	case codeStreamMoving, codeMembersChanging, codeStreamRecreated, codeStreamReconfiguring: // their status is 400, but they pass

@@ -83,7 +83,8 @@ func (s *source) checkOptions(named route) error {
 	case isQueue && s.Temporary:
 		return invalid("temporary", "reading a queue would take messages from its consumers", "subscribe to the exchange that feeds it, as exchange/key")
 	case isQueue && s.Group != "" && s.Group != named.key:
-		return invalid("group", "all consumers of a queue share its messages", "remove group, or subscribe to exchange/key to give each group its own queue")
+		return invalid("group", "a queue does not fan out, so all services that read it compete for its messages",
+			"publish and subscribe to exchange/key, which gives each group its own queue; remove group only if no other service reads this queue")
 	case s.Temporary && s.Group != "":
 		return invalid("group", "a temporary subscription has its own queue", "remove group or temporary")
 	case !isQueue && !s.Temporary && s.Group == "":
@@ -101,6 +102,7 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	}
 	own := route{key: s.queue}
 	out.Group, out.Queues = s.queue, queueIDs(set, s.queue)
+	out.SharedQueue = parseName(r.Name).exchange == ""
 	out.Matches = func(name string) bool {
 		to := parseName(name)
 		return to == own || slices.ContainsFunc(s.bindings, func(b route) bool { return b.matches(to) })

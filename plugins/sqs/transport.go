@@ -83,6 +83,7 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	}
 	source.Capabilities.MaxHold = time.Duration(options.VisibilityTimeout)
 	source.Capabilities.OrdersKeys = queue.isFIFO()
+	source.SharedQueue = true
 	account := cmp.Or(queue.account, s.AccessKeyID, s.Profile)
 	source.Queues = []string{fmt.Sprintf("%q", []string{s.Endpoint, cmp.Or(queue.region, s.Region), account, queue.name})}
 	return nil

@@ -32,6 +32,7 @@ func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 // use the endpoint.
 func (e *endpoint) inspectRegistration(r, first *pluginapi.Registration) pluginapi.RegistrationReport {
 	report := pluginapi.RegistrationReport{Profiles: []core.Capabilities{e.capabilities(r.Name)}}
+	report.SharedQueue = e.settings.Pattern != settings.PatternFanOut
 	add := func(option, message, fix string) {
 		report.Findings = append(report.Findings, pluginapi.Finding{Option: option, Message: message, Fix: fix})
 	}

@@ -28,4 +28,6 @@ type SubscribeOptions struct {
 	// UnwrapSNS delivers the message inside an SNS notification instead of the JSON envelope.
 	// Other messages are delivered unchanged.
 	UnwrapSNS bool `json:"unwrap_sns,omitempty" doc:"Delivers the message inside an SNS notification instead of the JSON envelope."`
+
+	_ struct{} `unsupported:"group" fix:"a queue does not fan out, so give each service its own queue, subscribed to an SNS topic, and then remove group"`
 }
