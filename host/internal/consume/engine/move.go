@@ -23,8 +23,8 @@ func (c *Consumer) SetMoving(on bool, quota dispatch.Quota) {
 
 // Retire stops the handlers permanently. It leaves the source if other replicas would have to wait for this one.
 func (c *Consumer) Retire() {
+	c.SetMoving(true, nil)
 	c.locked(func() {
-		c.dispatcher.SetMoving(true, nil)
 		c.retired = true
 		c.left = c.left || c.source.Leave() != nil
 	})
