@@ -19,8 +19,9 @@ const sourcesSchema = `CREATE TABLE IF NOT EXISTS sources (
 func (j *Journal) Sources() sources.Store { return sourceStore{j.db} }
 
 // Sources gives the tools the host's record. Like [Admin.Erasure], it is not for applications.
-func (a *Admin) Sources() sources.Store { return sourceStore{a.db} }
+func (a *Admin) Sources() sources.Store { return adminSourceStore{a} }
 
+// sourceStore is the store of the host that has the journal open, and so is its one live replica.
 type sourceStore struct{ db *database }
 
 func (s sourceStore) Read(ctx context.Context) (record []byte, _ sources.Facts, err error) {
@@ -34,13 +35,40 @@ func (s sourceStore) Read(ctx context.Context) (record []byte, _ sources.Facts, 
 	return record, sources.Facts{Live: []sources.Replica{{}}}, err
 }
 
-func (s sourceStore) Swap(ctx context.Context, old, record []byte) (swapped bool, err error) {
-	err = s.db.write(ctx, unsynced, func() error {
+func (s sourceStore) Swap(ctx context.Context, old, record []byte) (bool, error) {
+	return s.swap(ctx, unsynced, old, record)
+}
+
+func (s sourceStore) swap(ctx context.Context, level durability, old, record []byte) (swapped bool, err error) {
+	err = s.db.write(ctx, level, func() error {
 		if err := s.db.execScript(sourcesSchema); err != nil {
 			return err
 		}
 		changed, err := s.db.exec("INSERT INTO sources VALUES (1, ?) ON CONFLICT DO UPDATE SET record = excluded.record WHERE record = ?", record, old)
 		swapped = changed > 0
+		return err
+	})
+	return swapped, err
+}
+
+// adminSourceStore is the store of a tool, whose own connection is read-only.
+type adminSourceStore struct{ a *Admin }
+
+func (s adminSourceStore) Read(ctx context.Context) ([]byte, sources.Facts, error) {
+	record, facts, err := sourceStore{s.a.db}.Read(ctx)
+	if err != nil {
+		return nil, sources.Facts{}, err
+	}
+	running, err := s.a.HostRunning() // the record still lists a host that was killed
+	if !running {
+		facts.Live = nil
+	}
+	return record, facts, err
+}
+
+func (s adminSourceStore) Swap(ctx context.Context, old, record []byte) (swapped bool, err error) {
+	err = s.a.withWriter(func(w *database) error {
+		swapped, err = sourceStore{w}.swap(ctx, synced, old, record)
 		return err
 	})
 	return swapped, err
