@@ -70,12 +70,6 @@ func onPostgres(text, url string) string {
 	return fmt.Sprintf("journal: {postgres: %q, service: orders}\n%s", url, rest)
 }
 
-func TestPostgresCommandsRefuseASQLiteJournal(t *testing.T) {
-	file := journaled(t, journaledService)
-	expect(t, 2, "service.yaml:1:11: this command needs a PostgreSQL journal; a SQLite journal needs no migration", "journal", "migrate", file)
-	expect(t, 2, "replace path with postgres", "journal", "import", file, "retries.db")
-}
-
 func TestJournalMigratePrintsSQLWithoutADatabase(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -15,11 +15,13 @@ import (
 
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 func TestMain(m *testing.M) {
 	programtest.HideInstalled()
+	paralleltest.AtMost(4)
 	leaktest.Main(m)
 }
 
