@@ -32,9 +32,8 @@ type refusal struct {
 }
 
 var (
-	noOutbox  = &refusal{ExitUsage, "this journal has no outbox"}
-	noMoves   = &refusal{ExitUsage, "a move needs the PostgreSQL journal"}
-	notMoving = &refusal{ExitUsage, "no endpoint is moving"}
+	noOutbox = &refusal{ExitUsage, "this journal has no outbox"}
+	noMoves  = &refusal{ExitUsage, "a move needs the PostgreSQL journal"}
 )
 
 var operations = []operation{
@@ -121,7 +120,7 @@ var operations = []operation{
 		},
 		onSQLite: noMoves, whenStopped: &refusal{ExitUsage, "no replica is running"},
 	},
-	{command: "move abort", want: "was aborted", before: (*shop).holdRetryInMove, effect: places{"retry": handled}, onSQLite: notMoving},
+	{command: "move abort", want: "was aborted", before: (*shop).holdRetryInMove, effect: places{"retry": handled}, onSQLite: noMoves},
 	{
 		command: "move finish", args: "--yes", want: "has finished", effect: places{"retry": handled},
 		before: func(s *shop) {
@@ -129,9 +128,9 @@ var operations = []operation{
 			s.deploy(deployment{endpoint: "in", otherTransport: true})
 			s.longshore("move finish", "--wait 2m", ExitUsage, "--yes") // only the confirmation is missing
 		},
-		onSQLite: notMoving, whenStopped: &refusal{ExitInternal, "cannot finish yet"},
+		onSQLite: noMoves, whenStopped: &refusal{ExitInternal, "cannot finish yet"},
 	},
-	{command: "move status", args: "--wait 2m -o json", want: `"drained": true`, before: (*shop).holdRetryInMove, onSQLite: notMoving},
+	{command: "move status", args: "--wait 2m -o json", want: `"drained": true`, before: (*shop).holdRetryInMove, onSQLite: noMoves},
 
 	{
 		command: "journal migrate", want: "The schema is up to date",

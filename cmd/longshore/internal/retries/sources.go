@@ -24,6 +24,9 @@ const (
 	countWait = 10 * time.Second
 )
 
+var errNotShared = stored.Invalid("a move needs the PostgreSQL journal: stop the publishers instead, " +
+	"deploy once the broker has no messages left, and run longshore move dismiss")
+
 // Forget calls sources.State.Forget.
 func (s *Store) Forget(ctx context.Context, at core.Destination) error {
 	_, err := sources.Update(ctx, s.Builtin.Sources(), func(state *sources.State) error { return state.Forget(at) })
@@ -76,7 +79,7 @@ func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
 // Begin calls sources.State.Begin.
 func (m *Moves) Begin(ctx context.Context, limit int) (*sources.Progress, error) {
 	if !m.shared {
-		return nil, stored.Invalid("a move needs the PostgreSQL journal: stop the publishers instead, and deploy once the broker has no messages left")
+		return nil, errNotShared
 	}
 	s, err := sources.Update(ctx, m.store, func(s *sources.State) error {
 		var endpoints []string
@@ -112,6 +115,9 @@ func (m *Moves) choose(candidates []string, none string) error {
 
 // requireMove chooses the endpoint, and fails unless that is moving.
 func (m *Moves) requireMove(s *sources.State) error {
+	if !m.shared {
+		return errNotShared
+	}
 	if err := m.choose(slices.Collect(maps.Keys(s.Moves)), `no endpoint is moving: start with "longshore move begin"`); err != nil {
 		return err
 	}
