@@ -131,8 +131,20 @@ groups:
           summary: "{{ $labels.job }} has {{ $value }} dead letters. Replay or delete them."
           runbook: docs/guides/on-call.md#longshoredeadlettersstored
 
+      # The problem is only a warning, because a move is planned. A forgotten one is an outage.
+      - alert: LongshoreMoveUnfinished
+        expr: max by (job) (longshore_problems{kind="move"}) > 0
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "A move has stopped handlers and the outbox of {{ $labels.job }} for 30 minutes. Finish or abort it."
+          runbook: docs/guides/on-call.md#longshoremoveunfinished
+
+      # Retries wait during a move, and need some time to catch up after it.
       - alert: LongshoreRetryOverdue
-        expr: max by (job) (longshore_retry_overdue_seconds) > 300
+        expr: >-
+          max by (job) (longshore_retry_overdue_seconds) > 300
+          unless on (job) max_over_time(longshore_problems{kind="move"}[5m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "A retry of {{ $labels.job }} is {{ $value | humanizeDuration }} late. Look for a paused or overloaded subscription."
@@ -163,7 +175,8 @@ groups:
           runbook: docs/guides/on-call.md#longshorebackloggrowing
 
       # Delivered messages may be waiting on purpose, so they count only beside a pause or a hung handler.
-      # Retries count as progress only if unread messages are being read too.
+      # Retries count as progress only if unread messages are being read too. A move excuses a
+      # backlog only for its first 30 minutes, because the backlog may be on another endpoint.
       - alert: LongshoreBacklogStalled
         expr: >-
           (
@@ -175,8 +188,29 @@ groups:
             or subscription:longshore_settlements:increase5m{result="retried"} > 0
               and ignoring (result) resets(subscription:longshore_unread_messages:max[5m]) > 0
             or longshore_rate_limited == 1)
+          unless on (job) ALERTS{alertname="LongshoreMoveUnfinished", alertstate="pending"}
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subscription }} has a backlog and finishes nothing. Look for a pause or a hung handler."
           runbook: docs/guides/on-call.md#longshorebacklogstalled
+
+      # Covers every kind of problem that is not excluded here, with the problem's own severity.
+      # The kinds on the first line need no alert, and those on the next two have one above.
+      # Those on the fourth raise one above only in some cases, such as when the broker reports a
+      # backlog. They wait 10 minutes longer, and alert here if that has not happened.
+      - alert: LongshoreProblem
+        expr: >-
+          max by (job, kind, severity) (
+            longshore_problems{
+              kind!~"source_unread|starting|stopping|unlisted",
+              kind!~"lost|journal|pool|journal_stalled|plugin|broker|subscription|registry|destination|broker_stalled",
+              kind!~"handlers_failing|move|paused|handler_slow|discarded|parked|orphaned|keys_held|overdue|backlog|dead_letters",
+              kind!~"lock|blocked|circuit_open"}
+            or min_over_time(longshore_problems{kind=~"lock|blocked|circuit_open"}[10m])
+              unless on (job) ALERTS{alertname=~"Longshore(NotReady|Stalled|BacklogStalled|HandlersFailing)", alertstate="firing"}
+          ) > 0
+        for: 10m
+        annotations:
+          summary: "{{ $labels.job }} has a problem of kind {{ $labels.kind }}. longshore status says what to do."
+          runbook: docs/guides/on-call.md#longshoreproblem

@@ -424,3 +424,108 @@ tests:
     alert_rule_test:
       - {eval_time: 29m, alertname: LongshoreBacklogStalled}
       - {eval_time: 40m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+
+  - name: a changed source alerts once for all replicas, through a deploy, until it is dismissed
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="source_changed",severity="warning"}', values: '1x5 stale'}
+      - {series: 'longshore_problems{job="shop",instance="b",kind="source_changed",severity="warning"}', values: '_x4 1x15 0x5'}
+      - {series: 'longshore_problems{job="shop",instance="c",kind="source_changed",severity="warning"}', values: '_x7 1x12 0x5'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: LongshoreProblem}
+      - eval_time: 10m
+        alertname: LongshoreProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, kind: source_changed}
+            exp_annotations:
+              summary: 'shop has a problem of kind source_changed. longshore status says what to do.'
+              runbook: docs/guides/on-call.md#longshoreproblem
+      - {eval_time: 20m, alertname: LongshoreProblem}
+
+  - name: a replica that missed a move is critical
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="move_missed",severity="critical"}', values: '1x10'}
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: LongshoreProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, kind: move_missed}
+            exp_annotations:
+              summary: 'shop has a problem of kind move_missed. longshore status says what to do.'
+              runbook: docs/guides/on-call.md#longshoreproblem
+
+  - name: an unread source, a slow deploy and a problem with its own alert are left out
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="source_unread",severity="warning"}', values: '1x40'}
+      - {series: 'longshore_problems{job="shop",instance="a",kind="starting",severity="warning"}', values: '1x40'}
+      - {series: 'longshore_problems{job="shop",instance="a",kind="stopping",severity="warning"}', values: '1x40'}
+      - {series: 'longshore_problems{job="shop",instance="a",kind="dead_letters",severity="warning"}', values: '1x40'}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: LongshoreProblem}
+
+  - name: a blocked subscription alerts although its backlog is unknown
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="blocked",severity="critical"}', values: '0 1x30'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreProblem}
+      - eval_time: 21m
+        alertname: LongshoreProblem
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, kind: blocked}
+            exp_annotations:
+              summary: 'shop has a problem of kind blocked. longshore status says what to do.'
+              runbook: docs/guides/on-call.md#longshoreproblem
+
+  - name: a blocked subscription with a backlog alerts once
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="blocked",severity="critical"}', values: '0 1x30'}
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x5 50x30'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: LongshoreProblem}
+      - {eval_time: 21m, alertname: LongshoreProblem}
+      - {eval_time: 21m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}
+
+  - name: an ordinary move is silent, unless its retries stay late
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="move",severity="warning"}', values: '1x19 0x20'}
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '50x19 0x20'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
+      - {series: 'longshore_retry_overdue_seconds{job="shop",instance="a"}', values: '0+60x30'}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: LongshoreProblem}
+      - {eval_time: 19m, alertname: LongshoreBacklogStalled}
+      - {eval_time: 19m, alertname: LongshoreRetryOverdue}
+      - {eval_time: 22m, alertname: LongshoreRetryOverdue}
+      - {eval_time: 30m, alertname: LongshoreMoveUnfinished}
+      - eval_time: 30m
+        alertname: LongshoreRetryOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: 'A retry of shop is 30m 0s late. Look for a paused or overloaded subscription.'
+              runbook: docs/guides/on-call.md#longshoreretryoverdue
+
+  - name: a move is forgotten after its deploy
+    interval: 1m
+    input_series:
+      - {series: 'longshore_problems{job="shop",instance="a",kind="move",severity="warning"}', values: '1x10 stale'}
+      - {series: 'longshore_problems{job="shop",instance="b",kind="move",severity="warning"}', values: '_x9 1x40'}
+      - {series: 'longshore_backlog_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '50x50'}
+      - {series: 'longshore_uncommitted_messages{job="shop",endpoint="kafka",subscription="orders",instance="a"}', values: '0x50'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: LongshoreMoveUnfinished}
+      - eval_time: 30m
+        alertname: LongshoreMoveUnfinished
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop}
+            exp_annotations:
+              summary: 'A move has stopped handlers and the outbox of shop for 30 minutes. Finish or abort it.'
+              runbook: docs/guides/on-call.md#longshoremoveunfinished
+      - {eval_time: 40m, alertname: LongshoreProblem}
+      - {eval_time: 40m, alertname: LongshoreBacklogStalled, exp_alerts: *stalled}

@@ -23,8 +23,9 @@ type Health struct {
 	// shutdown, if any. While the host is serving, Reason reports a failing journal, or
 	// waiting retries or snoozed messages that have filled the memory limit or a window.
 	Reason string `json:"reason,omitempty"`
-	// Problems has one entry for each cause of trouble, worst first, up to 20. With a shared journal,
-	// it includes those of the other replicas, about 5 s late. Most problems do not change Ready.
+	// Problems has one entry for each cause of trouble, worst first, up to about 20. A shortened list
+	// keeps at least one of each kind. With a shared journal, it includes the problems of the other
+	// replicas, about 5 s late. Most problems do not change Ready.
 	Problems []Problem `json:"problems,omitempty"`
 	// CountsStale means that the journal is failing, so the counts of stored messages and the list of
 	// replicas are out of date.

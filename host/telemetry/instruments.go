@@ -9,6 +9,7 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
@@ -33,6 +34,7 @@ var (
 
 	tableSize = instrument{"longshore.journal.table.size", "By", "Size of a table of the PostgreSQL journal, with its indexes."}
 
+	problems      = instrument{"longshore.problems", "{problem}", "Entries in the problem list, which covers all replicas that share a journal."}
 	stallAge      = instrument{"longshore.stall.age", unitSecond, "How long stalled work has made no progress, or 0."}
 	overdue       = instrument{"longshore.retry.overdue", unitSecond, "How long the oldest stored retry has been due without starting."}
 	deadLetters   = instrument{"longshore.dead_letters.stored", unitMessage, "Dead letters in the journal."}
@@ -84,6 +86,7 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 	for table, bytes := range h.TableBytes {
 		c.add(c.gauges, tableSize, bytes, attribute.NewSet(attribute.String("table", table)))
 	}
+	collectProblems(c, h.Problems)
 	collectStalls(c, h.Stalls)
 	// A series with empty labels counts the dead letters of subscriptions that are no longer configured.
 	others, counted := h.DeadLetters, map[subscriptionKey]bool{}
@@ -101,6 +104,21 @@ func (m *Metrics) collectHost(c *collection, h host.Health) {
 		c.gauge(deadLetters, others, attribute.String("endpoint", ""), attribute.String("subscription", ""))
 	}
 	c.gauge(deadLetterAge, c.secondsSince(h.OldestDeadLetter))
+}
+
+// collectProblems reports 0 for the kinds that are absent. If a series just stopped, an OTLP
+// receiver would keep its last value.
+func collectProblems(c *collection, list []host.Problem) {
+	add := func(n int, kind string, critical bool) {
+		c.gauge(problems, n, attribute.String("kind", kind), attribute.String("severity", diagnosis.Severity(critical)))
+	}
+	for _, kind := range diagnosis.Kinds() {
+		add(0, string(kind), false)
+		add(0, string(kind), true)
+	}
+	for _, p := range list {
+		add(1, p.Kind, p.Critical)
+	}
 }
 
 // collectStalls omits the destinations, whose names can come from messages. Each kind of stall

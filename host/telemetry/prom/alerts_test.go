@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
 var (
@@ -38,7 +40,7 @@ func selects(selector, series map[string]string) bool {
 				return false
 			}
 		default:
-			if got != want {
+			if !slices.Contains(strings.Split(want, "|"), got) {
 				return false
 			}
 		}
@@ -85,4 +87,57 @@ func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 			t.Errorf("alerts_test.yml has no case that checks %s both with and without exp_alerts", name)
 		}
 	}
+}
+
+// LongshoreProblem covers a new kind by default, so only its exclusions need a reason.
+func TestEveryKindOfProblemHasOneAlertOrIsExempt(t *testing.T) {
+	exempt := []string{
+		"source_unread",        // a worker may be stopped on purpose
+		"starting", "stopping", // part of every deploy
+		"unlisted", // the list has at least one problem of each kind
+	}
+	ownAlerts := map[string][]string{
+		"LongshoreMessagesLost":       {"lost"},
+		"LongshoreNotReady":           {"journal", "subscription"},
+		"LongshoreBrokerUnavailable":  {"broker"},
+		"LongshoreStalled":            {"pool", "journal_stalled", "broker_stalled", "registry"},
+		"LongshoreDestinationFailing": {"destination"},
+		"LongshoreHandlerSlow":        {"handler_slow"},
+		"LongshoreHandlersFailing":    {"handlers_failing"},
+		"LongshorePluginRestarting":   {"plugin"},
+		"LongshoreMessagesDiscarded":  {"discarded"},
+		"LongshoreDeadLettersStored":  {"dead_letters"},
+		"LongshoreMoveUnfinished":     {"move"},
+		"LongshoreRetryOverdue":       {"overdue"},
+		"LongshoreRetriesStuck":       {"parked", "orphaned"},
+		"LongshoreKeysHeld":           {"keys_held"},
+		"LongshoreBacklogGrowing":     {"backlog"},
+		"LongshoreBacklogStalled":     {"paused"},
+	}
+	rules := readDeployFile(t, "alerts.yml")
+	accounted := slices.Concat(exempt, matchedKinds(rules, "=~"))
+	for alert, kinds := range ownAlerts {
+		if strings.Contains(rules, "- alert: "+alert+"\n") {
+			accounted = append(accounted, kinds...)
+		}
+	}
+	excluded := matchedKinds(rules, "!~")
+	for _, kind := range slices.Concat(excluded, accounted) {
+		switch {
+		case !slices.Contains(diagnosis.Kinds(), diagnosis.Kind(kind)):
+			t.Errorf("%s is not a kind of problem", kind)
+		case !slices.Contains(accounted, kind):
+			t.Errorf("LongshoreProblem excludes %s, which has no other alert and is not exempt", kind)
+		case !slices.Contains(excluded, kind):
+			t.Errorf("LongshoreProblem covers %s, which has another alert or is exempt", kind)
+		}
+	}
+}
+
+// matchedKinds returns the kinds that the rules list after a PromQL operator.
+func matchedKinds(rules, operator string) (kinds []string) {
+	for _, match := range regexp.MustCompile(`kind`+operator+`"(.*?)"`).FindAllStringSubmatch(rules, -1) {
+		kinds = append(kinds, strings.Split(match[1], "|")...)
+	}
+	return kinds
 }

@@ -249,6 +249,25 @@ func TestStallsAreExportedWithoutDestinationNames(t *testing.T) {
 	})
 }
 
+func TestProblemsAreCountedByKindAndSeverity(t *testing.T) {
+	metrics := telemetry.NewMetrics()
+	metrics.Bind(func() host.Health {
+		return host.Health{Problems: []host.Problem{
+			{Kind: "destination", Critical: true, Replicas: []string{"a", "b"}},
+			{Kind: "destination", Destination: "x"},
+			{Kind: "destination", Destination: "y"},
+			{Kind: "of_a_newer_replica"},
+		}}
+	})
+	expect(t, scrape(t, metrics), map[string]float64{
+		`longshore_problems{kind="destination",severity="critical"}`:       1,
+		`longshore_problems{kind="destination",severity="warning"}`:        2,
+		`longshore_problems{kind="of_a_newer_replica",severity="warning"}`: 1,
+		`longshore_problems{kind="move",severity="warning"}`:               0,
+		`longshore_problems{`: 4,
+	})
+}
+
 func TestHostsCannotShareMetrics(t *testing.T) {
 	metrics := telemetry.NewMetrics()
 	host.New(host.WithMeter(metrics))

@@ -230,3 +230,14 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestManyProblemsOfOneKindDoNotHideAnother(t *testing.T) {
+	all := []Finding{{Kind: SourceChanged}}
+	for i := range 2 * maxProblems {
+		all = append(all, Finding{Kind: HandlersFailing, Subscription: strconv.Itoa(i)})
+	}
+	list := List([]Report{{Findings: all}})
+	if len(list) != maxProblems+1 || list[maxProblems-1].Kind != string(SourceChanged) {
+		t.Errorf("got %+v, want a shortened list with the changed source", list)
+	}
+}

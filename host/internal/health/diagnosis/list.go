@@ -35,7 +35,10 @@ func List(reports []Report) (problems []journaltype.Problem) {
 	slices.SortStableFunc(all, func(a, b *merged) int { return worstFirst(&a.Finding, &b.Finding) })
 	rest := merged{Finding: Finding{Kind: unlisted}}
 	for i, m := range all {
-		if len(all) <= maxProblems || i < maxProblems-1 || m.Kind == Moving { // only an operator ends a move
+		fits := len(all) <= maxProblems || i < maxProblems-1
+		// Alerts are raised from the list, so many problems of one kind must not hide another kind.
+		firstOfKind := i == 0 || m.Kind != all[i-1].Kind
+		if fits || firstOfKind || m.Kind == Moving { // only an operator ends a move
 			problems = append(problems, m.describe())
 			continue
 		}
@@ -103,6 +106,22 @@ func (m *merged) describe() journaltype.Problem {
 
 func (f *Finding) critical() bool { return f.Critical || kindOf(f.Kind).critical }
 
+// Severity returns the word for a problem's severity in metrics and logs.
+func Severity(critical bool) string {
+	if critical {
+		return "critical"
+	}
+	return "warning"
+}
+
+// Kinds returns the kinds that this release knows.
+func Kinds() (all []Kind) {
+	for _, k := range kinds {
+		all = append(all, k.name)
+	}
+	return all
+}
+
 func worstFirst(a, b *Finding) int {
 	if a.critical() != b.critical() {
 		if a.critical() {
@@ -116,7 +135,7 @@ func worstFirst(a, b *Finding) int {
 func describeUnlisted(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("%s not listed", count(f.Count, "more problem is", "more problems are")),
-		impact:   "They are less severe than the listed ones.",
+		impact:   "They are no more severe than the listed ones.",
 		advice:   "Fix the problems above first.",
 	}
 	if f.Cause != "" {
