@@ -157,6 +157,7 @@ const (
 	LogStall               // L-STALL: work has waited for a minute without progress, or moves again
 	LogSlow                // L-SLOW: a handler has run for a minute
 	LogDestination         // L-DESTINATION: a destination refuses messages or does not answer, or works again
+	LogProblem             // L-PROBLEM: an entry of the problem list began, became critical or ended
 )
 
 // Step is one step of a plan.

@@ -71,7 +71,7 @@ func (LogCode) names() (string, []string) {
 		"none", "L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF",
 		"L-REPLY", "L-STREAM", "L-END", "L-LEN", "L-DECL", "L-ABND", "L-NACK", "L-HELD", "L-ERR",
 		"L-COPY", "L-DBL", "L-REF", "L-CHECK", "L-COUNT", "L-UNR", "L-JOURNAL", "L-FULL", "L-EARLY",
-		"L-REPLAY", "L-EXPIRED", "L-CRASH", "L-ADMIN", "L-REASSIGN", "L-STALL", "L-SLOW", "L-DESTINATION",
+		"L-REPLAY", "L-EXPIRED", "L-CRASH", "L-ADMIN", "L-REASSIGN", "L-STALL", "L-SLOW", "L-DESTINATION", "L-PROBLEM",
 	}
 }
 

@@ -18,8 +18,9 @@ type problemWatch struct {
 	mu      sync.Mutex
 	sample  stall.Sample // the latest
 	memory  diagnosis.Memory
-	causes  []diagnosis.Finding // from the latest diagnosis
-	sampled chan struct{}       // has room for one signal to shareProblems
+	result  diagnosis.Result // the latest
+	log     diagnosis.Log    // only sampleProblems uses it, without the lock
+	sampled chan struct{}    // has room for one signal to shareProblems
 }
 
 type endpointTrends struct{ lost, restarts diagnosis.Burst }
@@ -41,15 +42,18 @@ func (r *run) sampleProblems(waits []stall.Wait) {
 	r.problems.mu.Unlock()
 
 	r.host.Health() // each sample must be diagnosed, even if nobody asks
-	samples, _ := r.problems.latest()
+	samples, result := r.problems.latest()
 	samples.LogChanges(r.log, earlier)
+	if r.serving() { // a shutdown neither causes problems nor ends them
+		r.problems.log.Update(r.log, &result)
+	}
 	monitor.Signal(r.problems.sampled)
 }
 
-func (w *problemWatch) latest() (samples stall.History, causes []diagnosis.Finding) {
+func (w *problemWatch) latest() (stall.History, diagnosis.Result) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.memory.Samples, w.causes
+	return w.memory.Samples, w.result
 }
 
 // shareProblems passes this replica's problems and sources to the journal after each sample, until the run ends.
@@ -58,8 +62,8 @@ func (r *run) shareProblems() {
 	for {
 		select {
 		case <-r.problems.sampled:
-			_, causes := r.problems.latest()
-			r.durable.ShareProblems(diagnosis.Encode(causes))
+			_, result := r.problems.latest()
+			r.durable.ShareProblems(diagnosis.Encode(result.Causes))
 			r.durable.Sources().Wake() // a journal that is not shared has no heartbeats
 		case <-r.lifetime.Done():
 			return
@@ -78,7 +82,7 @@ func (r *run) diagnose(h *Health, stored *durable.Status) {
 	facts.Sample = r.problems.sample
 	facts.Now = time.Now()
 	result, r.problems.memory = diagnosis.Derive(facts, r.problems.memory)
-	r.problems.causes = result.Causes
+	r.problems.result = result
 	r.problems.mu.Unlock()
 
 	h.Ready = result.Ready

@@ -72,6 +72,29 @@ func TestFailingHandlerIsAProblemThatSaysWhereItsRetriesWait(t *testing.T) {
 	}
 }
 
+func TestProblemIsLoggedWithoutItsErrorAndShutdownDoesNotEndIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var down rig.Blocker
+		r := rig.NewLocal(t, hosttest.NATS(), true)
+		r.Start(provider(&down), host.MaxAttempts(100), rig.Every(10*time.Second))
+		logged := func(text string) int { return len(r.Log.Lines("code=L-PROBLEM", text)) }
+		fail := func() {
+			down.Store(true)
+			sendMany(r, 40)
+			r.After(2 * time.Minute)
+		}
+		fail()
+		r.Expect("1 0", logged("has begun"), logged("has ended"))
+		down.Heal()
+		r.After(3 * time.Minute)
+		r.Expect("1 1", logged("has begun"), logged("has ended"))
+		fail()
+		r.Stop()
+		time.Sleep(3 * time.Minute)
+		r.Expect("2 1 0", logged("has begun"), logged("has ended"), logged(errProvider.Error()))
+	})
+}
+
 func TestOccasionalFailuresAndSnoozesAreNoProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.NATS(), true)

@@ -20,6 +20,9 @@ func (h quietHandler) Handle(ctx context.Context, r slog.Record) error {
 		if a.Equal(slog.String("option", "MaxAttempts")) || a.Equal(slog.String("code", core.LogUnsettled.String())) {
 			return nil
 		}
+		if a.Equal(slog.String("code", core.LogProblem.String())) { // a client has no problem list to consult
+			return nil
+		}
 		if a.Key != "place" {
 			kept.AddAttrs(a)
 		}

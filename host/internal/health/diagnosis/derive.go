@@ -34,6 +34,8 @@ type Result struct {
 	Stalls   []stall.Stall         // oldest first
 	Causes   []Finding             // this replica's, worst first
 	Problems []journaltype.Problem // of all replicas
+
+	findings []Finding // Causes and their effects
 }
 
 // Memory is what Derive needs to know about earlier facts.
@@ -60,6 +62,7 @@ func Derive(facts Facts, earlier Memory) (Result, Memory) {
 		Stalls:   stalls,
 		Causes:   causes,
 		Problems: List(append([]Report{{Replica: facts.Replica, Findings: causes}}, facts.Others...)),
+		findings: all,
 	}, next
 }
 
