@@ -204,7 +204,7 @@ groups:
           max by (job, kind, severity) (
             longshore_problems{
               kind!~"source_unread|starting|stopping|unlisted",
-              kind!~"lost|journal|pool|journal_stalled|plugin|broker|subscription|registry|destination|broker_stalled",
+              kind!~"lost|journal|pool|journal_stalled|move_missed|plugin|broker|subscription|registry|destination|broker_stalled",
               kind!~"handlers_failing|move|paused|handler_slow|discarded|parked|orphaned|keys_held|overdue|backlog|dead_letters",
               kind!~"lock|blocked|circuit_open"}
             or min_over_time(longshore_problems{kind=~"lock|blocked|circuit_open"}[10m])

@@ -442,19 +442,6 @@ tests:
               runbook: docs/guides/on-call.md#longshoreproblem
       - {eval_time: 20m, alertname: LongshoreProblem}
 
-  - name: a replica that missed a move is critical
-    interval: 1m
-    input_series:
-      - {series: 'longshore_problems{job="shop",instance="a",kind="move_missed",severity="critical"}', values: '1x10'}
-    alert_rule_test:
-      - eval_time: 10m
-        alertname: LongshoreProblem
-        exp_alerts:
-          - exp_labels: {severity: critical, job: shop, kind: move_missed}
-            exp_annotations:
-              summary: 'shop has a problem of kind move_missed. longshore status says what to do.'
-              runbook: docs/guides/on-call.md#longshoreproblem
-
   - name: an unread source, a slow deploy and a problem with its own alert are left out
     interval: 1m
     input_series:

@@ -98,7 +98,7 @@ func TestEveryKindOfProblemHasOneAlertOrIsExempt(t *testing.T) {
 	}
 	ownAlerts := map[string][]string{
 		"LongshoreMessagesLost":       {"lost"},
-		"LongshoreNotReady":           {"journal", "subscription"},
+		"LongshoreNotReady":           {"journal", "subscription", "move_missed"},
 		"LongshoreBrokerUnavailable":  {"broker"},
 		"LongshoreStalled":            {"pool", "journal_stalled", "broker_stalled", "registry"},
 		"LongshoreDestinationFailing": {"destination"},
