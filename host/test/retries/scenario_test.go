@@ -217,7 +217,7 @@ func (h lineHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	r.Attrs(look)
 	switch code {
-	case "", core.LogDeclared.String(), core.LogEnd.String(), core.LogCheck.String():
+	case "", core.LogDeclared.String(), core.LogEnd.String(), core.LogCheck.String(), core.LogProblem.String():
 		return nil
 	}
 	h.x.add(key, fmt.Sprintf("%v(%s)", r.Level, code))
