@@ -83,7 +83,7 @@ func (f *finder) findInJournal(stored *durable.Status) {
 
 func (f *finder) findInSources() {
 	for _, finding := range f.run.durable.Sources().Findings() {
-		if finding.Kind == diagnosis.Moving || finding.Kind == diagnosis.MoveMissed {
+		if finding.Kind == diagnosis.Moving {
 			finding.HoldsUp = f.run.subscriptions(func(s *servedSubscription) bool { return s.endpoint.config.name == finding.Endpoint })
 		}
 		f.add(finding)

@@ -191,7 +191,7 @@ func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
 				if got := g.handled.Load(); got != 50 || !next.Health().Ready {
 					t.Errorf("the new replica: got %d handled messages and the problems %v, want 50 and a ready host", got, next.Health().Problems)
 				}
-				if h := late.Health(); h.Ready || len(h.Problems) != 1 || !hasProblem(late, "move_missed") {
+				if h := late.Health(); h.Ready || late.Ready() || len(h.Problems) != 1 || !hasProblem(late, "move_missed") {
 					t.Errorf("the late replica: got the problems %v, want an unready host that names only the move", h.Problems)
 				}
 				_, facts, _ := g.db.Read(t.Context())

@@ -271,11 +271,6 @@ func (t *Tracker) Findings() (all []diagnosis.Finding) {
 	}
 	known := t.latest.Load()
 	all = append(findingsOf(diagnosis.SourceChanged, known.changes), findingsOf(diagnosis.SourceUnread, known.unread)...)
-	for _, e := range t.endpoints {
-		if t.Missed(e.Name) {
-			all = append(all, diagnosis.Finding{Kind: diagnosis.MoveMissed, Endpoint: e.Name})
-		}
-	}
 	record := t.view().Sources // it stops the handlers, so it must show even while reports fail
 	if record == nil {
 		return all
