@@ -184,7 +184,7 @@ groups:
             or max by (job, endpoint, subscription) (longshore_backlog_messages) > 0
               and on (job, endpoint, subscription) (longshore_subscription_state{state="paused"} == 1 or longshore_handler_oldest_age_seconds > 300))
           unless on (job, endpoint, subscription) (
-            subscription:longshore_settlements:increase5m{result=~"acked|dropped|dead_lettered|parked"} > 0
+            subscription:longshore_settlements:increase5m{result=~"acked|dropped|dead_lettered|parked|moved"} > 0
             or subscription:longshore_settlements:increase5m{result="retried"} > 0
               and ignoring (result) resets(subscription:longshore_unread_messages:max[5m]) > 0
             or longshore_rate_limited == 1)
