@@ -410,7 +410,7 @@ type Report struct {
 type Verdict struct {
 	Handle any
 	Kind   core.VerdictKind
-	Delay  time.Duration // how long a requeue waits before redelivery
+	Delay  time.Duration // how long a requeue waits before redelivery; a restart must not lose the message
 	Hold   time.Duration // how long an extend keeps the delivery from timing out
 	Reason string        // why the message is rejected
 	Refund bool          // the requeued delivery must not count; see [core.Capabilities.Refunds]

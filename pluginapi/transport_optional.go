@@ -196,8 +196,13 @@ type Stats struct {
 	// Delayed counts the messages that were published with a delay which has not ended. They are not
 	// part of Backlog. It is valid only if HasBacklog is set.
 	Delayed int
-	// CountedAt is when the count of Backlog and Delayed began. Without it, "longshore move" cannot
-	// tell that the subscription is drained. Leave it zero if the count omits unacked or delayed messages.
+	// CountedAt is when the count of Backlog and Delayed began, by the plugin's clock. A cached count
+	// keeps its time. If the broker's figures lag, subtract the longest lag.
+	//
+	// "longshore move" leaves a broker once a recent count is zero. So set CountedAt only if the count
+	// covers the whole group: unread messages, unacked ones at any consumer (even a dead one), waiting
+	// retries and delayed messages. An estimate will do if it is zero only when none remain. Without
+	// CountedAt, an operator must check the broker.
 	CountedAt time.Time
 	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
 	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.

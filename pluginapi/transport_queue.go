@@ -29,6 +29,9 @@ type QueueLister interface {
 // [Spec.ChangesQueues]. Both methods get up to 1,000 IDs, and return those that they have changed.
 // They skip leased messages and unknown IDs, and must not affect another queue. If the broker cannot
 // make the change, return a [*Fault] with [core.FaultUnsupported].
+//
+// "longshore move" stores the listed retries and delayed messages in the journal, and then deletes
+// them at the broker. Anything that their [QueuedMessage] omits is lost.
 type QueueChanger interface {
 	QueueLister
 	// DeleteQueued deletes messages, and releases their keys as an ack does.
@@ -51,6 +54,7 @@ type QueueQuery struct {
 	// Before, if set, selects the messages older than the one with this ID, which may have left.
 	Before string
 	// A page should end at Limit messages, or once it has reached MaxBytes. The SDK cuts a longer one.
+	// Never shorten a message to fit.
 	Limit    int
 	MaxBytes int
 
@@ -69,10 +73,14 @@ type QueuePage struct {
 }
 
 // QueuedMessage is a message in a [Queue].
+//
+// After "longshore move", a handler gets Message in place of the original, at Due, and its attempts
+// continue from Attempts. The move uses ID and PublishedAt to store a message only once, so both must
+// be the same in every listing.
 type QueuedMessage struct {
-	ID          string // UTF-8 text that is unique in the queue, and never changes
-	Message     core.Message
-	Identity    []byte // as in [Delivery]
+	ID          string       // UTF-8 text that is unique in the queue, and never changes
+	Message     core.Message // as in [Delivery], with the whole payload and all headers
+	Identity    []byte       // as in [Delivery]
 	State       QueuedState
 	Attempts    uint32    // its deliveries so far
 	PublishedAt time.Time // zero if unknown

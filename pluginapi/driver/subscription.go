@@ -292,6 +292,9 @@ func (s *Subscription) OnConfirm(confirm func(ctx context.Context) (time.Duratio
 // has not finished. The host shows the number in its health and metrics. Call OnBacklog before
 // Poll. count runs every five seconds, concurrently with fetch, and must return when its context
 // ends. The backlog is unknown after an error, and while count is overdue.
+//
+// "longshore move" takes a count of zero to mean that no message remains. If the count can lag, or
+// omits any of the messages that [pluginapi.Stats.CountedAt] lists, use [Subscription.OnBacklogStats].
 func (s *Subscription) OnBacklog(count func(ctx context.Context) (int, error)) {
 	if count == nil {
 		s.countBacklog = nil
@@ -318,8 +321,8 @@ func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, u
 }
 
 // OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
-// messages. count sets Backlog, BacklogUnacked, BacklogRetries, Delayed and CountedAt. Use it too if
-// the count omits any messages, because "longshore move" takes that of OnBacklog for complete.
+// messages. count sets Backlog, BacklogUnacked, BacklogRetries, Delayed and CountedAt. It leaves
+// CountedAt zero if it omits any messages.
 func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }

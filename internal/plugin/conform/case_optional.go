@@ -47,9 +47,9 @@ func optionalCases() []Case {
 		},
 		{
 			ID: "stats/backlog", Section: sectionSupervision,
-			Claim:   "A backlog with counted_at includes unacked messages.",
-			Fix:     "Count the messages that consumers hold too, or leave counted_at at 0.",
-			Applies: allConditions(ifSubscribes, ifAllRedeliver), Needs: needFeed, Run: caseBacklogCountsUnacked,
+			Claim:   "A count with counted_at includes unread, unacked and delayed messages, a dead consumer's messages and waiting retries.",
+			Fix:     "Count every message that the group has not finished, or leave counted_at at 0. If the broker's counts lag, date counted_at back.",
+			Applies: allConditions(ifSubscribes, ifAllRedeliver), Needs: needFeed, Run: caseBacklogIsComplete,
 		},
 	}
 }
@@ -181,32 +181,4 @@ func (p *Process) findSchema(reference string) *transportpb.FindSchemaResponse {
 		p.t.Fatalf("FindSchema failed, want a schema or a fault in its response: %v", err)
 	}
 	return r
-}
-
-// caseBacklogCountsUnacked accepts any count above zero, because some brokers only estimate.
-func caseBacklogCountsUnacked(t *Trial) {
-	p, s := t.startSubscribed()
-	d := s.feedAndTake(3)[0]
-	delivered := time.Now().UnixNano()
-	isDated := func(stats *transportpb.SubscriptionStats) bool {
-		return stats.GetCountedAt() != 0 && stats.Backlog != nil
-	}
-	if !p.awaitStats(t.statsTimeout(), isDated) {
-		t.Skipf("the subscription reports no backlog with counted_at")
-	}
-	timeout := t.Subject.Wait / 2
-	var counted bool
-	nonzero := p.awaitStats(timeout, func(stats *transportpb.SubscriptionStats) bool {
-		counted = isDated(stats) && stats.GetCountedAt() > delivered
-		return counted && stats.GetBacklog() > 0
-	})
-	switch {
-	case !counted:
-		t.Skipf("the backlog was not counted again within %v", timeout)
-	case !nonzero && s.isVoid(d) && (d.Caps.MaxDeliveries > 0 || d.Caps.Reject == core.RejectDeadLetters):
-		t.Skipf("the backlog was 0, but the messages may have reached the broker's delivery limit; use a longer lease")
-	case !nonzero:
-		t.Errorf("the backlog stayed 0 while messages were unacked, so longshore move would leave them behind")
-	}
-	s.shutDown()
 }

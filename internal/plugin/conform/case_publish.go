@@ -95,7 +95,7 @@ func publishCases() []Case {
 		},
 		Case{
 			ID: "publish/deliver-after", Section: sectionPublishing,
-			Claim: "A message with deliver_after arrives on time and does not block later messages.",
+			Claim: "A message with deliver_after arrives on time and does not block later messages. If the transport retains messages, it survives a restart.",
 			Fix:   "Pass deliver_after to the broker without holding up other messages, or declare a max_delay of 0.",
 			Applies: allConditions(ifPublishes, func(info *PluginInfo) string {
 				if info.Publishing.MaxDelay == 0 {
@@ -421,12 +421,15 @@ func caseDelayedPublish(t *Trial) {
 	p := t.StartConnected()
 	c := t.Collect(p)
 	// A busy broker may stall until both messages are due. A plugin that blocks does so at any delay.
-	longDelay := min(t.Subject.Late, t.Subject.Wait/2, t.Info.Publishing.MaxDelay/2)
-	if !p.delayedMessageIsOvertaken(c, delay) && !p.delayedMessageIsOvertaken(c, max(longDelay, delay)) {
+	longer := min(t.Subject.Late, t.Subject.Wait/2, t.Info.Publishing.MaxDelay/2)
+	if !p.delayedMessageIsOvertaken(c, delay) && !p.delayedMessageIsOvertaken(c, max(longer, delay)) {
 		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")
 	}
 	c.Stop()
 	p.Close()
+	if t.Info.feedsDelayed() {
+		t.checkDelayedSurvivesRestart()
+	}
 }
 
 // delayedMessageIsOvertaken publishes a delayed message and then a normal one. It checks that the

@@ -7,14 +7,24 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 const (
 	queuedLeased   = transportpb.QueuedState_QUEUED_STATE_LEASED
+	queuedDelayed  = transportpb.QueuedState_QUEUED_STATE_DELAYED
 	queuedRetrying = transportpb.QueuedState_QUEUED_STATE_RETRYING
 	deleteQueued   = transportpb.QueuedAction_QUEUED_ACTION_DELETE
 	runQueued      = transportpb.QueuedAction_QUEUED_ACTION_RUN_NOW
+)
+
+const (
+	// largeListedPayload exceeds the size of a page, which must not make a plugin cut the message.
+	largeListedPayload = 5 << 20
+	// dueTolerance allows for the broker's clock.
+	dueTolerance = time.Minute
 )
 
 func queueCases() []Case {
@@ -24,19 +34,19 @@ func queueCases() []Case {
 	return []Case{
 		{
 			ID: "queue/list", Section: sectionQueues,
-			Claim:   "ListQueued pages through the unfinished messages, newest first. It leases none, uses no attempt and creates no group.",
+			Claim:   "ListQueued pages through the unfinished messages, newest first, with whole payloads and headers. It leases none, uses no attempt and creates no group.",
 			Fix:     "Read the queue without receiving from it, and report the messages that a consumer has as leased.",
 			Applies: lists, Needs: needFeed, Run: caseListQueued,
 		},
 		{
 			ID: "queue/delete", Section: sectionQueues,
-			Claim:   "A deleted message is never delivered. A leased one is not deleted.",
+			Claim:   "A deleted message is never delivered. A leased one is not deleted. A delayed one is listed with its due time, and can be deleted.",
 			Fix:     "Check the lease and delete in one atomic step, and return only the IDs that were deleted.",
 			Applies: changes, Needs: needFeed, Run: caseDeleteQueued,
 		},
 		{
 			ID: "queue/run-now", Section: sectionQueues,
-			Claim:   "A retry is listed with its attempts and its due time, and can be run before that time.",
+			Claim:   "A retry is listed unchanged, with its attempts and its due time, and can be run or deleted before that time.",
 			Fix:     "Report a requeued message as retrying, and end its delay without changing its attempts.",
 			Applies: delays, Needs: needFeed, Run: caseRunQueued,
 		},
@@ -69,6 +79,7 @@ func caseListQueued(t *Trial) {
 	for i := range ms {
 		t.setPartitionKey(&ms[i], "key"+strconv.Itoa(i))
 	}
+	ms = append(ms, t.messagesWithHeaders(1)...)
 	t.FeedMessages(q.p, ms)
 	keys := Keys(ms)
 	q.expectListed(nil, keys)
@@ -94,20 +105,54 @@ func caseListQueued(t *Trial) {
 		if state := listed[d.Key].GetState(); (state != queuedLeased || d.Attempt > 1) && !s.mayBeStale(d) {
 			t.Errorf("%s was delivered as attempt %d and is listed as %v, want a first attempt that is leased", d.Key, d.Attempt, state)
 		}
-		if got := listed[d.Key].GetIdentity(); string(got) != string(d.Identity) {
-			t.Errorf("%s is listed with the identity %q, but was delivered with %q", d.Key, got, d.Identity)
-		}
+		q.expectAsDelivered(d)
 	}
 	s.Finish(ds...)
 	s.End()
 	if !slices.ContainsFunc(ds, s.mayBeStale) {
 		q.expectListed(nil, nil)
 	}
+	q.checkLargePayload()
 	q.p.Close()
+}
+
+// checkLargePayload lists a large message. It ignores older ones, which a late ack may have left.
+func (q *trialQueue) checkLargePayload() {
+	t := q.p.t
+	size := t.clampSize(largeListedPayload)
+	if t.Info.Publishing == nil {
+		size = 32 << 10 // the broker's limit is unknown
+	}
+	ms := t.Messages(t.feedTarget(), 1, size)
+	t.FeedMessages(q.p, ms)
+	if !slices.Contains(q.list(new(transportpb.ListQueuedRequest), 1), keyOf(ms[0].Payload)) {
+		t.abortf(fixListing, "a message of %d bytes is not listed", size)
+	}
+}
+
+// checkDelayed lists and deletes a delayed message, as a move does. The queue must be empty.
+func (q *trialQueue) checkDelayed() {
+	t := q.p.t
+	delay := longDelay(t.Info.Publishing.MaxDelay)
+	if delay < t.Subject.Wait {
+		t.Notef("max_delay is too short to list a delayed message")
+		return
+	}
+	sent := q.p.publishDelayed(delay)
+	key, due := keyOf(sent.Payload), time.Now().Add(delay)
+	m := q.expectListed(&transportpb.ListQueuedRequest{State: queuedDelayed}, []string{key})[key]
+	q.expectHeaders(sent)
+	if listed := time.Unix(0, m.GetDue()); m.GetAttempts() > 0 || listed.Sub(due).Abs() > dueTolerance {
+		t.failf(fixListing, "a delayed message is listed with %d attempts and is due at %v, want 0 and %v", m.GetAttempts(), listed, due)
+	}
+	q.expectDeleted(key)
 }
 
 func caseDeleteQueued(t *Trial) {
 	q := t.startQueue()
+	if t.Info.feedsDelayed() {
+		q.checkDelayed()
+	}
 	keys := t.Feed(q.p, 3)
 	q.expectListed(nil, keys)
 	if first, again := q.change(deleteQueued, keys[1]), q.change(deleteQueued, keys[1]); !first || again {
@@ -129,12 +174,15 @@ func caseDeleteQueued(t *Trial) {
 func caseRunQueued(t *Trial) {
 	q := t.startQueue()
 	s := q.p.Subscribe()
-	d := s.feedAndTake(1)[0]
+	ms := t.messagesWithHeaders(1)
+	t.FeedMessages(q.p, ms)
+	d := s.awaitKeys(Keys(ms))[0]
 	due := q.requeue(s, d)
 	m := q.expectListed(&transportpb.ListQueuedRequest{State: queuedRetrying}, []string{d.Key})[d.Key]
-	if listed := time.Unix(0, m.GetDue()); m.GetAttempts() == 0 || listed.Sub(due).Abs() > time.Minute {
+	if listed := time.Unix(0, m.GetDue()); m.GetAttempts() == 0 || listed.Sub(due).Abs() > dueTolerance {
 		t.Errorf("a retry is listed with %d attempts and is due at %v, want 1 and %v", m.GetAttempts(), listed, due)
 	}
+	q.expectAsDelivered(d)
 	if !q.change(runQueued, d.Key) {
 		t.Errorf("running a retry reported no change")
 	}
@@ -146,8 +194,10 @@ func caseRunQueued(t *Trial) {
 	if q.change(runQueued, d.Key) && !s.mayBeStale(again) {
 		t.Errorf("%s was made due while it was leased", d.Key)
 	}
-	s.Finish(again)
-	s.shutDown()
+	s.settleUntilDone(again, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: longDelay(d.Caps.MaxDelay)})
+	s.End()
+	q.expectDeleted(d.Key)
+	q.p.Close()
 }
 
 func caseQueuedKeyOrder(t *Trial) {

@@ -21,7 +21,7 @@ func requeueCases() []Case {
 		},
 		{
 			ID: "settle/requeue-delayed", Section: sectionVerdicts,
-			Claim:   "A delayed REQUEUE waits for its delay, returns credit immediately and does not block other messages.",
+			Claim:   "A delayed REQUEUE waits for its delay, survives a restart, returns credit immediately and does not block other messages.",
 			Fix:     "On a delayed REQUEUE, free the credit immediately and redeliver when the delay ends. The delay is in nanoseconds.",
 			Applies: allConditions(ifSubscribes, ifAnyProfile("a delayed requeue", canDelay)), Needs: needFeed, Run: caseDelayedRequeue,
 		},
@@ -70,6 +70,11 @@ func needShortLease(f func(c core.Capabilities) bool) func(info *PluginInfo) str
 // for a case to wait until it expires.
 func (t *Trial) canAwaitExpiry(c core.Capabilities) bool {
 	return hasLease(c) && c.MaxHold <= t.Subject.MaxHold
+}
+
+// canAwaitRedelivery reports whether a case can wait for an unsettled message to reach a new process.
+func (t *Trial) canAwaitRedelivery(c core.Capabilities) bool {
+	return redelivers(c) && (c.Unsettled != core.UnsettledOnTimeout || t.canAwaitExpiry(c))
 }
 
 func caseRequeueRedelivers(t *Trial) {
@@ -173,10 +178,10 @@ func requeueDelays(c core.Capabilities) []time.Duration {
 }
 
 func caseDelayedRequeue(t *Trial) {
-	p, s := t.startSubscribed()
+	s, restartDelay := t.startBeforeRestart()
 	ms := t.messagesWithHeaders(4)
 	fed := time.Now()
-	t.FeedMessages(p, ms)
+	t.FeedMessages(s.p, ms)
 	ds := t.requireProfile(s.awaitKeys(Keys(ms)), "a delayed requeue", canDelay)
 	dueAt := make([]time.Time, len(ds)) // earliest time for each redelivery
 	delay, accepted := make([]time.Duration, len(ds)), make([]bool, len(ds))
@@ -207,7 +212,11 @@ func caseDelayedRequeue(t *Trial) {
 	t.Notef("the slowest of %d delayed messages was %v late", len(redeliveries), latest.Round(time.Millisecond))
 	s.checkRedeliveries(ds, redeliveries, causeRequeue)
 	s.expectDone(core.VerdictAck, nonNil(redeliveries)...)
-	t.checkDelayReturnsCredit(p, s)
+	if t.Failed() {
+		return
+	}
+	s = s.checkRetrySurvivesRestart(restartDelay)
+	t.checkDelayReturnsCredit(s.p, s)
 	s.shutDown()
 }
 

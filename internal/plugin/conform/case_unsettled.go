@@ -280,7 +280,7 @@ func caseAcksSurviveRestart(t *Trial) {
 func caseDeliveryCountAcrossRestarts(t *Trial) {
 	p, s := t.startSubscribed()
 	ds := t.requireProfile(s.feedAndTake(6), "a delivery count", func(c core.Capabilities) bool {
-		return countsDeliveries(c) && redelivers(c) && (c.Unsettled != core.UnsettledOnTimeout || t.canAwaitExpiry(c))
+		return countsDeliveries(c) && t.canAwaitRedelivery(c)
 	})
 	for _, d := range ds {
 		if d.Attempt != 1 {

@@ -179,6 +179,13 @@ func (s *Sub) expectDone(kind core.VerdictKind, ds ...*Delivery) []*Delivery {
 	return accepted
 }
 
+// settleUntilDone sends a verdict for d. If the lease has expired, it repeats the verdict for the redelivery.
+func (s *Sub) settleUntilDone(d *Delivery, run frame.VerdictRun) {
+	for !s.expectResult(d, run, frame.SettleDone) && !s.t.Failed() {
+		d = s.awaitKeys([]string{d.Key})[0]
+	}
+}
+
 // faultSuffix formats f for the end of a failure message. It returns "" for nil.
 func faultSuffix(f *core.Fault) string {
 	if f == nil {

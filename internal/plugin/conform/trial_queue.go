@@ -8,10 +8,13 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/link"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
+
+const fixListing = "List each message exactly as it would be delivered. longshore move stores the listed message and deletes the original."
 
 // trialQueue is the queue of a case's subscription.
 type trialQueue struct {
@@ -45,33 +48,83 @@ func (q *trialQueue) exists() bool {
 // expectListed reads the queue in small pages, with the filters of r if that is not nil. It ends the
 // case unless the pages have the wanted keys in reverse. It returns the messages seen so far.
 func (q *trialQueue) expectListed(r *transportpb.ListQueuedRequest, want []string) map[string]*transportpb.QueuedMessage {
+	r = cmp.Or(r, new(transportpb.ListQueuedRequest))
+	got := q.list(r, len(want)+1)
+	slices.Reverse(got)
+	if !slices.Equal(got, want) {
+		q.p.t.Fatalf("from its end, the list {%v} has [%s], want [%s]", r, abbreviate(got), abbreviate(want))
+	}
+	return q.seen
+}
+
+// list reads pages until it has enough of the case's messages, and returns their keys.
+func (q *trialQueue) list(r *transportpb.ListQueuedRequest, enough int) []string {
 	t := q.p.t
 	ctx, cancel := t.stepContext()
 	defer cancel()
 	if q.seen == nil {
 		q.seen = make(map[string]*transportpb.QueuedMessage)
 	}
-	r = cmp.Or(r, new(transportpb.ListQueuedRequest))
 	r.Queue, r.Limit = q.name, 2
 	var got []string
-	for more := true; more && len(got) <= len(want); more = r.GetBefore() != "" {
+	for more := true; more && len(got) < enough; more = r.GetBefore() != "" {
 		page, err := q.p.link.ListQueued(ctx, r)
 		if err != nil {
 			t.Fatalf("ListQueued failed, or its pages do not end: %v", err)
 		}
 		for _, m := range page.GetMessages() {
-			payload := m.GetMessage().GetPayload()
-			if key := keyOf(payload); t.ownsKey(key) && !t.isCorrupt(key, payload) {
+			if key := keyOf(m.GetMessage().GetPayload()); t.ownsKey(key) {
+				q.checkListed(key, m)
 				got, q.seen[key] = append(got, key), m
 			}
 		}
 		r.Before = page.GetNext()
 	}
-	slices.Reverse(got)
-	if !slices.Equal(got, want) {
-		t.Fatalf("from its end, the list {%v} has [%s], want [%s]", r, abbreviate(got), abbreviate(want))
+	return got
+}
+
+// checkListed compares m with the payload that was sent, and with its previous listing.
+func (q *trialQueue) checkListed(key string, m *transportpb.QueuedMessage) {
+	t := q.p.t
+	if payload := m.GetMessage().GetPayload(); t.isCorrupt(key, payload) {
+		t.abortf(fixListing, "%s is listed with a changed payload of %d bytes", key, len(payload))
 	}
-	return q.seen
+	if before := q.seen[key]; before != nil && (m.GetId() != before.GetId() || m.GetPublishedAt() != before.GetPublishedAt()) {
+		t.failf("Keep both constant, because longshore move uses them to store a message only once.",
+			"the id or published_at of %s changed between two listings", key)
+	}
+}
+
+// expectHeaders checks that the latest listing of want has its partition key and the case's headers.
+func (q *trialQueue) expectHeaders(want core.Message) {
+	t, key := q.p.t, keyOf(want.Payload)
+	listed := convert.ToMessage(q.seen[key].GetMessage())
+	if got, want := t.formatTestHeaders(listed), t.formatTestHeaders(want); got != want {
+		t.failf(fixListing, "%s is listed with the headers %s, want %s", key, got, want)
+	}
+	if got, want := listed.Headers.Value("partition-key"), want.Headers.Value("partition-key"); want != "" && got != want {
+		t.failf(fixListing, "%s is listed with the partition key %q, want %q", key, got, want)
+	}
+}
+
+// expectAsDelivered compares the latest listing of a message with its delivery.
+func (q *trialQueue) expectAsDelivered(d *Delivery) {
+	t, m := q.p.t, q.seen[d.Key]
+	q.expectHeaders(d.Message)
+	if got := m.GetIdentity(); string(got) != string(d.Identity) {
+		t.failf(fixListing, "%s is listed with the identity %q, but was delivered with %q", d.Key, got, d.Identity)
+	}
+	if got := m.GetMessage().GetName(); got != d.Message.Name {
+		t.failf(fixListing, "%s is listed with the name %q, but was delivered with %q", d.Key, got, d.Message.Name)
+	}
+}
+
+// expectDeleted deletes the queue's only message, which waits for its time.
+func (q *trialQueue) expectDeleted(key string) {
+	if !q.change(deleteQueued, key) {
+		q.p.t.failf("Delete any message that is not leased.", "deleting a message in the state %v reported no change", q.seen[key].GetState())
+	}
+	q.expectListed(nil, nil)
 }
 
 // ids returns the IDs of messages that have been listed.
@@ -99,7 +152,7 @@ func (q *trialQueue) change(action transportpb.QueuedAction, key string) bool {
 
 // requeue gives d a long delay, and ends the subscription. It returns when d is due.
 func (q *trialQueue) requeue(s *Sub, d *Delivery) time.Time {
-	delay := min(cmp.Or(d.Caps.MaxDelay*9/10, time.Hour), time.Hour)
+	delay := longDelay(d.Caps.MaxDelay)
 	due := time.Now().Add(delay)
 	s.Stop()
 	if !s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay}, frame.SettleDone) {

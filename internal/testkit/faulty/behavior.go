@@ -174,5 +174,7 @@ type Persistence struct {
 	ForgetsAcks    bool // redelivers settled messages
 	ResetsCounts   bool // restarts delivery counts from 1
 	LosesUnsettled bool // does not redeliver unsettled messages
+	LosesRetries   bool // startup deletes waiting retries
+	LosesDelayed   bool // startup deletes delayed messages
 	NoLock         bool // does not lock the directory, so two processes can read it
 }

@@ -60,6 +60,7 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 	var runs sync.WaitGroup // more than -parallel, because the cases mostly wait
 	for _, tt := range []struct {
 		id, defect, lease string
+		countLag          string
 		want              conform.Status
 		text              string
 	}{
@@ -78,7 +79,15 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 		{id: "publish/abort", want: conform.Passed},
 		{id: "publish/abort", defect: "aborts-without-reset", want: conform.Failed, text: "after AbortPublishes had returned"},
 		{id: "publish/denied", want: conform.NotRun, text: "--deny"},
-		{id: "stats/backlog", defect: "backlog-omits-unacked", want: conform.Failed, text: "stayed 0"},
+		{id: "stats/backlog", lease: "2s", want: conform.Passed},
+		{id: "stats/backlog", lease: "2s", countLag: "1m", want: conform.Passed},
+		{id: "stats/backlog", defect: "counts-in-future", countLag: "-1h", want: conform.Failed, text: "in the future"},
+		{id: "stats/backlog", defect: "backlog-omits-unread", want: conform.Failed, text: "omits an unread"},
+		{id: "stats/backlog", defect: "backlog-omits-unread", countLag: "6s", want: conform.Failed, text: "omits an unread"},
+		{id: "stats/backlog", defect: "backlog-omits-unacked", want: conform.Failed, text: "omits an unacked"},
+		{id: "stats/backlog", defect: "backlog-omits-dead-consumer", want: conform.Failed, text: "omits a dead consumer's"},
+		{id: "stats/backlog", defect: "backlog-omits-retries", lease: "2s", want: conform.Failed, text: "omits a waiting retry"},
+		{id: "stats/backlog", defect: "backlog-omits-delayed", lease: "2s", want: conform.Failed, text: "omits a delayed"},
 		{id: "order/disconnect", lease: "8s", want: conform.Passed},
 		{id: "order/disconnect", defect: "ignores-failed-acks", lease: "8s", want: conform.Failed, text: "[0 1 2 3 4 5 6 7 1"},
 		{id: "order/restart", want: conform.Passed},
@@ -88,17 +97,23 @@ func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 		{id: "queue/list", want: conform.Passed},
 		{id: "queue/list", defect: "listing-leases", want: conform.Failed, text: "has only been listed"},
 		{id: "queue/list", defect: "ignores-before", want: conform.Failed, text: "from its end"},
+		{id: "queue/list", defect: "listing-cuts-payloads", want: conform.Failed, text: "changed payload"},
+		{id: "queue/list", defect: "listing-drops-headers", want: conform.Failed, text: "with the headers []"},
+		{id: "queue/list", defect: "listing-invents-publish-time", want: conform.Failed, text: "published_at"},
+		{id: "queue/run-now", want: conform.Passed},
+		{id: "queue/run-now", defect: "listing-drops-retry-headers", want: conform.Failed, text: "with the headers []"},
 		{id: "queue/delete", want: conform.Passed},
+		{id: "queue/delete", defect: "listing-omits-due", want: conform.Failed, text: "is due at"},
 		{id: "queue/delete", defect: "deletes-leased", want: conform.Failed, text: "while it was leased"},
 	} {
 		runs.Go(func() {
 			t.Run(tt.id+"/"+cmp.Or(tt.defect, "correct"), func(t *testing.T) {
 				s := queueSubject(t, tt.defect, tt.lease)
+				settings := s.Settings.(map[string]any)
+				settings["count_lag"] = cmp.Or(tt.countLag, "0s")
+				settings["delays"] = tt.id == "stats/backlog" || tt.id == "queue/run-now"
 				if tt.defect == "ignores-failed-entries" {
 					s.Wait = 10 * time.Second // the loss shows only as a timeout
-				}
-				if tt.defect == "backlog-omits-unacked" {
-					s.Wait = 30 * time.Second // enough for a second count
 				}
 				if tt.defect == "aborts-without-reset" {
 					s.Quiet = 2 * time.Second // the plugin must write its batch in this time

@@ -72,6 +72,13 @@ func openQueue(path, name string, persistence *faulty.Persistence) (*queue, erro
 		}
 	}
 	for _, e := range live {
+		loses := persistence.LosesDelayed
+		if e.deliveryCount > 0 {
+			loses = persistence.LosesRetries
+		}
+		if loses && e.due != 0 {
+			continue
+		}
 		e.identity = q.identity(e.seq)
 		q.enqueue(e)
 	}

@@ -34,19 +34,58 @@ func (s *session) ListQueued(_ context.Context, q pluginapi.QueueQuery) (page pl
 	}
 	before, _ := strconv.Atoi(q.Before)
 	for _, m := range reply.Messages {
-		listed := pluginapi.QueuedMessage{ID: strconv.Itoa(m.ID), Message: core.Message{Name: q.Queue.Name, Payload: m.Payload}, State: pluginapi.QueuedReady}
-		listed.Identity = []byte(listed.ID)
-		if m.Leased {
-			listed.State = pluginapi.QueuedLeased
-		}
 		if q.Before == "" || m.ID < before || s.Defect == "ignores-before" {
-			page.Messages = append(page.Messages, listed)
+			page.Messages = append(page.Messages, s.listed(q, &m))
 		}
 	}
 	return page, err
 }
 
-func (s *session) DeleteQueued(_ context.Context, q pluginapi.Queue, ids []string) (deleted []string, _ error) {
+func (s *session) listed(q pluginapi.QueueQuery, m *queuebroker.Message) pluginapi.QueuedMessage {
+	id := strconv.Itoa(m.ID)
+	listed := pluginapi.QueuedMessage{
+		ID: id, Identity: []byte(id), State: stateOf(m), Attempts: m.Attempts, Due: m.Due,
+		Message: core.Message{Name: q.Queue.Name, Payload: m.Payload, Headers: m.Headers},
+	}
+	switch s.Defect {
+	case "listing-cuts-payloads":
+		listed.Message.Payload = m.Payload[:min(len(m.Payload), q.MaxBytes)]
+	case "listing-drops-headers":
+		listed.Message.Headers = slices.DeleteFunc(m.Headers, func(h core.Header) bool { return h.Name != "partition-key" })
+	case "listing-drops-retry-headers":
+		if listed.State == pluginapi.QueuedRetrying {
+			listed.Message.Headers = nil
+		}
+	case "listing-omits-due":
+		listed.Due = time.Time{}
+	case "listing-invents-publish-time":
+		listed.PublishedAt = time.Now()
+	}
+	return listed
+}
+
+func stateOf(m *queuebroker.Message) pluginapi.QueuedState {
+	switch {
+	case m.Leased:
+		return pluginapi.QueuedLeased
+	case !m.Due.After(time.Now()):
+		return pluginapi.QueuedReady
+	case m.Attempts > 0:
+		return pluginapi.QueuedRetrying
+	}
+	return pluginapi.QueuedDelayed
+}
+
+func (s *session) DeleteQueued(_ context.Context, q pluginapi.Queue, ids []string) ([]string, error) {
+	return s.change("Delete", q, ids)
+}
+
+func (s *session) RunQueued(_ context.Context, q pluginapi.Queue, ids []string) ([]string, error) {
+	return s.change("Release", q, ids)
+}
+
+// change calls a method of the broker for those of the messages that are not leased.
+func (s *session) change(method string, q pluginapi.Queue, ids []string) (changed []string, _ error) {
 	r := queuebroker.Request{Queue: q.Name}
 	reply, err := s.call("List", r)
 	if err != nil {
@@ -54,14 +93,9 @@ func (s *session) DeleteQueued(_ context.Context, q pluginapi.Queue, ids []strin
 	}
 	for _, m := range reply.Messages {
 		if id := strconv.Itoa(m.ID); slices.Contains(ids, id) && (!m.Leased || s.Defect == "deletes-leased") {
-			r.IDs, deleted = append(r.IDs, m.ID), append(deleted, id)
+			r.IDs, changed = append(r.IDs, m.ID), append(changed, id)
 		}
 	}
-	_, err = s.call("Delete", r)
-	return deleted, err
-}
-
-// RunQueued changes nothing, because the broker has no delays.
-func (*session) RunQueued(context.Context, pluginapi.Queue, []string) ([]string, error) {
-	return nil, nil
+	_, err = s.call(method, r)
+	return changed, err
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net"
 	"net/rpc"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -23,9 +24,11 @@ import (
 const pollInterval = 20 * time.Millisecond
 
 type settings struct {
-	Address string        `json:"address"`
-	Lease   core.Duration `json:"lease"`
-	Defect  string        `json:"defect,omitempty"`
+	Address  string        `json:"address"`
+	Lease    core.Duration `json:"lease"`
+	Delays   bool          `json:"delays,omitempty"`    // declare delayed requeues
+	CountLag core.Duration `json:"count_lag,omitempty"` // how far CountedAt is dated back
+	Defect   string        `json:"defect,omitempty"`
 }
 
 type session struct {
@@ -42,13 +45,16 @@ type handle struct {
 func main() {
 	pluginapi.Serve(driver.Driver[settings]{
 		Name: "queue", Version: "0.1.0",
-		Capabilities: core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour, OrdersKeys: true},
-		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport},
+		Capabilities: core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnTimeout, MaxHold: time.Hour, OrdersKeys: true},
+		Publishing:   core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, MaxDelay: time.Hour},
 		ListsQueues:  true, ChangesQueues: true,
 		Dial: dial,
 		CheckSource: func(s *settings, r pluginapi.Registration, source *driver.Source) error {
 			source.Capabilities.MaxHold = time.Duration(s.Lease)
 			source.Capabilities.OrdersKeys = r.KeepOrder && s.Defect == "claims-key-order"
+			if !s.Delays {
+				source.Capabilities.Requeue = core.RequeueNone
+			}
 			return nil
 		},
 	}.Transport())
@@ -92,10 +98,11 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 		if !backoff.Sleep(ctx, pollInterval) {
 			return nil
 		}
-		reply, err := s.call("Receive", queuebroker.Request{Queue: sub.Name, Lease: time.Duration(s.Lease)})
+		reply, err := s.call("Receive", queuebroker.Request{Queue: sub.Name, Lease: time.Duration(s.Lease), Consumer: os.Getpid()})
 		for _, m := range reply.Messages {
 			sub.Put(pluginapi.Delivery{
-				Handle: handle{sub.Name, m.ID}, Identity: []byte(strconv.Itoa(m.ID)), Message: core.Message{Name: sub.Name, Payload: m.Payload},
+				Handle: handle{sub.Name, m.ID}, Identity: []byte(strconv.Itoa(m.ID)),
+				Message: core.Message{Name: sub.Name, Payload: m.Payload, Headers: m.Headers},
 			})
 		}
 		return err
@@ -105,7 +112,11 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	for i, v := range verdicts {
 		h := v.Handle.(handle)
-		_, err := s.call("Delete", queuebroker.Request{Queue: h.queue, IDs: []int{h.id}})
+		method := "Delete"
+		if v.Kind == core.VerdictRequeue {
+			method = "Release"
+		}
+		_, err := s.call(method, queuebroker.Request{Queue: h.queue, IDs: []int{h.id}, Delay: v.Delay})
 		if s.Defect != "ignores-failed-acks" {
 			fail(i, err)
 		}
@@ -116,7 +127,8 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail f
 func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	r := queuebroker.Request{Queue: msgs[0].Message.Name}
 	for i := range msgs {
-		r.Payloads = append(r.Payloads, msgs[i].Message.Payload)
+		m := &msgs[i].Message
+		r.Messages = append(r.Messages, queuebroker.Message{Payload: m.Payload, Headers: m.Headers, Due: time.Now().Add(msgs[i].DeliverAfter)})
 	}
 	reply, err := s.call("Send", r)
 	switch {
@@ -159,14 +171,35 @@ func (s *session) AbortPublishes(context.Context) error {
 }
 
 func (s *session) backlog(queue string) (stats pluginapi.Stats, _ error) {
-	stats.CountedAt = time.Now()
+	stats.CountedAt = time.Now().Add(-time.Duration(s.CountLag))
 	reply, err := s.call("List", queuebroker.Request{Queue: queue})
 	for _, m := range reply.Messages {
-		if !m.Leased || s.Defect != "backlog-omits-unacked" {
+		switch {
+		case s.omits(&m):
+		case stateOf(&m) == pluginapi.QueuedDelayed:
+			stats.Delayed++
+		default:
 			stats.Backlog++
 		}
 	}
 	return stats, err
+}
+
+// omits reports whether the defect leaves m out of the backlog.
+func (s *session) omits(m *queuebroker.Message) bool {
+	switch s.Defect {
+	case "backlog-omits-unread":
+		return m.Attempts == 0
+	case "backlog-omits-unacked":
+		return m.Consumer != 0
+	case "backlog-omits-dead-consumer":
+		return m.Consumer != 0 && m.Consumer != os.Getpid()
+	case "backlog-omits-retries":
+		return stateOf(m) == pluginapi.QueuedRetrying
+	case "backlog-omits-delayed":
+		return stateOf(m) == pluginapi.QueuedDelayed
+	}
+	return false
 }
 
 func (s *session) Close(context.Context) error { return s.client.Close() }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/core"
 )
 
 // ErrNoQueue is the error of every call for a queue that was not created.
@@ -28,9 +30,13 @@ type queue struct {
 
 // Message is a stored message.
 type Message struct {
-	ID      int // its index in the queue
-	Payload []byte
-	Leased  bool // from List
+	ID       int // its index in the queue
+	Payload  []byte
+	Headers  core.Headers
+	Due      time.Time // when its delay ends
+	Attempts uint32
+	Consumer int  // of the latest delivery, unless that was released
+	Leased   bool // from List
 
 	leasedUntil time.Time
 	deleted     bool
@@ -39,8 +45,10 @@ type Message struct {
 // Request is the argument of every call.
 type Request struct {
 	Queue    string
-	Payloads [][]byte      // for Send
+	Messages []Message     // for Send
 	Lease    time.Duration // for Receive
+	Consumer int           // for Receive
+	Delay    time.Duration // for Release
 	IDs      []int         // for Delete and Release
 }
 
@@ -64,15 +72,16 @@ func (b *Broker) Create(name string, maxSize int) {
 // Find only checks that the queue exists.
 func (b *Broker) Find(r Request, _ *Reply) error { return b.with(r.Queue, func(*queue) {}) }
 
-// Send stores the payloads that fit.
+// Send stores the messages that fit.
 func (b *Broker) Send(r Request, reply *Reply) error {
 	return b.with(r.Queue, func(q *queue) {
-		for i, payload := range r.Payloads {
-			if q.maxSize > 0 && len(payload) > q.maxSize {
+		for i, m := range r.Messages {
+			if q.maxSize > 0 && len(m.Payload) > q.maxSize {
 				reply.Failed = append(reply.Failed, i)
 				continue
 			}
-			q.messages = append(q.messages, Message{ID: len(q.messages), Payload: payload})
+			m.ID = len(q.messages)
+			q.messages = append(q.messages, m)
 		}
 	})
 }
@@ -82,7 +91,9 @@ func (b *Broker) Receive(r Request, reply *Reply) error {
 	return b.with(r.Queue, func(q *queue) {
 		now := time.Now()
 		for i, m := range q.messages {
-			if !m.deleted && now.After(m.leasedUntil) {
+			if !m.deleted && now.After(m.leasedUntil) && now.After(m.Due) {
+				q.messages[i].Attempts++
+				q.messages[i].Consumer = r.Consumer
 				q.messages[i].leasedUntil = now.Add(r.Lease)
 				reply.Messages = append(reply.Messages, m)
 			}
@@ -119,11 +130,12 @@ func (b *Broker) Delete(r Request, _ *Reply) error {
 	})
 }
 
-// Release ends the leases of messages.
+// Release ends the leases of messages, and replaces their delays.
 func (b *Broker) Release(r Request, _ *Reply) error {
 	return b.with(r.Queue, func(q *queue) {
 		for _, id := range r.IDs {
-			q.messages[id].leasedUntil = time.Time{}
+			m := &q.messages[id]
+			m.leasedUntil, m.Consumer, m.Due = time.Time{}, 0, time.Now().Add(r.Delay)
 		}
 	})
 }

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package conform
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/backoff"
+	"github.com/longshore-go/longshore/internal/wire/frame"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
+)
+
+// countClockSkew allows for a counted_at that is rounded, or comes from the broker's clock.
+const countClockSkew = time.Second
+
+// backlogWatch follows the counts of a subscription through several plugin processes.
+type backlogWatch struct {
+	t     *Trial
+	sub   *Sub
+	stats *transportpb.SubscriptionStats // the latest count with counted_at
+	slow  bool                           // only a new process gives a current count in time
+	// mayBeDeadLettered means that expired leases may have used up the broker's delivery limit.
+	mayBeDeadLettered bool
+}
+
+// caseBacklogIsComplete takes one message through each state in which a move must wait for it. It
+// accepts any count above zero, because some brokers only estimate.
+func caseBacklogIsComplete(t *Trial) {
+	w := t.watchEmptyBacklog()
+	keys := t.Feed(w.sub.p, 1)
+	backoff.Sleep(t.Ctx, t.Subject.Quiet) // a receipt need not mean that the broker has the message
+	w.expectCounted("an unread message", w.recount, hasMessages)
+
+	s := w.sub
+	s.Credit(defaultWindowMessages, defaultWindowBytes)
+	d := s.awaitKeys(keys)[0]
+	w.expectCounted("an unacked message", func() {
+		w.recount()
+		w.mayBeDeadLettered = s.isVoid(d) && (d.Caps.MaxDeliveries > 0 || d.Caps.Reject == core.RejectDeadLetters)
+	}, hasMessages)
+	w.expectCounted("a dead consumer's message", w.restart, hasMessages)
+
+	if canDelay(d.Caps) {
+		w.checkRetry(d)
+	}
+	if t.Info.feedsDelayed() {
+		before := totalOf(w.stats)
+		w.sub.p.publishDelayed(longDelay(t.Info.Publishing.MaxDelay))
+		backoff.Sleep(t.Ctx, t.Subject.Quiet)
+		w.expectCounted("a delayed message", w.restart, func(stats *transportpb.SubscriptionStats) bool {
+			return stats.GetDelayed() > 0 || totalOf(stats) > before
+		})
+	}
+	w.sub.shutDown()
+}
+
+func totalOf(stats *transportpb.SubscriptionStats) uint64 {
+	return stats.GetBacklog() + stats.GetDelayed()
+}
+
+func hasMessages(stats *transportpb.SubscriptionStats) bool { return totalOf(stats) > 0 }
+
+// watchEmptyBacklog acks a message and waits for a count of zero. Without one, higher counts prove nothing.
+func (t *Trial) watchEmptyBacklog() *backlogWatch {
+	_, s := t.startSubscribed()
+	s.settleUntilDone(s.feedAndTake(1)[0], frame.VerdictRun{Kind: core.VerdictAck})
+	s.shutDown()
+
+	began := time.Now()
+	w := &backlogWatch{t: t, sub: t.StartConnected().Open(t.registration())}
+	if !w.await(t.statsTimeout(), func() bool { return true }) {
+		t.Skipf("the subscription reports no backlog with counted_at")
+	}
+	w.slow = !w.countedAfter(began.Add(-countClockSkew))
+	if !w.await(w.timeout(), func() bool { return !hasMessages(w.stats) }) {
+		t.Skipf("the backlog was still %d, %v after the last ack; count only unfinished messages, and give each case its own queue", totalOf(w.stats), w.timeout())
+	}
+	return w
+}
+
+// checkRetry requeues the message of a dead consumer's delivery.
+func (w *backlogWatch) checkRetry(d *Delivery) {
+	t := w.t
+	if !t.canAwaitRedelivery(d.Caps) {
+		t.Skipf("the lease is too long to test the count of waiting retries (--max-hold)")
+	}
+	w.sub.Credit(defaultWindowMessages, defaultWindowBytes)
+	if !w.sub.awaitDelivery(t.redeliveryTimeout([]*Delivery{d})) {
+		t.Skipf("the message was not redelivered after a kill, so the count of waiting retries is untested")
+	}
+	w.sub.settleUntilDone(w.sub.Next(), frame.VerdictRun{Kind: core.VerdictRequeue, Delay: longDelay(d.Caps.MaxDelay)})
+	w.expectCounted("a waiting retry", w.recount, hasMessages)
+}
+
+// expectCounted calls refresh, and ends the case unless a count then includes the message. Like a
+// move, it believes a count without the message only if counted_at is recent enough.
+func (w *backlogWatch) expectCounted(what string, refresh func(), includes func(*transportpb.SubscriptionStats) bool) {
+	since := time.Now()
+	refresh()
+	switch {
+	case !w.await(w.timeout(), func() bool { return includes(w.stats) || w.countedAfter(since) }):
+		w.t.Skipf("within %v, no count included %s or was recent enough to need to; raise --wait", w.timeout(), what)
+	case includes(w.stats):
+	case w.mayBeDeadLettered:
+		w.t.Skipf("the count omits %s, which may have reached the broker's delivery limit; use a longer lease", what)
+	default:
+		w.t.Fatalf("the count omits %s, so longshore move would leave it behind", what)
+	}
+}
+
+// recount makes sure that the plugin's latest count, if it has one, began after this call.
+func (w *backlogWatch) recount() {
+	since := time.Now()
+	if !w.slow && w.await(w.timeout(), func() bool { return w.countedAfter(since) }) {
+		return
+	}
+	w.slow = true
+	w.t.Notef("the plugin's counts are infrequent or dated back, so the suite restarted it for each one")
+	w.restart()
+}
+
+// restart kills the plugin. The new one gets no credit, so the message stays in its state.
+func (w *backlogWatch) restart() {
+	w.sub.p.Kill()
+	w.sub = w.t.StartConnected().Open(w.t.registration())
+}
+
+// await updates w.stats with the current process's counts, and reports whether one satisfies ok in time.
+func (w *backlogWatch) await(timeout time.Duration, ok func() bool) bool {
+	satisfied := w.sub.p.awaitStats(timeout, func(stats *transportpb.SubscriptionStats) bool {
+		if stats.GetCountedAt() == 0 || stats.Backlog == nil {
+			return false
+		}
+		w.stats = stats
+		return ok()
+	})
+	if w.countedAfter(time.Now().Add(countClockSkew)) {
+		w.t.abortf("Set counted_at from the plugin's clock, before asking the broker.",
+			"counted_at is in the future, so longshore move would trust an outdated count")
+	}
+	return satisfied
+}
+
+func (w *backlogWatch) countedAfter(at time.Time) bool { return w.stats.GetCountedAt() > at.UnixNano() }
+
+func (w *backlogWatch) timeout() time.Duration { return w.t.Subject.Wait / 2 }
