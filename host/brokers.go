@@ -47,7 +47,10 @@ func (a *attachedEndpoint) broker() queue.Broker {
 		b.Subscriptions = append(b.Subscriptions, s.describeSource(b.Source))
 	}
 	for _, to := range a.usage.request.GetDestinations() {
-		b.Destinations = append(b.Destinations, to.GetName())
+		isOwnAddress := func(s stored.Source) bool { return s.Address == to.GetName() }
+		if to.GetPurpose() != transportpb.Purpose_PURPOSE_RETRY || !slices.ContainsFunc(b.Subscriptions, isOwnAddress) {
+			b.Destinations = append(b.Destinations, to.GetName())
+		}
 	}
 	switch {
 	case !a.acks():

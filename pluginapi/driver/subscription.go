@@ -321,8 +321,8 @@ func (s *Subscription) OnSplitBacklog(count func(ctx context.Context) (unread, u
 }
 
 // OnBacklogStats is like [Subscription.OnBacklog], for a broker that also counts retries and delayed
-// messages. count sets Backlog, BacklogUnacked, BacklogRetries, Delayed and CountedAt. It leaves
-// CountedAt zero if it omits any messages.
+// messages. count sets Backlog, BacklogUnacked, BacklogRetries, BacklogBlocked, Delayed and CountedAt.
+// It leaves CountedAt zero if it omits any messages.
 func (s *Subscription) OnBacklogStats(count func(ctx context.Context) (pluginapi.Stats, error)) {
 	s.countBacklog = count
 }

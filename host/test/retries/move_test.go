@@ -203,6 +203,23 @@ func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
 	}
 }
 
+func TestMoveDoesNotListTheAddressOfRetryCopiesAsADestination(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, source := newMovingGroup(t), hosttest.RabbitMQ()
+		source.Address = "orders"
+		g.start(source, g.returning(nil))
+		g.begin(0)
+		g.start(source, g.returning(nil, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Name: "dead"})))
+		s, err := sources.Read(t.Context(), g.db)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := s.Moves["in"].Check.Destinations, []string{"dead"}; !slices.Equal(got, want) {
+			t.Errorf("got the destinations %q, want %q", got, want)
+		}
+	})
+}
+
 func TestMoveRefusesASourceWhoseMessagesItCouldLose(t *testing.T) {
 	redriven := hosttest.RabbitMQ()
 	redriven.Reject = core.RejectDeadLetters

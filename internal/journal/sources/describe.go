@@ -50,7 +50,7 @@ func describeDisagreement(from, to *Source, risk bool) Notice {
 func describePlan(from, to *Source) Notice {
 	n := noticeOf(from, to)
 	n.Headline = fmt.Sprintf("These settings change %s %s outside a move", nameOf(from.at()), difference(from, to))
-	fix := "Stop its publishers and drain it before you deploy them: see longshore move --help. " +
+	fix := "Before you deploy them, begin a move, or stop its publishers and drain it: see longshore move --help. " +
 		"If you do not need its messages, run longshore move dismiss with --subscription."
 	if from.Subscription == "" {
 		fix = "Its readers must switch too: see longshore move --help."
@@ -64,7 +64,8 @@ func describeUnread(source *Source) Notice {
 	n.Headline = fmt.Sprintf("No replica reads %s on %s", nameOf(source.at()), source.place())
 	fix := "Start the program that reads it. If it is no longer needed, remove it at the broker, and run longshore queue forget with --subscription."
 	if source.Target {
-		fix = "It was opened during a move, and the service has not switched to it. Check its messages, remove it at the broker, and run longshore queue forget."
+		fix = "It was opened during a move, and the service has not switched to it. " +
+			"If it has messages that the service has not seen, read them on a second endpoint. Then remove it at the broker, and run longshore queue forget."
 	}
 	n.Advice = sentences(source.lastCount(), fix, "To leave it as it is, run longshore move dismiss.")
 	return n

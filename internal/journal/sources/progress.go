@@ -76,6 +76,11 @@ func (s *State) Progress(endpoint string) (*Progress, error) {
 		}
 	}
 	p.Drained = len(p.Blockers) == 0
+	for _, source := range s.Sources {
+		if source.Endpoint == endpoint && source.Target && source.keepsMessages() && source.Count.total() > 0 && !s.inUse(source) {
+			p.Warnings = append(p.Warnings, describeUnread(source).Headline+". "+source.lastCount())
+		}
+	}
 
 	if len(p.NewReplicas) == 0 {
 		p.block("no replica has a new transport or group: deploy once the move is drained, or run longshore move abort")

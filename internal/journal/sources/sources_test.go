@@ -281,6 +281,7 @@ func TestProgressDescribesTheNewBroker(t *testing.T) {
 	runCases(t, []scriptCase{
 		{"shared queue", drained + "start 2 sqs orders/", `"orders" on sqs does not fan out`},
 		{"backlog", deployed + "some 2", "already has a backlog of 5"},
+		{"abandoned new source", deployed + "some 2, stop 2, start 3 nats orders/a", `on kafka (group "a"). Its last count was 5`},
 		{"destinations of all programs", deployed + "declare 2 orders, start 3 kafka, declare 3 audit orders, direct 3 mails", "audit mails orders"},
 		{"count of an earlier move", drained + "start 2 pg orders/b, some 2, stop 2, abort, begin, start 3 pg orders/b", ""},
 		{"empty group", deployed + "empty 2", ""},

@@ -71,10 +71,11 @@ func (c *checker) checkPublish(ctx context.Context, id string, p *journaltype.Co
 	if p.To.Endpoint != c.Name {
 		return nil
 	}
-	c.result.AddDestinations(p.To.Name)
 	reason, err := c.Refusal(ctx, new(stored.FrameOf(p)))
 	if p.Purpose == pluginapi.PurposeRetry && c.state.IsOldAddress(c.Name, p.To.Name) {
 		reason = "it is a retry for the old source: start a replica with the old settings, which stores it"
+	} else {
+		c.result.AddDestinations(p.To.Name)
 	}
 	if reason == "" {
 		return err
