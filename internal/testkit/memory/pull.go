@@ -39,6 +39,19 @@ func (b *Broker) SettlePulled(queue string, profile core.Capabilities, verdict w
 	}
 }
 
+// DeleteDelayed removes a message if it is not due yet, and reports whether it did.
+func (b *Broker) DeleteDelayed(queue string, id uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, r := range b.queue(queue).records {
+		if r.msg.ID == id && r.delayAlarm != nil {
+			b.finish(r, Acked, "")
+			return true
+		}
+	}
+	return false
+}
+
 // Unacked counts the messages of a queue that have been delivered and not settled.
 func (b *Broker) Unacked(queue string) (n int) {
 	b.mu.Lock()

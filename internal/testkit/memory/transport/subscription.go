@@ -59,11 +59,31 @@ func newSubscription(l *link, name string, profiles []core.Capabilities, identit
 	}
 }
 
+// statsFunc implements pluginapi.StatsReporter.
+type statsFunc func() pluginapi.Stats
+
+func (f statsFunc) Stats() pluginapi.Stats { return f() }
+
+type countingSubscription struct {
+	*subscription
+	statsFunc
+}
+
+type countingMember struct {
+	*member
+	statsFunc
+}
+
 // wrap adds the pluginapi wrapper that the settings ask for.
 func (s *subscription) wrap(src settings.Source) pluginapi.Subscription {
 	var sub pluginapi.Subscription = s
-	if s.member != nil {
+	switch stats := s.link.transport.stats; {
+	case s.member != nil && stats != nil:
+		sub = countingMember{s.member, stats}
+	case s.member != nil:
 		sub = s.member
+	case stats != nil:
+		sub = countingSubscription{s, stats}
 	}
 	switch {
 	case src.Held:

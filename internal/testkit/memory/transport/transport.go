@@ -49,11 +49,15 @@ func SubscribeWith(subscribe func(context.Context, pluginapi.Registration) (plug
 	return func(t *Transport) { t.subscribe = subscribe }
 }
 
+// ReportStats makes the transport's subscriptions report the result of stats.
+func ReportStats(stats func() pluginapi.Stats) Option { return func(t *Transport) { t.stats = stats } }
+
 // Transport is the memory transport.
 type Transport struct {
 	dial            func(ctx context.Context, address string) (net.Conn, error)
 	match           func(subscription, name string) bool
 	subscribe       func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)
+	stats           statsFunc
 	reportsHandoffs bool
 	earlyLink       *link // set by DialEarly
 }
