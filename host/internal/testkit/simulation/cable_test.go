@@ -39,7 +39,7 @@ func (p *process) dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 	w.mu.Unlock()
-	conn, err := w.broker.Dial(ctx, address)
+	conn, err := p.site.broker.Dial(ctx, address)
 	w.mu.Lock()
 	if err != nil {
 		return nil, err

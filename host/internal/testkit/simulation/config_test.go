@@ -40,12 +40,13 @@ const (
 type config struct {
 	Defaults bool // the durations are those of package service and of the real brokers
 
-	Source     string // a key of sources
+	Source     string // a key of sourceKinds
 	Identities bool   // the source identifies redeliveries
 	Session    time.Duration
 	Handover   time.Duration
 	Journal    string // shared, alone or none
 	Replicas   int
+	Moves      int // how often an operator begins a move
 
 	Route       string // default, local, copies or func
 	Backoff     time.Duration
@@ -80,7 +81,7 @@ type source struct {
 	leased bool // a leaseSession reads it
 }
 
-var sources = map[string]source{
+var sourceKinds = map[string]source{
 	"kafka":          {Capabilities: hosttest.Kafka(), group: true},
 	"keyed-queue":    {Capabilities: keyedQueue(), group: true},
 	"queue":          {Capabilities: hosttest.Queue()},
@@ -219,7 +220,7 @@ func (c config) drawDeadLetters(d dice) string {
 }
 
 func (c config) source() source {
-	s := sources[c.Source]
+	s := sourceKinds[c.Source]
 	if s.Refunds {
 		s.OrdersKeys = c.Order == "keep"
 	}

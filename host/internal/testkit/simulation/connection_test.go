@@ -46,6 +46,17 @@ func (p *process) subscribeThroughDriver(ctx context.Context, r pluginapi.Regist
 }
 
 func (p *process) dialDriver(ctx context.Context, _ driver.Endpoint[struct{}]) (driver.Session, error) {
+	c, err := p.connect(ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case p.w.source().leased:
+		return newLeaseSession(c), nil
+	}
+	return &pullSession{c}, nil
+}
+
+func (p *process) connect(ctx context.Context) (*connection, error) {
 	if p.suffers(lostRequests) || p.suffers(lostAnswers) {
 		return nil, errNoAnswer
 	}
@@ -59,10 +70,7 @@ func (p *process) dialDriver(ctx context.Context, _ driver.Endpoint[struct{}]) (
 		io.Copy(io.Discard, cable)
 		c.fail()
 	}()
-	if p.w.source().leased {
-		return newLeaseSession(c), nil
-	}
-	return &pullSession{c}, nil
+	return c, nil
 }
 
 // suffers reports whether a fault of this kind affects the process now.

@@ -31,7 +31,7 @@ func (w *world) checkRepeats(x *excuses) {
 		return
 	}
 	copies := make(map[string]int) // a fault can repeat each of them
-	for _, m := range w.broker.Published(inputQueue) {
+	for _, m := range w.published(inputQueue) {
 		copies[nameIn(m.Payload)]++
 	}
 	for _, m := range w.messages {
@@ -114,7 +114,7 @@ func (w *world) checkResumed(name string) {
 	if slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current != nil && r.current.handlers > 0 }) {
 		return
 	}
-	since := max(w.byName[name].at, w.activeUntil, w.delayedUntil)
+	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil)
 	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
 		since += s.MaxHold // it has missed that timeout, and its redelivery may wait for the next
 	}

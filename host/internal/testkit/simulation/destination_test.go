@@ -71,7 +71,7 @@ func (w *world) breakDestination(f fault) (repair func()) {
 		answer.Fault.Code, answer.Fault.Transient = core.FaultTimeout, true
 		answer.Status, answer.Applied = memory.PublishUnknown, d.of("stores").chance(0.3)
 	}
-	return w.broker.FailPublishes(f.queue, answer)
+	return w.breakBrokers(func(b *memory.Broker) func() { return b.FailPublishes(f.queue, answer) })
 }
 
 // delayReceipts makes a queue store messages without confirming them, until the last of its
@@ -81,7 +81,7 @@ func (w *world) delayReceipts(queue string) (repair func()) {
 	defer w.slowMu.Unlock()
 	q := w.slowQueues[queue]
 	if q == nil || q.faults == 0 {
-		q = &slowQueue{release: w.broker.HoldReceipts(queue)}
+		q = &slowQueue{release: w.breakBrokers(func(b *memory.Broker) func() { return b.HoldReceipts(queue) })}
 		w.slowQueues[queue] = q
 	}
 	q.faults++
@@ -111,7 +111,7 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 	if limit == 0 || w.endless.Handler == hangs { // the messages that wait for its worker time out too
 		return
 	}
-	for _, m := range w.broker.All(inputQueue) {
+	for _, m := range w.inputs() {
 		name := nameIn(m.Payload)
 		if x.isDisrupted(w.timeInQueue(x, m.Message)) {
 			continue
@@ -134,7 +134,7 @@ func (w *world) timeInQueue(x *excuses, m memory.Message) span {
 	if !discarded && !inInboxBatch {
 		return during
 	}
-	for _, v := range w.broker.Verdicts(inputQueue) {
+	for _, v := range w.home.broker.Verdicts(inputQueue) {
 		if v.Message.ID == m.ID {
 			during.to = max(during.to, v.At.Sub(w.began))
 		}
@@ -149,7 +149,7 @@ func (w *world) republishes() (events []history.Event) {
 		return nil
 	}
 	seen := make(map[string]bool)
-	for _, m := range w.broker.All(inputQueue) {
+	for _, m := range w.inputs() {
 		name := nameIn(m.Payload)
 		if seen[name] {
 			events = append(events, history.Event{Kind: history.Note, At: m.PublishedAt.Sub(w.began), Message: name, Text: "goes back to its queue"})

@@ -118,7 +118,7 @@ func (x *excuses) isDisrupted(during span) bool {
 
 // disrupts reports whether a fault does more than make messages wait or move.
 func (f fault) disrupts() bool {
-	return f.queue == "" && !f.hidden && !slices.Contains([]faultKind{pause, rebalance, hang, dependency}, f.kind)
+	return f.queue == "" && !f.hidden && !slices.Contains([]faultKind{pause, rebalance, hang, dependency, moving}, f.kind)
 }
 
 func (f fault) breaksConnection() bool {

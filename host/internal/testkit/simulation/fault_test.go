@@ -24,6 +24,10 @@ var polls = []memjournal.Call{memjournal.CallStats, memjournal.CallReadOutbox, m
 
 // inject waits for a fault's time, causes the fault, and returns when it is over.
 func (w *world) inject(f fault) {
+	if f.cue.stage != "" {
+		<-w.cues[f.cue]
+		f.at += w.now()
+	}
 	w.sleepUntil(f.at)
 	if f.trigger != "" {
 		w.awaitTrigger(&f)
@@ -32,15 +36,21 @@ func (w *world) inject(f fault) {
 	defer w.beginFault(f)()
 	switch {
 	case f.kind == rebalance:
-		w.broker.Rebalance(inputQueue)
+		for _, s := range w.sites {
+			s.broker.Rebalance(inputQueue)
+		}
 	case f.kind == void:
-		w.broker.Void(inputQueue, true, nil)
+		for _, s := range w.sites {
+			s.broker.Void(inputQueue, true, nil)
+		}
 	case f.kind == dependency:
 		time.Sleep(f.length) // the handlers read the strikes
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.kind == lostAcks:
-		repair := w.broker.FailSettles(inputQueue, memory.SettleFault{Status: memory.SettleDone})
+		repair := w.breakBrokers(func(b *memory.Broker) func() {
+			return b.FailSettles(inputQueue, memory.SettleFault{Status: memory.SettleDone})
+		})
 		time.Sleep(f.length)
 		w.takeBrokerDown(time.Millisecond)
 		repair()
@@ -94,11 +104,15 @@ func (w *world) takeBrokerDown(length time.Duration) {
 		return w.outages
 	}
 	count(1)
-	w.broker.Down()
+	for _, s := range w.sites {
+		s.broker.Down()
+	}
 	time.Sleep(length)
 	if count(-1) == 0 {
-		w.leases.Restart()
-		w.broker.Up()
+		for _, s := range w.sites {
+			s.leases.Restart()
+			s.broker.Up()
+		}
 	}
 }
 
@@ -173,6 +187,9 @@ func (p *process) stall(f fault) {
 
 // journalFault returns the fault that affects a call, or the zero fault.
 func (p *process) journalFault(d dice, call memjournal.Call) fault {
+	if p.offJournal.Load() {
+		return fault{kind: journalFails}
+	}
 	now := p.w.now()
 	for i, f := range p.w.faults {
 		active := f.queue == "" && f.at <= now && now < f.at+f.length

@@ -33,6 +33,7 @@ type delivery = *host.Message[[]byte]
 // handlerRun is one message in a handler.
 type handlerRun struct {
 	name   string
+	began  time.Duration
 	length time.Duration
 	err    error
 	delay  time.Duration // the long retry delay that err asks for, which begins when the whole batch ends
@@ -157,6 +158,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
+	p.checkNotHalted("starts", r.name)
 	w.checkSharedRate(r.name)
 	p.checkProbe(r.name, m.Last())
 	if ctx.Err() == nil {
@@ -170,6 +172,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	} else {
 		r = w.drawRun(r.name)
 	}
+	r.began = w.now()
 	if r.hangs {
 		p.hanging++
 	}
@@ -203,6 +206,9 @@ func (w *world) drawRun(name string) handlerRun {
 	switch fails := d.of("fails").chance(w.load.Failures); {
 	case w.runs[name] == 1 && name == w.load.LongDelay:
 		r.err, r.delay = host.RetryAfter(longWait, errHandler), longWait
+	case fails && w.Moves > 0 && w.Backoff > 0 && d.of("waits long").chance(0.15):
+		r.delay = d.of("delay").duration(shortestDelay, longestDelay)
+		r.err = host.RetryAfter(r.delay, errHandler)
 	case fails && w.Special != "none" && d.of("special").chance(0.4):
 		r.err = errSpecial
 	case fails:
@@ -240,5 +246,6 @@ func (p *process) finish(m delivery, r handlerRun, interruption error) error {
 		e.Outcome = w.judgeFailure(m, r)
 	}
 	w.record(e)
+	w.attempts[r.name] = append(w.attempts[r.name], attempt{int(m.Attempt()), span{r.began, w.now()}, errors.Is(r.err, errHandler), r.delay})
 	return r.err
 }

@@ -17,14 +17,14 @@ const leasedShare = 0.2
 
 var leaseFaults = []faultKind{faultKind(leasetest.LosesAcks), faultKind(leasetest.LosesReplies), faultKind(leasetest.FailsExtensions)}
 
-// leaseSession reads world.leases over a connection that the faults can break.
+// leaseSession reads site.leases over a connection that the faults can break.
 type leaseSession struct {
 	*leasetest.Session
 	conn *connection
 }
 
 func newLeaseSession(conn *connection) leaseSession {
-	s := leaseSession{conn.p.w.leases.NewSession(), conn}
+	s := leaseSession{conn.p.site.leases.NewSession(), conn}
 	s.Call = s.call
 	s.Has = func(f leasetest.Fault) bool {
 		// Some replies get through, so that a resend can meet the effect of its first try.
@@ -49,6 +49,7 @@ func (s leaseSession) call(atBroker func()) error {
 
 func (s leaseSession) Read(ctx context.Context, sub *driver.Subscription) error {
 	defer context.AfterFunc(s.conn.open, func() { sub.Fail(errNoAnswer) })()
+	s.conn.p.reportBacklog(sub)
 	return s.Session.Read(ctx, sub)
 }
 
@@ -99,19 +100,21 @@ func (w *world) checkRefunds(x *excuses) {
 func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 	counts = make(map[string]uint32)
 	if !w.source().leased {
-		for _, m := range w.broker.All(inputQueue) {
+		for _, m := range w.inputs() {
 			name := nameIn(m.Payload)
 			counts[name] = max(counts[name], m.Deliveries)
 		}
 		return counts, nil
 	}
-	w.leases.Each(func(m *leasetest.Message) {
-		name := nameIn(m.Payload)
-		counts[name] = max(counts[name], m.Deliveries)
-		if m.GivenUp {
-			givenUp = append(givenUp, name)
-		}
-	})
+	for _, s := range w.sites {
+		s.leases.Each(func(m *leasetest.Message) {
+			name := nameIn(m.Payload)
+			counts[name] = max(counts[name], m.Deliveries)
+			if m.GivenUp {
+				givenUp = append(givenUp, name)
+			}
+		})
+	}
 	return counts, givenUp
 }
 

@@ -43,6 +43,7 @@ type message struct {
 	partition string
 	kind      string
 	padding   int
+	delay     time.Duration // the broker holds it for that long, so it has no place in its key's order
 }
 
 func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
@@ -76,9 +77,9 @@ func (c config) drawMessages(d dice) (messages []message) {
 			add(backlogTime+time.Duration(i), d.of("backlog key").at(i))
 		}
 	}
-	for burst := range d.of("bursts").between(4, 8) {
+	for burst := range d.of("bursts").between(4, 8) + 2*c.Moves {
 		b := d.at(burst)
-		at := time.Duration(b.of("start").fraction() * float64(loadTime))
+		at := time.Duration(b.of("start").fraction() * float64(loadTime+time.Duration(c.Moves)*moveTime))
 		longestGap := pick(b.of("gap"), time.Millisecond, 20*time.Millisecond, 400*time.Millisecond)
 		for i := range b.of("size").between(2, 12) {
 			at += b.of("gap").at(i).duration(longestGap/20, longestGap)
@@ -91,6 +92,9 @@ func (c config) drawMessages(d dice) (messages []message) {
 		m := &messages[i]
 		versions[m.key]++
 		m.offset, m.version, m.kind = i, versions[m.key], c.drawType(d.of("type").at(i))
+		if c.delaysMessages() && d.of("is delayed").at(i).chance(0.1) {
+			m.delay = d.of("delay").at(i).duration(shortestDelay, longestDelay)
+		}
 		if c.WindowBytes > 0 {
 			m.padding = pick(d.of("padding").at(i), 0, 0, largePayload)
 		}
@@ -110,7 +114,7 @@ func (c config) drawType(d dice) string {
 
 // encode returns a message as its producer sends it.
 func (c config) encode(m message) memory.Message {
-	out := memory.Message{Payload: fmt.Appendf(nil, `{"name":%q,"type":%q}%*s`, m.name(), m.kind, m.padding, ""), Scope: m.partition}
+	out := memory.Message{Payload: fmt.Appendf(nil, `{"name":%q,"type":%q}%*s`, m.name(), m.kind, m.padding, ""), Scope: m.partition, DeliverAfter: m.delay}
 	add := func(name, value string) {
 		out.Headers = append(out.Headers, core.Header{Name: name, Value: []byte(value)})
 	}

@@ -41,7 +41,7 @@ func (p *process) checkConcurrency(batch []delivery) (end func()) {
 func (w *world) lineOf(m message) (line string, row check) {
 	s := w.source()
 	switch {
-	case w.Replicas > 1 && !s.group && !w.locksKeys():
+	case m.delay > 0, w.Replicas > 1 && !s.group && !w.locksKeys():
 		return "", ""
 	case w.Workers > 1 && w.Order == "none":
 		return "", ""
@@ -86,6 +86,8 @@ func (x *excuses) mayStartLate(m message, waiting span) bool {
 	w, s := x.w, x.w.source()
 	switch {
 	case x.mayHaveTimedOut(m.name()):
+		return true
+	case w.Order != "keep" && x.struck(waiting, func(f fault) bool { return f.kind == moving }): // stored messages run beside newer ones
 		return true
 	case w.Inbox: // a transaction that cannot begin is retried without a run
 		return x.isDisrupted(waiting)

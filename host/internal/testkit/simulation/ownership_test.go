@@ -18,10 +18,9 @@ const maxLatency = 5 * time.Millisecond
 // against them.
 // world.mu guards its fields.
 type ownership struct {
-	w          *world
-	partitions map[string]*tenure
-	handovers  []*tenure // the tenures that the broker has asked to end
-	reruns     []start   // of messages that had run before
+	w         *world
+	handovers []*tenure // the tenures that the broker has asked to end
+	reruns    []start   // of messages that had run before
 }
 
 // start is when a process has called a handler. The messages of a batch share one.
@@ -50,19 +49,19 @@ func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
 // copy is named after its key.
 func (t *tenure) mayHave(m message) bool { return t.partition == m.partition || t.partition == m.key }
 
-func (o *ownership) change(c memory.GroupChange) {
+func (o *ownership) change(s *site, c memory.GroupChange) {
 	o.w.mu.Lock()
 	defer o.w.mu.Unlock()
 	o.w.record(history.Event{Kind: history.Note, Process: c.Member, Text: fmt.Sprintf("partition %s %s", c.Partition, c.Step)})
 	switch c.Step {
 	case memory.Assigned:
-		o.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, endedAt: forever}
+		s.partitions[c.Partition] = &tenure{owner: c.Member, partition: c.Partition, highest: -1, endedAt: forever}
 	case memory.Revoked:
-		o.partitions[c.Partition].revokedAt = o.w.now()
-		o.handovers = append(o.handovers, o.partitions[c.Partition])
+		s.partitions[c.Partition].revokedAt = o.w.now()
+		o.handovers = append(o.handovers, s.partitions[c.Partition])
 	default:
-		o.partitions[c.Partition].endedAt = o.w.now()
-		delete(o.partitions, c.Partition)
+		s.partitions[c.Partition].endedAt = o.w.now()
+		delete(s.partitions, c.Partition)
 	}
 }
 
@@ -78,7 +77,7 @@ func (o *ownership) checkStart(p *process, name string) {
 	if w.runs[name] > 1 {
 		o.reruns = append(o.reruns, now)
 	}
-	switch t := o.partitions[m.partition]; {
+	switch t := p.site.partitions[m.partition]; {
 	case t == nil || t.owner != p.name:
 		if fromPartition && w.keepsOrder() {
 			w.fail(name, fmt.Sprintf("%s started %s without owning partition %s", p.name, name, m.partition))
@@ -92,12 +91,12 @@ func (o *ownership) checkStart(p *process, name string) {
 
 // checkStore checks that a message enters a shared journal only from the owner of its partition.
 // The owner may have begun that write long before.
-func (o *ownership) checkStore(process, name string) {
+func (o *ownership) checkStore(p *process, name string) {
 	w, m := o.w, o.w.byName[name]
-	if t := o.partitions[m.partition]; t != nil && t.owner == process {
+	if t := p.site.partitions[m.partition]; t != nil && t.owner == p.name {
 		t.highest = max(t.highest, m.offset)
 	} else if w.source().group && w.keepsOrder() && w.Journal == "shared" {
-		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", process, name, m.partition))
+		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", p.name, name, m.partition))
 	}
 }
 

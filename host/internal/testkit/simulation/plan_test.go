@@ -33,6 +33,7 @@ type plan struct {
 	faults   []fault
 	joins    []time.Duration // when each replica first starts
 	endless  endless
+	moves    []move
 }
 
 // load describes the handlers and the database. Its fields are printed after a failure.
@@ -64,6 +65,8 @@ const (
 	hang       faultKind = "handlers hang"
 	dependency faultKind = "the handlers' dependency fails"
 
+	moving faultKind = "move" // only the operator causes it
+
 	lostRequests faultKind = "acks and pulls are silently lost"
 	lostAnswers  faultKind = "deliveries and answers are silently lost"
 
@@ -93,6 +96,9 @@ type fault struct {
 	queue      string // of a destination's fault
 	hidden     bool   // package driver must hide it, so it excuses nothing
 
+	// With a cue, at counts from that stage of a move.
+	cue cue
+
 	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
 	trigger memjournal.Call
 	skips   int // how many such calls it lets pass first
@@ -113,6 +119,9 @@ func (f fault) String() string {
 	}
 	if f.replica != everyReplica {
 		s += " on " + replicaName(f.replica)
+	}
+	if f.cue.stage != "" {
+		s += fmt.Sprintf(", after the %s of move %d", f.cue.stage, f.cue.move)
 	}
 	if f.trigger != "" {
 		s += fmt.Sprintf(", or at the next %s call", f.trigger)
@@ -148,7 +157,7 @@ func drawPlan(d dice, c config) plan {
 			p.joins[i] = p.busyMoment(d.of("join").at(i))
 		}
 	}
-	if c.source().leased && d.of("brief").chance(0.3) {
+	if c.source().leased && c.Moves == 0 && d.of("brief").chance(0.3) {
 		p.load.Longest, p.faults = time.Second, p.drawBriefFault(d.of("brief fault"), c)
 		return p
 	}
@@ -185,6 +194,9 @@ func drawPlan(d dice, c config) plan {
 		if !p.hasOnly(rebalance, pause) {
 			p.faults = append(p.faults, p.drawErrandFault(d.of("errand fault"), c))
 		}
+	}
+	if c.Moves > 0 {
+		p.addMoves(d.of("moves"), c)
 	}
 	slices.SortFunc(p.faults, func(a, b fault) int { return cmp.Compare(a.at, b.at) })
 	return p

@@ -34,11 +34,17 @@ func (p *process) newPlugin() host.Plugin {
 	if s := p.w.source(); s.pulled || s.leased {
 		options = append(options, transport.SubscribeWith(p.subscribeThroughDriver))
 	}
-	return host.Plugin{Name: transport.Name, InProcess: plugin{transport.New(options...), p}}
+	if p.w.Moves > 0 {
+		options = append(options, transport.ReportStats(p.countBacklog))
+	}
+	return host.Plugin{Name: p.site.transport, InProcess: plugin{transport.New(options...), p}}
 }
 
 func (t plugin) Describe() pluginapi.Spec {
 	spec := pluginSpec()
+	spec.Name = t.p.site.transport
+	spec.ListsQueues = t.p.w.Moves > 0 && t.p.w.source().Refunds
+	spec.ChangesQueues = spec.ListsQueues
 	spec.Publishing.Drops = t.p.w.source().drops
 	spec.Publishing.Chains = t.p.w.Chains
 	return spec
@@ -49,7 +55,11 @@ func (t plugin) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 	if t.p.w.source().single {
 		session = "persistent"
 	}
-	return t.ConfigureWith(t.p.w.settings(session), s)
+	e, err := t.ConfigureWith(t.p.w.settings(session), s)
+	if err != nil || t.p.w.Moves == 0 {
+		return e, err
+	}
+	return movableEndpoint{e, t.p}, nil
 }
 
 // Began lets the simulation kill the plugin.

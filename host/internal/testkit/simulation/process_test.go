@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -24,6 +25,7 @@ type process struct {
 	w        *world
 	name     string
 	replica  int
+	site     *site
 	dice     dice
 	host     *host.Host
 	journal  *memjournal.Journal
@@ -36,7 +38,8 @@ type process struct {
 	die      context.CancelFunc
 	shutDown context.CancelFunc
 
-	reportedStall bool // only the watcher uses it
+	offJournal    atomic.Bool // all its journal calls fail
+	reportedStall bool        // only the watcher uses it
 
 	// Guarded by w.mu.
 	frozenUntil, cutUntil time.Duration
@@ -57,6 +60,7 @@ type process struct {
 // newProcess declares a host, but does not run it.
 func (w *world) newProcess(replica, number int) *process {
 	p := &process{w: w, replica: replica, name: fmt.Sprint(replicaName(replica), number)}
+	w.locked(func() { p.site = w.replicas[replica].site })
 	p.dice = w.dice.of(p.name)
 	p.life, p.die = context.WithCancel(context.Background())
 	p.journal = w.db.Open(p.name, p.callJournal)
@@ -69,10 +73,12 @@ func (w *world) newProcess(replica, number int) *process {
 	} else {
 		opts = append(opts, host.WithDrainLimit(drainLimit), host.WithPublishLimit(w.PublishLimit))
 	}
-	switch w.Journal {
-	case "shared":
+	switch {
+	case w.Moves > 0:
+		opts = append(opts, host.WithJournal(movableJournal{p.journal, p}))
+	case w.Journal == "shared":
 		opts = append(opts, host.WithJournal(p.journal))
-	case "alone":
+	case w.Journal == "alone":
 		opts = append(opts, host.WithJournal(p.journal.Alone()))
 	}
 	if w.OutboxByKey {
@@ -145,7 +151,7 @@ func (w *world) supervise(replica int, wait time.Duration) {
 		running, p.shutDown = context.WithCancel(w.ending)
 		w.mu.Lock()
 		r.current, r.downtime = p, restartDelay
-		w.record(history.Event{Kind: history.Note, Process: p.name, Text: "starts"})
+		w.record(history.Event{Kind: history.Note, Process: p.name, Text: fmt.Sprint("starts on ", p.site)})
 		w.mu.Unlock()
 		hosts.Go(func() { p.run(running) })
 		<-p.life.Done()

@@ -134,6 +134,9 @@ func (x *excuses) excuseOrder(events []history.Event) {
 		if slices.ContainsFunc(w.givenUp, func(name string) bool { return keyOf(name) == e.Key }) {
 			e.Key = ""
 		}
+		if w.byName[e.Message].delay > 0 {
+			e.Key = ""
+		}
 		if w.overtaken[e.Message] || repeated[e.Message] || e.Kind == history.Published && (x.mayHaveTimedOut(e.Message) || x.seemsToCrash(e.Message)) {
 			e.Key = ""
 		}

@@ -20,16 +20,16 @@ const pulledShare = 0.1
 type pullSession struct{ *connection }
 
 func (s *pullSession) Read(_ context.Context, sub *driver.Subscription) error {
-	w := s.p.w
 	defer context.AfterFunc(s.open, func() { sub.Fail(errNoAnswer) })()
 	sub.OnHandBack(s.handBack)
 	sub.OnUnacked(s.unacked)
+	s.p.reportBacklog(sub)
 	return sub.Poll(func(ctx context.Context, room pluginapi.Room) error {
-		if err := w.broker.Wait(ctx, "a message", func(v memory.View) bool { return v.CanPull(inputQueue) }); err != nil {
+		if err := s.p.site.broker.Wait(ctx, "a message", func(v memory.View) bool { return v.CanPull(inputQueue) }); err != nil {
 			return err
 		}
 		var items []wire.Item
-		if err := s.call(func() { items = w.broker.Pull(inputQueue, sub.Capabilities, room.Messages) }); err != nil {
+		if err := s.call(func() { items = s.p.site.broker.Pull(inputQueue, sub.Capabilities, room.Messages) }); err != nil {
 			sub.Fail(err)
 			return err
 		}
@@ -44,7 +44,7 @@ func (s *pullSession) Read(_ context.Context, sub *driver.Subscription) error {
 }
 
 func (s *pullSession) unacked(context.Context) (n int, err error) {
-	err = s.call(func() { n = s.p.w.broker.Unacked(inputQueue) })
+	err = s.call(func() { n = s.p.site.broker.Unacked(inputQueue) })
 	return n, err
 }
 
@@ -69,7 +69,7 @@ func (s *pullSession) Settle(_ context.Context, verdicts []pluginapi.Verdict, fa
 
 func (s *pullSession) apply(v pluginapi.Verdict) {
 	w := s.p.w
-	w.broker.SettlePulled(inputQueue, w.source().Capabilities, wire.Item{Identity: v.Handle.([]byte), Kind: uint8(v.Kind), Dur: cmp.Or(v.Delay, v.Hold)})
+	s.p.site.broker.SettlePulled(inputQueue, w.source().Capabilities, wire.Item{Identity: v.Handle.([]byte), Kind: uint8(v.Kind), Dur: cmp.Or(v.Delay, v.Hold)})
 }
 
 func (s *pullSession) Send(context.Context, []pluginapi.Outgoing, func(int, pluginapi.Receipt)) {

@@ -204,7 +204,7 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for seed := 1; seed <= seeds; seed++ {
 			d := dice(0).at(seed)
-			c, _ := acceptedConfig(t, d)
+			c, _ := acceptedConfig(t, d, drawConfig)
 			if isGateway(d) || !c.source().leased {
 				continue
 			}

@@ -49,13 +49,19 @@ func TestSimulation(t *testing.T) {
 	first := cmp.Or(*firstSeed, 1+rand.IntN(1e9))
 	fmt.Printf("running %d seeds from SEED=%d\n", *seeds, first)
 	var applied shares
-	for seed := first; seed < first+*seeds; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+	run := func(name string, seed int, simulate func(*testing.T, int) (int, tally)) {
+		t.Run(fmt.Sprint(name, "=", seed), func(t *testing.T) {
 			// The label names the seed in the stack trace of a panic.
 			pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
 				synctest.Test(t, func(t *testing.T) { applied.add(simulate(t, seed)) })
 			})
 		})
+	}
+	for seed := first; seed < first+*seeds; seed++ {
+		run("seed", seed, simulate)
+		if hasMoves(dice(0).at(seed)) {
+			run("moves", seed, simulateMoves)
+		}
 	}
 	fmt.Print(&applied)
 }
@@ -69,7 +75,15 @@ func simulate(t *testing.T, seed int) (messages int, applied tally) {
 		}
 		return g.Messages, g.tally()
 	}
-	c, table := acceptedConfig(t, d)
+	return simulateWorld(t, seed, d, drawConfig)
+}
+
+func simulateMoves(t *testing.T, seed int) (messages int, applied tally) {
+	return simulateWorld(t, seed, dice(0).at(seed).of("moves"), drawMovingConfig)
+}
+
+func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (messages int, applied tally) {
+	c, table := acceptedConfig(t, d, draw)
 	w := newWorld(d, c)
 	w.guarantees = table.Profiles[0].Guarantees
 	w.followPolicy(&table)
@@ -83,6 +97,9 @@ func simulate(t *testing.T, seed int) (messages int, applied tally) {
 	w.checkDeliveryLimit(excuses)
 	w.owners.checkHandovers(excuses)
 	w.checkTimers(excuses)
+	if c.Moves > 0 {
+		w.checkMovedRuns(excuses)
+	}
 	w.tallyHistory(events, excuses)
 	failures := w.problems
 	for _, v := range violations {
@@ -102,6 +119,9 @@ func (w *world) report(seed int, failures []string, events []history.Event) stri
 	var report strings.Builder
 	report.WriteString(headline(seed, len(failures)))
 	fmt.Fprintf(&report, "configuration: %+v\nload: %+v\nendless fault: %+v\n", w.config, w.load, w.endless)
+	for i, m := range w.moves {
+		fmt.Fprintf(&report, "move %d: %+v\n", i, m)
+	}
 	for _, f := range w.faults {
 		fmt.Fprintf(&report, "at %v: %v\n", f.at.Round(time.Microsecond), f)
 	}
@@ -122,10 +142,10 @@ func wholeHistory(events []history.Event) string {
 }
 
 // acceptedConfig draws a configuration that the host accepts, and returns it with its explanation.
-func acceptedConfig(t *testing.T, d dice) (config, core.Table) {
+func acceptedConfig(t *testing.T, d dice, draw func(dice) config) (config, core.Table) {
 	var refusals []error
 	for i := range maxDraws {
-		c := drawConfig(d.of("config").at(i))
+		c := draw(d.of("config").at(i))
 		w := newWorld(d, c)
 		tables, err := w.newProcess(0, 0).host.Explain(t.Context())
 		if err == nil {

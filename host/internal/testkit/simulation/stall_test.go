@@ -61,6 +61,11 @@ func (v *watcher) look() {
 	if slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers) }) {
 		v.movedAt = w.now()
 	}
+	for _, s := range w.strikes {
+		if s.kind == moving {
+			v.movedAt = max(v.movedAt, min(s.ended, w.now()))
+		}
+	}
 	if w.Defaults { // its backoff outlasts a stall
 		v.movedAt = max(v.movedAt, w.delayedUntil)
 	}
@@ -133,7 +138,7 @@ func (w *world) stallPatience() time.Duration {
 func (w *world) countOutputs() (n int) {
 	for _, queue := range []string{deadQueue, outputQueue, sideQueue} {
 		distinct := make(map[string]bool)
-		for _, m := range w.broker.Published(queue) {
+		for _, m := range w.published(queue) {
 			distinct[string(m.Payload)] = true
 		}
 		n += len(distinct)
@@ -175,7 +180,7 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	logged := p.loggedStall
 	// A wait can begin a moment before the fault that prolongs it.
 	caused := slices.ContainsFunc(w.strikes, func(s *strike) bool {
-		return s.kind != pause && s.kind != rebalance && w.now() >= s.from+stallAfter-time.Second
+		return s.kind != pause && s.kind != rebalance && s.kind != moving && w.now() >= s.from+stallAfter-time.Second
 	})
 	caused = caused || w.Inbox && w.endless.Handler == hangs // a redelivery waits for that handler's transaction
 	if !caused && w.now() > stallAfter {
@@ -202,7 +207,7 @@ func (v *watcher) checkIntake() {
 	if !w.source().drops || w.Journal == "none" || !w.onlyWaits() {
 		return
 	}
-	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
+	if totals := w.sites[0].broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
 		v.fail(v.remains[0].Message, "messages wait in a source that drops its overflow: %v", totals)
 	}
 }

@@ -40,6 +40,10 @@ const (
 	checkOldestFirst check = "stored publishes go oldest first"
 	checkQuiet       check = "an outage reads only probes"
 	checkDrain       check = "a working uplink drains the journal"
+	checkHalts       check = "a move halts handlers and publishes"
+	checkLeftovers   check = "a finished move leaves nothing behind"
+	checkKept        check = "a move keeps attempts and due times"
+	checkLate        check = "a late replica stays halted"
 )
 
 var checks = []check{
@@ -47,6 +51,7 @@ var checks = []check{
 	checkOneWorker, checkByKey, checkKeyOrder, checkForwards, checkInbox, checkOutbox,
 	checkOwner, checkHandover, checkDeliveries, checkUnrelated, checkStall, checkFalseStalls, checkTimes, checkCancels,
 	checkOverflow, checkResends, checkOldestFirst, checkQuiet, checkDrain,
+	checkHalts, checkLeftovers, checkKept, checkLate,
 }
 
 // tally has the messages to which each check has applied in one run. A check of the whole run has

@@ -112,7 +112,7 @@ func (w *world) checkTimers(x *excuses) {
 }
 
 func (w *world) readArrivals() {
-	for _, m := range slices.Concat(w.broker.Published(timerQueue), w.broker.Published(reminderQueue)) {
+	for _, m := range slices.Concat(w.published(timerQueue), w.published(reminderQueue)) {
 		t, at := w.timers[string(m.Payload)], m.PublishedAt.Sub(w.began)
 		if !t.sent {
 			t.sent, t.sentAt, t.visible = true, at, forever

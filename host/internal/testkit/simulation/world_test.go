@@ -15,8 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/testkit/history"
-	"github.com/longshore-go/longshore/internal/testkit/leasetest"
-	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 )
 
 const (
@@ -38,12 +37,12 @@ type world struct {
 	plan
 	dice   dice
 	began  time.Time
-	broker *memory.Broker
-	leases *leasetest.Queue // only a leased source reads it
+	sites  []*site
 	db     *memjournal.Database
 	owners *ownership
 	byName map[string]message
 	calls  map[memjournal.Call]chan *process // for the faults that wait for a call
+	cues   map[cue]chan struct{}             // for those that wait for a move
 	lifted chan struct{}                     // closed once there is no endless fault
 	ending context.Context                   // done once the hosts should stop for the last time
 
@@ -79,6 +78,11 @@ type world struct {
 	changes       []*change           // the calls that schedule and cancel them
 	successes     map[string][]*timer // by message, for each successful run without the inbox: its timer, or nil
 
+	home        *site                // where the service works; it changes when a move finishes
+	producersAt *site                // where new messages are published
+	halted      bool                 // a move is drained, and has not ended
+	attempts    map[string][]attempt // by message
+
 	pluginCouldNotConnect bool // a host has started a plugin while the broker was out of reach
 }
 
@@ -86,28 +90,36 @@ type world struct {
 type replica struct {
 	current  *process // nil while it is down
 	downtime time.Duration
+	site     *site // of its next process
 }
 
 func newWorld(d dice, c config) *world {
 	w := &world{
-		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), broker: memory.New(), db: memjournal.New(),
+		config: c, plan: drawPlan(d.of("plan"), c), dice: d, began: time.Now(), db: memjournal.New(),
 		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
 		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
 		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{},
-		timers: map[string]*timer{}, successes: map[string][]*timer{},
+		timers: map[string]*timer{}, successes: map[string][]*timer{}, cues: map[cue]chan struct{}{}, attempts: map[string][]attempt{},
 	}
 	for _, m := range w.messages {
 		w.byName[m.name()] = m
 	}
-	w.leases = leasetest.NewQueue(w.broker, inputQueue, c.source().Capabilities)
-	w.owners = &ownership{w: w, partitions: map[string]*tenure{}}
+	w.owners = &ownership{w: w}
+	w.addSite(transport.Name, "first")
+	if c.Moves > 0 {
+		w.addSite(transport.Name, "second")
+		w.addSite("other", "first")
+	}
+	w.home, w.producersAt = w.sites[0], w.sites[0]
+	for i := range w.replicas {
+		w.replicas[i].site = w.home
+	}
 	w.calls = make(map[memjournal.Call]chan *process)
 	for _, f := range w.faults {
 		w.calls[f.trigger] = make(chan *process)
+		w.cues[f.cue] = make(chan struct{})
 	}
 	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
-	w.broker.KeepVerdicts()
-	w.broker.WatchGroups(w.owners.change)
 	w.db.Watch(w.journalChanged)
 	return w
 }
@@ -145,6 +157,12 @@ func (w *world) record(e history.Event) {
 			}
 		}
 	}
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
 }
 
 func (w *world) lockAndRecord(e history.Event) {
@@ -190,6 +208,7 @@ func (w *world) run() {
 	}
 	background.Go(w.watch)
 	planned.Go(w.publish)
+	planned.Go(w.runMoves)
 	for _, e := range w.errands {
 		planned.Go(func() { w.runErrand(e) })
 	}
@@ -207,9 +226,14 @@ func (w *world) run() {
 	w.mu.Unlock()
 	w.awaitIdle()
 	w.recordRemains()
+	if w.Moves > 0 {
+		w.checkMoveReports()
+	}
 	end()
 	background.Wait()
-	w.broker.Close()
+	for _, s := range w.sites {
+		s.broker.Close()
+	}
 }
 
 func (w *world) publish() {
@@ -217,7 +241,9 @@ func (w *world) publish() {
 		w.sleepUntil(m.at)
 		name := m.name()
 		w.lockAndRecord(history.Event{Kind: history.Published, Message: name, Key: m.key, Version: m.version, Text: "in " + m.partition})
-		w.broker.Publish(inputQueue, w.encode(m))
+		var to *site
+		w.locked(func() { to = w.producersAt })
+		to.broker.Publish(inputQueue, w.encode(m))
 		if w.Outbox {
 			w.commitEvent("event-"+name, m.key)
 		}
@@ -276,7 +302,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 		w.stored[e.Message] = true
 	}
 	if c.Action == memjournal.Stored {
-		w.owners.checkStore(c.Replica, e.Message)
+		w.owners.checkStore(w.process(c.Replica), e.Message)
 	}
 	w.record(e)
 }
@@ -336,11 +362,9 @@ func (w *world) remains() (events []history.Event) {
 	add := func(payload []byte, where string) {
 		events = append(events, history.Event{Kind: history.Remaining, Message: nameIn(payload), Text: where})
 	}
-	if totals := w.broker.Totals(inputQueue); totals.Queued+totals.Outstanding > 0 {
-		for _, m := range w.broker.All(inputQueue) {
-			if m.State == memory.Queued || m.State == memory.Outstanding {
-				add(m.Payload, "in the broker, "+m.State.String())
-			}
+	for _, s := range w.sites {
+		for _, m := range s.unfinished() {
+			add(m.Payload, "in the broker, "+m.State.String())
 		}
 	}
 	contents := w.db.Contents()
@@ -379,7 +403,7 @@ func (w *world) recordRemains() {
 func (w *world) outputs() (events []history.Event) {
 	add := func(kind history.Kind, queues ...string) {
 		for _, queue := range queues {
-			for _, m := range w.broker.Published(queue) {
+			for _, m := range w.published(queue) {
 				e := history.Event{Kind: kind, Message: nameIn(m.Payload), At: m.PublishedAt.Sub(w.began)}
 				if kind == history.Arrived {
 					e.ID, _ = m.Header(core.IDHeader)

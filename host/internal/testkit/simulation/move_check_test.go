@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/longshore-go/longshore/host"
+)
+
+// haltTime is how long a replica without faults may take to notice a move, and to start the handlers
+// whose journal calls were in flight then.
+const haltTime = 4 * time.Second
+
+// attempt is a finished handler run.
+type attempt struct {
+	number int
+	span
+	failed bool          // in a way that counts
+	delay  time.Duration // the long retry delay that it asked for
+}
+
+// checkNotHalted checks that a process may run or publish a message now. The caller holds w.mu.
+func (p *process) checkNotHalted(verb, name string) {
+	w := p.w
+	if w.Moves == 0 || p.life.Err() != nil || p.isOutOfTouch() {
+		return
+	}
+	w.tally.add(checkHalts, "")
+	switch {
+	case p.site != w.home:
+		w.fail(name, fmt.Sprintf("%s %s %s on %v, while the service is on %v", p.name, verb, name, p.site, w.home))
+	case w.halted:
+		w.fail(name, fmt.Sprintf("%s %s %s, although the move is drained", p.name, verb, name))
+	}
+}
+
+// isOutOfTouch reports whether the process has lost its lease without having heard of a move.
+func (p *process) isOutOfTouch() bool {
+	view := p.journal.View()
+	return time.Now().After(view.Lease.Until) && !view.Sources.Moving(endpointName)
+}
+
+// checkNothingLeft checks the old site of a move that has just finished. A later move back would hide its messages.
+func (w *world) checkNothingLeft(old *site) {
+	w.locked(func() { w.tally.add(checkLeftovers, "") })
+	for _, m := range old.unfinished() {
+		name := nameIn(m.Payload)
+		w.lockAndFail(name, fmt.Sprintf("the move has finished, and left %s on %v", name, old))
+	}
+}
+
+// checkLateReplica checks an old replica that has missed the end of a move. It must say so, and must
+// not keep the others from their work.
+func (w *world) checkLateReplica(p *process) {
+	w.locked(func() { w.tally.add(checkLate, "") })
+	reported := func() bool { return len(p.problems("move_missed")) > 0 }
+	for deadline := w.now() + settleLimit; sleep(p.life, watchInterval); {
+		switch remains := w.remains(); {
+		case reported() && len(remains) == 0:
+			return
+		case w.now() > deadline:
+			w.lockAndFail("", fmt.Sprintf("%s has missed the move, and reports that: %t; still waiting: %v", p.name, reported(), remains))
+			return
+		}
+	}
+}
+
+func (p *process) problems(kinds ...string) []host.Problem {
+	return slices.DeleteFunc(slices.Clone(p.host.Health().Problems), func(found host.Problem) bool { return !slices.Contains(kinds, found.Kind) })
+}
+
+// checkMoveReports checks that the moves have left no problem behind.
+func (w *world) checkMoveReports() {
+	kinds := []string{"move", "move_missed"}
+	// A rollback leaves a group that nobody reads.
+	if !slices.ContainsFunc(w.moves, func(m move) bool { return m.Ending == rolledBack }) {
+		kinds = append(kinds, "source_changed", "source_unread")
+	}
+	time.Sleep(takeoverTime) // a killed replica counts as live until then
+	for _, p := range w.processes() {
+		if found := p.problems(kinds...); len(found) > 0 {
+			w.lockAndFail("", fmt.Sprintf("%s still reports %+v", p.name, found))
+		}
+	}
+}
+
+// checkMovedRuns checks when each message ran, and as which attempt.
+func (w *world) checkMovedRuns(x *excuses) {
+	for _, m := range w.messages {
+		name := m.name()
+		previous := attempt{span: span{m.at, m.at}, failed: true, delay: m.delay}
+		for _, a := range w.attempts[name] {
+			if a.from < m.at+m.delay {
+				w.fail(name, fmt.Sprintf("%s is due at %v, but ran at %v", name, m.at+m.delay, a.from))
+			}
+			if x.isDuringMove(a.from) {
+				w.fail(name, fmt.Sprintf("%s started at %v, during a move", name, a.from))
+			}
+			if previous.failed && !x.mayDuplicate(name) && !x.isDisrupted(span{m.at, a.from}) {
+				w.checkNextAttempt(name, previous, a)
+			}
+			previous = a
+		}
+	}
+}
+
+func (w *world) checkNextAttempt(name string, previous, next attempt) {
+	w.tally.add(checkKept, name)
+	if due := previous.to + previous.delay; next.from < due {
+		w.fail(name, fmt.Sprintf("the retry of %s is due at %v, but ran at %v", name, due, next.from))
+	}
+	if next.number != previous.number+1 {
+		w.fail(name, fmt.Sprintf("%s ran as attempt %d at %v, after attempt %d", name, next.number, next.from, previous.number))
+	}
+}
+
+// isDuringMove reports whether every replica must have known of a move at some time.
+func (x *excuses) isDuringMove(at time.Duration) bool {
+	return slices.ContainsFunc(x.w.strikes, func(s *strike) bool {
+		return s.kind == moving && s.from+haltTime < at && at < s.ended && !x.isDisrupted(span{s.from, at})
+	})
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"time"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+const (
+	// moveShare is the share of seeds that also make a run with moves.
+	moveShare = 0.08
+	// moveTime is about how long a move takes. Each move prolongs the load by that much.
+	moveTime = 20 * time.Second
+)
+
+// The delays of some messages and retries in a run with moves. Some end during the drain, and some
+// after the move.
+const (
+	shortestDelay = 3 * time.Second
+	longestDelay  = 50 * time.Second
+)
+
+// ending is how a move ends.
+type ending string
+
+const (
+	finished     ending = "finished"
+	aborted      ending = "aborted"
+	abortedEarly ending = "aborted during the drain"
+	rolledBack   ending = "aborted after a deploy and a rollback"
+)
+
+// stage is a point that a move reaches.
+type stage string
+
+const (
+	beginning stage = "begin"
+	draining  stage = "drain"
+	deploying stage = "deploy"
+	resuming  stage = "end"
+)
+
+// move is what the operator intends. Its fields are printed after a failure.
+type move struct {
+	At     time.Duration // or when the previous one has ended
+	To     int           // an index of world.sites
+	Ending ending
+	Limit  int   // of the stored messages, until the operator raises it
+	Late   stage // if set, an old replica is cut off from the journal from then until after the end
+}
+
+// cue is a stage of one move.
+type cue struct {
+	move  int
+	stage stage
+}
+
+func hasMoves(d dice) bool { return d.of("has moves").chance(moveShare) }
+
+// drawMovingConfig returns a configuration that a move accepts.
+func drawMovingConfig(d dice) config {
+	source := pick(d.of("source"), "postgres", "postgres", "postgres", "kafka", "kafka", pick(d.of("other"), "keyed-queue", "sqs", "pulled", "nats", "queue"))
+	publishes := d.of("publishes").chance(0.7)
+	for i := 0; ; i++ {
+		c := drawShortDurations(d.at(i))
+		if c.Source == source && c.Journal == "shared" && (!publishes || c.Outbox && c.Names > 0) {
+			c.Moves = pick(d.of("moves"), 1, 1, 2, 2, 3)
+			return c
+		}
+	}
+}
+
+// delaysMessages reports whether messages can be published with a delay.
+func (c config) delaysMessages() bool {
+	return c.Moves > 0 && c.source().Requeue == core.RequeueDelayed && !c.source().group
+}
+
+// addMoves adds the moves to a plan, and faults that strike at their stages.
+func (p *plan) addMoves(d dice, c config) {
+	p.endless = endless{} // a drain may have to wait for it
+	for i := range p.errands {
+		p.errands[i].inTx = true // a move cannot hold back a direct publish
+	}
+	calm := d.of("calm").chance(0.3) // nothing excuses a duplicate then
+	if calm {
+		p.faults = nil
+	}
+	current := 0
+	for i := range c.Moves {
+		d := d.at(i)
+		m := move{
+			At:     pick(d.of("message"), p.messages[:(i+1)*len(p.messages)/(c.Moves+1)]...).at + d.of("delay").duration(time.Millisecond, 3*time.Second) - time.Second,
+			To:     (current + d.of("to").between(1, 2)) % 3,
+			Ending: pick(d.of("ending"), finished, finished, finished, finished, aborted, abortedEarly, rolledBack),
+			Limit:  pick(d.of("limit"), 0, 0, 3),
+		}
+		if c.Replicas > 1 && d.of("has late").chance(0.4) {
+			m.Late = pick(d.of("late"), beginning, draining, deploying, deploying)
+		}
+		if m.Ending == finished {
+			current = m.To
+		}
+		p.moves = append(p.moves, m)
+		if !calm {
+			p.faults = append(p.faults, p.drawMoveFault(d.of("fault"), c, i))
+		}
+	}
+}
+
+func (p *plan) drawMoveFault(d dice, c config, move int) fault {
+	f := p.drawFault(d, pick(d.of("kind"), kill, kill, restart, freeze, cutOff, disconnect, outage), c)
+	f.cue = cue{move, pick(d.of("stage"), draining, draining, deploying, resuming)}
+	f.at = d.of("after").duration(100*time.Millisecond, 3*time.Second)
+	return f
+}

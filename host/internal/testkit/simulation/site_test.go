@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulation
+
+import (
+	"slices"
+
+	"github.com/longshore-go/longshore/internal/testkit/leasetest"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+)
+
+// site is a broker with the service's group. Only a run with moves has more than one.
+type site struct {
+	transport, group string
+	broker           *memory.Broker
+	leases           *leasetest.Queue // only a leased source reads it
+
+	// Guarded by world.mu.
+	partitions map[string]*tenure
+	abandoned  []span // when nobody reads its queues, because the service has moved away
+}
+
+func (w *world) addSite(transport, group string) {
+	s := &site{transport: transport, group: group, broker: memory.New(), partitions: map[string]*tenure{}}
+	s.leases = leasetest.NewQueue(s.broker, inputQueue, w.source().Capabilities)
+	s.broker.KeepVerdicts()
+	s.broker.WatchGroups(func(c memory.GroupChange) { w.owners.change(s, c) })
+	w.sites = append(w.sites, s)
+}
+
+func (s *site) String() string { return s.transport + "/" + s.group }
+
+// unfinished returns the subscription's messages that the broker still has.
+func (s *site) unfinished() []memory.Settlement {
+	if totals := s.broker.Totals(inputQueue); totals.Queued+totals.Outstanding == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(s.broker.All(inputQueue), func(m memory.Settlement) bool {
+		return m.State != memory.Queued && m.State != memory.Outstanding
+	})
+}
+
+// published returns a queue's messages at all sites, oldest first. It leaves out those that reached an
+// abandoned site, which thus count as lost. The caller does not hold w.mu.
+func (w *world) published(queue string) (all []memory.Message) {
+	for _, s := range w.sites {
+		messages := s.broker.Published(queue)
+		w.mu.Lock()
+		for _, m := range messages {
+			at := m.PublishedAt.Sub(w.began)
+			if queue == inputQueue || !slices.ContainsFunc(s.abandoned, span{at, at}.overlaps) {
+				all = append(all, m)
+			}
+		}
+		w.mu.Unlock()
+	}
+	slices.SortStableFunc(all, func(a, b memory.Message) int { return a.PublishedAt.Compare(b.PublishedAt) })
+	return all
+}
+
+// inputs returns the subscription's messages at all sites.
+func (w *world) inputs() (all []memory.Settlement) {
+	for _, s := range w.sites {
+		all = append(all, s.broker.All(inputQueue)...)
+	}
+	return all
+}
+
+// breakBrokers causes a fault at all sites, and returns the function that ends it.
+func (w *world) breakBrokers(cause func(*memory.Broker) (repair func())) (repair func()) {
+	var repairs []func()
+	for _, s := range w.sites {
+		repairs = append(repairs, cause(s.broker))
+	}
+	return func() {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
+}
