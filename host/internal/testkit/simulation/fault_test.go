@@ -109,6 +109,7 @@ func (w *world) takeBrokerDown(length time.Duration) {
 	}
 	time.Sleep(length)
 	if count(-1) == 0 {
+		w.locked(func() { w.brokerUpAt = w.now() })
 		for _, s := range w.sites {
 			s.leases.Restart()
 			s.broker.Up()

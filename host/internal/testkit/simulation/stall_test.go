@@ -69,7 +69,7 @@ func (v *watcher) look() {
 	if w.Defaults { // its backoff outlasts a stall
 		v.movedAt = max(v.movedAt, w.delayedUntil)
 	}
-	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil())
+	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil(), w.previousOutageEnd())
 	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 || p.probeAt > 0 }) {
 		v.movedAt = w.now()
 	}
@@ -120,6 +120,15 @@ func (w *world) silenceExplainedUntil() (until time.Duration) {
 		}
 	}
 	return until
+}
+
+// previousOutageEnd returns when the broker last came back, if it is down again now. A host times each
+// outage by itself, however short the connection between them was. The caller holds w.mu.
+func (w *world) previousOutageEnd() time.Duration {
+	if w.outages == 0 {
+		return 0
+	}
+	return w.brokerUpAt
 }
 
 // stallPatience returns how long messages may stand still before a stall must be reported. A message

@@ -59,6 +59,7 @@ type world struct {
 	tally         tally
 	replicas      []replica
 	outages       int
+	brokerUpAt    time.Duration // the end of the latest outage
 	strikes       []*strike
 	faultsEnded   time.Duration        // forever until the last fault has ended
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
