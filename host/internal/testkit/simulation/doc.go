@@ -52,6 +52,12 @@
 // both plugins and both brokers, so the checks know exactly which receipts a fault has lost.
 // Fixed scenarios run the same model with Mosquitto's real limits.
 //
+// # Moves
+//
+// Some seeds make a second run, in which an operator moves the service between three brokers with the
+// same capabilities. Two of them have the same transport, and differ in their groups. All other checks
+// still apply, and neither a move nor its deploy excuses a duplicate. See the files move*_test.go.
+//
 // # Freezes
 //
 // A goroutine cannot be stopped from outside. While a process is frozen, its calls to the broker
