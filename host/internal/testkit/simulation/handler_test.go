@@ -206,7 +206,7 @@ func (w *world) drawRun(name string) handlerRun {
 	switch fails := d.of("fails").chance(w.load.Failures); {
 	case w.runs[name] == 1 && name == w.load.LongDelay:
 		r.err, r.delay = host.RetryAfter(longWait, errHandler), longWait
-	case fails && w.Moves > 0 && w.Backoff > 0 && d.of("waits long").chance(0.15):
+	case w.isMoveNear() && w.load.Failures > 0 && w.Backoff > 0 && d.of("waits long").chance(0.3):
 		r.delay = d.of("delay").duration(shortestDelay, longestDelay)
 		r.err = host.RetryAfter(r.delay, errHandler)
 	case fails && w.Special != "none" && d.of("special").chance(0.4):

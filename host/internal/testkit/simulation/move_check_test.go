@@ -96,7 +96,8 @@ func (w *world) checkMovedRuns(x *excuses) {
 			if a.from < m.at+m.delay {
 				w.fail(name, fmt.Sprintf("%s is due at %v, but ran at %v", name, m.at+m.delay, a.from))
 			}
-			if x.isDuringMove(a.from) {
+			// An inbox batch in flight is halved and run again after a failure.
+			if x.isDuringMove(a.from) && (!w.Inbox || w.Batch == 0) {
 				w.fail(name, fmt.Sprintf("%s started at %v, during a move", name, a.from))
 			}
 			if previous.failed && !x.mayDuplicate(name) && !x.isDisrupted(span{m.at, a.from}) {

@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -18,7 +19,7 @@ const (
 // The delays of some messages and retries in a run with moves. Some end during the drain, and some
 // after the move.
 const (
-	shortestDelay = 3 * time.Second
+	shortestDelay = 8 * time.Second
 	longestDelay  = 50 * time.Second
 )
 
@@ -63,10 +64,14 @@ func hasMoves(d dice) bool { return d.of("has moves").chance(moveShare) }
 func drawMovingConfig(d dice) config {
 	source := pick(d.of("source"), "postgres", "postgres", "postgres", "kafka", "kafka", pick(d.of("other"), "keyed-queue", "sqs", "pulled", "nats", "queue"))
 	publishes := d.of("publishes").chance(0.7)
+	keepsOrder := d.of("keeps order").chance(0.5) // otherwise retries can wait at the broker
 	for i := 0; ; i++ {
 		c := drawShortDurations(d.at(i))
-		if c.Source == source && c.Journal == "shared" && (!publishes || c.Outbox && c.Names > 0) {
+		if c.Source == source && c.Journal == "shared" && keepsOrder == (c.Order == "keep") && (!publishes || c.Outbox && c.Names > 0) {
 			c.Moves = pick(d.of("moves"), 1, 1, 2, 2, 3)
+			if c.source().group && !keepsOrder && d.of("copies").chance(0.5) {
+				c.Route = "copies"
+			}
 			return c
 		}
 	}
@@ -77,9 +82,15 @@ func (c config) delaysMessages() bool {
 	return c.Moves > 0 && c.source().Requeue == core.RequeueDelayed && !c.source().group
 }
 
+// isMoveNear reports whether a move is planned for about now. It should find retries that wait.
+func (w *world) isMoveNear() bool {
+	return slices.ContainsFunc(w.moves, func(m move) bool { return (m.At - w.now()).Abs() < 4*time.Second })
+}
+
 // addMoves adds the moves to a plan, and faults that strike at their stages.
 func (p *plan) addMoves(d dice, c config) {
 	p.endless = endless{} // a drain may have to wait for it
+	p.load.Failures = max(p.load.Failures, 0.1)
 	for i := range p.errands {
 		p.errands[i].inTx = true // a move cannot hold back a direct publish
 	}
