@@ -158,7 +158,9 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
-	p.checkNotHalted("starts", r.name)
+	if !p.uncounted || !w.Inbox { // an inbox call is in flight before its handler starts
+		p.checkNotHalted("starts", r.name)
+	}
 	w.checkSharedRate(r.name)
 	p.checkProbe(r.name, m.Last())
 	if ctx.Err() == nil {

@@ -107,7 +107,8 @@ func (p *plan) addMoves(d dice, c config) {
 			Ending: pick(d.of("ending"), finished, finished, finished, finished, aborted, abortedEarly, rolledBack),
 			Limit:  pick(d.of("limit"), 0, 0, 3),
 		}
-		if c.Replicas > 1 && d.of("has late").chance(0.4) {
+		// A finish needs a second replica. Without one, the work shows whether a late replica resumes after an abort.
+		if (c.Replicas > 1 || m.Ending != finished) && d.of("has late").chance(0.4) {
 			m.Late = pick(d.of("late"), beginning, draining, deploying, deploying)
 		}
 		if m.Ending == finished {

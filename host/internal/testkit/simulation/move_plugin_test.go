@@ -49,7 +49,7 @@ type memoryConn interface {
 	pluginapi.PublishAborter
 }
 
-// movableConn checks the stored publishes. It also shows and deletes waiting messages, as the PostgreSQL queue does.
+// movableConn checks each publish. It also shows and deletes waiting messages, as the PostgreSQL queue does.
 type movableConn struct {
 	memoryConn
 	p *process
@@ -57,7 +57,12 @@ type movableConn struct {
 
 func (c movableConn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	for i := range msgs {
-		c.p.w.locked(func() { c.p.checkNotHalted("publishes", nameIn(msgs[i].Message.Payload)) })
+		name := nameIn(msgs[i].Message.Payload)
+		c.p.w.locked(func() {
+			if !c.p.uncounted || isOutput(name) { // a handler in flight may still publish its own message
+				c.p.checkNotHalted("publishes", name)
+			}
+		})
 	}
 	c.memoryConn.Publish(ctx, msgs, done)
 }

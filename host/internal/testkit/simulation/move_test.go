@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -167,10 +168,18 @@ func (m *mover) await(ctx context.Context, done func(*sources.Progress) bool) bo
 // awaitDrain needs a new count, because an earlier one can lack the producers' last messages.
 func (m *mover) awaitDrain() {
 	since := time.Now()
-	if m.await(m.ctx, func(p *sources.Progress) bool { return p.Drained && p.Subscriptions[0].Count.At.After(since) }) {
-		m.w.locked(func() { m.w.halted = true })
-		m.note("drained")
+	if !m.await(m.ctx, func(p *sources.Progress) bool { return p.Drained && p.Subscriptions[0].Count.At.After(since) }) {
+		return
 	}
+	m.note("drained")
+	running := m.w.processes()
+	m.w.locked(func() {
+		m.w.halted = true
+		for _, p := range running {
+			busy := p.handlers > 0 || p.frozenUntil > m.progress.Since.Sub(m.w.began)
+			p.uncounted = busy && !slices.Contains(m.progress.OldReplicas, p.name)
+		}
+	})
 }
 
 // deploy restarts the replicas that have other settings. It cannot reach one that is cut off.
