@@ -66,10 +66,11 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	if errors.Is(r.err, errSpecial) {
 		reaction = w.Reaction
 	}
+	moved := w.Moves > 0 && w.stored[r.name] // the journal can retry it, even if its source cannot
 	switch {
 	case errors.Is(r.err, errWholeBatch), r.snooze && !w.limitsSnoozes(r.name):
 		return history.Failed
-	case reaction == host.AsDrop, reaction == host.AsAck, w.discards && !r.snooze:
+	case reaction == host.AsDrop, reaction == host.AsAck, w.discards && !r.snooze && !moved:
 		f.dropped = true
 		return history.Dropped
 	}

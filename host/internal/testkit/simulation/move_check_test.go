@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -113,7 +114,9 @@ func (w *world) checkNextAttempt(name string, previous, next attempt) {
 	if due := previous.to + previous.delay; next.from < due {
 		w.fail(name, fmt.Sprintf("the retry of %s is due at %v, but ran at %v", name, due, next.from))
 	}
-	if next.number != previous.number+1 {
+	// Without a delay or a limit, a retry can be a plain nack, which only some sources count.
+	counted := w.Backoff > 0 || w.MaxAttempts > 0 || w.source().Counts == core.CountNative
+	if counted && next.number != previous.number+1 {
 		w.fail(name, fmt.Sprintf("%s ran as attempt %d at %v, after attempt %d", name, next.number, next.from, previous.number))
 	}
 }

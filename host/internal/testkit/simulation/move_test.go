@@ -176,8 +176,7 @@ func (m *mover) awaitDrain() {
 	m.w.locked(func() {
 		m.w.halted = true
 		for _, p := range running {
-			busy := p.handlers > 0 || p.frozenUntil > m.progress.Since.Sub(m.w.began)
-			p.uncounted = busy && !slices.Contains(m.progress.OldReplicas, p.name)
+			p.uncounted = p.site == m.from && !slices.Contains(m.progress.OldReplicas, p.name)
 		}
 	})
 }

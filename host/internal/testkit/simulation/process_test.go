@@ -47,7 +47,7 @@ type process struct {
 	handlers              int  // the number of running handlers
 	hanging               int  // how many of them never return by themselves
 	pauses                int
-	uncounted             bool // the latest drain took it for dead, while it may have had handler calls in flight
+	uncounted             bool // the latest drain took it for dead, so it may still end its calls in flight
 	loggedStall           bool
 	calls                 []*[]string // the keys of each running handler call
 	cables                []*cable

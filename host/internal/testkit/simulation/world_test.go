@@ -302,6 +302,9 @@ func (w *world) journalChanged(c memjournal.Change) {
 		e.Kind, e.Text = history.Stored, ""
 		w.stored[e.Message] = true
 	}
+	if p := w.process(c.Replica); p != nil && c.Action == memjournal.Claimed {
+		p.uncounted = false // that is new work
+	}
 	if c.Action == memjournal.Stored {
 		w.owners.checkStore(w.process(c.Replica), e.Message)
 	}
