@@ -209,7 +209,7 @@ func (w *world) drawRun(name string) handlerRun {
 	case w.runs[name] == 1 && name == w.load.LongDelay:
 		r.err, r.delay = host.RetryAfter(longWait, errHandler), longWait
 	case w.isMoveNear() && w.load.Failures > 0 && w.Backoff > 0 && d.of("waits long").chance(0.3):
-		r.delay = d.of("delay").duration(shortestDelay, longestDelay)
+		r.delay = d.of("delay").duration(shortestMovedDelay, longestMovedDelay)
 		r.err = host.RetryAfter(r.delay, errHandler)
 	case fails && w.Special != "none" && d.of("special").chance(0.4):
 		r.err = errSpecial

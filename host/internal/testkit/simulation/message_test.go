@@ -93,7 +93,7 @@ func (c config) drawMessages(d dice) (messages []message) {
 		versions[m.key]++
 		m.offset, m.version, m.kind = i, versions[m.key], c.drawType(d.of("type").at(i))
 		if c.delaysMessages() && d.of("is delayed").at(i).chance(0.1) {
-			m.delay = d.of("delay").at(i).duration(shortestDelay, longestDelay)
+			m.delay = d.of("delay").at(i).duration(shortestMovedDelay, longestMovedDelay)
 		}
 		if c.WindowBytes > 0 {
 			m.padding = pick(d.of("padding").at(i), 0, 0, largePayload)

@@ -19,8 +19,8 @@ const (
 // The delays of some messages and retries in a run with moves. Some end during the drain, and some
 // after the move.
 const (
-	shortestDelay = 8 * time.Second
-	longestDelay  = 50 * time.Second
+	shortestMovedDelay = 8 * time.Second
+	longestMovedDelay  = 50 * time.Second
 )
 
 // ending is how a move ends.

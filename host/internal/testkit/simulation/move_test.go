@@ -76,7 +76,7 @@ func (m *mover) finish() {
 	m.reach(deploying)
 	m.deploy(m.to)
 	for m.ctx.Err() == nil && !m.tryFinish() {
-		if !m.progress.Drained { // the status then asks for a replica with the old settings
+		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the status then asks for a replica with the old settings
 			m.deploy(m.from)
 			m.awaitDrain()
 		}
