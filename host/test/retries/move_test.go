@@ -38,15 +38,16 @@ func newMovingGroup(t *testing.T) *movingGroup {
 }
 
 func (g *movingGroup) start(source core.Capabilities, register func(*host.Subscription)) *rig.Service {
-	return g.startLinked(nil, source, register)
-}
-
-func (g *movingGroup) startLinked(link memjournal.Link, source core.Capabilities, register func(*host.Subscription)) *rig.Service {
-	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
-	s := rig.NewService(host.WithJournal(g.db.Open("replica", link)))
-	register(s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set).Subscription("orders"))
+	s, in := g.newReplica(nil, source)
+	register(in.Subscription("orders"))
 	s.Serve(g.t)
 	return s
+}
+
+func (g *movingGroup) newReplica(link memjournal.Link, source core.Capabilities) (*rig.Service, *host.Endpoint) {
+	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
+	s := rig.NewService(host.WithJournal(g.db.Open("replica", link)))
+	return s, s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set)
 }
 
 // returning registers a handler that counts its calls.
@@ -169,13 +170,17 @@ func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newMovingGroup(t)
 				var cut atomic.Bool
-				late := g.startLinked(func(_ context.Context, _ memjournal.Call, transact func()) error {
+				late, in := g.newReplica(func(_ context.Context, _ memjournal.Call, transact func()) error {
 					if cut.Load() {
 						return errors.New("no route to the database")
 					}
 					transact()
 					return nil
-				}, source, func(s *host.Subscription) { host.Handle(s, rig.Acks) })
+				}, source)
+				host.Handle(in.Subscription("orders"), rig.Acks)
+				audit, other := host.To[[]byte](late.Host, in.To("audit")), hosttest.NewBroker()
+				g.returning(nil)(late.Endpoint("other", other.Plugin(source), nil).Subscription("mails"))
+				late.Serve(t)
 				g.begin(0)
 				g.publish(10)
 				time.Sleep(time.Minute)
@@ -186,17 +191,26 @@ func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
 				cut.Store(false)
 				time.Sleep(time.Minute)
 
+				if _, err := audit.Publish(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "missed the end of the move") {
+					t.Errorf("a direct publish: got %v, want a refusal that names the move", err)
+				}
+				other.Deliver("mails", hosttest.Message{})
 				g.publish(40)
 				time.Sleep(2 * time.Minute)
 				if got := g.handled.Load(); got != 50 || !next.Health().Ready {
 					t.Errorf("the new replica: got %d handled messages and the problems %v, want 50 and a ready host", got, next.Health().Problems)
 				}
-				if h := late.Health(); h.Ready || late.Ready() || len(h.Problems) != 1 || !hasProblem(late, "move_missed") {
-					t.Errorf("the late replica: got the problems %v, want an unready host that names only the move", h.Problems)
+				if h := late.Health(); h.Ready || late.Ready() || len(h.Problems) != 2 || !hasProblem(late, "move_missed") || !hasProblem(late, "source_unread") {
+					t.Errorf("the late replica: got the problems %v, want an unready host that names the move and its unread source", h.Problems)
 				}
 				_, facts, _ := g.db.Read(t.Context())
 				if got := facts.Live; len(got) != 2 || len(got[0].Subscriptions)+len(got[1].Subscriptions) != 1 {
 					t.Errorf("got the replicas %v, want two, of which one takes replays", got)
+				}
+				g.begin(0)
+				state, _ := sources.Read(t.Context(), g.db)
+				if got := state.AllProgress()[0].OldReplicas; len(got) != 1 {
+					t.Errorf("the next move waits for the replicas %q, want only the working one", got)
 				}
 			})
 		})

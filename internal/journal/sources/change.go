@@ -53,7 +53,7 @@ func (s *State) Unread() (all []Notice) {
 			continue
 		}
 		if source.Target && !s.Moving(source.Endpoint) || !source.Target && s.successor(source) == nil {
-			all = append(all, describeUnread(source))
+			all = append(all, s.describeUnread(source))
 		}
 	}
 	return all
@@ -125,6 +125,12 @@ func (s *State) successor(source *Source) *Source {
 	return nil
 }
 
+// hasLeftBrokerOf reports whether a source's endpoint has another transport or store now.
+func (s *State) hasLeftBrokerOf(source *Source) bool {
+	endpoint := s.first(func(other *Source) bool { return other.at() == core.Destination{Endpoint: source.Endpoint} })
+	return endpoint != nil && !s.current(endpoint).SameBroker(&source.Source)
+}
+
 // rival returns another source of the same name that is in use, or nil.
 func (s *State) rival(source *Source) *Source {
 	return s.first(func(other *Source) bool { return other != source && other.at() == source.at() && s.inUse(other) })
@@ -146,6 +152,7 @@ func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 		default:
 			n.from.assumeDrained(s.Now())
 			n.from.Watched = false
+			n.to.Dismissed = false // an intended disagreement is over
 		}
 		changed = changed || s.successor(n.from) != nil
 		dismissed = append(dismissed, n.Headline)

@@ -28,9 +28,7 @@ func describeChange(from, to *Source) Notice {
 	if from.sameGroup(&to.Source) {
 		harmless = "An upgrade or restore that kept all messages is harmless: run longshore queue forget after one."
 	}
-	// A replica with the old settings would send the outbox and the timers to the old broker.
-	fix := fmt.Sprintf("To read what is left, subscribe to the old source on a second endpoint, and keep all destinations on %q. "+
-		"Once nothing is left there and nobody publishes there, run longshore move dismiss.", from.Endpoint)
+	fix := sentences(from.recovery(), "Once nothing is left there and nobody publishes there, run longshore move dismiss.")
 	if from.Subscription == "" {
 		fix = "Its messages no longer reach readers at the old broker. Once they have emptied it and switched too, run longshore move dismiss."
 	}
@@ -59,16 +57,25 @@ func describePlan(from, to *Source) Notice {
 	return n
 }
 
-func describeUnread(source *Source) Notice {
+func (s *State) describeUnread(source *Source) Notice {
 	n := noticeOf(source, nil)
 	n.Headline = fmt.Sprintf("No replica reads %s on %s", nameOf(source.at()), source.place())
-	fix := "Start the program that reads it. If it is no longer needed, remove it at the broker, and run longshore queue forget with --subscription."
-	if source.Target {
-		fix = "It was opened during a move, and the service has not switched to it. " +
-			"If it has messages that the service has not seen, read them on a second endpoint. Then remove it at the broker, and run longshore queue forget."
+	fix := "Start the program that reads it, with the current settings."
+	switch {
+	case source.Target:
+		fix = sentences("It was opened during a move, and may have copies of handled messages.", source.recovery())
+	case s.hasLeftBrokerOf(source):
+		fix = source.recovery()
 	}
-	n.Advice = sentences(source.lastCount(), fix, "To leave it as it is, run longshore move dismiss.")
+	n.Advice = sentences(source.lastCount(), fix, "If it is no longer needed, remove it at the broker, and run longshore queue forget with --subscription. "+
+		"To leave it as it is, run longshore move dismiss.")
 	return n
+}
+
+// recovery says how to read a former source. A replica with the old settings would send the outbox and the
+// timers to the old broker.
+func (s *Source) recovery() string {
+	return fmt.Sprintf("To read what is left, subscribe to that source on a second endpoint, and keep all destinations on %q.", s.Endpoint)
 }
 
 // lastCount returns a sentence, or "" for an endpoint.
@@ -86,8 +93,14 @@ func (s *Source) lastCount() string {
 }
 
 // String returns the figures and their time.
-func (c Count) String() string {
-	return fmt.Sprintf("%d unread, %d unacked and %d delayed at %s", c.Unread, c.Unacked, c.Delayed, c.At.Format(time.RFC3339))
+func (c Count) String() string { return c.figures() + " at " + c.At.Format(time.RFC3339) }
+
+func (c Count) figures() string {
+	text := fmt.Sprintf("%d unread, %d unacked and %d delayed", c.Unread, c.Unacked, c.Delayed)
+	if c.Partial {
+		return "at least " + text
+	}
+	return text
 }
 
 // sharingWarning returns "" unless other services could take the source's messages.

@@ -70,7 +70,8 @@ func (s *State) end(endpoint string, kept []*Source, finished time.Time, force b
 	s.removeGone()
 	end := End{At: s.Now(), Finished: finished}
 	for _, source := range kept {
-		source.Seen = end.At
+		source.Seen, source.Target = end.At, false
+		source.Watched = source.Watched || source.keepsMessages()
 		end.Sources = append(end.Sources, source.ID)
 	}
 	if force {

@@ -117,8 +117,9 @@ func (s *State) Begin(endpoint string, limit int) error {
 		return fmt.Errorf("replicas %q would ignore the move: upgrade them, or wait until they have started", names)
 	}
 	old := s.all(func(source *Source) bool {
-		// A program that is stopped has messages to drain too.
-		stopped := s.usesTransportOf(source) && source.keepsMessages() && !source.Dismissed && s.current(source) == source
+		// A program that is stopped has messages to drain too, even if its report was dismissed.
+		abandoned := source.Dismissed && !source.UnreadDismissed
+		stopped := s.usesTransportOf(source) && source.keepsMessages() && !abandoned && s.current(source) == source
 		return source.Endpoint == endpoint && (s.inUse(source) || stopped)
 	})
 	if len(old) == 0 {

@@ -78,7 +78,7 @@ func (s *State) Progress(endpoint string) (*Progress, error) {
 	p.Drained = len(p.Blockers) == 0
 	for _, source := range s.Sources {
 		if source.Endpoint == endpoint && source.Target && source.keepsMessages() && source.Count.total() > 0 && !s.inUse(source) {
-			p.Warnings = append(p.Warnings, describeUnread(source).Headline+". "+source.lastCount())
+			p.Warnings = append(p.Warnings, s.describeUnread(source).Headline+". "+source.lastCount())
 		}
 	}
 
@@ -87,7 +87,7 @@ func (s *State) Progress(endpoint string) (*Progress, error) {
 		return p, nil
 	}
 	if len(p.OldReplicas) > 0 {
-		p.block("replicas %q still have the old settings: complete the deploy", p.OldReplicas)
+		p.block("replicas %q still have the old settings: complete the deploy, or wait if they have just stopped", p.OldReplicas)
 	}
 	for _, source := range leaving {
 		s.checkSuccessor(p, source)
@@ -123,7 +123,7 @@ func (p *Progress) Counted() bool {
 type BlockedError struct{ Blockers []string }
 
 func (*BlockedError) Error() string {
-	return "the move cannot finish yet: take those steps, or add --force"
+	return "the move cannot finish yet: take those steps first"
 }
 
 // Err returns a *BlockedError unless the move can finish.
@@ -156,7 +156,7 @@ func (s *State) addReplicas(p *Progress, leaving []*Source) (halted bool) {
 	var working []string
 	for _, r := range s.Live {
 		m := s.Members[r.ID]
-		if m == nil || m.Left || !slices.Contains(r.Endpoints, p.Endpoint) {
+		if m == nil || m.Left || len(m.Sources) == 0 || !slices.Contains(r.Endpoints, p.Endpoint) {
 			continue
 		}
 		if !m.Parts[p.Endpoint].Halted {
@@ -189,7 +189,7 @@ func (s *State) addDrain(p *Progress, source *Source, halted bool) {
 		d.State, remains = Unknown, "has an unknown number of messages"
 		fix = "if that lasts, check the broker yourself, deploy, and finish with --assume-drained"
 	case c.total() > 0:
-		remains = fmt.Sprintf("has %d unread, %d unacked and %d delayed messages", c.Unread, c.Unacked, c.Delayed)
+		remains = "has " + c.figures() + " messages"
 	case !source.drained(), s.hasCrashedPublisher(source):
 		remains, fix = "may have received messages since the last count", "wait, and stop any publishers outside the outbox"
 	case halted:
@@ -217,7 +217,7 @@ func (p *Progress) warnOf(d *Drain, next *Source) {
 	}
 	if n := d.NewCount.total(); n > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("%q on %s already has a backlog of %d. "+
-			"Messages that the old source had too will run twice, unless the inbox knows them.", d.Name, d.To, n))
+			"Any of those that the old source had too will run twice, unless the inbox knows them.", d.Name, d.To, n))
 	}
 }
 

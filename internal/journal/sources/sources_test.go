@@ -214,6 +214,8 @@ func TestChangesOutsideAMove(t *testing.T) {
 		{"second change after a dismissal", running + "start 2 pg orders/b, dismiss, stop 1, stop 2, start 3 pg orders/c", `from pg (group "b")`},
 		{"used again after a dismissal", running + "stop 1, start 2 pg orders/b, dismiss, start 3 pg orders/a, stop 3", risk},
 		{"dismissed for an earlier deploy", running + "dismiss orders, stop 1, start 2 pg orders/a, stop 2, start 3 pg orders/b", risk},
+		{"after an intended disagreement", running + "start 2 pg orders/b, dismiss, stop 2, dismiss, start 3 kafka orders/a, stop 1", risk},
+		{"right after a move", finished + "kill 2, start 3 nats orders/a", risk + "kafka"},
 		{"dismissed only as unread", running + "stop 1, dismiss, start 2 pg orders/b", risk},
 
 		{"one-off job", running + "start 2 pg job/a, stop 2", ""},
@@ -227,6 +229,7 @@ func TestSourcesThatNoReplicaReads(t *testing.T) {
 	const stopped, unread = running + "start 2 pg mails/a, empty 2, stop 2, ", `warning: No replica reads subscription "mails" on pg (group "a")`
 	runCases(t, []scriptCase{
 		{"stopped", stopped + "days", unread + ". Its last count was 0 unread"},
+		{"renamed on another broker", running + "stop 1, start 2 kafka v2/a", "on a second endpoint"},
 		{"crashed", running + "start 2 pg mails/a, kill 2", unread},
 		{"stopped again after a dismissal", stopped + "dismiss, start 3 pg mails/a, stop 3", unread},
 		{"group of an aborted move", drained + "start 2 pg orders/b, empty 2, stop 2, abort", `warning: No replica reads subscription "orders" on pg (group "b")`},
@@ -281,7 +284,7 @@ func TestProgressDescribesTheNewBroker(t *testing.T) {
 	runCases(t, []scriptCase{
 		{"shared queue", drained + "start 2 sqs orders/", `"orders" on sqs does not fan out`},
 		{"backlog", deployed + "some 2", "already has a backlog of 5"},
-		{"abandoned new source", deployed + "some 2, stop 2, start 3 nats orders/a", `on kafka (group "a"). Its last count was 5`},
+		{"abandoned new source", deployed + "some 2, stop 2, start 3 nats orders/a", `on kafka (group "a"). Its last count was at least 5`},
 		{"destinations of all programs", deployed + "declare 2 orders, start 3 kafka, declare 3 audit orders, direct 3 mails", "audit mails orders"},
 		{"count of an earlier move", drained + "start 2 pg orders/b, some 2, stop 2, abort, begin, start 3 pg orders/b", ""},
 		{"empty group", deployed + "empty 2", ""},
@@ -337,6 +340,7 @@ func TestStepsOfAMoveAreRefusedUntilTheyAreSafe(t *testing.T) {
 		{"relay crashes before it halts", running + "start 3 pg, begin, busy 3, empty 1, kill 3, " + deploy, "since the last count"},
 		{"no replica has reported since that crash", running + "start 3 pg, begin, busy 3, empty 1, start 2 kafka orders/a, stop 1, check, kill 3, finish", "since the last count"},
 		{"stopped program", running + "start 3 pg mails/a, stop 3, begin, empty 1, " + deploy, `subscription "mails" has an unknown`},
+		{"stopped program whose report was dismissed", running + "start 3 pg mails/a, some 3, stop 3, dismiss mails, begin, empty 1, " + deploy, "5 unread"},
 		{"missing subscription", drained + "start 2 kafka, stop 1, check, finish", `no new replica has the subscription "orders"`},
 		{"closed subscription", deployed + "down 2, check, finish", "is not open"},
 		{"new replicas disagree", deployed + "start 3 kafka orders/b, check, finish", "the same settings"},

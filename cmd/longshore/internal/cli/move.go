@@ -191,9 +191,11 @@ func (a *App) moveAbortCommand() *cobra.Command {
 refuses while a replica with the new settings is running.`,
 		Args: exactlyOne("JOURNAL"),
 		RunE: a.withMoves(func(cmd *cobra.Command, m *retries.Moves) error {
-			if err := m.Abort(cmd.Context(), force); err != nil {
+			direct, err := m.Abort(cmd.Context(), force)
+			if err != nil {
 				return err
 			}
+			a.note(retries.DirectText("If you had deployed, some of these direct publishes may be at the new broker:", direct))
 			return a.print("text", nil, fmt.Sprintf("The move of endpoint %q was aborted, and its work resumes.\n", m.Endpoint))
 		}),
 	}

@@ -204,9 +204,13 @@ func (m *Moves) Finish(ctx context.Context, force bool) (assumed []string, err e
 	return assumed, err
 }
 
-// Abort calls sources.State.Abort.
-func (m *Moves) Abort(ctx context.Context, force bool) error {
-	return m.update(ctx, func(s *sources.State) error { return s.Abort(m.Endpoint, force) })
+// Abort calls sources.State.Abort, and returns the move's direct publishes.
+func (m *Moves) Abort(ctx context.Context, force bool) (direct map[string]int, err error) {
+	err = m.update(ctx, func(s *sources.State) error {
+		direct = s.Moves[m.Endpoint].Direct
+		return s.Abort(m.Endpoint, force)
+	})
+	return direct, err
 }
 
 // Dismiss calls sources.State.Dismiss.

@@ -37,12 +37,9 @@ func (s *MoveStatus) Text() string {
 }
 
 func progressText(p *sources.Progress) string {
-	var drains, direct []string
+	var drains []string
 	for _, d := range p.Subscriptions {
 		drains = append(drains, drainText(&d))
-	}
-	for _, name := range slices.Sorted(maps.Keys(p.Direct)) {
-		direct = append(direct, fmt.Sprintf("%d to %s", p.Direct[name], cmp.Or(name, "further destinations")))
 	}
 	state := "not drained yet"
 	if p.Drained {
@@ -53,11 +50,20 @@ func progressText(p *sources.Progress) string {
 		ListText("Subscriptions:", drains),
 		fmt.Sprintf("Stored messages: %d of at most %d\n", p.Stored, p.Limit),
 		fmt.Sprintf("Replicas: %d old, %d new\n", len(p.OldReplicas), len(p.NewReplicas)),
-		ListText("Direct publishes, which bypass the outbox and keep no order:", direct),
+		DirectText("Direct publishes, which bypass the outbox and keep no order:", p.Direct),
 		checkText(&p.Check),
 		OutlookText(p),
 		ListText("Next:", p.Next()),
 	}, "")
+}
+
+// DirectText lists a move's direct publishes, if there are any.
+func DirectText(heading string, direct map[string]int) string {
+	var lines []string
+	for _, name := range slices.Sorted(maps.Keys(direct)) {
+		lines = append(lines, fmt.Sprintf("%d to %s", direct[name], cmp.Or(name, "further destinations")))
+	}
+	return ListText(heading, lines)
 }
 
 func drainText(d *sources.Drain) string {

@@ -38,9 +38,8 @@ type Endpoint struct {
 	// HasCopies reports whether the journal has retries to publish to the endpoint.
 	HasCopies func() bool
 
-	record  atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
-	quota   quota
-	retired bool // only retire uses it
+	record atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
+	quota  quota
 
 	mu       sync.Mutex
 	follower sources.Follower
@@ -80,11 +79,6 @@ func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
 
 // retire stops the handlers permanently, and leaves their messages to the other replicas.
 func (e *Endpoint) retire() {
-	if !e.retired {
-		e.retired = true
-		e.Log.Error("a move has ended with other settings than this replica's; the endpoint's handlers, outbox and timers stay halted",
-			"fix", "restart it with the current settings")
-	}
 	e.record.Store(nil)
 	for _, s := range e.Subscriptions {
 		if !s.Collects {

@@ -231,7 +231,7 @@ func (c *Consumer) State() State {
 		Throttled:  c.dispatcher.Throttled(),
 		Backlogged: c.executor.BacklogFull().Reason != "",
 		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,
-		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left,
+		StaysAway:  source.Fault == stream.ErrLeftGroup && c.left || c.retired && source.Fault != nil,
 	}
 }
 

@@ -19,6 +19,7 @@ func (c *Consumer) SetCutOff(cutOff bool) {
 	defer c.mu.Unlock()
 	log := c.executor.Sender.Log
 	switch {
+	case c.retired:
 	case cutOff && !c.left:
 		fault := c.source.Leave()
 		if fault == nil {
@@ -29,7 +30,7 @@ func (c *Consumer) SetCutOff(cutOff bool) {
 			lograte.Log(log, slog.LevelWarn, core.LogJournal, "subscription gives way to other replicas",
 				"reason", fault.Message, "fix", "check the database, and this replica's connection to it")
 		})
-	case !cutOff && c.left && !c.retired:
+	case !cutOff && c.left:
 		c.left = false
 		c.mu.Notify()
 		c.mu.After(func() {

@@ -26,7 +26,7 @@ func (c *Consumer) Retire() {
 	c.SetMoving(true, nil)
 	c.locked(func() {
 		c.retired = true
-		c.left = c.left || c.source.Leave() != nil
+		_ = c.source.Leave() // the fault is in the state
 	})
 }
 

@@ -181,8 +181,8 @@ func describeMoving(f *Finding) text {
 func describeMoveMissed(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("A replica has missed the end of the move of endpoint %s", name(f.Endpoint)),
-		impact:   "Its settings are out of date, so the endpoint's handlers, outbox and timers stay halted there. Direct publishes still use those settings.",
-		advice:   "Stop that replica, or restart it with the current settings. If it publishes outside the outbox, check its broker for messages.",
+		impact:   "Its settings are out of date, so it leaves all handlers, the outbox and timers to the others, and refuses publishes to that endpoint.",
+		advice:   "Stop that replica, or restart it with the current settings. Check its broker for messages that it published while it was cut off.",
 	}
 }
 

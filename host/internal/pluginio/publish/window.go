@@ -70,6 +70,7 @@ type Window struct {
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
 	closed       bool
+	retired      *core.Fault // see Retire
 	copies       queue
 	others       queue
 	delayed      delayed
@@ -124,6 +125,8 @@ func (w *Window) Send(p *Item) bool {
 	}
 	switch {
 	case fault != nil:
+	case w.retired != nil && !diverted:
+		fault = w.retired
 	case p.Waits, p.Out.ScheduleName() != "":
 		fault = w.ended()
 	case w.closed || p.Kind != KindCopy:
@@ -210,6 +213,15 @@ func (w *Window) CountByName(on bool) (counts map[string]int) {
 		w.byName = make(map[string]int)
 	}
 	return counts
+}
+
+// Retire refuses all further publishes to the broker, which the service has left. The refusal is transient,
+// because another replica can publish them.
+func (w *Window) Retire() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	text := fmt.Sprintf("this replica has missed the end of the move of endpoint %q: restart it with the current settings", w.o.Endpoint)
+	w.retired = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: text}
 }
 
 // Counts returns the publish counters.
