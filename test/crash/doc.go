@@ -30,6 +30,8 @@
 //
 // Two replicas move from postgres to Kafka under load, and one is killed during the drain. The flag -moves
 // adds other moves, aborted ones, and a kill at each step. Each message must have one effect, in key order.
+// It also moves two services that share their topics from postgres to NATS, and one service from postgres
+// through RabbitMQ and SQS back to postgres.
 //
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
 // under load, and the broker is restarted and killed. No message may be lost. Long runs do this on SQS

@@ -33,6 +33,14 @@ type task struct {
 	Retry time.Duration // if set, its first attempt fails and waits this long
 }
 
+// taskTopic is like topic, but only jobs get the suffix, because payments need no FIFO queue on SQS.
+func (r replica) taskTopic(name string) string {
+	if name == paymentsTopic {
+		return r.Prefix + name
+	}
+	return r.topic(name)
+}
+
 // runMover runs until it is killed, or until SIGTERM.
 func runMover(config string) error {
 	var r replica
@@ -52,12 +60,12 @@ func runMover(config string) error {
 	rules := host.WithDefaults(host.Inbox(), host.Workers(2), host.MaxAttempts(10), host.StoreDeadLetters())
 	h := host.New(append(patientOptions(slog.NewTextHandler(os.Stderr, nil)), host.WithJournal(j), rules)...)
 	source := h.Endpoint("source", r.Plugin, r.Settings)
-	host.Handle(source.Subscription(r.topic(jobsTopic), host.Options(r.JobOptions)), runTask, host.ByKey(), host.KeepOrder())
+	host.Handle(source.Subscription(r.taskTopic(jobsTopic), host.Options(r.JobOptions)), runTask, host.ByKey(), host.KeepOrder())
 	var retries []host.Rule
 	if r.PaymentOptions["type"] == "failover" { // it counts no deliveries
 		retries = append(retries, host.LocalRetries())
 	}
-	host.Handle(source.Subscription(r.topic(paymentsTopic), host.Options(r.PaymentOptions)), runTask, retries...)
+	host.Handle(source.Subscription(r.taskTopic(paymentsTopic), host.Options(r.PaymentOptions)), runTask, retries...)
 	return errors.Join(host.RunUntilSignal(ctx, h), j.Close(ctx))
 }
 

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -78,15 +79,15 @@ func TestMoveLeavesNothingBehind(t *testing.T) {
 	}
 	for _, c := range moves {
 		t.Run(c.name, func(t *testing.T) {
-			m := newMovingService(t)
+			m := newMovingService(t, 2)
 			c.from(t, &m.config)
 			old, next := m.config, m.config
 			if c.to != nil {
 				c.to(t, &next)
 			}
 			m.deploy(old)
-			resume := m.buildBacklog()
-			stopLoad := m.startLoad()
+			resume := m.buildBacklog(2000)
+			stopLoad := m.startLoad(25 * time.Millisecond)
 			m.move("begin")
 			resume()
 			m.drain()
@@ -99,7 +100,7 @@ func TestMoveLeavesNothingBehind(t *testing.T) {
 				t.Errorf("%d handlers ran during the move", n)
 			}
 			if c.to != nil {
-				m.move("finish", "--wait", "3m")
+				m.move("finish", "--yes", "--wait", "3m")
 			} else {
 				m.move("abort")
 			}
@@ -114,20 +115,23 @@ func TestMoveLeavesNothingBehind(t *testing.T) {
 	}
 }
 
-// movingService drives two replicas, and the application that writes to their outbox.
+// movingService drives the replicas of a service, and the application that writes to their outbox.
 type movingService struct {
 	t         *testing.T
 	config    replica
 	pool      *pgxpool.Pool
 	journal   *pgjournal.Journal // without a host
-	replicas  [2]*daemon.Server
+	replicas  []*daemon.Server
 	kills     int
-	committed atomic.Int64 // the IDs of the tasks are below it
+	unordered bool // its broker gives a key to several replicas
+
+	committing sync.Mutex    // keeps the IDs in commit order
+	committed  *atomic.Int64 // the IDs of the tasks are below it; shared by the services that read them
 }
 
-func newMovingService(t *testing.T) *movingService {
+func newMovingService(t *testing.T, replicas int) *movingService {
 	programtest.Path(t, "./cmd/longshore") // a later build would outlast the retries
-	m := &movingService{t: t}
+	m := &movingService{t: t, replicas: make([]*daemon.Server, replicas), committed: new(atomic.Int64)}
 	m.config = replica{Prefix: fmt.Sprintf("move%d-", clusters.Add(1)), Database: postgres.New(t, "fsync=off").Database(t), Dir: tempdir.Short(t)}
 	m.pool = postgres.Pool(t, m.config.Database)
 	_, err := m.pool.Exec(t.Context(), effectsSchema)
@@ -163,27 +167,33 @@ func (m *movingService) deploy(config replica) {
 }
 
 // buildBacklog leaves retries, held keys and unread messages. The handlers wait until the result is called.
-func (m *movingService) buildBacklog() (resume func()) {
-	check(m.t, m.commit(100))
+func (m *movingService) buildBacklog(unread int) (resume func()) {
+	check(m.t, m.commit(8, slowRetry))
+	check(m.t, m.commit(92, mixedTask))
 	m.awaitRows("longshore.entries WHERE held", 1)
+	resume = m.blockHandlers()
+	check(m.t, m.commit(unread, mixedTask))
+	waittest.Until(m.t, "the outbox is empty", func() bool { return m.count("longshore.outbox") == 0 })
+	return resume
+}
+
+func (m *movingService) blockHandlers() (resume func()) {
 	tx, err := m.pool.Begin(m.t.Context())
 	check(m.t, err)
 	resume = sync.OnceFunc(func() { check(m.t, tx.Rollback(context.Background())) })
 	m.t.Cleanup(resume)
 	_, err = tx.Exec(m.t.Context(), "LOCK effects")
 	check(m.t, err)
-	check(m.t, m.commit(2000))
-	waittest.Until(m.t, "the outbox is empty", func() bool { return m.count("longshore.outbox") == 0 })
 	return resume
 }
 
 // startLoad commits tasks until the result is called.
-func (m *movingService) startLoad() (stop func()) {
+func (m *movingService) startLoad(interval time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var load sync.WaitGroup
 	load.Go(func() {
-		for tick := time.Tick(25 * time.Millisecond); ctx.Err() == nil; <-tick {
-			if err := m.commit(1); err != nil {
+		for tick := time.Tick(interval); ctx.Err() == nil; <-tick {
+			if err := m.commit(1, mixedTask); err != nil {
 				m.t.Errorf("a transaction has failed: %v", err)
 				return
 			}
@@ -197,13 +207,14 @@ func (m *movingService) startLoad() (stop func()) {
 	return stop
 }
 
-func (m *movingService) commit(n int) error {
+func (m *movingService) commit(n int, newTask func(id int) task) error {
+	m.committing.Lock()
+	defer m.committing.Unlock()
 	ctx, first := context.Background(), int(m.committed.Load())
 	defer m.committed.Add(int64(n))
 	return pgx.BeginFunc(ctx, m.pool, func(tx pgx.Tx) error {
 		for id := first; id < first+n; id++ {
-			topic, t, opts := newTask(id)
-			if err := host.PublishTx(ctx, m.journal.Tx(tx), core.Destination{Endpoint: "source", Name: m.config.topic(topic)}, t, opts...); err != nil {
+			if err := m.publish(ctx, tx, newTask(id)); err != nil {
 				return err
 			}
 		}
@@ -211,25 +222,37 @@ func (m *movingService) commit(n int) error {
 	})
 }
 
-func newTask(id int) (topic string, t task, opts []host.SendOption) {
-	topic, t = jobsTopic, task{ID: id, Key: fmt.Sprint("key-", id%23)}
-	opts = []host.SendOption{host.WithKey(t.Key)}
+func (m *movingService) publish(ctx context.Context, tx pgx.Tx, t task) error {
+	topic, key := jobsTopic, fmt.Sprint("key-", t.ID%23)
+	if t.ID%3 == 0 {
+		topic = paymentsTopic
+	}
+	opts := []host.SendOption{host.WithKey(key)}
 	switch {
-	case id < 8: // these hold their keys, or wait at the broker, when the move begins
-		t.Retry = 25 * time.Second
+	case !t.Due.IsZero():
+		opts = append(opts, host.WithSendAt(t.Due))
+		if t.ID%2 == 0 {
+			opts = append(opts, host.WithScheduleName(fmt.Sprint("timer-", t.ID)))
+		}
+	case topic == jobsTopic:
+		t.Key = key
+	}
+	return host.PublishTx(ctx, m.journal.Tx(tx), core.Destination{Endpoint: "source", Name: m.config.taskTopic(topic)}, t, opts...)
+}
+
+// slowRetry returns a task that holds its key, or waits at the broker, when the move begins.
+func slowRetry(id int) task { return task{ID: id, Retry: 25 * time.Second} }
+
+// mixedTask returns a task of the usual load, which has a few short retries and timers.
+func mixedTask(id int) task {
+	t := task{ID: id}
+	switch {
 	case id%19 == 0:
 		t.Retry = 50 * time.Millisecond
 	case id%17 == 0:
-		t.Key, t.Due = "", time.Now().Add(time.Duration(id%8)*time.Second)
-		opts = append(opts, host.WithSendAt(t.Due))
-		if id%2 == 0 {
-			opts = append(opts, host.WithScheduleName(fmt.Sprint("timer-", id)))
-		}
+		t.Due = time.Now().Add(time.Duration(id%8) * time.Second)
 	}
-	if id%3 == 0 {
-		topic, t.Key = paymentsTopic, ""
-	}
-	return topic, t, opts
+	return t
 }
 
 // drain kills a replica while it stores messages.
@@ -257,13 +280,18 @@ func (m *movingService) kill() {
 	check(m.t, victim.Start())
 }
 
+// longshore runs the CLI on the service's journal.
+func (m *movingService) longshore(args ...string) (output string, err error) {
+	out, err := exec.Command(programtest.Path(m.t, "./cmd/longshore"), append(args, m.config.Database)...).CombinedOutput()
+	m.t.Logf("longshore %s\n%s", strings.Join(args, " "), out)
+	return string(out), err
+}
+
 func (m *movingService) move(args ...string) string {
 	m.t.Helper()
-	out, err := exec.Command(programtest.Path(m.t, "./cmd/longshore"), slices.Concat([]string{"move"}, args, []string{m.config.Database})...).CombinedOutput()
-	if err != nil {
-		m.t.Fatalf("longshore move %v: %v\n%s", args, err, out)
-	}
-	return string(out)
+	out, err := m.longshore(append([]string{"move"}, args...)...)
+	check(m.t, err)
+	return out
 }
 
 func (m *movingService) count(rows string) (n int) {
@@ -276,17 +304,27 @@ func (m *movingService) awaitRows(rows string, n int) {
 	waittest.Count(m.t, rows, n, func() int { return m.count(rows) })
 }
 
+// awaitEffects waits until the tasks that have been committed so far have run.
+func (m *movingService) awaitEffects() {
+	m.t.Helper()
+	n := int(m.committed.Load())
+	m.awaitRows(fmt.Sprintf("(SELECT DISTINCT id FROM effects WHERE id < %d) handled", n), n)
+}
+
 func (m *movingService) audit() {
-	m.awaitRows("(SELECT DISTINCT id FROM effects) handled", int(m.committed.Load()))
+	m.awaitEffects()
 	waittest.Until(m.t, "the journal is empty", func() bool {
 		return m.count("longshore.outbox")+m.count("longshore.scheduled")+m.count("longshore.entries") == 0
 	})
-	for fault, rows := range map[string]string{
+	faults := map[string]string{
 		"had several effects": "(SELECT FROM effects GROUP BY id HAVING count(*) > 1) e",
-		"ran out of order":    "(SELECT id, lag(id) OVER (PARTITION BY key ORDER BY number) FROM effects WHERE key <> '') e WHERE id < lag",
 		"ran early":           "effects WHERE early",
 		"are dead letters":    "longshore.letters",
-	} {
+	}
+	if !m.unordered {
+		faults["ran out of order"] = "(SELECT id, lag(id) OVER (PARTITION BY key ORDER BY number) FROM effects WHERE key <> '') e WHERE id < lag"
+	}
+	for fault, rows := range faults {
 		if n := m.count(rows); n > 0 {
 			m.t.Errorf("%d tasks %s", n, fault)
 		}
@@ -302,7 +340,7 @@ func (m *movingService) expectEmpty(old replica) {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("old", old.Plugin, old.Settings)
 	for topic, options := range map[string]object{jobsTopic: old.JobOptions, paymentsTopic: old.PaymentOptions} {
-		host.Handle(e.Subscription(old.topic(topic), host.Options(options)), func(_ context.Context, stranded *host.Message[task]) error {
+		host.Handle(e.Subscription(old.taskTopic(topic), host.Options(options)), func(_ context.Context, stranded *host.Message[task]) error {
 			m.t.Errorf("task %d was left behind", stranded.Value.ID)
 			return nil
 		})

@@ -102,5 +102,6 @@ func isEmpty(t *testing.T, url, queueURL string) bool {
 		QueueUrl: &queueURL, AttributeNames: []types.QueueAttributeName{types.QueueAttributeNameAll},
 	})
 	check(t, err)
-	return queue.Attributes["ApproximateNumberOfMessages"] == "0" && queue.Attributes["ApproximateNumberOfMessagesNotVisible"] == "0"
+	const count = "ApproximateNumberOfMessages"
+	return queue.Attributes[count] == "0" && queue.Attributes[count+"NotVisible"] == "0" && queue.Attributes[count+"Delayed"] == "0"
 }
