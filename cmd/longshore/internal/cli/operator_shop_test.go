@@ -221,7 +221,7 @@ func (s *shop) storeMessages() {
 }
 
 func (s *shop) enqueue(queue, name string) {
-	s.check(s.broker.Send(queuebroker.Request{Queue: queue, Payloads: [][]byte{payload(name)}}, new(queuebroker.Reply)))
+	s.check(s.broker.Send(queuebroker.Request{Queue: queue, Messages: []queuebroker.Message{{Payload: payload(name)}}}, new(queuebroker.Reply)))
 }
 
 // commitMistyped adds an outbox message for an endpoint that the shop lacks.
