@@ -69,6 +69,8 @@ func TestConsoleInABrowser(t *testing.T) {
 	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
 	want := seed(t, filepath.Join(dir, "journal.db"))
+	// The host that seeded the timers had another transport, which the service would report as a change.
+	must(t, exec.Command(filepath.Join(dir, "longshore"), "queue", "forget", filepath.Join(dir, "journal.db"), "--endpoint", "in").Run())
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
