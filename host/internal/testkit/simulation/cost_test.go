@@ -69,6 +69,8 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 	for _, h := range w.owners.handovers {
 		if h.mayHave(m) && h.handover().overlaps(inFlight) {
 			n += repeatsPerFault
+		} else if w.owners.cancelsBatchOf(h, m) {
+			n++
 		}
 	}
 	if x.mayHaveTimedOut(name) || x.mayHaveBeenRepublished(name) {

@@ -113,6 +113,9 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	if !sleep(ctx, length) {
 		interruption = context.Cause(ctx)
 	}
+	if errors.Is(interruption, host.ErrReassigned) {
+		p.w.owners.noteCancelled(p, runs)
+	}
 	p.awaitThaw()
 	if p.w.failsAsAWhole(runs) {
 		for i := range runs {

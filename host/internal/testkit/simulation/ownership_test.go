@@ -21,6 +21,14 @@ type ownership struct {
 	w         *world
 	handovers []*tenure // the tenures that the broker has asked to end
 	reruns    []start   // of messages that had run before
+	cancelled []cancelledCall
+}
+
+// cancelledCall is a handler call that has ended with host.ErrReassigned.
+type cancelledCall struct {
+	process  string
+	at       time.Duration
+	messages []message
 }
 
 // start is when a process has called a handler. The messages of a batch share one.
@@ -48,6 +56,25 @@ func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
 // mayHave reports whether the partition may have a message, or a copy of it. The partition of a
 // copy is named after its key.
 func (t *tenure) mayHave(m message) bool { return t.partition == m.partition || t.partition == m.key }
+
+func (o *ownership) noteCancelled(p *process, runs []handlerRun) {
+	o.w.mu.Lock()
+	defer o.w.mu.Unlock()
+	call := cancelledCall{process: p.name, at: o.w.now()}
+	for _, r := range runs {
+		call.messages = append(call.messages, o.w.byName[r.name])
+	}
+	o.cancelled = append(o.cancelled, call)
+}
+
+// cancelsBatchOf reports whether a handover has cancelled a call that had m beside one of the partition's
+// messages. A batch has one context, so all of it then runs again.
+func (o *ownership) cancelsBatchOf(t *tenure, m message) bool {
+	return slices.ContainsFunc(o.cancelled, func(c cancelledCall) bool {
+		during := c.process == t.owner && t.handover().overlaps(span{c.at, c.at})
+		return during && slices.Contains(c.messages, m) && slices.ContainsFunc(c.messages, t.mayHave)
+	})
+}
 
 func (o *ownership) change(s *site, c memory.GroupChange) {
 	o.w.mu.Lock()
