@@ -17,10 +17,15 @@ import (
 func TestMovedMessageIsScheduledOnlyUntilAHandlerHasHadIt(t *testing.T) {
 	j, _ := twoReplicas(t)
 	b := retries("", "", "", "")
-	for i, attempts := range []struct{ queued, kept uint64 }{{0, 0}, {0, 0}, {2, 2}, {2, 0}} {
+	for i, c := range []struct {
+		attempts     uint64
+		localRetries bool
+	}{{0, false}, {0, true}, {2, false}, {2, true}} {
 		var queued journal.Entry
-		queued.ID, queued.Attempt = stored.QueuedID(stored.QueueName{Topic: "orders"}, stored.FormatID(int64(i))), attempts.queued
-		b.Add[i].Attempts, b.Add[i].Key = attempts.kept, stored.MovedKey(stored.FromEntry(&queued), attempts.kept)
+		queued.ID, queued.Attempt = stored.QueuedID(stored.QueueName{Topic: "orders"}, stored.FormatID(int64(i))), c.attempts
+		moved := stored.MovedEntry(stored.FromEntry(&queued), c.localRetries)
+		equal(t, moved.Key, "moved "+queued.ID+" 0") // as in every release
+		b.Add[i].Attempts, b.Add[i].History, b.Add[i].Key = moved.Attempts, moved.History, moved.Key
 		if i > 0 {
 			b.Add[i].Due = time.Now().Add(time.Hour)
 		}

@@ -67,20 +67,6 @@ func NameOf(id string) string {
 	return id[len(namedPrefix):]
 }
 
-// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queue's message. Without
-// attempts, such an entry is a delayed message. It is a stored format.
-const DelayedKeyPrefix = "moved " + queuedPrefix
-
-// MovedKey returns the Key of the local entry that a move makes from m, with the given attempts. Replicas
-// of all releases must agree on it, or each would store the message.
-func MovedKey(m *Message, attempts uint64) string {
-	key := fmt.Sprint("moved ", m.ID, " ", DecodeHostData(m.Entry.HostData).PublishedAt)
-	if m.Table == Queued && m.Entry.Attempt > 0 && attempts == 0 {
-		return "retry " + key // it would look like a delayed message
-	}
-	return key
-}
-
 // Nanos returns Unix nanoseconds. Unlike UnixNano it saturates, so that a huge delay does
 // not wrap into the past.
 func Nanos(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) }

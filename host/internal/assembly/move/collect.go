@@ -151,13 +151,7 @@ func (c *collector) withQuota(ctx context.Context, page []*stored.Message, store
 func (s *Subscription) entriesOf(page []*stored.Message) (entries []localretry.Entry) {
 	for _, m := range page {
 		from, data := m.Entry, stored.DecodeHostData(m.Entry.HostData)
-		e := localretry.Entry{
-			Endpoint: m.At.Endpoint, Subscription: m.At.Name, Message: from.Copy.Message, Due: from.Due, History: from.History,
-		}
-		if m.Kind != stored.KindQueued || !s.LocalRetries {
-			e.Attempts = from.Attempt
-		}
-		e.Key = stored.MovedKey(m, e.Attempts)
+		e := stored.MovedEntry(m, s.LocalRetries)
 		key := stored.OrderKey(s.OrderKey(&e.Message))
 		if from.State == journaltype.StateScheduled {
 			data.KeyWhenDue = key

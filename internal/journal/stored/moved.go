@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stored
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
+)
+
+// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queue's message. Without
+// attempts or a history, such an entry is a delayed message. It is a stored format.
+const DelayedKeyPrefix = "moved " + queuedPrefix
+
+// MovedEntry returns the local entry that a move makes from m, without its State and OrderKey.
+// With localRetries, a queue's deliveries do not count as attempts.
+func MovedEntry(m *Message, localRetries bool) localretry.Entry {
+	from := m.Entry
+	e := localretry.Entry{
+		Endpoint: m.At.Endpoint, Subscription: m.At.Name, Message: from.Copy.Message, Due: from.Due, History: from.History,
+		// Replicas of all releases must agree on the key, or each would store the message.
+		Key: fmt.Sprint("moved ", m.ID, " ", DecodeHostData(from.HostData).PublishedAt),
+	}
+	switch {
+	case m.Kind != KindQueued || !localRetries:
+		e.Attempts = from.Attempt
+	case from.Attempt > 0 && len(e.History) == 0: // it would look like a delayed message
+		e.History = []dlq.Attempt{{Time: time.Now().UTC(), Error: "was waiting in its queue for a retry when the endpoint moved"}}
+	}
+	return e
+}
