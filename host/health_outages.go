@@ -21,10 +21,10 @@ func (r *run) outages(journalErr error) (all []diagnosis.Finding) {
 		if !a.supervisor.Ready() {
 			all = append(all, a.outage())
 		}
-	}
-	if e := r.durable.Sources().Missed(); e != nil {
-		halted := r.subscriptions(func(*servedSubscription) bool { return true })
-		all = append(all, diagnosis.Finding{Kind: diagnosis.MoveMissed, Endpoint: e.Name, HoldsUp: halted})
+		if r.durable.Sources().Missed(a.config.name) {
+			halted := r.subscriptions(func(s *servedSubscription) bool { return s.endpoint == a })
+			all = append(all, diagnosis.Finding{Kind: diagnosis.MoveMissed, Endpoint: a.config.name, HoldsUp: halted})
+		}
 	}
 	for _, s := range r.subs {
 		state := s.consumer.State()

@@ -16,6 +16,7 @@ import (
 
 // ErrEndpointDown means nothing was sent because the host or the endpoint's plugin
 // is not running.
+// A replica that has missed the end of the endpoint's move returns it until it is restarted.
 var ErrEndpointDown = errors.New("endpoint is down; try again when the host is ready")
 
 // Receipt describes a confirmed publish.

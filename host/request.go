@@ -193,7 +193,7 @@ func (req *request) send(ctx context.Context, o *Outgoing) (reply core.Message, 
 		return reply, false, err
 	}
 	g := a.supervisor.Current()
-	if g == nil {
+	if g == nil || a.run.durable.Sources().Missed(a.config.name) {
 		return reply, false, ErrEndpointDown
 	}
 	deadline, limited := ctx.Deadline()

@@ -164,53 +164,130 @@ func TestReplicasTogetherStoreNoMoreThanTheLimit(t *testing.T) {
 	})
 }
 
-func TestReplicaThatMissedTheFinishLeavesAllWorkToTheOthers(t *testing.T) {
+// newLateReplica returns a replica, and a function that finishes a move while it cannot reach the journal.
+func (g *movingGroup) newLateReplica(source core.Capabilities) (late *rig.Service, in *host.Endpoint, missFinish func(deploy func())) {
+	var cut atomic.Bool
+	late, in = g.newReplica(func(_ context.Context, _ memjournal.Call, transact func()) error {
+		if cut.Load() {
+			return errors.New("no route to the database")
+		}
+		transact()
+		return nil
+	}, source)
+	host.Handle(in.Subscription("orders"), rig.Acks)
+	return late, in, func(deploy func()) {
+		time.Sleep(time.Minute)
+		cut.Store(true)
+		deploy()
+		time.Sleep(time.Minute)
+		g.update(func(s *sources.State) error { return s.Finish("in", true) })
+		cut.Store(false)
+		time.Sleep(time.Minute)
+	}
+}
+
+func TestReplicaThatMissedTheFinishLeavesTheEndpointToTheOthers(t *testing.T) {
 	for name, source := range map[string]core.Capabilities{"log": hosttest.Kafka(), "queue": hosttest.Queue()} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := newMovingGroup(t)
-				var cut atomic.Bool
-				late, in := g.newReplica(func(_ context.Context, _ memjournal.Call, transact func()) error {
-					if cut.Load() {
-						return errors.New("no route to the database")
-					}
-					transact()
-					return nil
-				}, source)
-				host.Handle(in.Subscription("orders"), rig.Acks)
-				audit, other := host.To[[]byte](late.Host, in.To("audit")), hosttest.NewBroker()
-				g.returning(nil)(late.Endpoint("other", other.Plugin(source), nil).Subscription("mails"))
+				late, in, missFinish := g.newLateReplica(source)
+				audit := host.To[[]byte](late.Host, in.To("audit"))
 				late.Serve(t)
 				g.begin(0)
 				g.publish(10)
-				time.Sleep(time.Minute)
-				cut.Store(true)
-				next := g.start(source, g.returning(nil))
-				time.Sleep(time.Minute)
-				g.update(func(s *sources.State) error { return s.Finish("in", true) })
-				cut.Store(false)
-				time.Sleep(time.Minute)
+				var next *rig.Service
+				missFinish(func() { next = g.start(source, g.returning(nil)) })
 
-				if _, err := audit.Publish(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "missed the end of the move") {
-					t.Errorf("a direct publish: got %v, want a refusal that names the move", err)
+				if _, err := audit.Publish(t.Context(), nil); !errors.Is(err, host.ErrEndpointDown) {
+					t.Errorf("a direct publish: got %v, want ErrEndpointDown", err)
 				}
-				other.Deliver("mails", hosttest.Message{})
+				if _, err := host.Request[[]byte, []byte](t.Context(), late.Host, in.To("prices"), nil); !errors.Is(err, host.ErrEndpointDown) {
+					t.Errorf("a request: got %v, want ErrEndpointDown", err)
+				}
 				g.publish(40)
 				time.Sleep(2 * time.Minute)
 				if got := g.handled.Load(); got != 50 || !next.Health().Ready {
 					t.Errorf("the new replica: got %d handled messages and the problems %v, want 50 and a ready host", got, next.Health().Problems)
 				}
-				if h := late.Health(); h.Ready || late.Ready() || len(h.Problems) != 2 || !hasProblem(late, "move_missed") || !hasProblem(late, "source_unread") {
-					t.Errorf("the late replica: got the problems %v, want an unready host that names the move and its unread source", h.Problems)
+				if h := late.Health(); h.Ready || late.Ready() || len(h.Problems) != 1 || !hasProblem(late, "move_missed") {
+					t.Errorf("the late replica: got the problems %v, want an unready host that names only the move", h.Problems)
 				}
 				_, facts, _ := g.db.Read(t.Context())
 				if got := facts.Live; len(got) != 2 || len(got[0].Subscriptions)+len(got[1].Subscriptions) != 1 {
 					t.Errorf("got the replicas %v, want two, of which one takes replays", got)
 				}
+			})
+		})
+	}
+}
+
+func TestReplicaThatMissedTheFinishStillReadsItsOtherEndpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, other := newMovingGroup(t), hosttest.NewBroker()
+		late, _, missFinish := g.newLateReplica(hosttest.Queue())
+		g.returning(nil)(late.Endpoint("other", other.Plugin(hosttest.Queue()), nil).Subscription("mails"))
+		late.Serve(t)
+		g.begin(0)
+		missFinish(func() { g.start(hosttest.Queue(), g.returning(nil)) })
+
+		other.Deliver("mails", hosttest.Message{})
+		synctest.Wait()
+		if got := g.handled.Load(); got != 1 {
+			t.Errorf("got %d handled messages, want 1", got)
+		}
+		g.begin(0)
+		state, _ := sources.Read(t.Context(), g.db)
+		if got := state.AllProgress()[0].OldReplicas; len(got) != 1 {
+			t.Errorf("the next move waits for the replicas %q, want only the one that uses the endpoint", got)
+		}
+	})
+}
+
+func TestPublishesOfAReplicaThatMissedTheFinishReachTheNewBroker(t *testing.T) {
+	publishes := map[string]func(context.Context, *host.Publisher[[]byte], *rig.RawMessage) error{
+		"PublishWith": func(_ context.Context, p *host.Publisher[[]byte], m *rig.RawMessage) error {
+			return p.PublishWith(m, nil)
+		},
+		"Publish": func(ctx context.Context, p *host.Publisher[[]byte], _ *rig.RawMessage) error {
+			_, err := p.Publish(ctx, nil)
+			return err
+		},
+	}
+	for name, publish := range publishes {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				// The readings cannot wait at their source, and a failed attempt would lose them.
+				serve := func(s *rig.Service, in *host.Endpoint) *memory.Broker {
+					sensors, orders := memtest.Broker(t), host.To[[]byte](s.Host, in.To("orders"))
+					plugin := host.Plugin{InProcess: boundedQueues{Transport: transport.New(transport.Dial(sensors.Dial)), drops: true}}
+					readings := s.Endpoint("sensors", plugin, settings.Settings{Address: "in process"}).Subscription("readings")
+					host.Handle(readings, func(ctx context.Context, m *rig.RawMessage) error {
+						return publish(ctx, orders, m)
+					}, host.Publishes(orders), host.LocalRetries(), host.MaxAttempts(1))
+					s.Serve(t)
+					return sensors
+				}
+				g := newMovingGroup(t)
+				late, in, missFinish := g.newLateReplica(hosttest.Queue())
+				sensors := serve(late, in)
 				g.begin(0)
-				state, _ := sources.Read(t.Context(), g.db)
-				if got := state.AllProgress()[0].OldReplicas; len(got) != 1 {
-					t.Errorf("the next move waits for the replicas %q, want only the working one", got)
+				missFinish(func() {
+					g.Broker = memtest.Broker(t)
+					next, in := g.newReplica(nil, hosttest.Queue())
+					g.returning(nil)(in.Subscription("orders"))
+					serve(next, in)
+				})
+
+				for range 20 {
+					sensors.Publish("readings", memory.Message{})
+				}
+				time.Sleep(2 * time.Minute)
+				if got := g.handled.Load(); got != 20 {
+					t.Errorf("got %d messages from the new broker, want 20", got)
+				}
+				if got := late.Health().Problems; len(got) != 1 || got[0].Kind != "move_missed" {
+					t.Errorf("got the problems %v, want only the missed move", got)
 				}
 			})
 		})

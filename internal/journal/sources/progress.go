@@ -154,9 +154,10 @@ func (s *State) addReplicas(p *Progress, leaving []*Source) (halted bool) {
 		p.block("replicas %q ignore the move: stop them, unless they are just starting", names)
 	}
 	var working []string
+	ofEndpoint := s.all(func(source *Source) bool { return source.Endpoint == p.Endpoint })
 	for _, r := range s.Live {
 		m := s.Members[r.ID]
-		if m == nil || m.Left || len(m.Sources) == 0 || !slices.Contains(r.Endpoints, p.Endpoint) {
+		if m == nil || m.Left || !slices.ContainsFunc(ofEndpoint, m.has) {
 			continue
 		}
 		if !m.Parts[p.Endpoint].Halted {

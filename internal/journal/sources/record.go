@@ -94,7 +94,7 @@ type Count struct {
 
 // Member is what a replica has reported. One of an earlier release has none.
 type Member struct {
-	Sources []int           `json:"sources"`         // none if it has missed a move
+	Sources []int           `json:"sources"`         // without those of an endpoint whose move it has missed
 	Open    []int           `json:"open,omitempty"`  // those that can receive messages, during a move
 	Parts   map[string]Part `json:"parts,omitempty"` // by endpoint
 	Left    bool            `json:"left,omitempty"`  // this was its last report

@@ -125,7 +125,7 @@ func New(o Options) *Runtime {
 		r.relay = relay.New(relay.Options{
 			Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey, Moving: r.sources.Halted,
 		})
-		self := shared.Member{Connected: r.relay.Claim, Retired: r.sources.Retired, Problems: r.problems.load}
+		self := shared.Member{Connected: r.relay.Claim, Retired: r.sources.Missed, Problems: r.problems.load}
 		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard, sources: r.sources}
 	}
 	return r
@@ -166,7 +166,7 @@ func (r *Runtime) configured(endpoint string) bool {
 func (r *Runtime) AddEndpoint(e Endpoint) {
 	r.endpoints[e.Name] = e
 	relayed := e.Endpoint
-	relayed.Ready = func() bool { return e.Ready() && !r.sources.Retired() } // so that another replica takes the role
+	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // so that another replica takes the role
 	r.relay.Add(relayed)
 	r.member.addEndpoint(e.Name)
 }

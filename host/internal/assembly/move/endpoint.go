@@ -38,8 +38,9 @@ type Endpoint struct {
 	// HasCopies reports whether the journal has retries to publish to the endpoint.
 	HasCopies func() bool
 
-	record atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
-	quota  quota
+	record  atomic.Pointer[sources.Record] // nil unless the subscriptions follow a move
+	quota   quota
+	retired bool // only retire uses it
 
 	mu       sync.Mutex
 	follower sources.Follower
@@ -77,8 +78,15 @@ func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
 	return e.follower.Missed(record, e.Name, replica, e.own)
 }
 
-// retire stops the handlers permanently, and leaves their messages to the other replicas.
+// retire stops the handlers and publishes permanently, and leaves their messages to the other replicas.
+// The host's other endpoints go on, because their sources may drop messages or have no other reader.
 func (e *Endpoint) retire() {
+	if !e.retired {
+		e.retired = true
+		e.Window.Retire()
+		e.Log.Error("a move has ended with other settings than this replica's; the endpoint's handlers, outbox and timers stay halted",
+			"fix", "restart it with the current settings")
+	}
 	e.record.Store(nil)
 	for _, s := range e.Subscriptions {
 		if !s.Collects {

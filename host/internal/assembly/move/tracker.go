@@ -56,8 +56,6 @@ type Tracker struct {
 	goroutines sync.WaitGroup
 	scanErrors rate.Sometimes
 
-	retired bool // only OnHeartbeat uses it
-
 	// Only report uses these.
 	recorded []stored.Source // nil until a report has succeeded
 	warned   bool
@@ -114,16 +112,8 @@ func (t *Tracker) OnHeartbeat(view *shared.View) {
 	if t == nil {
 		return
 	}
-	missed := t.missed(view.Sources, view.Lease.Owner)
-	if missed != nil && !t.retired {
-		t.retired = true
-		missed.Log.Error("a move has ended with other settings than this replica's, so it stays halted", "fix", "restart it with the current settings")
-	}
 	for _, e := range t.endpoints {
 		if e.missed(view.Sources, view.Lease.Owner) {
-			e.Window.Retire()
-		}
-		if t.retired { // the handlers of any endpoint could publish to the one that has moved
 			e.retire()
 		} else {
 			e.follow(view.Sources)
@@ -135,28 +125,16 @@ func (t *Tracker) OnHeartbeat(view *shared.View) {
 // Halted reports whether a move keeps this replica from publishing an endpoint's stored messages.
 func (t *Tracker) Halted(endpoint string) bool {
 	// In the other order, a heartbeat between the two could end the move unnoticed.
-	return t != nil && (t.view().Sources.Moving(endpoint) || t.Retired())
+	return t != nil && (t.view().Sources.Moving(endpoint) || t.Missed(endpoint))
 }
 
-// Retired reports whether this replica leaves all work to the others, because it has missed a move.
-func (t *Tracker) Retired() bool { return t.Missed() != nil }
-
-// Missed returns an endpoint whose move has ended with other settings than this replica's, or nil.
-func (t *Tracker) Missed() *Endpoint {
+// Missed reports whether an endpoint's move has ended with other settings than this replica's.
+func (t *Tracker) Missed(endpoint string) bool {
 	if t == nil || t.o.Membership == nil {
-		return nil
+		return false
 	}
 	view := t.view()
-	return t.missed(view.Sources, view.Lease.Owner)
-}
-
-func (t *Tracker) missed(record *sources.Record, replica int64) *Endpoint {
-	for _, e := range t.endpoints {
-		if e.missed(record, replica) {
-			return e
-		}
-	}
-	return nil
+	return slices.ContainsFunc(t.endpoints, func(e *Endpoint) bool { return e.Name == endpoint && e.missed(view.Sources, view.Lease.Owner) })
 }
 
 // Wake makes the tracker sample the sources, and report them if that is needed.
@@ -194,8 +172,8 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 	r := &sources.Report{Replica: view.Lease.Owner, Starting: t.recorded == nil, Leaving: leaving}
 	own := []stored.Source{}
 	for _, e := range t.endpoints {
-		if t.Retired() { // it no longer uses its sources
-			break
+		if t.Missed(e.Name) { // it no longer uses its sources
+			continue
 		}
 		for _, reading := range e.sample() {
 			r.Readings = append(r.Readings, reading)
@@ -238,8 +216,10 @@ func (t *Tracker) write(ctx context.Context, r *sources.Report) error {
 	}
 	rooms := make([]int, len(t.endpoints))
 	s, err := sources.Update(ctx, t.o.Store, func(s *sources.State) error {
-		if t.missed(s.Record, r.Replica) != nil { // since the sample
-			r.Readings = nil
+		for _, e := range t.endpoints {
+			if e.missed(s.Record, r.Replica) { // since the sample
+				r.Readings = slices.DeleteFunc(r.Readings, func(reading sources.Reading) bool { return reading.Endpoint == e.Name })
+			}
 		}
 		s.Apply(r)
 		clear(rooms)
@@ -271,7 +251,7 @@ func (t *Tracker) remember(s *sources.State) {
 func (t *Tracker) scan(ctx context.Context) {
 	for _, e := range t.endpoints {
 		s := t.latest.Load().State
-		if !s.Moving(e.Name) || t.Retired() {
+		if !s.Moving(e.Name) || t.Missed(e.Name) {
 			continue
 		}
 		err := (&collector{Endpoint: e, store: t.o.Mover}).run(ctx, s.Record)

@@ -181,8 +181,9 @@ func describeMoving(f *Finding) text {
 func describeMoveMissed(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("A replica has missed the end of the move of endpoint %s", name(f.Endpoint)),
-		impact:   "Its settings are out of date, so it leaves all handlers, the outbox and timers to the others, and refuses publishes to that endpoint.",
-		advice:   "Stop that replica, or restart it with the current settings. Check its broker for messages that it published while it was cut off.",
+		impact: "Its settings are out of date, so it leaves that endpoint's handlers, outbox and timers to the other replicas. " +
+			"Its publishes to the endpoint wait or fail, which can hold up its other subscriptions.",
+		advice: "Stop that replica, or restart it with the current settings. Check its broker for messages that it published while it was cut off.",
 	}
 }
 

@@ -70,7 +70,7 @@ type Window struct {
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
 	closed       bool
-	retired      *core.Fault // see Retire
+	retired      bool // see Retire
 	copies       queue
 	others       queue
 	delayed      delayed
@@ -125,8 +125,6 @@ func (w *Window) Send(p *Item) bool {
 	}
 	switch {
 	case fault != nil:
-	case w.retired != nil && !diverted:
-		fault = w.retired
 	case p.Waits, p.Out.ScheduleName() != "":
 		fault = w.ended()
 	case w.closed || p.Kind != KindCopy:
@@ -215,15 +213,6 @@ func (w *Window) CountByName(on bool) (counts map[string]int) {
 	return counts
 }
 
-// Retire refuses all further publishes to the broker, which the service has left. The refusal is transient,
-// because another replica can publish them.
-func (w *Window) Retire() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	text := fmt.Sprintf("this replica has missed the end of the move of endpoint %q: restart it with the current settings", w.o.Endpoint)
-	w.retired = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: text}
-}
-
 // Counts returns the publish counters.
 func (w *Window) Counts() Counts {
 	w.mu.Lock()
@@ -270,7 +259,7 @@ func (w *Window) Attach(s link.PublishStream, generation uint64, cancel context.
 	w.Detach(ErrDown)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
+	if w.closed || w.retired {
 		cancel()
 		return
 	}
@@ -292,6 +281,15 @@ func (w *Window) Detach(cause error) {
 	if w.conn != nil {
 		w.conn.detach(errtext.Sanitize(cause))
 	}
+}
+
+// Retire detaches permanently, because the service has left the broker. Publishes then wait or fail as in
+// any outage, so their messages keep their attempts, and another replica can take over the stored ones.
+func (w *Window) Retire() {
+	w.mu.Lock()
+	w.retired = true
+	w.mu.Unlock()
+	w.Detach(ErrDown)
 }
 
 // Drain waits for all receipts, half-closes the stream and waits for its end. It

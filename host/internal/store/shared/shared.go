@@ -9,6 +9,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -83,8 +84,8 @@ type Member struct {
 	// Connected is called before each heartbeat. It reports whether the replica takes or keeps the
 	// role of an endpoint's relay.
 	Connected func(endpoint string) bool
-	// Retired, if set, reports whether the replica has stopped serving its subscriptions permanently.
-	Retired func() bool
+	// Retired, if set, reports whether the replica has stopped serving an endpoint's subscriptions permanently.
+	Retired func(endpoint string) bool
 	// Problems, if set, is called before each heartbeat. It returns the result of diagnosis.Encode.
 	Problems func() []byte
 	// Changed is called after each heartbeat, one call at a time.
@@ -93,10 +94,7 @@ type Member struct {
 
 // Served returns the subscriptions that a heartbeat announces. Replays go to a replica that serves theirs.
 func (m *Member) Served() []core.Destination {
-	if m.Retired != nil && m.Retired() {
-		return nil
-	}
-	return m.Subscriptions
+	return slices.DeleteFunc(slices.Clone(m.Subscriptions), func(at core.Destination) bool { return m.Retired != nil && m.Retired(at.Endpoint) })
 }
 
 // View is what a replica knows after a heartbeat.
