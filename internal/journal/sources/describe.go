@@ -59,7 +59,7 @@ func describePlan(from, to *Source) Notice {
 
 func (s *State) describeUnread(source *Source) Notice {
 	n := noticeOf(source, nil)
-	n.Headline = fmt.Sprintf("No replica reads %s on %s", nameOf(source.at()), source.place())
+	n.Headline = fmt.Sprintf("No replica reads %s on %s through endpoint %q", nameOf(source.at()), source.place(), source.Endpoint)
 	fix := "Start the program that reads it, with the current settings."
 	switch {
 	case source.Target:

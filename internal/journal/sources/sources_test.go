@@ -228,7 +228,7 @@ func TestChangesOutsideAMove(t *testing.T) {
 func TestSourcesThatNoReplicaReads(t *testing.T) {
 	const stopped, unread = running + "start 2 pg mails/a, empty 2, stop 2, ", `warning: No replica reads subscription "mails" on pg (group "a")`
 	runCases(t, []scriptCase{
-		{"stopped", stopped + "days", unread + ". Its last count was 0 unread"},
+		{"stopped", stopped + "days", unread + ` through endpoint "e". Its last count was 0 unread`},
 		{"renamed on another broker", running + "stop 1, start 2 kafka v2/a", "on a second endpoint"},
 		{"crashed", running + "start 2 pg mails/a, kill 2", unread},
 		{"stopped again after a dismissal", stopped + "dismiss, start 3 pg mails/a, stop 3", unread},
@@ -284,7 +284,7 @@ func TestProgressDescribesTheNewBroker(t *testing.T) {
 	runCases(t, []scriptCase{
 		{"shared queue", drained + "start 2 sqs orders/", `"orders" on sqs does not fan out`},
 		{"backlog", deployed + "some 2", "already has a backlog of 5"},
-		{"abandoned new source", deployed + "some 2, stop 2, start 3 nats orders/a", `on kafka (group "a"). Its last count was at least 5`},
+		{"abandoned new source", deployed + "some 2, stop 2, start 3 nats orders/a", `on kafka (group "a") through endpoint "e". Its last count was at least 5`},
 		{"destinations of all programs", deployed + "declare 2 orders, start 3 kafka, declare 3 audit orders, direct 3 mails", "audit mails orders"},
 		{"count of an earlier move", drained + "start 2 pg orders/b, some 2, stop 2, abort, begin, start 3 pg orders/b", ""},
 		{"empty group", deployed + "empty 2", ""},
