@@ -47,10 +47,7 @@ func (a *attachedEndpoint) broker() queue.Broker {
 		b.Subscriptions = append(b.Subscriptions, s.describeSource(b.Source))
 	}
 	for _, to := range a.usage.request.GetDestinations() {
-		isOwnAddress := func(s stored.Source) bool { return s.Address == to.GetName() }
-		if to.GetPurpose() != transportpb.Purpose_PURPOSE_RETRY || !slices.ContainsFunc(b.Subscriptions, isOwnAddress) {
-			b.Destinations = append(b.Destinations, to.GetName())
-		}
+		b.Destinations = append(b.Destinations, to.GetName())
 	}
 	switch {
 	case !a.acks():
@@ -99,13 +96,30 @@ func (s *servedSubscription) leavesDeadLettersToBroker() bool {
 
 // movable returns what a move needs of the endpoint. Its subscriptions must have been built.
 func (a *attachedEndpoint) movable() *move.Endpoint {
-	e := &move.Endpoint{Name: a.config.name, Log: a.log, Window: a.window, Broker: a.broker, MayReceive: a.mayReceive, Refusal: a.refusalOf}
+	e := &move.Endpoint{
+		Name: a.config.name, Log: a.log, Window: a.window, Destinations: a.declaredNames(),
+		Broker: a.broker, MayReceive: a.mayReceive, Refusal: a.refusalOf,
+	}
 	for _, s := range a.subs {
 		e.Subscriptions = append(e.Subscriptions, &move.Subscription{
 			Consumer: s.consumer, Collects: s.rules().collectFor != nil, LocalRetries: s.policy.Local, OrderKey: s.orderKey, Status: s.moveStatus,
 		})
 	}
 	return e
+}
+
+// declaredNames returns the endpoint's destinations and templates as the user wrote them.
+func (a *attachedEndpoint) declaredNames() (names []string) {
+	for i, target := range a.usage.request.GetDestinations() {
+		for _, u := range a.usage.users[i] {
+			if u.namesDestination() {
+				names = append(names, target.GetName())
+			} else if u.option == "Forward" {
+				names = append(names, u.sub.rules().forward.Name)
+			}
+		}
+	}
+	return names
 }
 
 func (a *attachedEndpoint) mayReceive(destination string) bool {

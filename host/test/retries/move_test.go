@@ -294,18 +294,19 @@ func TestPublishesOfAReplicaThatMissedTheFinishReachTheNewBroker(t *testing.T) {
 	}
 }
 
-func TestMoveDoesNotListTheAddressOfRetryCopiesAsADestination(t *testing.T) {
+func TestMoveListsTheDestinationsThatTheUserWrote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, source := newMovingGroup(t), hosttest.RabbitMQ()
 		source.Address = "orders"
 		g.start(source, g.returning(nil))
 		g.begin(0)
-		g.start(source, g.returning(nil, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Name: "dead"})))
+		forward := host.ForwardWith(core.Destination{Name: "to.{header:shop}"}, host.Forwarding{Template: true})
+		g.start(source, g.returning(nil, forward, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Name: "dead"})))
 		s, err := sources.Read(t.Context(), g.db)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := s.Moves["in"].Check.Destinations, []string{"dead"}; !slices.Equal(got, want) {
+		if got, want := s.Moves["in"].Check.Destinations, []string{"dead", "to.{header:shop}"}; !slices.Equal(got, want) {
 			t.Errorf("got the destinations %q, want %q", got, want)
 		}
 	})

@@ -27,6 +27,7 @@ type Endpoint struct {
 	Log           *slog.Logger
 	Window        *publish.Window
 	Subscriptions []*Subscription
+	Destinations  []string // the declared names and templates
 	// Broker describes the endpoint, with its subscriptions in the same order.
 	Broker func() queue.Broker
 	// MayReceive reports whether one of this host's subscriptions may receive a publish.
@@ -127,9 +128,9 @@ func (e *Endpoint) sample() []sources.Reading {
 	e.mu.Lock()
 	e.own = append([]stored.Source{b.Source}, b.Subscriptions...)
 	e.mu.Unlock()
-	e.part.Destinations = b.Destinations
+	e.part.Destinations = e.Destinations
 
-	publishes := len(e.Subscriptions) == 0 || len(b.Destinations) > 0 || e.publishes != publish.Counts{}
+	publishes := len(e.Subscriptions) == 0 || len(e.Destinations) > 0 || e.publishes != publish.Counts{}
 	readings := []sources.Reading{{Source: b.Source, Publishes: publishes}}
 	for i, s := range e.Subscriptions {
 		s.reading.Source = b.Subscriptions[i]
