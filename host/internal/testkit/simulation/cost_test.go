@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
 const (
@@ -23,6 +24,8 @@ const (
 	pluginRestartTime = 30 * time.Second
 	// republishTime is the longest time between two tries of a publish.
 	republishTime = time.Minute
+	// callsPerSkip counts the journal calls for a stored duplicate: its claim, the inbox and its removal.
+	callsPerSkip = 3
 )
 
 // checkRepeats checks the runs that no failure of their own message explains.
@@ -126,9 +129,26 @@ func (w *world) checkResumed(name string) {
 			w.tally.add(checkResumes, "")
 		}
 	}
-	if idle := w.now() - since; idle > resumeTime {
+	if idle := w.now() - since - w.skippingTime(name, since); idle > resumeTime {
 		w.fail(name, fmt.Sprintf("%s waited while all handlers idled, for %v longer than any fault or delay explains", name, idle))
 	}
+}
+
+// skippingTime returns how long the inbox may have taken to skip the stored duplicates ahead of a message
+// in its key's order. No handler runs for those. The caller holds w.mu.
+func (w *world) skippingTime(name string, since time.Duration) (d time.Duration) {
+	if !w.Inbox || w.Order != "keep" {
+		return 0
+	}
+	for _, e := range slices.Backward(w.events) {
+		if e.At <= since {
+			break
+		}
+		if e.Text == journalNote(memjournal.Removed) && w.byName[e.Message].key == w.byName[name].key {
+			d += callsPerSkip * w.load.JournalLatency
+		}
+	}
+	return d
 }
 
 // recoveryTime returns how long messages may still wait after a fault has ended.

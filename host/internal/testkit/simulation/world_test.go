@@ -283,10 +283,12 @@ func (w *world) deleteDeadLetters() {
 	}
 }
 
+func journalNote(a memjournal.Action) string { return string(a) + " in the journal" }
+
 func (w *world) journalChanged(c memjournal.Change) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	e := history.Event{Kind: history.Note, Process: c.Replica, Message: nameIn(c.Message.Payload), Text: string(c.Action) + " in the journal"}
+	e := history.Event{Kind: history.Note, Process: c.Replica, Message: nameIn(c.Message.Payload), Text: journalNote(c.Action)}
 	switch {
 	case c.Action == memjournal.DeadLettered:
 		e.Kind, e.Text = history.DeadLettered, ""
