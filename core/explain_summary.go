@@ -41,7 +41,7 @@ type summaryEntry struct {
 
 // Summary returns a plain-English overview of at most 25 lines and 100 columns:
 // how retries work, what follows each handler result, and what a host crash can
-// lose. It is the default output of "longshore explain".
+// lose. A memory budget adds a few lines. It is the default output of "longshore explain".
 //
 // Capability sets after the first are shown by how they differ from it. If
 // entries do not fit, the last line counts them; [Table.String] omits nothing.
@@ -78,7 +78,11 @@ func (t Table) Summary() string {
 		}
 		entries = append(entries, labeledEntry(priorityWarning, label, f.String()))
 	}
-	return fitScreen(entries)
+	summary := fitScreen(entries)
+	if t.Memory != "" { // it depends on the machine, so it must not displace other entries
+		summary += strings.Join(twoColumns("Memory", labelColumns, t.Memory), "\n") + "\n"
+	}
+	return summary
 }
 
 func (t *Table) summaryTitle() string {

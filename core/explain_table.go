@@ -25,6 +25,7 @@ type Table struct {
 	Findings     []Finding `json:"findings,omitempty"`
 	Transport    string    `json:"transport,omitempty"` // for the heading; set by the caller
 	Window       string    `json:"window,omitempty"`    // the limit on in-flight messages, in words; set by the caller
+	Memory       string    `json:"memory,omitempty"`    // the memory budget, if any, in words; set by the caller
 }
 
 // Profile is the part of a table about one capability set.
@@ -148,6 +149,9 @@ func (t *Table) headerFields() [][2]string {
 	}
 	if t.DeadLetter != "" {
 		out = append(out, [2]string{"dead letters go to", t.DeadLetter})
+	}
+	if t.Memory != "" {
+		out = append(out, [2]string{"memory", t.Memory})
 	}
 	for i := range t.Profiles {
 		o := &t.Profiles[i].Overview

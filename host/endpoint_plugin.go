@@ -45,6 +45,7 @@ func (a *attachedEndpoint) spawn(ctx context.Context, number uint64) (process.Ge
 		StartTimeout: a.run.opts.startTimeout,
 		Heartbeat:    a.run.opts.heartbeat,
 		MaxMissed:    a.run.opts.missedHeartbeats,
+		MemoryLimit:  a.run.memory.GoLimit(),
 	}
 	if p.Stdio != nil {
 		in, out := p.Stdio.files()

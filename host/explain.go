@@ -58,7 +58,7 @@ func (s *servedSubscription) explain(found []Finding) core.Table {
 			t.Profiles[i].Overview.Retries += "; " + outage
 		}
 	}
-	t.Transport, t.Window = s.endpoint.plugin(), s.describeWindow()
+	t.Transport, t.Window, t.Memory = s.endpoint.plugin(), s.describeWindow(), s.describeMemory()
 	for i := range min(len(t.Profiles), len(s.profileNames)) {
 		t.Profiles[i].Name = errtext.OneLine(s.profileNames[i], errtext.Short)
 	}

@@ -217,6 +217,9 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 		}
 		add(failures)
 	}
+	if state.HeldBack {
+		f.findings = diagnosis.Join(f.findings, diagnosis.Finding{Kind: diagnosis.MemoryShort, Detail: f.run.describeBudget(), HoldsUp: []core.Destination{at}})
+	}
 	if err := s.registry.failure(); err != nil {
 		f.findings = diagnosis.Join(f.findings, diagnosis.Finding{Kind: diagnosis.Registry, Error: err.Error(), HoldsUp: []core.Destination{at}})
 	}

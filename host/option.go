@@ -34,6 +34,7 @@ type options struct {
 	maxWaitingBytes       int64
 	publishWindowMessages int
 	publishWindowBytes    int64
+	memoryBudget          *int64 // nil selects the default
 	stayUp                bool
 	outboxAcrossNames     bool
 	outboxByKey           bool

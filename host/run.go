@@ -12,8 +12,10 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/internal/base/memlimit"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
@@ -26,6 +28,8 @@ type run struct {
 	log      *slog.Logger
 	clock    *clock.Clock
 	durable  *durable.Runtime
+	memory   memlimit.Budget
+	messages *budget.Budget // the part of memory that is for messages, or nil
 	problems problemWatch
 	warnings []Finding // the warnings of the startup checks
 
@@ -91,6 +95,7 @@ func (h *Host) Run(ctx context.Context) error {
 		defer r.unbindPublishers()
 		r.goroutines.Go(r.watchStalls)
 		r.goroutines.Go(r.shareProblems)
+		r.goroutines.Go(func() { r.messages.Run(r.lifetime) })
 		err = r.stop(r.serve(ctx))
 	}
 	h.setState(StateStopped, err)

@@ -71,6 +71,9 @@ func (r *run) logStartup(found []Finding) {
 	for _, f := range found {
 		r.logWarning(f)
 	}
+	if r.memory.Total > 0 {
+		r.log.Info("memory budget configured", "budget", r.describeBudget(), "messages", formatBytes(r.memory.Messages()))
+	}
 	for _, s := range r.subs {
 		log := s.endpoint.log.With("subscription", s.config.name)
 		if !s.policy.Empty() {

@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/engine"
@@ -24,7 +25,7 @@ import (
 // build creates the parts that run the host. It starts only the clock.
 func (r *run) build() {
 	o := r.opts
-	r.clock = clock.New()
+	r.clock, r.messages = clock.New(), budget.New(r.memory.Messages())
 	routes := &storedRoutes{topology: &r.topology}
 	for _, a := range r.endpoints {
 		a.sharesJournalServer = o.journal.SharesServer(a.settings)
@@ -32,7 +33,7 @@ func (r *run) build() {
 	r.durable = durable.New(durable.Options{
 		Journal: o.journal, Log: o.logger, Clock: r.clock, PublishTimeout: o.publishLimit,
 		WaitingMessages: o.maxWaitingMessages, WaitingBytes: o.maxWaitingBytes, Route: routes.routeOf, Reader: routes.readerOf,
-		Retention: o.retention, OutboxByKey: o.outboxByKey, Changed: r.notifyChanged,
+		Retention: o.retention, OutboxByKey: o.outboxByKey, Changed: r.notifyChanged, Memory: r.messages,
 	})
 	for _, a := range r.endpoints {
 		a.build()
@@ -121,9 +122,16 @@ func (s *servedSubscription) consumerOptions() engine.Options {
 			r.fail(&HandlerError{Endpoint: s.endpoint.config.name, Subscription: s.config.name, Err: err})
 		},
 	}
+	if s.windowExemption() == "" {
+		o.Memory = r.messages
+	}
+	var retryMemory *budget.Budget
+	if !s.losesUnread() {
+		retryMemory = r.messages
+	}
 	o.Local, o.Crashes = r.durable.AddSubscription(durable.Subscription{
 		At: s.endpoint.config.To(s.config.name), KeepOrder: rules.keepOrder, LetterReservesKey: rules.holdOnDeadLetter,
-		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log,
+		Collects: rules.collectFor != nil, SetPaused: s.config.pause, Log: s.endpoint.log, Memory: retryMemory,
 		SetCutOff: func(cutOff bool) { s.consumer.SetCutOff(cutOff) },
 		Replays: replay.Target{
 			NewInjector: func() *stream.Injector { return s.consumer.NewReplayInjector() },

@@ -38,6 +38,7 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	}
 	found = append(found, r.host.mergeDefaults()...)
 	found = append(found, r.assemble()...)
+	found = append(found, r.chooseMemory(ctx)...)
 	found = append(found, r.eachEndpoint(func(a *attachedEndpoint) []Finding { return a.startPlugin(ctx) })...)
 	for _, a := range r.endpoints {
 		for _, f := range a.checkEnv() {

@@ -12,7 +12,7 @@ import (
 
 // Window limits a subscription's unsettled deliveries, by count and by bytes of payload
 // and headers. The byte limit can be exceeded by at most one message, and zero selects
-// 8 MiB.
+// 8 MiB, which [WithMemoryBudget] may lower.
 //
 // If messages is zero, the default, the window sizes itself. It holds one message or
 // batch for each of the [Workers], plus the messages that the handler gets through in 5
@@ -46,10 +46,7 @@ func (s *servedSubscription) maxWindow() frame.Credit {
 
 func (s *servedSubscription) describeWindow() string {
 	limit := engine.UsualWindow(s.declaredWindow(), s.concurrencyConfig())
-	size := fmt.Sprintf("%d bytes", limit.Bytes)
-	if limit.Bytes%(1<<20) == 0 {
-		size = fmt.Sprintf("%d MiB", limit.Bytes>>20)
-	}
+	size := formatBytes(int64(limit.Bytes))
 	if s.config.window.messages > 0 {
 		return fmt.Sprintf("fixed at %d in flight, at most %s", limit.Messages, size)
 	}

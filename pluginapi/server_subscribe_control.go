@@ -61,10 +61,15 @@ func (sub *subscription) roomChanged() {
 		monitor.Signal(sub.wakeReceiver)
 		return
 	}
-	now := sub.room()
-	if now.Messages < sub.receiveRoom.Messages || now.Bytes < sub.receiveRoom.Bytes || sub.receiveRoom.Messages == 0 && now.Messages > 0 {
+	if sub.isOutdated(sub.receiveRoom) {
 		sub.cancelReceive()
 	}
+}
+
+// isOutdated reports whether Receive must not run with the given room. The caller holds sub.mu.
+func (sub *subscription) isOutdated(room Room) bool {
+	now := sub.room()
+	return now.Messages < room.Messages || now.Bytes < room.Bytes || room.Messages == 0 && now.Messages > 0
 }
 
 // stopIntake stops receiving and cancels a running Receive. If that call does not

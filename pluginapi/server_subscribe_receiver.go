@@ -216,7 +216,7 @@ func (r *receiver) beginReceive(room Room) bool {
 	if sub.intakeStopped || len(sub.seeks) > 0 || len(sub.notices) > 0 {
 		return false
 	}
-	if now := sub.room(); now.Messages < room.Messages || room.Messages == 0 && now.Messages > 0 {
+	if sub.isOutdated(room) {
 		return false
 	}
 	if r.ctx == nil || r.ctx.Err() != nil {

@@ -121,6 +121,7 @@ func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) e
 	if err != nil {
 		return err
 	}
+	ctx = serve.WithMemoryLimits(ctx, s.logger())
 	s.Logger = slog.New(slog.DiscardHandler) // the tables have the warnings, and the error has the rest
 	tables, err := s.NewHost(journal.Unopened()).Explain(ctx)
 	if err != nil {

@@ -7,9 +7,9 @@
 //	}
 //
 // It opens the journal, and applies [host.WithServiceDefaults]: ten attempts with backoff, local
-// retries, stored dead letters and a shutdown timeout. It serves health checks, metrics and the web
-// console if given an address, exports telemetry as the standard OTEL_* variables say, and shuts
-// down on a signal.
+// retries, stored dead letters and a shutdown timeout. It fits the container's memory limit; see
+// [host.WithMemoryBudget]. It serves health checks, metrics and the web console if given an address,
+// exports telemetry as the standard OTEL_* variables say, and shuts down on a signal.
 //
 // Set [Service].Setup to add your own HTTP server, database work and cleanup; see [App].
 package service
@@ -84,6 +84,7 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		c.OTLP.Version = info.Main.Version
 	}
+	ctx = serve.WithMemoryLimits(ctx, c.Log)
 	app := &App{log: s.logger()}
 	if s.Setup != nil {
 		ctx = hostlink.WithRunner(ctx, func(ctx context.Context, h hostlink.Lifecycle) error {

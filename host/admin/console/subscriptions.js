@@ -66,7 +66,7 @@ export async function subscriptionView(status, { endpoint, subscription }) {
     traffic(status, s),
     localCard(status, [s], status.journal && link("Show retries", "retries", { endpoint, subscription })),
     explained?.findings?.map((f) => h("p.notice.warn", {}, [f.option, f.message, f.fix].filter(Boolean).join(": "))),
-    explained?.profiles.map((profile) => explain(profile, explained.window)),
+    explained?.profiles.map((profile) => explain(profile, explained)),
   ];
 }
 
@@ -102,12 +102,12 @@ function pauseButton({ replicas }, { endpoint, subscription, paused }) {
   });
 }
 
-/** @param {Profile} profile @param {string} [window] */
-function explain({ name, overview: o }, window) {
+/** @param {Profile} profile @param {{window?: string, memory?: string}} limits */
+function explain({ name, overview: o }, { window, memory }) {
   return card(
     "How messages are settled",
     name && h("span.chip", {}, name),
-    facts({ Transport: o.capabilities, Retries: o.retries, Window: window, "On a crash": o.crash, Journal: o.journal }),
+    facts({ Transport: o.capabilities, Retries: o.retries, Window: window, Memory: memory, "On a crash": o.crash, Journal: o.journal }),
     table(o.results, [
       ["Handler result", (r) => r.result],
       ["What happens", (r) => r.steps?.join(" → ") ?? "done; there is no ack to send", "wide"],

@@ -83,6 +83,7 @@ export interface Endpoint {
   explain: {
     subscription: string;
     window?: string;
+    memory?: string;
     profiles: Profile[];
     findings?: Record<"option" | "message" | "fix", string>[];
   }[];

@@ -40,6 +40,8 @@ type Options struct {
 	Endpoint string   // the endpoint's name, for logs and errors
 	Host     string   // the host's name and version, for the plugin's log
 
+	MemoryLimit int64 // if set, the plugin's GOMEMLIMIT, in bytes
+
 	Lock    *lockfile.File // if set, the plugin must match it
 	anyName bool           // accept any transport name; see Identify
 

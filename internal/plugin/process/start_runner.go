@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin/runner"
 
+	"github.com/longshore-go/longshore/internal/base/memlimit"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
@@ -52,6 +53,9 @@ var _ runner.Runner = (*procRunner)(nil)
 // runnerFunc implements go-plugin's RunnerFunc. It uses only the environment of cmd.
 // go-plugin's temporary directory is inside r.dir, so it needs no separate cleanup.
 func (r *procRunner) runnerFunc(_ hclog.Logger, cmd *exec.Cmd, _ string) (runner.Runner, error) {
+	if limit := r.options.MemoryLimit; limit > 0 {
+		cmd.Env = append(cmd.Env, fmt.Sprintf("%s=%d", memlimit.Variable, limit))
+	}
 	r.env = environ(r.options.Env, cmd.Env, r.dir.path, r.options.Stdio != nil)
 	return r, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
@@ -71,6 +72,9 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	h, findings := service.Build(f, service.Options{Logger: log, Host: []host.Option{f.Journal.Storage().Unopened()}, Environ: a.Environ})
 	for _, fd := range findings { // only warn, because these findings do not affect the tables
 		log.Warn(service.FormatFinding(f, fd), "code", core.LogCheck.String())
+	}
+	if output != "markdown" { // that is committed, so it must not depend on the machine
+		ctx = serve.WithMemoryLimits(ctx, log)
 	}
 	tables, err := h.Explain(ctx)
 	if ctx.Err() != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/base/memlimit"
 )
 
 func (a *App) runCommand() *cobra.Command {
@@ -105,6 +107,11 @@ func (a *App) run(ctx context.Context, path string, opts []host.Option, server s
 	c := serve.Config{
 		Journal: f.Journal.Storage(), Admin: server, Log: log,
 		OTLP: otlp.Options{Name: cmp.Or(f.ServiceName, "longshore"), Version: currentVersion().Version},
+	}
+	ctx = serve.WithMemoryLimits(ctx, log)
+	if limit := memlimit.Choose(ctx, f.MemoryBudget, len(f.Endpoints)).GoLimit(); limit > 0 {
+		earlier := debug.SetMemoryLimit(limit)
+		defer debug.SetMemoryLimit(earlier)
 	}
 	var resources service.Resources
 	defer resources.Close()

@@ -16,6 +16,7 @@ type File struct {
 	Endpoints     map[string]*Endpoint `json:"endpoints" required:"true" doc:"Transport connections by name. Each runs in its own plugin process." like:"^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$" as:"letters, digits, - and _, at most 64"`
 	Defaults      *Defaults            `json:"defaults" doc:"Default policy for all subscriptions. Endpoint defaults and subscription fields override it."`
 	Journal       *Journal             `json:"journal" doc:"Store delayed retries and failed publishes in a file or in PostgreSQL, so that they survive a crash."`
+	MemoryBudget  *int64               `json:"memory_budget" format:"size" env:"true" doc:"Memory for the service and its plugins together, such as 256MiB, or 0 for no budget. Default: the container's limit, or else GOMEMLIMIT for each process." min:"0" without:"the default"`
 	Secrets       map[string]string    `json:"secrets" env:"true" doc:"Paths of files that hold secrets, by name. They can be in UTF-8 or UTF-16. ${secret:NAME} inserts the content." like:"^[A-Za-z0-9_-]+$" as:"letters, digits, - and _"`
 	Subscriptions []*Subscription      `json:"subscriptions" required:"true" doc:"The subscriptions and their handlers."`
 

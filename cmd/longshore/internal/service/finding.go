@@ -45,6 +45,8 @@ func fieldForOption(option string) string {
 		return "retry"
 	case "WithJournal":
 		return "journal"
+	case "WithMemoryBudget":
+		return "memory_budget"
 	case "Plugin":
 		return "transport"
 	}

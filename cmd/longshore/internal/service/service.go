@@ -56,6 +56,9 @@ func Build(f *config.File, o Options) (*host.Host, []host.Finding) {
 	if f.Journal != nil && f.Journal.OutboxByKey {
 		opts = append(opts, host.WithOutboxOrderByKey())
 	}
+	if f.MemoryBudget != nil {
+		opts = append(opts, host.WithMemoryBudget(*f.MemoryBudget))
+	}
 	h := host.New(opts...)
 	endpoints := make(map[string]*host.Endpoint, len(f.Endpoints))
 	for _, name := range slices.Sorted(maps.Keys(f.Endpoints)) {

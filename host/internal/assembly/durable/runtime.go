@@ -12,6 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/internal/assembly/move"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/consume/replay"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
@@ -33,6 +34,8 @@ type Options struct {
 	// WaitingMessages and WaitingBytes bound the copies in memory; see copies.Options.
 	WaitingMessages int
 	WaitingBytes    int64
+	// Memory, if set, limits the replays and the relay.
+	Memory *budget.Budget
 	// Route and Reader look up a stored copy's destination and its reader; see copies.Options.
 	Route  func(*copies.Record) core.Route
 	Reader func(*copies.Record) copies.Reader
@@ -56,6 +59,8 @@ type Subscription struct {
 	At                core.Destination
 	KeepOrder         bool
 	LetterReservesKey bool
+	// Memory, if set, limits its claimed retries.
+	Memory *budget.Budget
 	// Collects is set if the subscription only moves messages into the dead-letter store. It
 	// then takes no replays, and is not announced to the other replicas.
 	Collects bool
@@ -124,6 +129,7 @@ func New(o Options) *Runtime {
 	if j.IsShared() {
 		r.relay = relay.New(relay.Options{
 			Store: j.parts.Shared, Log: o.Log, Clock: o.Clock, PublishTimeout: o.PublishTimeout, ByKey: o.OutboxByKey, Moving: r.sources.Halted,
+			Memory: o.Memory,
 		})
 		self := shared.Member{Connected: r.relay.Claim, Retired: r.sources.Missed, Problems: r.problems.load}
 		r.member = &membership{store: j.parts.Shared, log: o.Log, self: self, changed: o.Changed, guard: r.guard, sources: r.sources}
@@ -178,7 +184,7 @@ func (r *Runtime) AddSubscription(s Subscription) (*local.Queue, *crash.Watch) {
 		r.targets[s.At] = s.Replays
 	}
 	r.member.addSubscription(s)
-	return r.feeder.Queue(s.At, s.KeepOrder, s.LetterReservesKey), r.guard.Watch(s.At)
+	return r.feeder.Queue(s.At, s.KeepOrder, s.LetterReservesKey, s.Memory), r.guard.Watch(s.At)
 }
 
 // Copies returns the scheduler of delayed copies.
@@ -235,7 +241,7 @@ func (r *Runtime) Start() {
 	r.feeder.Start()
 	r.relay.Start()
 	if j := &r.o.Journal; j.StoresDeadLetters() {
-		r.replayer = replay.Start(replay.Options{Store: j.parts.Letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention})
+		r.replayer = replay.Start(replay.Options{Store: j.parts.Letters, Log: r.o.Log, Targets: r.targets, Retention: r.o.Retention, Memory: r.o.Memory})
 	}
 }
 

@@ -153,6 +153,7 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 		d.mu.After(func() { log.Info("circuit breaker has closed; consumption resumes") })
 	}
 	b.enter(next)
+	d.executor.Source.SetProbing(next != CircuitClosed)
 	d.passOverCostlyProbes()
 	d.UpdateCredit()
 }

@@ -55,7 +55,17 @@ type key struct {
 	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
 	owner   *ownedKeys // nil if no worker has it
 	backlog fifo[job]  // jobs that came up while it had an owner
+	// waiting means that its owner was delayed, so its backlog may stay for long.
+	waiting bool
 	passing
+}
+
+// markWaiting calls stream.Item.MarkWaiting for the jobs in the backlog, and for those that join it.
+func (k *key) markWaiting() {
+	k.waiting = true
+	for _, j := range k.backlog.items[k.backlog.head:] {
+		j.item.MarkWaiting()
+	}
 }
 
 // ownedKeys are the keys of the delivery or batch that a worker is running.
@@ -193,6 +203,9 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		case k.owner == o:
 			k.refs--
 		default:
+			if k.waiting || k.owner.hung {
+				j.item.MarkWaiting()
+			}
 			k.backlog.push(j)
 			q.backlog++
 			q.offer(k)
@@ -229,7 +242,7 @@ func (q *queue) free(k *key) {
 		k.sharers--
 		return
 	}
-	k.owner, k.ownerIsStored, k.ownerCanStay = nil, false, false
+	k.owner, k.ownerIsStored, k.ownerCanStay, k.waiting = nil, false, false, false
 	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {

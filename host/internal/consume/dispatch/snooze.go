@@ -62,6 +62,10 @@ func (d *Dispatcher) postpone(j job, delay time.Duration, retry bool) {
 		return
 	}
 	j.item.Isolate()
+	j.item.MarkWaiting()
+	if j.ownsKey {
+		j.key.markWaiting()
+	}
 	z := &snooze{job: j, retry: retry, stored: j.item.Origin != stream.FromPlugin}
 	if delay == 0 || d.storing() {
 		d.requeue(z)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
@@ -44,6 +45,8 @@ type Options struct {
 	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
 	FixedWindow  bool          // an automatic window stays at the size that waiting deliveries can fill
 	DrainLimit   time.Duration // bounds a handover; 0 for none
+	// Memory, if set, lowers the window's byte credit.
+	Memory *budget.Budget
 	// NeedsJournal means that no message can be handled while the journal fails.
 	NeedsJournal bool
 	// Broken is stream.Options.Broken.
@@ -60,6 +63,7 @@ type Options struct {
 type Consumer struct {
 	o          Options
 	goroutines sync.WaitGroup
+	memory     *budget.Share // nil unless a budget applies to the window
 
 	mu         monitor.Monitor // the subscription's lock, shared by the three parts
 	source     *stream.Source
@@ -84,6 +88,7 @@ type State struct {
 	Moving     bool
 	Seeking    bool
 	Throttled  bool
+	HeldBack   bool // by the memory budget
 	Circuit    dispatch.CircuitState
 	Backlogged bool      // see settlement.Executor.BacklogFull
 	Regained   time.Time // when withheld credit was last restored
@@ -112,9 +117,12 @@ func NewConsumer(o Options) *Consumer {
 	c := &Consumer{o: o}
 	c.mu.OnChange = o.Changed
 	sender := o.Copies.Sender(o.Endpoint, o.Subscription)
+	if o.Memory != nil {
+		c.memory = o.Memory.Add(int64(UsualWindow(o.Window, &o.Config).Bytes), func() { c.locked(c.source.MemoryDivided) })
+	}
 	source := stream.Options{
 		Subscription: o.Subscription, Log: sender.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
-		DrainLimit: o.DrainLimit,
+		DrainLimit: o.DrainLimit, Memory: c.memory,
 	}
 	if o.KeepOrder {
 		source.Owned, source.Lease = o.Local.SetOwnedUntil, o.Local.LeaseEnd()
@@ -228,6 +236,7 @@ func (c *Consumer) State() State {
 		Paused: c.dispatcher.Paused(), Seeking: c.source.Seeking(), Circuit: c.dispatcher.Circuit(), Reporting: c.executor.Reporting(),
 		Regained: source.Regained, Unacked: source.Unacked, InWork: c.executor.Counters().InWork, Position: c.source.Position(),
 		Moving:     c.dispatcher.Moving(),
+		HeldBack:   c.memory.HeldBack() || c.o.Local.HeldBack(),
 		Throttled:  c.dispatcher.Throttled(),
 		Backlogged: c.executor.BacklogFull().Reason != "",
 		Left:       source.Fault == stream.ErrLeftGroup || source.Fault == stream.ErrSteppedBack,

@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
@@ -56,6 +57,7 @@ type job struct {
 	injector *stream.Injector // nil if the service lacks the subscription
 	log      *slog.Logger
 	limiter  *rate.Limiter
+	memory   *budget.Share
 	ctx      context.Context // ends when no more messages may start
 	cancel   context.CancelFunc
 	results  chan *message // its capacity is the window
@@ -128,6 +130,8 @@ func (j *job) run() {
 
 // deliver runs until every letter was tried, or the job is cancelled and its handlers have returned.
 func (j *job) deliver() {
+	j.memory = j.r.Memory.Add(maxBytes, nil)
+	defer j.r.Memory.Remove(j.memory)
 	for {
 		wait := recordInterval
 		j.checkIdle()
@@ -213,26 +217,42 @@ func (j *job) startNew() time.Duration {
 	if n <= 0 || !j.turn.Load() {
 		return wait
 	}
+	bytes := j.memory.Room(j.bytes.Load(), j.waitingBytes())
+	if bytes <= 0 {
+		return wait
+	}
 	if j.limiter != nil {
 		tokens := j.limiter.Tokens()
 		n = min(n, int(tokens))
 		if n == 0 {
 			return time.Duration(math.Ceil(min((1-tokens)/j.Rate*float64(time.Second), float64(wait))))
 		}
-		j.limiter.AllowN(time.Now(), n)
 	}
-	letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, n, int(maxBytes-j.bytes.Load()))
+	letters, err := j.r.Store.ReadReplay(j.ctx, j.ID, j.after, n, int(bytes))
 	if !j.r.succeeded(err) {
 		return pollInterval
 	}
 	j.exhausted = len(letters) == 0
-	for _, l := range letters[:min(len(letters), n)] {
+	letters = letters[:min(len(letters), n)]
+	if j.limiter != nil {
+		j.limiter.AllowN(time.Now(), len(letters))
+	}
+	for _, l := range letters {
 		j.after = l.ID
 		m := &message{Letter: l}
 		j.bytes.Add(m.size())
 		j.start(m)
 	}
 	return 0
+}
+
+// waitingBytes returns the size of the letters that wait for a retry, or in their subscription.
+func (j *job) waitingBytes() int64 {
+	n := j.injector.WaitingBytes()
+	for _, m := range j.waiting {
+		n += m.size()
+	}
+	return n
 }
 
 func (j *job) start(m *message) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/base/monitor"
@@ -49,6 +50,7 @@ type Options struct {
 	Log       *slog.Logger
 	Targets   map[core.Destination]Target // by endpoint and subscription
 	Retention time.Duration               // 0 keeps dead letters forever
+	Memory    *budget.Budget              // may be nil
 }
 
 // Replayer runs a store's replays, one at a time for each subscription, except that a replay

@@ -40,7 +40,7 @@ type waiter struct {
 	due      time.Time // zero if the alarm is not set
 }
 
-// await starts a wait and applies the events that came before it. due may be zero.
+// await starts a wait and applies the events that came before it. due is zero unless the wait is a delay.
 func (w *waiter) await(next wait, due time.Time) (token uint64) {
 	e := w.s.e
 	e.Lock.Lock()
@@ -51,6 +51,9 @@ func (w *waiter) await(next wait, due time.Time) (token uint64) {
 		w.setAlarm(due)
 	}
 	if w.s.item != nil {
+		if !due.IsZero() {
+			w.s.item.MarkWaiting()
+		}
 		w.Voided()
 		w.notify(reassigning)
 	}

@@ -107,6 +107,15 @@ func describeDiscarded(f *Finding) text {
 	}
 }
 
+// Detail is the budget.
+func describeMemoryShort(f *Finding) text {
+	return text{
+		headline: "The memory budget holds back " + f.Waiting,
+		impact:   "Fewer messages are handled at once. The others wait safely, without using attempts.",
+		advice:   fmt.Sprintf("The budget is %s. If the service is too slow, give it more memory or add replicas.", f.Detail),
+	}
+}
+
 // The causes of a Backlog finding.
 const (
 	RateLimited = "rate_limit"

@@ -43,6 +43,7 @@ const (
 	Blocked          Kind = "blocked"
 	Unacked          Kind = "unacked"
 	Discarded        Kind = "discarded"
+	MemoryShort      Kind = "memory_short"
 	PoolShort        Kind = "pool_short"
 	SourceWarning    Kind = "source"
 	Parked           Kind = "parked"

@@ -63,6 +63,7 @@ var kinds = []kind{
 	{name: Unacked, describe: describeUnacked, sums: true},
 	{name: Discarded, describe: describeDiscarded, harmless: true, sums: true},
 	{name: PoolShort, describe: describePoolShort, harmless: true},
+	{name: MemoryShort, describe: describeMemoryShort, harmless: true},
 	{name: SourceWarning, describe: describeSourceWarning, harmless: true},
 	{name: Parked, describe: describeParked, serviceWide: true},
 	{name: Orphaned, describe: describeOrphaned, serviceWide: true},

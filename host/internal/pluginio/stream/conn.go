@@ -54,7 +54,7 @@ const (
 func newConn(s *Source, a Attachment, limit frame.Credit, sink Sink) *conn {
 	return &conn{
 		Attachment: a, source: s, mu: s.o.Lock, sink: sink,
-		window:   window{limit: limit, size: limit.Messages},
+		window:   window{limit: limit, size: limit.Messages, bytes: limit.Bytes},
 		answers:  answers{awaited: make(map[uint64]*Item), stray: make(map[uint64]int)},
 		requeues: requeues{overflow: make(map[uint64]struct{})},
 		wake:     make(chan struct{}, 1),

@@ -52,6 +52,7 @@ type Item struct {
 
 	awaited    bool // the answer to its verdict is outstanding
 	credited   bool // it counts against the window
+	waiting    bool // see MarkWaiting
 	weight     uint64
 	extendAt   time.Duration // after Received; 0 if the lease cannot be extended
 	extensions int           // unanswered

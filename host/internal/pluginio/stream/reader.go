@@ -99,6 +99,7 @@ func (c *conn) onDeliveries(d *frame.Deliveries) (err error) {
 		s.position = append(s.position[:0], position[:min(len(position), errtext.Long)]...)
 		s.status.Received += uint64(n)
 		s.expectMore()
+		s.reportMemory()
 		c.sink.Enqueue(items)
 	}
 	c.admitted = items

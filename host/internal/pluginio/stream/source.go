@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
@@ -43,6 +44,8 @@ type Options struct {
 	Goroutines   *sync.WaitGroup
 	// DrainLimit, if set, bounds a handover.
 	DrainLimit time.Duration
+	// Memory, if set, lowers the byte credit. Its maximum must be that of the window.
+	Memory *budget.Share
 	// Owned is set if the subscription keeps key order. It is called each time ownership is
 	// extended, and with a zero time when the stream is detached.
 	Owned func(until time.Time)
@@ -125,6 +128,7 @@ type Source struct {
 	intake     intake
 	withheld   bool
 	withheldAt time.Time // when withheld last became true
+	probing    bool      // see SetProbing
 	status     Status
 	position   []byte // of the newest delivery
 	injected   int    // local items that are not recycled
@@ -155,6 +159,7 @@ func (s *Source) Attach(a Attachment, window frame.Credit, sink Sink) {
 	s.advance(Reading, nil)
 	s.status.Unacked = 0
 	s.conn.out.stop = s.intake == intakeStopped
+	s.updateByteCredit()
 	s.sendCredit()
 	if s.intake == intakeOpen {
 		s.conn.watchOwnership()

@@ -12,11 +12,13 @@ import (
 type window struct {
 	// limit is the most credit that is ever granted. Deliveries are checked against it,
 	// because the plugin may have sent them before it read a smaller grant.
-	limit, used frame.Credit
-	size        uint64 // messages granted now
-	workers     uint64 // deliveries that run at a time; 0 if the window is fixed
-	granted     bool   // the plugin was given credit at least once
-	first, last *Item
+	limit, used  frame.Credit
+	size         uint64 // messages granted now
+	bytes        uint64 // bytes granted now
+	waitingBytes uint64 // of used.Bytes; see Item.MarkWaiting
+	workers      uint64 // deliveries that run at a time; 0 if the window is fixed
+	granted      bool   // the plugin was given credit at least once
+	first, last  *Item
 }
 
 // Resize grants credit for the messages that run at a time and some extra, up to the stream's
@@ -72,7 +74,7 @@ func (c *conn) backlogged(id uint64) bool {
 	return w.workers > 0 && min(c.lastID-id, w.used.Messages) >= w.workers+max(minBacklog, w.size/3)
 }
 
-func (w *window) credit() frame.Credit { return frame.Credit{Messages: w.size, Bytes: w.limit.Bytes} }
+func (w *window) credit() frame.Credit { return frame.Credit{Messages: w.size, Bytes: w.bytes} }
 
 func (w *window) fills(c frame.Credit) bool {
 	return w.used.Messages >= c.Messages || w.used.Bytes >= c.Bytes
@@ -97,6 +99,11 @@ func (w *window) refund(i *Item) {
 		i.credited = false
 		w.used.Messages--
 		w.used.Bytes -= i.weight
+	}
+	if i.waiting {
+		i.waiting = false
+		w.waitingBytes -= i.weight
+		i.conn.source.updateByteCredit()
 	}
 }
 

@@ -83,9 +83,9 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	if !running {
 		return readAhead, nil
 	}
-	starved := false
+	starved, waiting := false, q.Target.WaitingBytes()
 	for _, g := range groups {
-		c, ok := q.sizeClaim(g, sharing, queued, now)
+		c, ok := q.sizeClaim(g, sharing, queued, waiting, now)
 		if !ok {
 			starved, wait = true, min(wait, readAhead)
 			continue
@@ -116,21 +116,24 @@ func (q *Queue) setStarved(starved bool) (ahead int) {
 }
 
 // sizeClaim returns a claim from one of several groups, or from the due entries if g is nil. It
-// returns false if there is too little room for a claim to be worthwhile.
-func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, now time.Time) (c localretry.Claim, ok bool) {
+// returns false if there is too little room for a claim to be worthwhile. waiting is Target.WaitingBytes.
+func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now time.Time) (c localretry.Claim, ok bool) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
 	c = localretry.Claim{Endpoint: q.at.Endpoint, Subscription: q.at.Name, Now: now}
 	ahead, limit := q.pace.get(now), max(maxClaimed, 2*q.Target.Capacity)-len(q.claimed)
-	c.Messages, c.Bytes = min(q.Target.Capacity+ahead-queued, limit), maxBytes-q.bytes
+	c.Messages = min(q.Target.Capacity+ahead-queued, limit)
 	if g == nil {
+		c.Bytes = q.memory.Limit(waiting+q.groupBytes()) - q.bytes
 		c.Followers = min(q.followers, ahead, (limit-c.Messages)/2)
 	} else {
-		room := g.room(groups)
-		c.Awaits, c.Messages, c.Bytes = g.awaits, min(c.Messages, room.entries), min(c.Bytes, room.bytes)
+		room := g.room(groups, q.memory.Limit(0), waiting)
+		c.Awaits, c.Messages, c.Bytes = g.awaits, min(c.Messages, room.entries), min(maxBytes-q.bytes, room.bytes)
 		ahead = min(ahead, g.entries)
 	}
-	return c, c.Messages > ahead/4 && c.Bytes > 0
+	wanted := c.Messages > ahead/4
+	q.memory.Use(q.bytes, wanted && c.Bytes <= 0)
+	return c, wanted && c.Bytes > 0
 }
 
 // claim makes a claim and injects its entries, whose number it returns. g may be nil.

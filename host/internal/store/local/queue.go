@@ -8,6 +8,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
@@ -20,6 +21,7 @@ type Queue struct {
 
 	f                 *Feeder
 	at                core.Destination
+	memory            *budget.Share // limits the size of the claimed messages
 	keepOrder         bool
 	letterReservesKey bool // a stored dead letter keeps its key blocked
 
@@ -54,14 +56,14 @@ type Queue struct {
 	moveEnded  time.Time
 }
 
-// Queue adds a subscription. It returns nil if f is nil.
-func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool) *Queue {
+// Queue adds a subscription. It returns nil if f is nil. memory may be nil.
+func (f *Feeder) Queue(at core.Destination, keepOrder, letterReservesKey bool, memory *budget.Budget) *Queue {
 	if f == nil {
 		return nil
 	}
 	f.queues[at] = &Queue{
 		f: f, at: at, keepOrder: keepOrder, letterReservesKey: letterReservesKey, keys: newKeyCounts(),
-		claimed: make(map[string]struct{}), groups: make(map[core.Destination]*waitGroup),
+		claimed: make(map[string]struct{}), groups: make(map[core.Destination]*waitGroup), memory: memory.Add(maxBytes, nil),
 	}
 	return f.queues[at]
 }
@@ -128,6 +130,9 @@ func (q *Queue) Retries() localretry.Stats {
 	s.NextDue = q.lateFrom()
 	return s
 }
+
+// HeldBack reports whether due entries wait because of the memory budget. q may be nil.
+func (q *Queue) HeldBack() bool { return q != nil && q.memory.HeldBack() }
 
 // SetMoving notes whether a move keeps the entries from running. q may be nil.
 func (q *Queue) SetMoving(on bool) {

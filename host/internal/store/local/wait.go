@@ -68,8 +68,20 @@ func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+
 
 // room returns how much of the group may be claimed now. The groups share half of the subscription's
 // limits, so that a slow link leaves room for other retries.
-func (g *waitGroup) room(groups int) usage {
-	return usage{min(g.limit, max(maxClaimed/2/groups, 1)) - g.entries, int64(maxBytes/2/groups) - g.bytes}
+//
+// budgeted is the subscription's share of the memory budget. Its waiting bytes do not count against that.
+func (g *waitGroup) room(groups int, budgeted, waiting int64) usage {
+	parts := 2 * groups
+	bytes := min(max(budgeted/int64(parts), 1)+waiting, int64(maxBytes/parts))
+	return usage{min(g.limit, max(maxClaimed/parts, 1)) - g.entries, bytes - g.bytes}
+}
+
+// groupBytes returns the size of the claimed entries that wait for a destination. The caller holds the lock.
+func (q *Queue) groupBytes() (n int64) {
+	for _, g := range q.groups {
+		n += g.bytes
+	}
+	return n
 }
 
 // due returns when the group may be claimed from. probeDelay is the result of Target.ProbeDelay.

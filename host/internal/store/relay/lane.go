@@ -63,11 +63,14 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 // isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
 // than the ones known here.
 func isLargeRead(messages []stored.Outgoing) bool {
-	size := 0
+	return len(messages) >= shared.MaxLaneMessages || sizeOf(messages) >= shared.MaxLaneBytes/2
+}
+
+func sizeOf(messages []stored.Outgoing) (n int64) {
 	for i := range messages {
-		size += messages[i].Copy.Message.Size()
+		n += int64(messages[i].Copy.Message.Size())
 	}
-	return len(messages) >= shared.MaxLaneMessages || size >= shared.MaxLaneBytes/2
+	return n
 }
 
 // isDelayed reports whether the journal must keep m until it is due. It still leaves the outbox only

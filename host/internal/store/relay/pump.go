@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -35,6 +36,10 @@ const (
 	maxRetried = maxLanes - maxLanes/4
 	// maxBusy also counts the lanes of keys whose receipt is overdue.
 	maxBusy = 8 * maxLanes
+	// maxBytes is the share of the memory budget at which only maxLanes limits an endpoint.
+	maxBytes = maxLanes * largeLane
+	// largeLane is the size that is assumed for a lane before any was read.
+	largeLane = 1 << 20
 	// pollPerRest is added to pollInterval for each resting lane, because a read must skip them all.
 	pollPerRest = 50 * time.Microsecond
 )
@@ -44,6 +49,7 @@ type pump struct {
 	Endpoint
 	r       *Relay
 	role    *role
+	memory  *budget.Share
 	results chan result
 	err     atomic.Pointer[error]
 	active  atomic.Bool   // see Relay.Publishing
@@ -53,17 +59,24 @@ type pump struct {
 	written   chan struct{} // signaled by a write after quietGap
 
 	// Used by run alone.
-	busy     map[int64]struct{} // lanes that are being published or recorded
-	finished []result           // of those, the ones to record
-	resting  rests
-	nextRead time.Time // zero if messages are probably waiting
-	awaited  time.Time // of a write that no read has found yet, or zero
-	term     *term     // of the current round
+	busy      map[int64]load // lanes that are being published or recorded
+	finished  []result       // of those, the ones to record
+	resting   rests
+	nextRead  time.Time // zero if messages are probably waiting
+	awaited   time.Time // of a write that no read has found yet, or zero
+	term      *term     // of the current round
+	laneBytes int64     // the expected size of the next lane
 
 	// The keys of one destination that does not answer could fill all lanes. Lanes whose receipt is
 	// overdue therefore take no room, and further keys rest while their destination is silent.
 	overdue map[int64]bool
 	silent  map[string]bool
+}
+
+// load is what was read from a busy lane.
+type load struct {
+	bytes int64
+	since time.Time
 }
 
 type result struct {
@@ -77,8 +90,9 @@ type result struct {
 
 func newPump(r *Relay, e Endpoint) *pump {
 	return &pump{
-		Endpoint: e, r: r, role: &role{Endpoint: e, r: r}, results: make(chan result, maxBusy), busy: make(map[int64]struct{}),
+		Endpoint: e, r: r, role: &role{Endpoint: e, r: r}, results: make(chan result, maxBusy), busy: make(map[int64]load),
 		resting: rests{window: e.Window, lanes: make(map[int64]*rest)}, written: make(chan struct{}, 1),
+		memory: r.Memory.Add(maxBytes, nil), laneBytes: largeLane,
 	}
 }
 
@@ -164,12 +178,13 @@ func (p *pump) round() (time.Duration, error) {
 	if err := p.retryLanes(ctx); err != nil {
 		return 0, err
 	}
-	if p.room() == 0 {
+	room := p.room()
+	if room == 0 {
 		return idleInterval, nil
 	}
 	var err error
 	if !time.Now().Before(p.nextRead) {
-		err = p.findLanes(ctx)
+		err = p.findLanes(ctx, room)
 	}
 	return min(time.Until(p.nextRead), pollInterval), err
 }
@@ -199,7 +214,28 @@ func (p *pump) record(ctx context.Context) error {
 }
 
 // room returns how many more lanes may start.
-func (p *pump) room() int { return max(min(maxLanes+len(p.overdue), maxBusy)-len(p.busy), 0) }
+func (p *pump) room() int {
+	lanes := min(maxLanes+len(p.overdue), maxBusy) - len(p.busy)
+	return max(min(lanes, p.lanesInBudget()), 0)
+}
+
+// lanesInBudget returns how many more lanes the memory budget allows. Lanes that fail or are slow to
+// finish leave room for another.
+func (p *pump) lanesInBudget() int {
+	var held, waiting int64
+	now := time.Now()
+	for lane, l := range p.busy {
+		held += l.bytes
+		if p.resting.has(lane) || now.Sub(l.since) >= overdueAfter {
+			waiting += l.bytes
+		}
+	}
+	room := p.memory.Room(held, waiting)
+	if p.memory.Limit(waiting) == maxBytes {
+		return maxBusy
+	}
+	return int((room + p.laneBytes - 1) / p.laneBytes)
+}
 
 // retryLanes starts the resting lanes whose turn has come.
 func (p *pump) retryLanes(ctx context.Context) error {
@@ -229,10 +265,10 @@ func (p *pump) retryLanes(ctx context.Context) error {
 	return nil
 }
 
-// findLanes starts lanes that are neither busy nor resting.
-func (p *pump) findLanes(ctx context.Context) error {
+// findLanes starts up to n lanes that are neither busy nor resting.
+func (p *pump) findLanes(ctx context.Context, n int) error {
 	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
-	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, p.room())
+	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, n)
 	p.start(lanes)
 	if len(lanes) > 0 {
 		p.awaited = time.Time{}
@@ -246,7 +282,9 @@ func (p *pump) findLanes(ctx context.Context) error {
 
 func (p *pump) start(lanes [][]stored.Outgoing) {
 	for _, messages := range lanes {
-		p.busy[messages[0].Lane] = struct{}{}
+		bytes := sizeOf(messages)
+		p.busy[messages[0].Lane] = load{bytes, time.Now()}
+		p.laneBytes = max(bytes, p.laneBytes-p.laneBytes/4) // it falls gradually, and never to 0
 	}
 	for _, messages := range lanes {
 		l := &lane{p: p, term: p.term, id: messages[0].Lane, width: p.widthOf(messages[0].Lane), silent: p.silent}

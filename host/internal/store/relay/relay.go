@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
@@ -46,6 +47,7 @@ type Options struct {
 	PublishTimeout time.Duration
 	ByKey          bool // keep the order of each key, instead of each destination
 	Moving         func(endpoint string) bool
+	Memory         *budget.Budget // may be nil
 }
 
 // Relay publishes a host's share of the outbox. A nil Relay does nothing.

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package budget divides the bytes that a host may hold in messages among its windows, retry
+// queues, replays and relays.
+//
+// Each of those has a Share. It reads its limit and reports its use with atomics, so messages take
+// no shared lock. A limit only keeps a part from taking more: nothing is given back, and no part
+// waits for another's bytes.
+package budget
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// Interval is the time between two divisions.
+	Interval = time.Second
+	// usualFloor is the least that a share gets. It holds enough small messages to keep workers busy.
+	usualFloor = 64 << 10
+)
+
+// Budget divides bytes among shares. A nil Budget gives each share its maximum.
+type Budget struct {
+	bytes, floor int64
+
+	mu     sync.Mutex
+	shares []*Share
+}
+
+// New returns a budget of so many bytes, or nil if bytes is 0.
+func New(bytes int64) *Budget {
+	if bytes == 0 {
+		return nil
+	}
+	return &Budget{bytes: bytes, floor: min(bytes, usualFloor)}
+}
+
+// Add returns a new share whose limit never exceeds most. If divided is not nil, Run calls it after
+// each division, with no lock held.
+func (b *Budget) Add(most int64, divided func()) *Share {
+	s := &Share{most: most, divided: divided}
+	if b == nil {
+		s.limit.Store(most)
+		return s
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	s.floor = b.floor
+	b.shares = append(b.shares, s)
+	b.divide()
+	return s
+}
+
+// Remove leaves a share out of later divisions.
+func (b *Budget) Remove(s *Share) {
+	if b != nil {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.shares = slices.DeleteFunc(b.shares, func(other *Share) bool { return other == s })
+	}
+}
+
+// Run divides the bytes every Interval, until ctx ends.
+func (b *Budget) Run(ctx context.Context) {
+	if b == nil {
+		return
+	}
+	ticker := time.NewTicker(Interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			b.update()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (b *Budget) update() {
+	b.mu.Lock()
+	shares := slices.Clone(b.shares)
+	for _, s := range shares {
+		s.updateDemand()
+	}
+	b.divide()
+	b.mu.Unlock()
+	for _, s := range shares {
+		if s.divided != nil {
+			s.divided()
+		}
+	}
+}
+
+// divide meets the demand of the busy shares first. All shares split the rest, so that a burst
+// need not wait for the next division.
+func (b *Budget) divide() {
+	for _, s := range b.shares {
+		s.granted = 0
+	}
+	rest := b.grant(b.bytes, func(s *Share) int64 { return s.demand })
+	b.grant(rest, func(s *Share) int64 { return s.most - s.granted })
+	for _, s := range b.shares {
+		if s.granted < s.most {
+			s.granted -= s.granted % b.floor // each slight reduction would interrupt a plugin's read
+		}
+		s.limit.Store(s.granted)
+	}
+}
+
+// grant hands out bytes in equal parts, but gives no share more than it wants. It returns the rest.
+func (b *Budget) grant(bytes int64, wants func(*Share) int64) (rest int64) {
+	slices.SortFunc(b.shares, func(x, y *Share) int { return cmp.Compare(wants(x), wants(y)) })
+	for i, s := range b.shares {
+		n := min(wants(s), bytes/int64(len(b.shares)-i))
+		s.granted += n
+		bytes -= n
+	}
+	return bytes
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package budget
+
+import "sync/atomic"
+
+// Share is the part of a Budget that one window, queue, replay or relay may hold. Only one goroutine
+// at a time may call Use or Room.
+type Share struct {
+	most, floor int64
+	divided     func()
+	limit       atomic.Int64
+
+	// Since the last division.
+	peak atomic.Int64
+	full atomic.Bool
+
+	wasFull atomic.Bool // in the interval before that
+
+	// Guarded by the budget's lock.
+	demand, granted int64
+}
+
+// Limit returns how many bytes the owner may hold, which the last message may exceed. waiting is the
+// size of its messages that may not finish soon. They do not use up the floor, so others still move.
+func (s *Share) Limit(waiting int64) int64 {
+	return min(max(s.limit.Load(), s.floor+waiting), s.most)
+}
+
+// Use reports how many bytes the owner holds, and whether its limit keeps it from taking more. A busy
+// owner calls it at least once an Interval.
+func (s *Share) Use(held int64, full bool) {
+	if held > s.peak.Load() {
+		s.peak.Store(held)
+	}
+	if full {
+		s.full.Store(true)
+	}
+}
+
+// Room calls Use, and returns how far held is below Limit.
+func (s *Share) Room(held, waiting int64) int64 {
+	room := s.Limit(waiting) - held
+	s.Use(held, room <= 0)
+	return room
+}
+
+// Lowered reports whether the limit is below the share's maximum.
+func (s *Share) Lowered() bool { return s.limit.Load() < s.most }
+
+// HeldBack reports whether the owner has recently wanted more than the budget can give. s may be nil.
+func (s *Share) HeldBack() bool { return s != nil && s.wasFull.Load() && s.Lowered() }
+
+// updateDemand allows for the use to double. Demand falls gradually, so that it outlasts a short lull.
+func (s *Share) updateDemand() {
+	peak, full := s.peak.Swap(0), s.full.Swap(false)
+	s.demand = min(max(2*peak, s.demand/2), s.most)
+	if full {
+		s.demand = s.most
+	}
+	s.wasFull.Store(full)
+}

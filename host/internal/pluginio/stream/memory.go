@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import "time"
+
+// This file lowers a window's byte credit to its share of the memory budget.
+
+// stuckAfter is the age at which any delivery counts as waiting. One large message whose handler or
+// publish hangs could otherwise stop its subscription.
+const stuckAfter = time.Minute
+
+// MarkWaiting notes that the item may stay for long, because it or an earlier one of its key is
+// delayed. Until it is settled, it does not use up the floor of the memory budget.
+func (i *Item) MarkWaiting() {
+	i.conn.window.markWaiting(i)
+	i.conn.source.updateByteCredit()
+}
+
+// SetProbing lifts the memory budget while a circuit breaker needs its spare probes.
+func (s *Source) SetProbing(on bool) {
+	s.probing = on
+	s.updateByteCredit()
+}
+
+// MemoryDivided applies the new limit of Options.Memory.
+func (s *Source) MemoryDivided() {
+	if s.conn != nil {
+		s.conn.window.markStuck()
+		s.updateByteCredit()
+		s.reportMemory()
+	}
+}
+
+// WaitingBytes returns the size of the injected deliveries that count as waiting; see Item.MarkWaiting.
+func (in *Injector) WaitingBytes() int64 {
+	in.conn.mu.Lock()
+	defer in.conn.mu.Unlock()
+	in.conn.window.markStuck()
+	return int64(in.conn.window.waitingBytes)
+}
+
+func (s *Source) updateByteCredit() {
+	if s.o.Memory == nil || s.conn == nil {
+		return
+	}
+	w := &s.conn.window
+	bytes := w.limit.Bytes
+	if !s.probing {
+		bytes = uint64(s.o.Memory.Limit(int64(w.waitingBytes)))
+	}
+	if bytes != w.bytes {
+		w.bytes = bytes
+		s.sendCredit()
+	}
+}
+
+func (s *Source) reportMemory() {
+	if s.o.Memory != nil {
+		w := &s.conn.window
+		wantsMore := !s.withheld && w.used.Messages < w.size
+		s.o.Memory.Use(int64(w.used.Bytes), wantsMore && w.used.Bytes >= w.bytes)
+	}
+}
+
+func (w *window) markWaiting(i *Item) {
+	if i.credited && !i.waiting {
+		i.waiting = true
+		w.waitingBytes += i.weight
+	}
+}
+
+func (w *window) markStuck() {
+	for i := w.first; i != nil && time.Since(i.Received) >= stuckAfter; i = i.next {
+		w.markWaiting(i)
+	}
+}

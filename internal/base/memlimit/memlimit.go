@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package memlimit decides how much memory a service may use, and splits that between its messages
+// and its processes.
+package memlimit
+
+import (
+	"context"
+	"math"
+	"os"
+)
+
+// Variable is the environment variable that limits each Go process.
+const Variable = "GOMEMLIMIT"
+
+const (
+	mebibyte = 1 << 20
+	// processBytes is about what a process needs without messages.
+	processBytes = 16 * mebibyte
+	// copiesPerMessage is how much memory a message takes for each of its bytes. A client library, gRPC
+	// and a decoder each copy it, and the garbage collector needs as much again.
+	copiesPerMessage = 8
+	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
+	goPercent = 85
+	// minGoLimit keeps a busy process from spending its time on garbage collection.
+	minGoLimit = 48 * mebibyte
+)
+
+// Environment has the limits that a process was started with, in bytes. 0 means no limit.
+type Environment struct {
+	Container  int64
+	PerProcess int64 // from Variable
+}
+
+// Budget is the memory of a host and its plugins.
+type Budget struct {
+	Total     int64  // 0 if there is no budget
+	Source    string // where a default comes from, in words
+	Processes int
+}
+
+type environmentKey struct{}
+
+// WithEnvironment returns a context from which a host takes its default budget.
+func WithEnvironment(ctx context.Context, e Environment) context.Context {
+	return context.WithValue(ctx, environmentKey{}, e)
+}
+
+// Choose returns the budget of a host with so many plugin processes. If setting is nil, it is the
+// default of ctx's Environment.
+func Choose(ctx context.Context, setting *int64, plugins int) Budget {
+	e, _ := ctx.Value(environmentKey{}).(Environment)
+	b := Budget{Processes: 1 + plugins}
+	switch n := int64(b.Processes); {
+	case setting != nil:
+		b.Total = *setting
+	case e.Container > 0:
+		b.Total, b.Source = e.Container, "the container's limit"
+	case e.PerProcess > 0 && e.PerProcess < math.MaxInt64/n:
+		b.Total, b.Source = e.PerProcess*n, Variable+" for each process"
+	}
+	return b
+}
+
+// Idle returns about how much the processes need without messages.
+func (b Budget) Idle() int64 { return processBytes * int64(b.Processes) }
+
+// Messages returns the total size of the messages that the host may hold, or 0 if there is no limit.
+func (b Budget) Messages() int64 {
+	if b.Total == 0 {
+		return 0
+	}
+	spare := max(b.Total-b.Idle(), b.Total/4) // Idle is only an estimate
+	n := max(spare/copiesPerMessage, 1)
+	if n > mebibyte {
+		n -= n % mebibyte // so that it reads well
+	}
+	return n
+}
+
+// GoLimit returns the Go memory limit to set for each process. It is 0 if there is no budget, or if
+// the user has set Variable.
+func (b Budget) GoLimit() int64 {
+	if b.Total == 0 || os.Getenv(Variable) != "" {
+		return 0
+	}
+	return max(b.Total/100*goPercent/int64(b.Processes), minGoLimit)
+}
