@@ -149,6 +149,47 @@ func (s *sample) reportMemory(host int) {
 	}
 }
 
+// watchMemory samples the anonymous memory of a process and its only plugin, because Linux keeps no
+// peak of it. report ends the sampling, and reports the peak of each and the peak of their sum.
+func (s *sample) watchMemory(prefix string, host int) (report func()) {
+	const interval = 5 * time.Millisecond
+	if runtime.GOOS != "linux" {
+		return func() {}
+	}
+	var hostPeak, pluginPeak, totalPeak float64
+	var sampler sync.WaitGroup
+	ctx, stop := context.WithCancel(s.ctx)
+	sampler.Go(func() {
+		var plugins []int
+		for ctx.Err() == nil {
+			inHost, inPlugin := anonymousMemory(host), anonymousMemory(plugins...)
+			if inPlugin == 0 { // the search is too slow to repeat while the plugin runs
+				plugins = withPlugins(host)[1:]
+			}
+			hostPeak = max(hostPeak, inHost)
+			pluginPeak = max(pluginPeak, inPlugin)
+			totalPeak = max(totalPeak, inHost+inPlugin)
+			time.Sleep(interval)
+		}
+	})
+	return func() {
+		stop()
+		sampler.Wait()
+		s.ReportMetric(hostPeak, prefix+"host-anon-B")
+		s.ReportMetric(pluginPeak, prefix+"plugin-anon-B")
+		s.ReportMetric(totalPeak, prefix+"anon-B")
+	}
+}
+
+// anonymousMemory returns the resident bytes of some Linux processes that no file backs.
+func anonymousMemory(pids ...int) (total float64) {
+	for _, pid := range pids {
+		kib, _ := readProcField(pid, "status", "RssAnon") // 0 if the process has exited
+		total += kib * 1024
+	}
+	return total
+}
+
 // peakResident returns a Linux process's peak resident size in bytes.
 func (s *sample) peakResident(pid int) float64 { return s.procField(pid, "status", "VmHWM") * 1024 }
 
@@ -161,11 +202,18 @@ func (s *sample) bytesWritten(pids []int) (total float64) {
 }
 
 // procField returns a number from one of a process's files in /proc.
-func (s *sample) procField(pid int, file, field string) (value float64) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
-	s.check(err)
-	_, rest, _ := strings.Cut(string(text), field+":")
-	_, err = fmt.Sscan(rest, &value)
+func (s *sample) procField(pid int, file, field string) float64 {
+	value, err := readProcField(pid, file, field)
 	s.check(err)
 	return value
+}
+
+func readProcField(pid int, file, field string) (value float64, err error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(text), field+":")
+	_, err = fmt.Sscan(rest, &value)
+	return value, err
 }

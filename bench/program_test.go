@@ -7,6 +7,7 @@ package bench
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -38,6 +39,13 @@ func (s *sample) startConsumer(path string, args ...string) *consumerProgram {
 	s.Cleanup(childproc.Pin())
 	out := s.spawn(cmd)
 	return &consumerProgram{s: s, pid: cmd.Process.Pid, lines: bufio.NewScanner(out), log: log.Name()}
+}
+
+// asJSON encodes a program's argument.
+func (s *sample) asJSON(v any) string {
+	text, err := json.Marshal(v)
+	s.check(err)
+	return string(text)
 }
 
 // await waits for a line that starts with a word, and returns the rest of it.

@@ -251,12 +251,21 @@ func (c realisticCase) subscription(url, topic string) (settings, options map[st
 	return settings, options
 }
 
-// newTopic creates a topic and its subscription, by running a host until it is ready.
+// newTopic creates a topic and its subscription.
 func (c realisticCase) newTopic(s *sample) string {
-	topic, h := rand.Text(), newHost()
+	topic := rand.Text()
 	settings, options := c.subscription(c.url, topic)
-	host.Handle(h.Endpoint("broker", s.plugin(c.transport), settings).Subscription(topic, host.Options(options)),
-		func(context.Context, *host.Message[[]byte]) error { return nil })
+	s.createSubscriptions(c.transport, settings, options, topic)
+	return topic
+}
+
+// createSubscriptions runs a host that subscribes to topics, until it is ready.
+func (s *sample) createSubscriptions(transport string, settings, options map[string]any, topics ...string) {
+	h := newHost()
+	broker := h.Endpoint("broker", s.plugin(transport), settings)
+	for _, topic := range topics {
+		host.Handle(broker.Subscription(topic, host.Options(options)), func(context.Context, *host.Message[[]byte]) error { return nil })
+	}
 	ctx, stop := context.WithCancel(s.ctx)
 	defer stop()
 	done := make(chan error, 1)
@@ -264,22 +273,16 @@ func (c realisticCase) newTopic(s *sample) string {
 	s.check(h.WaitReady(ctx))
 	stop()
 	s.check(<-done)
-	return topic
 }
 
 func (c realisticCase) longshore(s *sample, topic string) *consumerProgram {
 	settings, options := c.subscription(c.consumerAddress(), topic)
-	asJSON := func(v any) string {
-		text, err := json.Marshal(v)
-		s.check(err)
-		return string(text)
-	}
 	journal := "orders.db"
 	if c.journal != nil {
 		journal = c.journal(s)
 	}
 	return s.startConsumer(programtest.Path(s, "./bench/orders"), append(c.flags(s, topic),
-		"-journal", journal, "-plugin", s.plugin(c.transport).Path, "-settings", asJSON(settings), "-options", asJSON(options))...)
+		"-journal", journal, "-plugin", s.plugin(c.transport).Path, "-settings", s.asJSON(settings), "-options", s.asJSON(options))...)
 }
 
 func (c realisticCase) watermill(s *sample, topic string) *consumerProgram {
