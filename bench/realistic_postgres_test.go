@@ -41,6 +41,7 @@ func realisticOnPostgres(b *testing.B) {
 	}}
 	compare(b, "postgres", realisticBacklog,
 		c.backlog(c.longshore()),
+		c.backlog(c.longshoreWithBudget()),
 		c.backlog(c.river("-workers=2000", "-cooldown=20ms")),
 		c.backlog(c.watermill(96, "-queue")))
 	compare(b, "postgres-paced", pacedMessages,
@@ -80,6 +81,13 @@ func (c postgresCase) longshore() library {
 		},
 		consume: func(s *sample) *consumerProgram { return c.realisticCase.longshore(s, topic) },
 	}
+}
+
+func (c postgresCase) longshoreWithBudget() library {
+	c.budget = memoryBudget
+	l := c.longshore()
+	l.name = "tuned-budget"
+	return l
 }
 
 func (c postgresCase) river(tuning ...string) library {

@@ -54,6 +54,8 @@ const (
 // Both read a shared subscription of a topic without partitions or batches, retry with delayed
 // nacks, and log each failure. The broker is as in BenchmarkPulsar.
 //
+// The variant tuned-budget gives longshore a memory budget of 256 MiB.
+//
 // realisticOnPostgres describes the setup on PostgreSQL.
 //
 // The ceiling is the rate of 64 goroutines that only sleep. No consumer can reach it: failures take
@@ -100,6 +102,7 @@ type realisticCase struct {
 	consumerURL string // empty if the consumers use url too
 	keepOrder   bool
 	failures    float64 // the share of messages that fail once
+	budget      int64   // longshore's memory budget in bytes; 0 sets none
 	// journal returns the URL of an empty PostgreSQL database. If it is nil, longshore uses SQLite.
 	journal func(*sample) string
 	// filled holds topics by their number of messages, for samples to share. It is nil if reading
@@ -116,7 +119,7 @@ func (c realisticCase) run(b *testing.B, name string) {
 }
 
 func (c realisticCase) runBacklog(b *testing.B, name string) {
-	compare(b, name, realisticBacklog, c.variants(c.backlog, func(s *sample, topic string) *consumerProgram {
+	variants := c.variants(c.backlog, func(s *sample, topic string) *consumerProgram {
 		// Each retry stops a partition, so the whole backlog would take long, and the luckiest
 		// partitions would run dry. watermill is measured on the start of it.
 		switch {
@@ -126,7 +129,13 @@ func (c realisticCase) runBacklog(b *testing.B, name string) {
 			s.n = max(s.n/2, minMessages)
 		}
 		return c.watermill(s, topic)
-	})...)
+	})
+	if !c.keepOrder {
+		limited := c
+		limited.budget = memoryBudget
+		variants = append(variants, variant{"tuned-budget", c.backlog(limited.longshore)})
+	}
+	compare(b, name, realisticBacklog, variants...)
 }
 
 func (c realisticCase) variants(measure func(starter) func(*sample), watermill starter) []variant {
@@ -281,7 +290,7 @@ func (c realisticCase) longshore(s *sample, topic string) *consumerProgram {
 	if c.journal != nil {
 		journal = c.journal(s)
 	}
-	return s.startConsumer(programtest.Path(s, "./bench/orders"), append(c.flags(s, topic),
+	return s.startConsumer(programtest.Path(s, "./bench/orders"), append(c.flags(s, topic), "-budget", fmt.Sprint(c.budget),
 		"-journal", journal, "-plugin", s.plugin(c.transport).Path, "-settings", s.asJSON(settings), "-options", s.asJSON(options))...)
 }
 

@@ -26,6 +26,7 @@ func main() {
 	keepOrder := flag.Bool("keep-order", false, "keep each key in order through retries")
 	failures := flag.Float64("failures", workload.Failures, "the share of messages that fail once")
 	journal := flag.String("journal", "orders.db", "a SQLite file or a PostgreSQL URL")
+	budget := flag.Int64("budget", 0, "the memory budget in bytes; 0 sets none")
 	flag.Parse()
 	defer workload.Profile()()
 
@@ -34,7 +35,11 @@ func main() {
 	if *keepOrder {
 		rules = append(rules, host.ByKey(), host.KeepOrder())
 	}
-	check(service.Service{Name: "orders", Journal: *journal, Register: func(h *host.Host) {
+	var limits []host.Option
+	if *budget > 0 {
+		limits = append(limits, host.WithMemoryBudget(*budget))
+	}
+	check(service.Service{Name: "orders", Journal: *journal, Options: limits, Register: func(h *host.Host) {
 		broker := h.Endpoint("broker", host.Plugin{Name: *transport, Path: *plugin}, object(*settings))
 		host.Handle(broker.Subscription(*topic, host.Options(object(*options))),
 			func(_ context.Context, m *host.Message[workload.Order]) error { return orders.Handle(&m.Value) }, rules...)
