@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -21,6 +22,7 @@ type conn struct {
 	links    links
 	options  publishOptions
 	requests *requests
+	resident atomic.Int64 // bytes that the intakes of all connections keep in memory
 
 	turn sync.Mutex // serializes the opening of further connections
 

@@ -91,6 +91,7 @@ func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 func (c *conn) open(ctx context.Context, name string, readers []reader) (*connection, error) {
 	config := c.endpoint.session(name)
 	config.State = c.links.add(name)
+	config.Intake.Resident = &c.resident
 	o := &connection{Session: session.New(config), routes: make(map[string]*route)}
 	for i := range readers {
 		o.route(&readers[i])

@@ -35,6 +35,12 @@
 // If a message's expiry passes while it waits in the plugin, it is logged and acked without being
 // handled.
 //
+// An endpoint queues 4 MiB of QoS 1 and 2 messages in memory. Further messages wait in unlinked
+// files under TMPDIR, and use about 300 bytes of memory each. A connection's files take about twice
+// the size of their waiting messages at most, plus 8 MiB. If they cannot be written, the plugin
+// logs a warning and keeps the messages in memory. QoS 0 messages always wait in memory, up to
+// qos0_queue_bytes for each connection.
+//
 // # Publishing
 //
 // A publish waits up to 20 seconds for a connection. A connection holds up to 16,384 unconfirmed
@@ -80,8 +86,9 @@
 // are dropped when their queue is full.
 //
 // Mosquitto 2.0.11 sends a whole backlog at once, ignoring receive_maximum. The plugin buffers
-// about 64 MiB in memory and 1 GiB under TMPDIR, and reconnects if that is not enough. Nothing is
-// lost, but a service that publishes to the same broker can stall. Mosquitto 2.0.20 does not have
+// about 1 GiB of it under TMPDIR, and reconnects if that is not enough. Nothing is lost, but a
+// service that publishes to the same broker can stall. If a paused subscription has about 64 MiB
+// of that backlog, the connection's other subscriptions wait too. Mosquitto 2.0.20 does not have
 // this problem.
 //
 // In Mosquitto 2.0.11, "max_queued_messages 0" removes the queue limit, but also disconnects

@@ -35,8 +35,8 @@ type Settings struct {
 	MaxPacketSize int64 `json:"max_packet_size,omitempty" default:"68157440" min:"1024" max:"68157440" doc:"Packet limit in bytes. The broker silently drops larger incoming messages."`
 	// ReceiveMaximum limits the unacked QoS 1 and 2 messages per connection. Default 1000.
 	//
-	// A lower value saves memory, and spreads a group's work more evenly. Once 64 MiB are queued,
-	// payloads over 1 MiB wait in files under TMPDIR, or in memory if that fails.
+	// A lower value spreads a group's work more evenly. Once an endpoint has queued 4 MiB,
+	// further messages wait in files under TMPDIR, or in memory if that fails.
 	ReceiveMaximum int `json:"receive_maximum,omitempty" default:"1000" min:"1" max:"65535" doc:"Limit on unacked QoS 1 and 2 messages per connection."`
 	// PublishWindow limits the unconfirmed QoS 1 and 2 publishes per connection. The
 	// broker can lower it. Default 1024.

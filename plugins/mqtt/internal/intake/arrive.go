@@ -43,6 +43,9 @@ func (in *Intake) accept(l Link, a arrival) error {
 		hash = in.hash(p)
 		in.spill(&it)
 	}
+	if it.spilled != nil {
+		defer in.store.release(it.spilled) // each route has become a holder by then
+	}
 
 	in.mu.Lock()
 	defer in.unlock()
@@ -205,6 +208,12 @@ func (in *Intake) enqueue(rt *Route, it item, e *entry) {
 		it.excess = in.overLimit()
 		if it.excess {
 			in.excess += it.memory()
+		}
+		if it.spilled != nil {
+			it.spilled.holders.Add(1)
+		} else {
+			it.resident = true
+			in.c.Resident.Add(it.packetMemory())
 		}
 	case rc == nil && rt.opened:
 		return

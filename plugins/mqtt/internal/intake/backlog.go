@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxExcess bounds the memory of queued messages that arrived beyond the receive
-	// maximum.
+	// maxExcess bounds the queued messages that arrived beyond the receive maximum. It
+	// counts spilled ones as if they were in memory.
 	maxExcess = 64 << 20
 	// itemOverhead is the memory of a queued message beyond its packet size.
 	itemOverhead = 1 << 10

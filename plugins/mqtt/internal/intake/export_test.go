@@ -11,18 +11,27 @@ import (
 
 // These helpers do not lock. Tests call them while nothing else runs.
 
-const MaxUnopened = maxUnopened
+const (
+	MaxUnopened = maxUnopened
+	MaxResident = maxResident
+)
 
 func (rc *Receiver) Take(room pluginapi.Room) (pluginapi.Batch, bool, error) { return rc.poll(room) }
 
-// OnDisk counts the queued messages whose payload is not in memory.
+// OnDisk counts the queued messages whose packet is not in memory.
 func (rc *Receiver) OnDisk() (n int) {
 	for _, it := range rc.box.items {
-		if it.spilled != nil && it.publish.Payload == nil {
+		if it.spilled != nil && it.publish == nil {
 			n++
 		}
 	}
 	return n
+}
+
+// Files returns the number and total size of the files for spilled messages.
+func (in *Intake) Files() (n int, size int64) {
+	size, _ = in.store.usage()
+	return len(in.store.segments), size
 }
 
 // Spooled counts the messages in the backlog's file.
@@ -48,10 +57,12 @@ func (in *Intake) Counters() Counters {
 func (in *Intake) Unsound() string {
 	var volatile usage
 	var excess int64
+	holders := map[*blob]int32{}
 	for b := range in.inboxes {
 		var recount inbox
 		for _, it := range b.items {
 			recount.push(it)
+			holders[it.spilled]++
 			if it.volatile {
 				volatile.messages++
 				volatile.bytes += int64(it.size)
@@ -62,8 +73,15 @@ func (in *Intake) Unsound() string {
 				return "a handle is missing from its entry"
 			}
 		}
-		if recount.bytes != b.bytes || recount.volatile != b.volatile {
+		if recount.volatile != b.volatile {
 			return "an inbox has wrong totals"
+		}
+	}
+	for _, seg := range in.store.segments {
+		for _, b := range seg.blobs {
+			if b.holders.Load() != holders[b] {
+				return "a blob's holders are miscounted"
+			}
 		}
 	}
 	flight, followers := 0, 0

@@ -4,34 +4,43 @@ package intake
 
 import (
 	"slices"
+	"unique"
 
 	"github.com/eclipse/paho.golang/packets"
 )
 
 // item is a queued message.
 type item struct {
-	publish  *packets.Publish
-	spilled  *spilled // holds the payload, if set
-	handle   *handle  // nil if the message has no ack
-	volatile bool     // counted in Intake.volatile
-	excess   bool     // counted in Intake.excess
-	deadline int64    // expiry in Unix milliseconds, or 0
+	publish  *packets.Publish      // nil if spilled
+	spilled  *blob                 // holds the packet, if set
+	name     unique.Handle[string] // the start of the topic, if spilled
+	handle   *handle               // nil if the message has no ack
+	volatile bool                  // counted in Intake.volatile
+	excess   bool                  // counted in Intake.excess
+	resident bool                  // counted in Config.Resident
+	deadline int64                 // expiry in Unix milliseconds, or 0
 	serial   uint64
 	size     int
 }
 
 func (it *item) memory() int64 { return int64(it.size) + itemOverhead }
 
+// topic returns enough of the topic for a warning.
+func (it *item) topic() string {
+	if it.spilled != nil {
+		return it.name.Value()
+	}
+	return it.publish.Topic
+}
+
 // inbox is a queue of messages in arrival order.
 type inbox struct {
 	items    []item
-	bytes    int64
 	volatile int
 }
 
 func (b *inbox) push(it item) {
 	b.items = append(b.items, it)
-	b.bytes += int64(it.size)
 	if it.volatile {
 		b.volatile++
 	}
@@ -43,7 +52,6 @@ func (b *inbox) remove(i int) item {
 	copy(b.items[1:], b.items[:i])
 	b.items[0] = item{}
 	b.items = b.items[1:]
-	b.bytes -= int64(it.size)
 	if it.volatile {
 		b.volatile--
 	}
@@ -73,7 +81,7 @@ func (in *Intake) reserve(it *item) bool {
 	tooMany := in.c.QoS0Messages > 0 && next.messages > in.c.QoS0Messages
 	tooLarge := in.c.QoS0Bytes > 0 && next.bytes > in.c.QoS0Bytes && next.messages > 1
 	if tooMany || tooLarge {
-		in.warnings.count(dropped, it.publish.Topic)
+		in.warnings.count(dropped, it.topic())
 		return false
 	}
 	in.volatile, it.volatile = next, true
@@ -89,14 +97,25 @@ func (in *Intake) unreserve(it *item) {
 	if it.excess {
 		in.excess -= it.memory()
 	}
-	it.volatile, it.excess = false, false
+	if it.resident {
+		in.c.Resident.Add(-it.packetMemory())
+	}
+	it.volatile, it.excess, it.resident = false, false, false
+}
+
+// discard frees the memory and disk space of an item that will not be delivered.
+func (in *Intake) discard(it *item) {
+	in.unreserve(it)
+	if it.spilled != nil {
+		in.discarded = append(in.discarded, it.spilled)
+	}
 }
 
 // dropOldest drops the oldest message without an ack. There must be one.
 func (in *Intake) dropOldest(b *inbox) {
 	it := b.remove(slices.IndexFunc(b.items, func(it item) bool { return it.volatile }))
-	in.unreserve(&it)
-	in.warnings.count(dropped, it.publish.Topic)
+	in.discard(&it)
+	in.warnings.count(dropped, it.topic())
 }
 
 // abandon empties an inbox without acking.
@@ -108,6 +127,6 @@ func (in *Intake) abandon(b *inbox) {
 		if it.handle.queued() {
 			it.handle.release()
 		}
-		in.unreserve(&it)
+		in.discard(&it)
 	}
 }

@@ -4,9 +4,8 @@
 // to its subscriptions, acks it when all of them have, and tracks unacked messages
 // across reconnects.
 //
-// One mutex guards an [Intake] with its routes and receivers, except for its backlog.
-// Unexported methods
-// expect it to be held, unless they lock it themselves.
+// One mutex guards an [Intake] with its routes and receivers, except for its backlog
+// and its store. Unexported methods expect it to be held, unless they lock it themselves.
 package intake
 
 import (
@@ -14,6 +13,7 @@ import (
 	"hash/maphash"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
@@ -44,6 +44,9 @@ type Config struct {
 	// QoS0Messages and QoS0Bytes bound the queued messages that have no ack.
 	QoS0Messages int
 	QoS0Bytes    int64
+	// Resident counts the bytes of queued QoS 1 and 2 packets in memory. Intakes with the
+	// same counter share one limit. It may be nil.
+	Resident *atomic.Int64
 }
 
 // Intake holds the incoming state of a session. It is safe for concurrent use.
@@ -51,6 +54,7 @@ type Intake struct {
 	c       Config
 	seed    maphash.Seed
 	backlog backlog
+	store   store
 
 	mu         sync.Mutex
 	live       Link   // nil while disconnected
@@ -73,9 +77,10 @@ type Intake struct {
 	byTopic topic.Table[*Route]
 	matched []*Route // scratch space for match
 
-	volatile usage // queued messages that have no ack
-	excess   int64 // memory of queued messages that arrived beyond the receive maximum
-	warnings warnings
+	volatile  usage   // queued messages that have no ack
+	excess    int64   // size of queued messages that arrived beyond the receive maximum
+	discarded []*blob // for unlock to release
+	warnings  warnings
 }
 
 type usage struct {
@@ -85,18 +90,23 @@ type usage struct {
 
 // New returns an intake without routes.
 func New(c Config) *Intake {
+	if c.Resident == nil {
+		c.Resident = new(atomic.Int64)
+	}
 	return &Intake{c: c, seed: maphash.MakeSeed(), ids: map[uint16]*entry{}, routes: map[string]*Route{}, byID: map[uint32]*Route{}}
 }
 
-// unlock releases the mutex, then flushes acks and logs pending warnings.
+// unlock releases the mutex, then flushes acks, frees disk space and logs pending warnings.
 func (in *Intake) unlock() {
 	l, flush, records := in.live, in.unflushed, in.warnings.take()
-	in.unflushed = false
+	discarded := in.discarded
+	in.unflushed, in.discarded = false, nil
 	in.c.Lost.Add(in.warnings.takeLost())
 	in.mu.Unlock()
 	if flush && l != nil {
 		l.Flush()
 	}
+	in.store.release(discarded...)
 	for _, r := range records {
 		in.c.Log.Log(context.Background(), r.level, r.msg, r.args...)
 	}
@@ -130,6 +140,7 @@ func (in *Intake) receivers(yield func(*Receiver) bool) {
 // Close drops the queued messages without acking them, and logs any losses.
 func (in *Intake) Close() {
 	unread := in.dropBacklog()
+	in.store.close()
 	in.mu.Lock()
 	defer in.unlock()
 	if in.closed {

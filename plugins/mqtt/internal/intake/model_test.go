@@ -95,7 +95,7 @@ func TestModel(t *testing.T) {
 func newModel(t *testing.T, seed uint64) *model {
 	r := rand.New(rand.NewPCG(seed, 1))
 	m := &model{r: r, most: 1 + r.IntN(8), wires: []string{"a/#", "a/b", "+/b"}, receivers: map[string][]*receiver{}}
-	m.bench = newBench(t, func(c *intake.Config) { c.ReceiveMaximum = m.most })
+	m.bench = newBench(t, func(c *intake.Config) { c.ReceiveMaximum = m.most }, memoryLeft(int64(seed%4)*4000))
 	for i, w := range m.wires {
 		rt := m.route(w, 2)
 		for range 1 + i%2 {

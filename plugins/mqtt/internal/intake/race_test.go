@@ -19,7 +19,7 @@ import (
 // answered.
 func TestAllAtOnce(t *testing.T) {
 	const each, most = 3000, 50
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = most })
+	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = most }, memoryLeft(20_000))
 	wires := []string{"a", "+"}
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup

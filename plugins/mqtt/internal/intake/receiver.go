@@ -90,9 +90,21 @@ func (rc *Receiver) poll(room pluginapi.Room) (b pluginapi.Batch, ok bool, err e
 		return b, false, err
 	}
 	b.Deliveries, err = rc.decode()
+	rc.clearBatch()
+	return b, true, err
+}
+
+// clearBatch empties rc.batch and frees its disk space. It runs without the mutex.
+func (rc *Receiver) clearBatch() {
+	var blobs []*blob
+	for _, it := range rc.batch {
+		if it.spilled != nil {
+			blobs = append(blobs, it.spilled)
+		}
+	}
+	rc.in.store.release(blobs...)
 	clear(rc.batch)
 	rc.batch = rc.batch[:0]
-	return b, true, err
 }
 
 // fill moves messages from the inbox to rc.batch.
@@ -108,6 +120,7 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 		late := it.deadline != 0 && time.Now().UnixMilli() >= it.deadline
 		switch {
 		case h != nil && h.fate == fateOver: // its redelivery is further back
+			in.discard(&it)
 			continue
 		case !h.queued():
 			it.handle = nil
@@ -118,7 +131,8 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 			h.fate = fateHanded
 		}
 		if late {
-			in.warnings.count(expired, it.publish.Topic)
+			in.warnings.count(expired, it.topic())
+			in.discard(&it)
 			continue
 		}
 		rc.batch = append(rc.batch, it)
@@ -132,29 +146,28 @@ func (in *Intake) undecided(h *handle) bool {
 }
 
 // decode converts rc.batch. It runs without the mutex.
-func (rc *Receiver) decode() (_ []pluginapi.Delivery, err error) {
+func (rc *Receiver) decode() ([]pluginapi.Delivery, error) {
 	rc.deliveries = rc.deliveries[:0]
 	carries := make([]byte, 0, len(rc.batch)*carry.Size)
 	for _, it := range rc.batch {
-		var d pluginapi.Delivery
-		d.Message, d.Undecodable = message.Decode(it.publish)
-		if it.spilled != nil {
-			if d.Message.Payload, err = it.spilled.read(); err != nil {
-				break
-			}
+		p, err := rc.in.load(&it)
+		if err != nil {
+			return rc.deliveries, err
 		}
+		var d pluginapi.Delivery
+		d.Message, d.Undecodable = message.Decode(p)
 		if it.handle != nil {
 			d.Handle = it.handle
 		} else if rc.acks {
 			d.Profile = ProfileNoAcks
 		}
 		carries = carry.Append(carries[len(carries):], &carry.Carry{
-			Instance: rc.in.c.Instance, Serial: it.serial, ID: it.publish.PacketID, QoS: it.publish.QoS, Deadline: it.deadline,
+			Instance: rc.in.c.Instance, Serial: it.serial, ID: p.PacketID, QoS: p.QoS, Deadline: it.deadline,
 		})
 		d.Carry = slices.Clip(carries)
 		rc.deliveries = append(rc.deliveries, d)
 	}
-	return rc.deliveries, err
+	return rc.deliveries, nil
 }
 
 func groupVoids(handles []*handle) (voids []pluginapi.Void) {
@@ -194,7 +207,7 @@ func (rc *Receiver) StopIntake() {
 				rt.box.push(it)
 			} else {
 				in.warnings.unread++
-				in.unreserve(&it)
+				in.discard(&it)
 			}
 		}
 	}

@@ -104,7 +104,7 @@ func (rt *Route) Remove() {
 		if it.handle.queued() {
 			in.settle(it.handle)
 		}
-		in.unreserve(&it)
+		in.discard(&it)
 		in.warnings.events[unmatched].total++
 	}
 }

@@ -101,6 +101,7 @@ func (in *Intake) prune() {
 				in.unreserve(&it)
 				it.handle = nil
 				if h.fate != fateOrphan || !in.reserve(&it) {
+					in.discard(&it)
 					continue
 				}
 			}

@@ -3,70 +3,74 @@
 package intake
 
 import (
+	"bytes"
 	"fmt"
-	"os"
+	"unique"
+
+	"github.com/eclipse/paho.golang/packets"
 )
 
-// MQTT limits unacked messages by count, not by size. We cannot stop reading
-// either, because a handler may be waiting for a PUBACK further down the stream.
-// So once spillAfter bytes are queued, payloads over spillSize wait on disk.
 const (
-	spillAfter = 64 << 20
-	spillSize  = 1 << 20
+	// maxResident bounds the memory of an endpoint's queued QoS 1 and 2 packets. Further
+	// ones wait on disk.
+	//
+	// MQTT limits unacked messages by count, not by size. We cannot stop reading
+	// either, because a handler may be waiting for a PUBACK further down the stream.
+	maxResident = 4 << 20
+	// propertyOverhead is the memory of a user property beyond its name and value.
+	propertyOverhead = 32
 )
 
-// spilled is a payload in an unlinked temporary file. Several routes can share
-// it, so the file is left for the garbage collector to close.
-type spilled struct {
-	file *os.File
-	size int
+// packetMemory estimates the memory of an item that is not spilled.
+func (it *item) packetMemory() int64 {
+	return it.memory() + propertyOverhead*int64(len(it.publish.Properties.User))
 }
 
-// spill moves the payload to disk if necessary. The mutex must not be held.
+// spill moves the item's packet to disk if memory is full. The caller must then
+// release it.spilled. The mutex must not be held.
 func (in *Intake) spill(it *item) {
+	if in.c.Resident.Load() < maxResident {
+		return
+	}
 	p := it.publish
-	if len(p.Payload) <= spillSize || in.queuedBytes() < spillAfter {
+	b, err := in.save(*p)
+	if err != nil {
+		in.mu.Lock()
+		defer in.unlock()
+		in.warnings.count(notSpilled, p.Topic)
 		return
 	}
-	it.spilled = writeTemp(p.Payload)
-	if it.spilled != nil {
-		p.Payload = nil
-		return
-	}
-	in.mu.Lock()
-	defer in.unlock()
-	in.warnings.count(notSpilled, p.Topic)
+	it.publish, it.spilled = nil, b
+	it.name = unique.Make(p.Topic[:min(len(p.Topic), maxLoggedTopic)])
 }
 
-func (in *Intake) queuedBytes() (n int64) {
-	in.mu.Lock()
-	defer in.unlock()
-	for b := range in.inboxes {
-		n += b.bytes
+// save stores p without its payload, followed by the payload. Paho would copy a
+// payload inside the packet several times when decoding it.
+func (in *Intake) save(p packets.Publish) (*blob, error) {
+	payload := p.Payload
+	p.Payload = nil
+	var head bytes.Buffer
+	if _, err := p.WriteTo(&head); err != nil {
+		return nil, err
 	}
-	return n
+	return in.store.put(head.Bytes(), payload)
 }
 
-// writeTemp returns nil if the payload cannot be stored.
-func writeTemp(payload []byte) *spilled {
-	f, err := os.CreateTemp("", "longshore-mqtt-")
+// load returns the item's packet. The mutex must not be held.
+func (in *Intake) load(it *item) (*packets.Publish, error) {
+	if it.spilled == nil {
+		return it.publish, nil
+	}
+	data, err := in.store.get(it.spilled)
 	if err != nil {
-		return nil
-	}
-	if err = os.Remove(f.Name()); err == nil {
-		_, err = f.Write(payload)
-	}
-	if err != nil {
-		_ = f.Close()
-		return nil
-	}
-	return &spilled{f, len(payload)}
-}
-
-func (s *spilled) read() ([]byte, error) {
-	payload := make([]byte, s.size)
-	if _, err := s.file.ReadAt(payload, 0); err != nil {
 		return nil, fmt.Errorf("read a queued message from its temporary file: %w", err)
 	}
-	return payload, nil
+	rest := bytes.NewBuffer(data)
+	head, err := packets.ReadPacket(rest)
+	if err != nil {
+		return nil, fmt.Errorf("decode a queued message from its temporary file: %w", err)
+	}
+	p := head.Content.(*packets.Publish)
+	p.Payload = rest.Bytes()
+	return p, nil
 }

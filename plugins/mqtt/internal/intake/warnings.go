@@ -10,6 +10,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
+// maxLoggedTopic limits the length of a topic in a warning.
+const maxLoggedTopic = 200
+
 // event is something that can happen to many messages in a row.
 type event int
 
@@ -27,7 +30,7 @@ var eventText = [events]string{
 	unmatched:  "messages match no subscription of this endpoint and are dropped; start once with clean_start to remove the stale subscription",
 	stray:      "messages arrive through a stale subscription and may be duplicated; start once with clean_start to remove it",
 	expired:    "messages expired while queued and were not delivered",
-	notSpilled: "cannot write large messages to a temporary file, so they stay in memory; check TMPDIR, or lower receive_maximum",
+	notSpilled: "cannot write queued messages to a temporary file, so they stay in memory; check TMPDIR, or lower receive_maximum",
 }
 
 // warnings counts events and collects log records, which are written after the
@@ -53,7 +56,7 @@ func (w *warnings) count(kind event, topic string) {
 	e := &w.events[kind]
 	e.total++
 	if time.Since(e.at) >= time.Second {
-		e.at, e.topic = time.Now(), fmt.Sprintf("%.200s", topic)
+		e.at, e.topic = time.Now(), fmt.Sprintf("%.*s", maxLoggedTopic, topic)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestBeyondTheWindowOfALostSession(t *testing.T) {
 func TestLargeBacklogWaitsOnDisk(t *testing.T) {
 	for name, writable := range map[string]bool{"writable": true, "no temporary directory": false} {
 		t.Run(name, func(t *testing.T) {
-			dir, wantOnDisk, wantWarning := t.TempDir(), 4, false
+			dir, wantOnDisk, wantWarning := t.TempDir(), 19, false
 			if !writable {
 				dir, wantOnDisk, wantWarning = filepath.Join(dir, "missing"), 0, true
 			}
