@@ -45,16 +45,19 @@ func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	}
 }
 
-// trackChunk notes how the current batch used ch, so that its memory can be recycled
-// later. It adds ch to c.borrowed if the batch took any records from it (n > 0), and to
-// c.consumed if the cursor has reached its end.
+// trackChunk notes that the current batch took n records from ch, so that its memory can be
+// recycled later. A chunk without any is not kept, because one batch can skip a whole file.
 func (c *Cursor) trackChunk(ch *chunk, n int) {
 	if n > 0 {
 		ch.loanCount.Add(1)
 		c.borrowed = append(c.borrowed, ch)
 	}
-	if c.off == ch.next {
+	switch {
+	case c.off != ch.next:
+	case n > 0:
 		c.consumed = append(c.consumed, ch)
+	default:
+		c.r.evictConsumed(ch)
 	}
 }
 

@@ -40,6 +40,23 @@ func TestSpentMemoryIsUsedAgain(t *testing.T) {
 	}
 }
 
+func TestCursorDoesNotKeepTheRecordsThatItSkips(t *testing.T) {
+	s := newStream(1<<20, created)
+	for range 1000 {
+		s.add("other", make([]byte, 300))
+	}
+	s.add("orders", nil)
+	path := pathOf(t)
+	s.write(t, path)
+	c := cursor(t, open(t, path, Options{Chunk: 20 << 10}), "orders", Start{}, true)
+	if b, err := c.Next(t.Context(), 1, 0); err != nil || len(b.Records) != 1 {
+		t.Fatalf("got %d records, %v; want 1", len(b.Records), err)
+	}
+	if n := len(c.consumed); n > 1 {
+		t.Errorf("the cursor keeps %d chunks, want only that of its record", n)
+	}
+}
+
 // replayAndRelease replays the file, keeping a few batches and releasing the rest.
 func replayAndRelease(t *testing.T, r *Reader, n, size, kind int) {
 	c := cursor(t, r, "orders*", Start{}, true)
