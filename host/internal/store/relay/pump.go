@@ -275,7 +275,8 @@ func (p *pump) findLanes(ctx context.Context, n int) error {
 	}
 	p.nextRead = time.Time{}
 	if !more {
-		p.nextRead = time.Now().Add(min(time.Since(p.awaited), pollInterval) + p.restCost())
+		wait := min(max(time.Since(p.awaited), firstLook), pollInterval)
+		p.nextRead = time.Now().Add(wait + p.restCost())
 	}
 	return err
 }
