@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -173,6 +174,19 @@ func TestExplainShowsTheDefaultsAndCreatesNothing(t *testing.T) {
 	}
 	if files, _ := filepath.Glob(s.Journal + "*"); len(files) > 0 {
 		t.Errorf("created %v", files)
+	}
+}
+
+func TestExplainShowsTheDefaultMemoryBudgetUnlessItIsTurnedOff(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "8GiB")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(8 << 30)) // as the runtime would have done
+	s, _ := orders(t, hosttest.NewBroker(), giveUp)
+	for want, option := range map[bool]host.Option{true: {}, false: host.WithMemoryBudget(0)} {
+		var out strings.Builder
+		s.Options = []host.Option{option}
+		if err := s.execute(t.Context(), []string{"explain"}, &out); err != nil || strings.Contains(out.String(), "a budget of") != want {
+			t.Errorf("got %v and:\n%s\nwant a budget: %t", err, &out, want)
+		}
 	}
 }
 

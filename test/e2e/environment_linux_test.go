@@ -73,3 +73,21 @@ subscriptions:
 		}
 	}
 }
+
+func TestPluginGetsAGoMemoryLimitFromTheBudget(t *testing.T) {
+	t.Parallel()
+	file := serviceFile(t, fmt.Sprintf(`
+memory_budget: 200MB
+endpoints:
+  a: {transport: memory, settings: %s}
+subscriptions:
+  - {from: a, name: orders, forward: {to: a, name: done}}
+`, inYAML(t, newMemoryBroker(t).Settings)))
+	p := startProgram(t, file, nil, func(c *exec.Cmd) { c.Env = append(os.Environ(), "GOMEMLIMIT=") })
+	p.awaitReady()
+	got, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", p.plugins()["a"]))
+	if want := "GOMEMLIMIT=85000000\x00"; err != nil || !strings.Contains(string(got), want) {
+		t.Errorf("got the environment %q, %v; want %q in it", got, err, want)
+	}
+	p.terminate()
+}

@@ -19,18 +19,18 @@ import (
 )
 
 // newCircuitService uses the memory transport, because hosttest turns the automatic window off.
-func newCircuitService(t *testing.T, source core.Capabilities) (*rig.Service, *memory.Broker, *host.Endpoint) {
-	s, broker := rig.NewService(), memtest.Broker(t)
+func newCircuitService(t *testing.T, source core.Capabilities, opts ...host.Option) (*rig.Service, *memory.Broker, *host.Endpoint) {
+	s, broker := rig.NewService(opts...), memtest.Broker(t)
 	plugin := host.Plugin{Name: transport.Name, InProcess: transport.New(transport.Dial(broker.Dial))}
 	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", source))
 }
 
 var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, Longest: time.Second})
 
-// The broker delivers a requeued message before new ones.
+// The broker delivers a requeued message before new ones, and the memory budget has room for only one.
 func TestMessagesThatAlwaysFailAreNotTheCircuitsOnlyProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, broker, in := newCircuitService(t, hosttest.Group())
+		s, broker, in := newCircuitService(t, hosttest.Group(), host.WithMemoryBudget(1))
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *rig.RawMessage) error {
 			if string(m.Value) == "bad" {
 				return rig.ErrBroken

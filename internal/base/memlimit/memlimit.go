@@ -18,8 +18,8 @@ const (
 	// processBytes is about what a process needs without messages.
 	processBytes = 16 * mebibyte
 	// copiesPerMessage is how much memory a message takes for each of its bytes. A client library, gRPC
-	// and a decoder each copy it, and the garbage collector needs as much again.
-	copiesPerMessage = 8
+	// and a decoder each copy it, and garbage doubles that. Large messages also overshoot a limit.
+	copiesPerMessage = 10
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85
 	// minGoLimit keeps a busy process from spending its time on garbage collection.

@@ -45,11 +45,8 @@ func (s *Share) Room(held, waiting int64) int64 {
 	return room
 }
 
-// Lowered reports whether the limit is below the share's maximum.
-func (s *Share) Lowered() bool { return s.limit.Load() < s.most }
-
 // HeldBack reports whether the owner has recently wanted more than the budget can give. s may be nil.
-func (s *Share) HeldBack() bool { return s != nil && s.wasFull.Load() && s.Lowered() }
+func (s *Share) HeldBack() bool { return s != nil && s.wasFull.Load() && s.limit.Load() < s.most }
 
 // updateDemand allows for the use to double. Demand falls gradually, so that it outlasts a short lull.
 func (s *Share) updateDemand() {

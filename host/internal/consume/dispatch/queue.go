@@ -55,14 +55,33 @@ type key struct {
 	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
 	owner   *ownedKeys // nil if no worker has it
 	backlog fifo[job]  // jobs that came up while it had an owner
-	// waiting means that its owner was delayed, so its backlog may stay for long.
-	waiting bool
+	wait    keyWait
 	passing
 }
 
-// markWaiting calls stream.Item.MarkWaiting for the jobs in the backlog, and for those that join it.
+// keyWait says whether the backlog of a key's current owner may stay for long.
+type keyWait struct {
+	since time.Time // when the first job that has waited for this owner arrived
+	long  bool
+}
+
+// pushBacklog queues a job behind the key's owner.
+func (k *key) pushBacklog(j job) {
+	k.backlog.push(j)
+	switch {
+	case k.wait.long:
+		j.item.MarkWaiting()
+	case k.wait.since.IsZero():
+		k.wait.since = j.item.Received
+	case j.item.Received.Sub(k.wait.since) >= stream.StuckAfter:
+		k.markWaiting()
+	}
+}
+
+// markWaiting calls stream.Item.MarkWaiting for the jobs in the backlog, and for those that join it
+// before the key is freed.
 func (k *key) markWaiting() {
-	k.waiting = true
+	k.wait.long = true
 	for _, j := range k.backlog.items[k.backlog.head:] {
 		j.item.MarkWaiting()
 	}
@@ -203,10 +222,7 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		case k.owner == o:
 			k.refs--
 		default:
-			if k.waiting || k.owner.hung {
-				j.item.MarkWaiting()
-			}
-			k.backlog.push(j)
+			k.pushBacklog(j)
 			q.backlog++
 			q.offer(k)
 			continue
@@ -242,7 +258,7 @@ func (q *queue) free(k *key) {
 		k.sharers--
 		return
 	}
-	k.owner, k.ownerIsStored, k.ownerCanStay, k.waiting = nil, false, false, false
+	k.owner, k.ownerIsStored, k.ownerCanStay, k.wait = nil, false, false, keyWait{}
 	if k.backlog.len() > 0 {
 		q.freed.push(k)
 	} else {

@@ -118,7 +118,7 @@ func NewConsumer(o Options) *Consumer {
 	c.mu.OnChange = o.Changed
 	sender := o.Copies.Sender(o.Endpoint, o.Subscription)
 	if o.Memory != nil {
-		c.memory = o.Memory.Add(int64(UsualWindow(o.Window, &o.Config).Bytes), func() { c.locked(c.source.MemoryDivided) })
+		c.memory = o.Memory.Add(int64(UsualWindow(o.Window, &o.Config).Bytes), c.memoryDivided)
 	}
 	source := stream.Options{
 		Subscription: o.Subscription, Log: sender.Log, Lock: &c.mu, Clock: o.Clock, Goroutines: &c.goroutines, Broken: o.Broken,
@@ -253,6 +253,15 @@ func (c *Consumer) Delays() Delays {
 		OldestHandler: c.dispatcher.OldestHandler(), RetriesDue: stats.NextDue, Stored: stats.Waiting,
 		Blocked: cmp.Or(c.executor.BacklogFull(), c.progress.intake.Blocked()), Awaited: c.executor.AwaitedEndpoint(),
 	}
+}
+
+func (c *Consumer) memoryDivided() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.memory.HeldBack() {
+		c.executor.MarkRefused()
+	}
+	c.source.MemoryDivided()
 }
 
 func (c *Consumer) locked(f func()) {

@@ -121,6 +121,17 @@ func (w *outageWatch) moveOverdue(storedToo bool) (waiting bool) {
 	return waiting
 }
 
+// MarkRefused calls stream.Item.MarkWaiting for the deliveries that stay in memory until a failing
+// destination recovers. The lock is held.
+func (e *Executor) MarkRefused() {
+	for _, s := range e.active {
+		d, ok := s.waiter.current.(*sends)
+		if ok && d.queued.Load() && d.inOutage.Refuge != fate.WaitInJournal && d.outage().blame == fate.BlameDestination {
+			s.item.MarkWaiting()
+		}
+	}
+}
+
 func (d *sends) fateOf(c fate.Case) fate.Fate {
 	c.Handled, c.Renewing = true, d.s.run.purpose == renewing
 	return d.s.fateOf(c)

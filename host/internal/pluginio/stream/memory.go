@@ -6,9 +6,9 @@ import "time"
 
 // This file lowers a window's byte credit to its share of the memory budget.
 
-// stuckAfter is the age at which any delivery counts as waiting. One large message whose handler or
+// StuckAfter is the age at which any delivery counts as waiting. One large message whose handler or
 // publish hangs could otherwise stop its subscription.
-const stuckAfter = time.Minute
+const StuckAfter = time.Minute
 
 // MarkWaiting notes that the item may stay for long, because it or an earlier one of its key is
 // delayed. Until it is settled, it does not use up the floor of the memory budget.
@@ -71,7 +71,7 @@ func (w *window) markWaiting(i *Item) {
 }
 
 func (w *window) markStuck() {
-	for i := w.first; i != nil && time.Since(i.Received) >= stuckAfter; i = i.next {
+	for i := w.first; i != nil && time.Since(i.Received) >= StuckAfter; i = i.next {
 		w.markWaiting(i)
 	}
 }
