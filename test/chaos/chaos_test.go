@@ -17,6 +17,7 @@ import (
 var (
 	clusterNames = flag.String("clusters", "NATS", `the clusters to run, separated by spaces, or "all"`)
 	faultNames   = flag.String("faults", "kill", `the faults to inject, separated by spaces, or "cluster", "partitions", "setups", "everyday" or "all"`)
+	budget       = flag.Int64("budget", 256<<20, "the memory budget of the service in everyday faults, in bytes; 0 for none")
 	timed        = flag.Bool("timed", false, "keep all default timeouts, and compare the service's pauses with the bare client's")
 )
 

@@ -63,6 +63,7 @@ func (f flow) rules() []host.Rule {
 // everydayJob is the part of a job that only everyday faults need.
 type everydayJob struct {
 	Fault    string
+	Budget   int64
 	Settings object
 	Sources  map[flow]source
 	Uplink   *uplinkJob // nil unless the fault forwards
@@ -72,7 +73,8 @@ func (c child) runEveryday(log *slog.Logger) error {
 	hurry, stop := signal.NotifyContext(context.Background(), hurrySignal)
 	defer stop()
 	register := func(h *host.Host) { c.registerEveryday(h, hurry.Done()) }
-	return service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Register: register}.Run(context.Background())
+	options := []host.Option{host.WithMemoryBudget(c.Everyday.Budget)}
+	return service.Service{Name: serviceName, Journal: c.Journal, Logger: log, Options: options, Register: register}.Run(context.Background())
 }
 
 func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {

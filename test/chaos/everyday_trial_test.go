@@ -98,7 +98,7 @@ func (tr *everydayTrial) prepare(journalURL string) {
 	}
 	tr.job = job{
 		Team: serviceTeam, Journal: journalURL, Plugin: buildPlugin(tr.T, tr.broker),
-		Everyday: &everydayJob{Fault: tr.fault.name, Settings: tr.server.settings(), Sources: sources},
+		Everyday: &everydayJob{Fault: tr.fault.name, Settings: tr.server.settings(), Sources: sources, Budget: *budget},
 	}
 	if tr.fault.forwards {
 		tr.job.Everyday.Uplink = tr.startUplink()
