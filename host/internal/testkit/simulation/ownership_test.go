@@ -118,11 +118,13 @@ func (o *ownership) checkStart(p *process, name string) {
 
 // checkStore checks that a message enters a shared journal only from the owner of its partition.
 // The owner may have begun that write long before.
+//
+// An unreadable message has no ordering key, so storing it late only causes a duplicate.
 func (o *ownership) checkStore(p *process, name string) {
 	w, m := o.w, o.w.byName[name]
 	if t := p.site.partitions[m.partition]; t != nil && t.owner == p.name {
 		t.highest = max(t.highest, m.offset)
-	} else if w.source().group && w.keepsOrder() && w.Journal == "shared" {
+	} else if w.source().group && w.keepsOrder() && w.Journal == "shared" && m.kind != unreadable {
 		w.fail(name, fmt.Sprintf("%s stored %s without owning partition %s", p.name, name, m.partition))
 	}
 }
