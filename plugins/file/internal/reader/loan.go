@@ -28,7 +28,8 @@ func (c *Cursor) Lend(l *Loan) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l.r = c.r
-	l.chunks, c.borrowed = append(l.chunks[:0], c.borrowed...), c.borrowed[:0]
+	l.chunks = append(l.chunks[:0], c.borrowed...)
+	c.dropLastBatch() // the next call of Next may be far off
 }
 
 // Release allows the payloads' memory to be recycled. It is safe to call concurrently

@@ -33,6 +33,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +43,7 @@ import (
 
 const (
 	defaultChunk = 256 << 10
-	defaultCache = 32 << 20
+	defaultCache = 8 << 20
 	// minChunk is the smallest read size, in bytes. It fits the fields before a
 	// record's payload and a small index entry.
 	minChunk = 1 << 10
@@ -61,7 +62,7 @@ type Options struct {
 	// Chunk is how many bytes are read at a time. The default is 256 KiB.
 	Chunk int
 	// Cache is the chunk cache limit in bytes. The newest chunk is kept even if it is
-	// larger. The default is 32 MiB.
+	// larger. The default is 8 MiB.
 	Cache int64
 	// Logger receives the reader's own failures. Defects in files are returned as a
 	// [Problem] instead. The default discards logs.
@@ -76,6 +77,8 @@ type Reader struct {
 	watcher   *watcher
 	cache     cache
 	slab      slab
+	// reading is a semaphore for reads. Each can take several MiB, and more than one for each CPU gain little.
+	reading chan struct{}
 
 	tailGrace   time.Duration // the constant tailGrace, unless a test overrides it
 	bytesParsed atomic.Int64  // total bytes parsed; only tests read it
@@ -125,7 +128,7 @@ func New(path string, o Options) (*Reader, error) {
 	}
 	return &Reader{
 		path: full, chunkSize: max(o.Chunk, minChunk), log: o.Logger, watcher: newWatcher(full, o),
-		cache: cache{limit: o.Cache}, tailGrace: tailGrace,
+		cache: cache{limit: o.Cache}, tailGrace: tailGrace, reading: make(chan struct{}, runtime.GOMAXPROCS(0)),
 		sources: make(map[sourceKey]*source), cursors: make(map[*Cursor]struct{}), internedKeys: make(map[string]string),
 	}, nil
 }

@@ -45,6 +45,8 @@ func (s *source) readChunkAt(off, limit int64) (probeResult, error) {
 		result.kind, result.problem = foundPartial, p
 		return result, nil
 	}
+	s.r.reading <- struct{}{}
+	defer func() { <-s.r.reading }()
 	b := builders.Get().(*builder)
 	defer builders.Put(b)
 	readLen := min(s.readSize(), size-off)
