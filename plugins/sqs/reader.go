@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -28,6 +29,8 @@ const (
 	// busyPoll is how long a poll waits while the subscription has work. A shutdown lets such a poll
 	// end by itself, because a closed one would take the messages that are handed back.
 	busyPoll = time.Second
+	// assumedSize is that of a message before the first has arrived. A default window holds a full poll of them.
+	assumedSize = maxBytes / 2
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
 	groupAttribute = types.MessageSystemAttributeNameMessageGroupId
@@ -46,6 +49,7 @@ type reader struct {
 	redrive redrivePolicy
 	unwraps bool
 	pace    pace
+	size    atomic.Int64 // the average of the latest poll's messages; 0 before the first
 
 	state queueState // only backlog uses it
 }
@@ -84,8 +88,15 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	sub.OnBacklogStats(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error { return r.hide(ctx, handles, 0) })
 	return sub.Poll(func(_ context.Context, room pluginapi.Room) error {
-		return r.fetch(ctx, max(room.Messages, r.pace.lastSecond())) // only Read's context may close a poll
+		return r.fetch(ctx, r.limitFor(room)) // only Read's context may close a poll
 	})
+}
+
+// limitFor returns how many messages to ask for. SQS cannot limit a poll by bytes, so it estimates how
+// many fit. Others would wait in the plugin, and a shutdown would cost each of them a receive.
+func (r *reader) limitFor(room pluginapi.Room) int {
+	fit := room.Bytes/cmp.Or(r.size.Load(), assumedSize) + 1
+	return int(min(int64(max(room.Messages, r.pace.lastSecond())), fit))
 }
 
 func (r *reader) fetch(ctx context.Context, limit int) error {
@@ -96,10 +107,13 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 	}
 	deliveries := make([]pluginapi.Delivery, len(received))
 	handles := make([]any, len(received))
+	size := 0
 	for i := range received {
 		deliveries[i] = r.delivery(&received[i], began)
 		handles[i] = deliveries[i].Handle
+		size += deliveries[i].Message.Size()
 	}
+	r.size.Store(int64(max(size/len(received), 1)))
 	// Key order relies on fresh leases, and a long wait looks the same as a response that was held up.
 	if r.keepsOrder() && time.Since(began) > r.sub.Capabilities.MaxHold/10 {
 		switch err := r.renew(ctx, handles, began); {

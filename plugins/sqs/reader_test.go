@@ -297,3 +297,13 @@ func TestMissingPermissionMarksTheSubscriptionAsDownUntilItIsGranted(t *testing.
 		service.Eventually("the host is ready", service.Ready)
 	}
 }
+
+func TestPollAsksOnlyForTheMessagesThatFit(t *testing.T) {
+	for size, want := range map[int64]int{0: 3, 1000: 10, 300_000: 4, 2 << 20: 1} {
+		var r reader
+		r.size.Store(size)
+		if got := r.limitFor(oneRequest); got != want {
+			t.Errorf("after messages of %d bytes: got a limit of %d, want %d", size, got, want)
+		}
+	}
+}
