@@ -22,6 +22,9 @@ import (
 // retries, replays and outbox relays. Each can always take one more message beside its snoozed ones.
 // A tight budget therefore slows a service down, but costs no message, attempt or order.
 //
+// The budget leaves a window alone if [Window] sets its bytes, or if its source drops its overflow,
+// has no acks, or has an ack timeout that cannot be extended.
+//
 // Each plugin gets a Go memory limit, unless GOMEMLIMIT is set. The host never sets a limit on your
 // own process. [Host.Explain] lists what the budget cannot bound.
 func WithMemoryBudget(bytes int64) Option {
@@ -93,7 +96,7 @@ func (s *servedSubscription) describeMemory() string {
 	case s.losesUnread():
 		unbounded = append(unbounded, "its due retries")
 	}
-	unbounded = append(unbounded, "the size of one message", "snoozed messages", "publishes", "the transport's prefetch")
+	unbounded = append(unbounded, "the size of one message", "snoozed or stuck messages", "a circuit breaker's probes", "publishes", "the transport's prefetch")
 	return fmt.Sprintf("a budget of %s for the host and its plugins; all subscriptions share %s of messages. It cannot bound %s or handlers' own memory",
 		r.describeBudget(), formatBytes(r.memory.Messages()), strings.Join(unbounded, ", "))
 }

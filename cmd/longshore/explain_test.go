@@ -30,6 +30,7 @@ subscriptions:
   - from: pipe
     name: returns
     forward: {to: pipe, name: checked}
+memory_budget: 256MiB # the default depends on the machine
 `
 
 func TestExplain(t *testing.T) {

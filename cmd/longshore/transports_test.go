@@ -159,7 +159,7 @@ func checkSummaries(t *testing.T, out string) {
 		if line == "" {
 			continue
 		}
-		if line[0] != ' ' {
+		if line[0] != ' ' || strings.HasPrefix(line, "  Memory ") { // a budget follows the 25 lines
 			title = i
 		}
 		if i-title >= 25 || len(line) > 100 || strings.Contains(line, "not shown") {

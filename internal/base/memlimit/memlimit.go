@@ -46,8 +46,8 @@ func WithEnvironment(ctx context.Context, e Environment) context.Context {
 	return context.WithValue(ctx, environmentKey{}, e)
 }
 
-// Choose returns the budget of a host with so many plugin processes. If setting is nil, it is the
-// default of ctx's Environment.
+// Choose returns the budget of a host with the given number of plugin processes. If setting is nil,
+// it is the default of ctx's Environment.
 func Choose(ctx context.Context, setting *int64, plugins int) Budget {
 	e, _ := ctx.Value(environmentKey{}).(Environment)
 	b := Budget{Processes: 1 + plugins}

@@ -31,7 +31,7 @@ type Budget struct {
 	shares []*Share
 }
 
-// New returns a budget of so many bytes, or nil if bytes is 0.
+// New returns a budget of the given size, or nil if that is 0.
 func New(bytes int64) *Budget {
 	if bytes == 0 {
 		return nil

@@ -65,7 +65,8 @@ type keyWait struct {
 	long  bool
 }
 
-// pushBacklog queues a job behind the key's owner.
+// pushBacklog queues a job behind the key's owner. If that is stuck, the job counts as waiting at once,
+// instead of delaying other keys for its own stream.StuckAfter.
 func (k *key) pushBacklog(j job) {
 	k.backlog.push(j)
 	switch {

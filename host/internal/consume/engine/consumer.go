@@ -258,9 +258,7 @@ func (c *Consumer) Delays() Delays {
 func (c *Consumer) memoryDivided() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.memory.HeldBack() {
-		c.executor.MarkRefused()
-	}
+	c.executor.MarkRefused()
 	c.source.MemoryDivided()
 }
 

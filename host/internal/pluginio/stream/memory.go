@@ -6,7 +6,7 @@ import "time"
 
 // This file lowers a window's byte credit to its share of the memory budget.
 
-// StuckAfter is the age at which any delivery counts as waiting. One large message whose handler or
+// StuckAfter is the age at which a delivery counts as waiting. One large message whose handler or
 // publish hangs could otherwise stop its subscription.
 const StuckAfter = time.Minute
 
@@ -58,7 +58,7 @@ func (s *Source) updateByteCredit() {
 func (s *Source) reportMemory() {
 	if s.o.Memory != nil {
 		w := &s.conn.window
-		wantsMore := !s.withheld && w.used.Messages < w.size
+		wantsMore := !s.withheld && w.used.Messages < w.size && w.used.Bytes < w.limit.Bytes
 		s.o.Memory.Use(int64(w.used.Bytes), wantsMore && w.used.Bytes >= w.bytes)
 	}
 }
@@ -71,7 +71,14 @@ func (w *window) markWaiting(i *Item) {
 }
 
 func (w *window) markStuck() {
-	for i := w.first; i != nil && time.Since(i.Received) >= StuckAfter; i = i.next {
+	for i := w.first; i != nil && time.Since(i.Received) >= w.patience(); i = i.next {
 		w.markWaiting(i)
 	}
+}
+
+// patience returns StuckAfter, doubled for each MiB that waits already. An outage in which all
+// handlers hang would otherwise fill every window within minutes.
+func (w *window) patience() time.Duration {
+	const maxDoublings = 6
+	return StuckAfter << min(w.waitingBytes>>20, maxDoublings)
 }

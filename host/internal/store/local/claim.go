@@ -132,7 +132,7 @@ func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now t
 		ahead = min(ahead, g.entries)
 	}
 	wanted := c.Messages > ahead/4
-	q.memory.Use(q.bytes, wanted && c.Bytes <= 0)
+	q.memory.Use(q.bytes, wanted && c.Bytes <= 0 && q.bytes < maxBytes)
 	return c, wanted && c.Bytes > 0
 }
 
