@@ -107,7 +107,7 @@ func (p *process) checkProbe(name string, last bool) {
 		}
 	}
 	switch {
-	case last && w.runs[name] > 1:
+	case last && w.runs[name] > 1 && w.MaxAttempts != 1: // with one attempt it has only snoozed, and any probe is a last one
 		w.fail(name, "a probe uses the last attempt of "+name+", while other messages have not run")
 	case times > 1+bits.Len(uint(len(p.probes))):
 		w.fail(name, fmt.Sprintf("%s is %d of %d probes, while other messages have not run", name, times, len(p.probes)))
