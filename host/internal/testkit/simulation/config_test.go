@@ -58,6 +58,7 @@ type config struct {
 	Batch       int
 	Window      int
 	WindowBytes int64 // if set, the messages have mixed sizes
+	Budget      int64 // of memory; if set, the messages have mixed sizes too
 	NoKeyHeader bool  // only ByKeyFunc knows the keys
 
 	Output       string // none, forward, publish, template or reply
@@ -135,11 +136,20 @@ func drawConfig(d dice) (c config) {
 	} else {
 		c = drawShortDurations(d)
 	}
+	c.Budget = drawBudget(d)
 	if c.source().Refunds {
 		c.WindowBytes = pick[int64](d.of("window bytes"), 0, 0, 0, 2*largePayload)
 		c.NoKeyHeader = c.KeyFunc && d.of("no key header").chance(0.7)
 	}
 	return c
+}
+
+// drawBudget returns no memory budget, or one with room for one message, a few small ones or two large ones.
+func drawBudget(d dice) int64 {
+	if !d.of("has budget").chance(0.3) {
+		return 0
+	}
+	return pick[int64](d.of("budget"), 1, 2*largePayload, 80*largePayload)
 }
 
 // drawShortDurations favours the configurations that promise the most.

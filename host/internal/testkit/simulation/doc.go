@@ -5,7 +5,7 @@
 //
 // A seed decides everything about a run:
 //
-//  1. A configuration: the source, the journal and the subscription's rules.
+//  1. A configuration: the source, the journal, the subscription's rules and a memory budget.
 //  2. A plan: when messages are published, and when faults begin and end.
 //  3. The length and result of each handler run, and the latency of each call.
 //

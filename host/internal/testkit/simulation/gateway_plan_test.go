@@ -20,7 +20,8 @@ type gatewayPlan struct {
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
 	SourceLimit int
-	Prefetch    int // the host's window; 0 for the default
+	Budget      int64 // of memory
+	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
 
 	Output    string // forward has a fixed topic; template and with-name choose one for each message
@@ -84,6 +85,7 @@ func drawGateway(d dice) gatewayPlan {
 		Output:    pick(d.of("output"), "forward", "forward", "template", "with-name"),
 		KeepOrder: d.of("order").chance(0.5),
 		Workers:   pick(d.of("workers"), 1, 4),
+		Budget:    drawBudget(d),
 		Holds:     d.of("holds").chance(0.6),
 		Window:    pick(d.of("window"), 20, 1024),
 		Latency:   d.of("latency").duration(time.Millisecond, 700*time.Millisecond),

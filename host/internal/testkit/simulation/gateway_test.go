@@ -186,7 +186,7 @@ func (g *gateway) start() *gatewayProcess {
 
 func (p *gatewayProcess) declare() {
 	g := p.g
-	options := []host.Option{host.WithLogger(slog.New(slog.NewTextHandler(p, nil)))}
+	options := []host.Option{host.WithLogger(slog.New(slog.NewTextHandler(p, nil))), host.WithMemoryBudget(g.Budget)}
 	if g.NoJournal {
 		options = append(options, host.WithDefaults(host.LocalRetries()))
 	} else {

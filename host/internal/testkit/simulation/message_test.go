@@ -95,7 +95,7 @@ func (c config) drawMessages(d dice) (messages []message) {
 		if c.delaysMessages() && d.of("is delayed").at(i).chance(0.1) {
 			m.delay = d.of("delay").at(i).duration(shortestMovedDelay, longestMovedDelay)
 		}
-		if c.WindowBytes > 0 {
+		if c.WindowBytes > 0 || c.Budget > 0 {
 			m.padding = pick(d.of("padding").at(i), 0, 0, largePayload)
 		}
 	}

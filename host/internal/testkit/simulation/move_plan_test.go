@@ -68,7 +68,7 @@ func drawMovingConfig(d dice) config {
 	for i := 0; ; i++ {
 		c := drawShortDurations(d.at(i))
 		if c.Source == source && c.Journal == "shared" && keepsOrder == (c.Order == "keep") && (!publishes || c.Outbox && c.Names > 0) {
-			c.Moves = pick(d.of("moves"), 1, 1, 2, 2, 3)
+			c.Moves, c.Budget = pick(d.of("moves"), 1, 1, 2, 2, 3), drawBudget(d)
 			if c.source().group && !keepsOrder && d.of("copies").chance(0.5) {
 				c.Route = "copies"
 			}

@@ -67,6 +67,7 @@ func (w *world) newProcess(replica, number int) *process {
 	p.journal = w.db.Open(p.name, p.callJournal)
 	opts := []host.Option{
 		host.WithLogger(slog.New(&historyLog{p: p})),
+		host.WithMemoryBudget(w.Budget),
 		host.WithBreaker(maxFaults+1, time.Hour), // otherwise the host rightly gives up on a plugin that is killed often
 	}
 	if w.Defaults {
