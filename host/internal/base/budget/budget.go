@@ -19,6 +19,8 @@ import (
 const (
 	// Interval is the time between two divisions.
 	Interval = time.Second
+	// burstDelay replaces Interval when the first share fills up. Others that begin with it have time to do so too.
+	burstDelay = 200 * time.Millisecond
 	// usualFloor is the least that a share gets. It holds enough small messages to keep workers busy.
 	usualFloor = 64 << 10
 )
@@ -26,6 +28,7 @@ const (
 // Budget divides bytes among shares. A nil Budget gives each share its maximum.
 type Budget struct {
 	bytes, floor int64
+	filled       chan struct{} // signaled when a share becomes full
 
 	mu     sync.Mutex
 	shares []*Share
@@ -36,7 +39,7 @@ func New(bytes int64) *Budget {
 	if bytes == 0 {
 		return nil
 	}
-	return &Budget{bytes: bytes, floor: min(bytes, usualFloor)}
+	return &Budget{bytes: bytes, floor: min(bytes, usualFloor), filled: make(chan struct{}, 1)}
 }
 
 // Add returns a new share whose limit never exceeds most. If divided is not nil, Run calls it after
@@ -49,7 +52,7 @@ func (b *Budget) Add(most int64, divided func()) *Share {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.floor = b.floor
+	s.floor, s.filled = b.floor, b.filled
 	b.shares = append(b.shares, s)
 	b.divide()
 	return s
@@ -69,23 +72,31 @@ func (b *Budget) Run(ctx context.Context) {
 	if b == nil {
 		return
 	}
-	ticker := time.NewTicker(Interval)
-	defer ticker.Stop()
-	for {
+	timer := time.NewTimer(Interval)
+	defer timer.Stop()
+	for anyFull := false; ; {
 		select {
-		case <-ticker.C:
-			b.update()
+		case <-b.filled:
+			if !anyFull {
+				anyFull = true
+				timer.Reset(burstDelay)
+			}
+		case <-timer.C:
+			anyFull = b.update()
+			timer.Reset(Interval)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (b *Budget) update() {
+// update divides the bytes, and reports whether any share was full since the last call.
+func (b *Budget) update() (anyFull bool) {
 	b.mu.Lock()
 	shares := slices.Clone(b.shares)
 	for _, s := range shares {
 		s.updateDemand()
+		anyFull = anyFull || s.wasFull.Load()
 	}
 	b.divide()
 	b.mu.Unlock()
@@ -94,6 +105,7 @@ func (b *Budget) update() {
 			s.divided()
 		}
 	}
+	return anyFull
 }
 
 // divide meets the demand of the busy shares first. All shares split the rest, so that a burst

@@ -5,6 +5,8 @@ package budget
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestDivision(t *testing.T) {
@@ -54,6 +56,20 @@ func TestBytesOfIdleAndRemovedSharesGoToTheOthers(t *testing.T) {
 	if got := busy.Limit(0); got < bytes-usualFloor {
 		t.Errorf("got a limit of %d, want about %d", got, bytes)
 	}
+}
+
+func TestBurstDoesNotWaitForAWholeInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const bytes = 1 << 20
+		b := New(bytes)
+		s, _ := b.Add(bytes, nil), b.Add(bytes, nil)
+		go b.Run(t.Context())
+		s.Use(bytes/2, true)
+		time.Sleep(Interval / 2)
+		if got := s.Limit(0); got != bytes {
+			t.Errorf("got a limit of %d, want %d", got, bytes)
+		}
+	})
 }
 
 func TestWaitingBytesDoNotRaiseTheMaximum(t *testing.T) {

@@ -2,13 +2,18 @@
 
 package budget
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/longshore-go/longshore/internal/base/monitor"
+)
 
 // Share is the part of a Budget that one window, queue, replay or relay may hold. Only one goroutine
 // at a time may call Use or Room.
 type Share struct {
 	most, floor int64
 	divided     func()
+	filled      chan struct{} // the budget's, or nil
 	limit       atomic.Int64
 
 	// Since the last division.
@@ -33,8 +38,8 @@ func (s *Share) Use(held int64, full bool) {
 	if held > s.peak.Load() {
 		s.peak.Store(held)
 	}
-	if full {
-		s.full.Store(true)
+	if full && !s.full.Swap(true) {
+		monitor.Signal(s.filled)
 	}
 }
 
