@@ -27,6 +27,7 @@ func (r *run) start(ctx context.Context) error {
 	r.warnings = found
 	r.logStartup(found)
 	r.build()
+	r.durable.Sources().BeforeConnect(ctx)
 	for _, a := range r.endpoints {
 		a.supervisor.Start()
 	}

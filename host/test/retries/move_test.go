@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -23,6 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // movingGroup is the replicas of one subscription, and the operator who moves them.
@@ -216,6 +218,56 @@ func TestReplicaThatMissedTheFinishLeavesTheEndpointToTheOthers(t *testing.T) {
 				_, facts, _ := g.db.Read(t.Context())
 				if got := facts.Live; len(got) != 2 || len(got[0].Subscriptions)+len(got[1].Subscriptions) != 1 {
 					t.Errorf("got the replicas %v, want two, of which one takes replays", got)
+				}
+			})
+		})
+	}
+}
+
+// renamedTransport is another transport as far as a move can tell.
+type renamedTransport struct {
+	*transport.Transport
+	name string
+}
+
+func (t renamedTransport) Describe() pluginapi.Spec {
+	spec := t.Transport.Describe()
+	spec.Name = t.name
+	return spec
+}
+
+func TestReplicaWhoseStartupOutlastsAMoveRunsOnlyWithTheNewSettings(t *testing.T) {
+	for name, wantMissed := range map[string]bool{"old": true, "new": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newMovingGroup(t)
+				launch := func(name string, connectTime time.Duration) (*rig.Service, *memory.Broker) {
+					s, b := rig.NewService(host.WithJournal(g.db.Open("replica", nil))), memtest.Broker(t)
+					slow := transport.New(transport.Dial(func(ctx context.Context, address string) (net.Conn, error) {
+						time.Sleep(connectTime)
+						return b.Dial(ctx, address)
+					}))
+					in := s.Endpoint("in", host.Plugin{InProcess: renamedTransport{slow, name}}, settings.Settings{Address: "in process"})
+					g.returning(nil)(in.Subscription("orders"))
+					s.Launch(t)
+					time.Sleep(time.Second)
+					return s, b
+				}
+				first, _ := launch("old", 0)
+				g.begin(0)
+				first.ShutDown(t)
+				launch("new", 0)
+				late, broker := launch(name, 5*time.Second)
+				g.update(func(s *sources.State) error { return s.Finish("in", true) })
+				time.Sleep(time.Minute)
+				broker.Publish("orders", memory.Message{})
+				time.Sleep(time.Minute)
+
+				if hasProblem(late, "move_missed") != wantMissed || late.Ready() == wantMissed {
+					t.Errorf("got ready %t and the problems %s, want a missed move: %t", late.Ready(), late.Headlines(), wantMissed)
+				}
+				if handled := g.handled.Load() > 0; handled == wantMissed {
+					t.Errorf("got a handled message: %t, want %t", handled, !wantMissed)
 				}
 			})
 		})

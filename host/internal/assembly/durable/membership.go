@@ -53,6 +53,7 @@ func (m *membership) join(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
+	m.sources.BeforeJoin()
 	m.self.Changed = m.onHeartbeat
 	err := m.store.Join(ctx, m.self)
 	m.joined = err == nil

@@ -45,7 +45,7 @@ type Endpoint struct {
 
 	mu       sync.Mutex
 	follower sources.Follower
-	own      []stored.Source // as of the latest sample
+	own      []stored.Source // as of the latest noteSources
 
 	// Only Tracker.report uses these.
 	sampled   time.Time // when the move of the latest sample began, or zero
@@ -121,13 +121,19 @@ func (e *Endpoint) follow(record *sources.Record) {
 	e.record.Store(record)
 }
 
+// noteSources updates the sources that missed compares with a move's result, and returns their broker.
+func (e *Endpoint) noteSources() queue.Broker {
+	b := e.Broker()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.own = append([]stored.Source{b.Source}, b.Subscriptions...)
+	return b
+}
+
 // sample returns the readings of the endpoint and its subscriptions, and updates its part in a move.
 func (e *Endpoint) sample() []sources.Reading {
 	e.samplePublishes(e.record.Load())
-	b := e.Broker()
-	e.mu.Lock()
-	e.own = append([]stored.Source{b.Source}, b.Subscriptions...)
-	e.mu.Unlock()
+	b := e.noteSources()
 	e.part.Destinations = e.Destinations
 
 	publishes := len(e.Subscriptions) == 0 || len(e.Destinations) > 0 || e.publishes != publish.Counts{}

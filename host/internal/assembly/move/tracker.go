@@ -83,6 +83,33 @@ func (t *Tracker) Add(e *Endpoint) {
 	}
 }
 
+// BeforeConnect reads the moves before the endpoints connect, which can take long. If a move ended
+// meanwhile, this replica would otherwise look like a deliberate return to the old settings.
+func (t *Tracker) BeforeConnect(ctx context.Context) {
+	if t == nil || t.o.Membership == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	s, err := sources.Read(ctx, t.o.Store)
+	if err != nil {
+		return // the first heartbeat reads the moves instead, or fails the startup
+	}
+	for _, e := range t.endpoints {
+		e.missed(s.Record, 0) // the first record is only remembered
+	}
+}
+
+// BeforeJoin notes the sources of the connected endpoints, because the first heartbeat may show that a move has ended.
+func (t *Tracker) BeforeJoin() {
+	if t == nil {
+		return
+	}
+	for _, e := range t.endpoints {
+		e.noteSources()
+	}
+}
+
 // Start makes the first report, and then one after each Wake.
 func (t *Tracker) Start(ctx context.Context) {
 	if t == nil {
