@@ -52,6 +52,9 @@ type breaker struct {
 	fetchAlarm clock.Alarm
 	fetching   bool // the circuit is open, but the source already has credit for the next probe
 
+	refetchAlarm clock.Alarm
+	refetching   bool // a probe was inconclusive, and the broker may still be sending the next
+
 	recent   fifo[bool] // whether each result was a failure
 	failures int
 	probing  int
@@ -109,7 +112,7 @@ func (b *breaker) record(probe uint64, r *settlement.HandlerResult) CircuitState
 }
 
 func (b *breaker) enter(state CircuitState) {
-	b.state, b.fetching = state, false
+	b.state, b.fetching, b.refetching = state, false, false
 	b.epoch++
 	b.recent, b.failures, b.probing, b.passed = fifo[bool]{}, 0, 0, 0
 }
@@ -137,6 +140,10 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	next := b.record(probe, r)
 	switch next {
 	case b.state:
+		if _, counts := isFailure(r); !counts && b.state == CircuitHalfOpen && probe == b.epoch {
+			b.refetching = true
+			d.executor.Clock.Set(&b.refetchAlarm, time.Now().Add(maxProbeLead))
+		}
 		if probe != 0 {
 			d.Wake()
 		}
@@ -167,6 +174,13 @@ func (d *Dispatcher) isSpareProbe(j job) bool {
 // isCostlyProbe reports whether a job would run as a probe, and be given up if that failed.
 func (d *Dispatcher) isCostlyProbe(j job) bool {
 	return d.breaker.state != CircuitClosed && d.executor.IsLastRetry(j.item)
+}
+
+// awaitsCheaperProbe reports whether the next job is a costly probe that must wait for the broker. No
+// pause follows an inconclusive probe, so a new message has had no time to arrive.
+func (d *Dispatcher) awaitsCheaperProbe() bool {
+	q := &d.queue
+	return d.breaker.refetching && !q.hasArrival() && q.due.len() > 0 && d.isCostlyProbe(*q.due.first())
 }
 
 // passOverCostlyProbes moves the costly probes among the arrivals to the due retries, where they
@@ -204,6 +218,15 @@ func (d *Dispatcher) fetchProbe() {
 	if !d.closed() && d.breaker.state == CircuitOpen && !retryIsNext {
 		d.breaker.fetching = true
 		d.UpdateCredit()
+	}
+}
+
+func (d *Dispatcher) endRefetch() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.breaker.refetching = false
+	if !d.closed() {
+		d.Wake()
 	}
 }
 

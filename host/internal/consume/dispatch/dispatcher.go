@@ -99,6 +99,7 @@ func New(c Config, executor *settlement.Executor, goroutines *sync.WaitGroup) *D
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.limiter.alarm.Fire = d.endThrottle
 	d.breaker.alarm.Fire, d.breaker.fetchAlarm.Fire = d.halfOpen, d.fetchProbe
+	d.breaker.refetchAlarm.Fire = d.endRefetch
 	d.queue.newFirst = executor.DropsOverflow()
 	executor.Dispatcher = d
 	if c.Circuit != nil {
@@ -247,7 +248,7 @@ func (d *Dispatcher) rationed() bool {
 	if d.moving {
 		return d.running() && !d.quota.Available()
 	}
-	return d.limiter.throttled || d.breaker.probing > 0 && d.running()
+	return d.limiter.throttled || (d.breaker.probing > 0 || d.awaitsCheaperProbe()) && d.running()
 }
 
 // admit takes a delivery's share of the quota or the rate limit. It may release the lock.

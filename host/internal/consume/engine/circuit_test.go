@@ -175,6 +175,40 @@ func TestInconclusiveProbes(t *testing.T) {
 	})
 }
 
+func TestLastRetryWaitsForANewMessageAfterAnInconclusiveProbe(t *testing.T) {
+	for want, arrivals := range map[string][]string{"11s new": {"new"}, "12s last": nil} {
+		t.Run(want, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				start, runs := time.Now(), make(chan string, 10)
+				caps := kindA
+				caps.Counts, caps.Order = core.CountNative, core.OrderNone
+				x := newFixture(t, caps, func(d *settlement.Delivery) settlement.HandlerResult {
+					runs <- fmt.Sprintf("%v %s", time.Since(start), d.Message.Payload)
+					if string(d.Message.Payload) == "undecodable" {
+						return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseUndecodable}}
+					}
+					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}}
+				}, breaker, func(s *setup) { s.o.Circuit.Of, s.o.Policy.MaxAttempts = 1, 3 })
+				deliverAll(x.p, "first")
+				time.Sleep(9 * time.Second)
+				last := message("last")
+				last.Attempt = 3
+				x.p.deliver(last)
+				deliverAll(x.p, "undecodable")
+				time.Sleep(2 * time.Second)
+				for _, payload := range arrivals {
+					deliverAll(x.p, payload)
+				}
+				for _, want := range []string{"0s first", "10s undecodable", want} {
+					if got := <-runs; got != want {
+						t.Errorf("got the run %q, want %q", got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
 // Elements of a batch count alike, and a probe is a batch of one.
 func TestCircuitOfBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
