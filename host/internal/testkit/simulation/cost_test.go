@@ -94,7 +94,7 @@ func (p *process) checkProbe(name string, last bool) {
 	// Other messages may be out of reach: behind their keys or a full window, or in another replica.
 	behindKeys := w.Order == "keep" || w.source().OrdersKeys || w.Order == "by-key" && len(p.calls) > 1
 	reachable := !behindKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
-	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at < p.openedAt })
+	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at+m.delay < p.openedAt })
 	disrupted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.disrupts() })
 	if !reachable || !untried || disrupted {
 		return
