@@ -17,7 +17,7 @@ import (
 // default, 0, means no budget. Package service defaults it to the container's memory limit, or else
 // to GOMEMLIMIT times the number of processes.
 //
-// About a tenth of the budget is for messages; the rest covers their copies, garbage and the
+// About 5% of the budget is for messages; the rest covers their copies, garbage and the
 // processes themselves. Once a second, the host divides that part among the busy windows, stored
 // retries, replays and outbox relays. Each can always take one more message beside its snoozed ones.
 // A tight budget therefore slows a service down, but costs no message, attempt or order.

@@ -22,7 +22,7 @@ import (
 
 // A budget of tightBudget has room for two messages of largeSize.
 const (
-	tightBudget = 5 << 20
+	tightBudget = 8 << 20
 	largeSize   = 64 << 10
 )
 

@@ -19,7 +19,7 @@ const (
 	processBytes = 16 * mebibyte
 	// copiesPerMessage is how much memory a message takes for each of its bytes. A client library, gRPC
 	// and a decoder each copy it, and garbage doubles that. Large messages also overshoot a limit.
-	copiesPerMessage = 10
+	copiesPerMessage = 16
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85
 	// minGoLimit keeps a busy process from spending its time on garbage collection.

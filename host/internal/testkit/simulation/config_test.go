@@ -149,7 +149,7 @@ func drawBudget(d dice) int64 {
 	if !d.of("has budget").chance(0.3) {
 		return 0
 	}
-	return pick[int64](d.of("budget"), 1, 2*largePayload, 80*largePayload)
+	return pick[int64](d.of("budget"), 1, 4*largePayload, 128*largePayload)
 }
 
 // drawShortDurations favours the configurations that promise the most.
