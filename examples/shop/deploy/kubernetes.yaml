@@ -17,6 +17,7 @@ spec:
           env:
             # - {name: KAFKA_BROKERS, value: "kafka:9092"} # without it, the broker is PostgreSQL
             - {name: SHOP_ADDRESS, value: "0.0.0.0:8080"}
+            - {name: GOMEMLIMIT, value: 110MiB} # for each of the two processes: the service and its plugin
           envFrom:
             - secretRef: {name: shop}
           ports:
@@ -29,6 +30,7 @@ spec:
             preStop: {sleep: {seconds: 5}} # lets Kubernetes stop sending requests first
           resources:
             requests: {cpu: 250m, memory: 256Mi}
+            limits: {memory: 256Mi} # also the service's memory budget
           securityContext:
             runAsNonRoot: true
             readOnlyRootFilesystem: true
