@@ -25,7 +25,7 @@ func TestLineContinuesOnlyAfterASuccess(t *testing.T) {
 		"drop":        {core.VerdictReject, nil, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			q := NewFeeder(nil, nil, slog.New(slog.DiscardHandler)).Queue(core.Destination{Endpoint: "bus", Name: "orders"}, true, false)
+			q := NewFeeder(nil, nil, slog.New(slog.DiscardHandler)).Queue(core.Destination{Endpoint: "bus", Name: "orders"}, true, false, nil)
 			l := &stream.Local{Line: &stream.Line{Key: "a"}, Letter: tt.letter}
 			l.Verdict.Kind = tt.verdict
 			q.claimed["1"] = struct{}{}
