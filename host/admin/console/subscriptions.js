@@ -107,7 +107,14 @@ function explain({ name, overview: o }, { window, memory }) {
   return card(
     "How messages are settled",
     name && h("span.chip", {}, name),
-    facts({ Transport: o.capabilities, Retries: o.retries, Window: window, Memory: memory, "On a crash": o.crash, Journal: o.journal }),
+    facts({
+      Transport: o.capabilities,
+      Retries: o.retries,
+      Window: window,
+      Memory: memory,
+      "On a crash": o.crash,
+      Journal: o.journal,
+    }),
     table(o.results, [
       ["Handler result", (r) => r.result],
       ["What happens", (r) => r.steps?.join(" → ") ?? "done; there is no ack to send", "wide"],
