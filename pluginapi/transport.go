@@ -414,6 +414,10 @@ type Verdict struct {
 	Hold   time.Duration // how long an extend keeps the delivery from timing out
 	Reason string        // why the message is rejected
 	Refund bool          // the requeued delivery must not count; see [core.Capabilities.Refunds]
+	// LastError says why a requeued message has failed, in at most 1 KiB of UTF-8 that may include NUL.
+	// A transport may ignore it, or store it for [QueuedMessage.LastError]. If it is empty, the stored
+	// error stays. The requeue must succeed even if the error cannot be stored.
+	LastError string
 
 	id uint64 // delivery id; [Held] needs it to report the verdict's result after Settle returns
 }

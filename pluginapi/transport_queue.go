@@ -85,6 +85,9 @@ type QueuedMessage struct {
 	Attempts    uint32    // its deliveries so far
 	PublishedAt time.Time // zero if unknown
 	Due         time.Time // when its delay or lease ends; zero if it has none
+	// LastError is the latest [Verdict.LastError] of the message, if the transport stores that. It can
+	// hold personal data, so delete it with the message, and keep it out of logs and deliveries.
+	LastError string
 }
 
 // QueuedState says what a [QueuedMessage] waits for.

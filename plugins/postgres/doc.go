@@ -16,7 +16,8 @@
 //  2. A claim admits the group's next messages to the table deliveries, and leases those that are
 //     due. With KeepOrder, it leases a run of each key's oldest messages, and the key's others wait
 //     until the whole run is settled.
-//  3. An ack deletes both rows.
+//  3. A nack stores the handler's error with the message, and makes the delivery due after its delay.
+//  4. An ack deletes both rows.
 //
 // Idle subscriptions wait for a notification, and share one query that polls for them all.
 //

@@ -186,6 +186,7 @@ func scanQueued(row pgx.Row, topic string, isFull *bool) (pluginapi.QueuedMessag
 	m.State = pluginapi.QueuedState(slices.Index(stateNames, state)) //nolint:gosec // one of five
 	m.ID, m.Identity = strconv.FormatInt(id, 10), identity(id, m.PublishedAt)
 	m.Message.Headers, m.Due = pairHeaders(headers), due.Time
+	m.LastError = lastError(headers)
 	return m, err
 }
 

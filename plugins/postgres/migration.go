@@ -35,7 +35,7 @@ var grantsBlock string
 
 // oldestCompatible has an element for each version of the schema: the oldest version whose plugin
 // still works with it.
-var oldestCompatible = []int{1, 1, 1}
+var oldestCompatible = []int{1, 1, 1, 1}
 
 // migrationScript is a single statement, so it is atomic with any tool. The annotations keep goose
 // from splitting it. The lock's number spells "longqueu". Its arguments are the latest version,

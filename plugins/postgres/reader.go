@@ -233,6 +233,7 @@ func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	}, err
 }
 
+// pairHeaders ignores an element after the last pair; see lastError.
 func pairHeaders(flat [][]byte) (headers core.Headers) {
 	for i := 0; i+1 < len(flat); i += 2 {
 		headers = append(headers, core.Header{Name: string(flat[i]), Value: flat[i+1]})

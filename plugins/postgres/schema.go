@@ -17,9 +17,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// versionWithPoll is the first version of the schema with the function poll. The plugin works with
-// all versions, so that it can be upgraded before the schema.
-const versionWithPoll = 2
+// The first version of the schema with each feature. The plugin works with all versions, so that it
+// can be upgraded before the schema.
+const (
+	versionWithPoll          = 2
+	versionWithOrderedRefund = 3
+	versionWithErrors        = 4
+)
 
 // inspectQuery returns whether the schema has its table migrations, whether the role may migrate it,
 // and whether its name is a reserved word.
@@ -82,6 +86,8 @@ func (s *schema) exists() bool { return s.version.Load() > 0 }
 
 func (s *schema) hasPoll() bool { return s.version.Load() >= versionWithPoll }
 
+func (s *schema) storesErrors() bool { return s.version.Load() >= versionWithErrors }
+
 func (s *schema) describe(version int64) string {
 	return fmt.Sprintf("the schema %s has version %d, but this plugin has version %d", s.db.schema, version, latestVersion())
 }
@@ -97,8 +103,14 @@ func (s *schema) checkUpgrade() error {
 	if version >= latestVersion() || s.mayMigrate.Load() {
 		return nil
 	}
-	const risk = "; before version 3, messages that a replica returns unstarted can run out of order"
-	return &pluginapi.Finding{Warning: true, Message: s.describe(version) + risk, Fix: s.migrateFix()}
+	message := s.describe(version)
+	if version < versionWithOrderedRefund {
+		message += "; before version 3, messages that a replica returns unstarted can run out of order"
+	}
+	if version < versionWithErrors {
+		message += "; before version 4, a retry does not keep its last error"
+	}
+	return &pluginapi.Finding{Warning: true, Message: message, Fix: s.migrateFix()}
 }
 
 // ensure migrates the schema unless it is current. Concurrent calls wait for each other in the

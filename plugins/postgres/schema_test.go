@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-const latestVersion = 3
+const latestVersion = 4
 
 // expectDialFault checks that connecting fails permanently, and returns the fault's text.
 func (f *fixture) expectDialFault(code core.FaultCode, text string) string {
@@ -127,8 +127,11 @@ func checkOldSchemaStaysInUse(t *testing.T, version int) {
 			f.awaitLog("WARN", "--migrations")
 			err := conn.(pluginapi.SourceFinder).FindSource(t.Context(), pluginapi.Registration{Name: "t"})
 			found, ok := errors.AsType[*pluginapi.Finding](err)
-			if !ok || !strings.Contains(found.Message, fmt.Sprint("has version ", version)) || !strings.Contains(found.Message, "out of order") {
-				t.Errorf("got %v, want a warning about the version and its risk", err)
+			if !ok || !strings.Contains(found.Message, fmt.Sprint("has version ", version)) {
+				t.Fatalf("got %v, want a warning about the version", err)
+			}
+			if !strings.Contains(found.Message, "last error") || strings.Contains(found.Message, "out of order") != (version < 3) {
+				t.Errorf("got %v, want exactly the risks of this version", err)
 			}
 		})
 	}

@@ -22,6 +22,7 @@ type session struct {
 	poller     *poller
 	listener   *listener
 	failed     *failedClaims
+	lastErrors *errorStore
 	log        *slog.Logger
 	instanceID string
 
@@ -44,6 +45,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], failed *fai
 	}
 	s := &session{publisher: newPublisher(db, schema), db: db, schema: schema, failed: failed, log: e.Logger, instanceID: e.InstanceID}
 	s.inspector = newInspector(ctx, db, schema)
+	s.lastErrors = &errorStore{db: db, schema: schema, log: e.Logger}
 	s.poller = newPoller(db, schema, time.Duration(e.Settings.PollInterval))
 	s.listener = &listener{db: db, poller: s.poller, log: e.Logger, needed: make(chan struct{}, 1)}
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))

@@ -48,6 +48,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		default:
 		}
 	}
+	s.lastErrors.save(ctx, verdicts)
 	results, err := s.db.settle(ctx, changes)
 	for i, c := range changes {
 		result, held := results[c.handle]

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/longshore-go/longshore/pluginapi"
+)
+
+// storeErrorsTimeout limits how long the errors can delay their nacks.
+const storeErrorsTimeout = 3 * time.Second
+
+// errorStore keeps the last error of each requeued message. It uses a transaction of its own, so that
+// an error cannot make its nack fail.
+type errorStore struct {
+	db      *database
+	schema  *schema
+	log     *slog.Logger
+	failing atomic.Bool // the last write has failed, and that was logged
+}
+
+// save stores the errors that verdicts have. It must run before the verdicts end the leases.
+func (s *errorStore) save(ctx context.Context, verdicts []pluginapi.Verdict) {
+	var ids, tokens []int64
+	var texts [][]byte // the database's encoding may be unable to store them as text
+	for i := range verdicts {
+		if v := &verdicts[i]; v.LastError != "" {
+			h := v.Handle.(handle)
+			ids = append(ids, h.message)
+			tokens = append(tokens, h.token)
+			texts = append(texts, []byte(v.LastError))
+		}
+	}
+	if len(ids) == 0 || !s.schema.storesErrors() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeErrorsTimeout)
+	defer cancel()
+	err := s.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		// The extended protocol keeps the errors out of the server's log.
+		const query = "SELECT longshore_queue.store_errors($1, $2, $3)"
+		_, err := conn.Exec(ctx, s.db.inSchema(query), pgx.QueryExecModeCacheDescribe, ids, tokens, texts)
+		return err
+	})
+	if wasFailing := s.failing.Swap(err != nil); err != nil && !wasFailing {
+		s.log.Warn("could not store why messages failed, so their retries may show an earlier error or none", "error", err)
+	}
+}
+
+// lastError returns the error that the SQL function store_errors has added to a message's headers.
+func lastError(headers [][]byte) string {
+	if len(headers)%2 == 0 {
+		return ""
+	}
+	return string(headers[len(headers)-1])
+}
