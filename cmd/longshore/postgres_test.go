@@ -117,7 +117,14 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 2, "use --service with one of orders", "dlq", "list", url, "--service", "billing")
 	expect(t, 0, "is new to this database", "dlq", "import", url, "export", "--service", "billing")
 	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
-	expect(t, 0, "Deleted 1 dead letter", "dlq", "delete", url, "--service", "billing", "--all", "--yes")
+
+	// The default service applies only with the default journal, and --service wins.
+	t.Setenv("LONGSHORE_JOURNAL", url)
+	t.Setenv("LONGSHORE_SERVICE", "billing")
+	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
+	expect(t, 0, "refunds", "retries", "list", "--service", "orders")
+	expect(t, 0, "up to date", "journal", "migrate")
+	expect(t, 0, "Deleted 1 dead letter", "dlq", "delete", "--all", "--yes")
 
 	a, b := startReplica(t, file), startReplica(t, manual)
 	if out := expect(t, 0, "refunds", "retries", "list", file); strings.Contains(out, "orphaned") {
@@ -143,14 +150,15 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 		t.Errorf("want two replicas in each of:\n%s%s", status, report)
 	}
 
-	a.post(t, "subscriptions/pause", http.StatusOK)
+	expect(t, 0, "Paused orders@in on all replicas", "pause", a.url+"#token="+a.token, "orders")
 	awaitResponse(t, b.url+"api/v1/status", b.token, `"state":"paused"`)
-	b.post(t, "subscriptions/resume", http.StatusOK)
+	expect(t, 0, "Resumed orders@in on all replicas", "resume", b.url+"#token="+b.token, "orders")
 	awaitResponse(t, a.url+"api/v1/status", a.token, `"state":"open"`)
 
 	server.Stop() // the test's end also checks that both shut down cleanly without it
 	awaitResponse(t, a.url+"readyz", "", `"ready":false`)
 	a.post(t, "subscriptions/pause", http.StatusServiceUnavailable)
+	expect(t, 1, "perhaps not on the others", "pause", a.url+"#token="+a.token, "orders", "--timeout", "1m")
 	outage := expect(t, 1, "journal", "status", a.url+"#token="+a.token, "-o", "json")
 	if all := status + report + outage + a.output.String() + b.output.String(); strings.Contains(all, "hush") {
 		t.Errorf("the password is shown:\n%s", all)

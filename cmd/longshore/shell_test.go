@@ -60,8 +60,8 @@ func TestInitialServiceWorksWithTheShellTools(t *testing.T) {
 	}
 	defer background(t, "host is ready", "run", "service.yaml")(true)
 	watch := background(t, "Subscribed", "sub", "service.yaml", "in", "orders", "-n1", "--show-headers")
-	wantOutput(t, "pub service.yaml in orders address1 -H k:a:b -n2", "Published 2 messages.\n")
-	if got := watch(false); !strings.HasPrefix(got, "[orders] address1\n") || !strings.Contains(got, "  k: a:b\n") {
+	wantOutput(t, "pub service.yaml in orders address1 -H k:a:b --key c-17 -n2", "Published 2 messages.\n")
+	if got := watch(false); !strings.HasPrefix(got, "[orders] address1\n") || !strings.Contains(got, "  k: a:b\n  partition-key: c-17\n") {
 		t.Errorf("got %q", got)
 	}
 	os.WriteFile("payload", []byte("address2"), 0o600)

@@ -105,7 +105,7 @@ func (j *Journal) Park(ctx context.Context, id string) ([]string, error) {
 }
 
 // ErrInUse means that a message could not be changed, because a host kept using it.
-var ErrInUse = errors.New("the service is publishing it: pause its subscription, and try again")
+var ErrInUse = errors.New("the service is publishing it: pause its subscription with longshore pause, and try again")
 
 // Parkable returns a message that Park takes. For any other, the error matches fs.ErrInvalid.
 func (j *Journal) Parkable(ctx context.Context, id string) (*stored.Message, error) {

@@ -45,6 +45,10 @@ func hideInstalled() error {
 		os.Setenv("XDG_DATA_HOME", filepath.Join(cache, "no-data")), // if unset, the home directory is searched
 		os.Unsetenv(handshake.EnvPluginDir),
 		os.Unsetenv(handshake.EnvReattach),
+		// These would point a command without arguments at the user's own service.
+		os.Unsetenv("LONGSHORE_JOURNAL"),
+		os.Unsetenv("LONGSHORE_SERVICE"),
+		os.Unsetenv("LONGSHORE_ADMIN"),
 	)
 }
 

@@ -35,7 +35,8 @@ func rewordServeError(cmd *cobra.Command, err error) error {
 // output is logged.
 func withoutTokens(environ []string) []string {
 	return slices.DeleteFunc(slices.Clone(environ), func(v string) bool {
-		name, _, _ := strings.Cut(v, "=")
-		return name == serve.TokenVariable || name == serve.ReadTokenVariable
+		name, value, _ := strings.Cut(v, "=")
+		isLink := name == adminVariable && strings.Contains(value, tokenFragment)
+		return isLink || name == serve.TokenVariable || name == serve.ReadTokenVariable
 	})
 }

@@ -38,6 +38,9 @@ var remedies = map[string]struct {
 	"scheduled cancel": {stage: scheduleForOldEndpoint, args: "--endpoint old --yes"},
 }
 
+// controls are the advised commands that need a running service. TestAdvisedPauseAndResumeTakeEffect tries them.
+var controls = []string{"pause", "resume"}
+
 func scheduleForOldEndpoint(t *testing.T) {
 	writeJournal(t, "store", host.JournalBatch{Add: []host.JournalEntry{{Copy: host.Copy{To: core.Destination{Endpoint: "old", Name: "next"}}}}})
 }
@@ -106,7 +109,7 @@ func TestEveryAdvisedCommandHasARemedy(t *testing.T) {
 		source, err := os.ReadFile(path)
 		for _, match := range command.FindAllStringSubmatch(strings.Join(text.FindAllString(string(source), -1), "\n"), -1) {
 			named = append(named, match[1])
-			if _, ok := remedies[match[1]]; !ok {
+			if _, ok := remedies[match[1]]; !ok && !slices.Contains(controls, match[1]) {
 				t.Errorf("%s advises %q: add it to remedies", path, match[0])
 			}
 		}

@@ -35,6 +35,8 @@ type App struct {
 
 	logLevel  string
 	logFormat string
+	// shortHints is set if the environment names the service, so that suggested commands need no JOURNAL.
+	shortHints bool
 }
 
 // FromProcess returns an App with this process's arguments, streams and environment.
@@ -62,14 +64,21 @@ func (a *App) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "longshore",
 		Short: "Run messaging services and manage transport plugins",
-		Long: `longshore runs messaging services described in a YAML service file. A service
-reads messages through transport plugins, such as Kafka or MQTT, passes them to
-a handler, and retries or dead-letters the failures. A handler is a command, a
-long-running worker process or an HTTP endpoint.
+		Long: `longshore runs messaging services, and finds and fixes their messages. A service
+reads from transport plugins, such as PostgreSQL or Kafka, passes each message to
+a handler, and retries or dead-letters the failures. There are two ways to run one:
 
-To get started, run longshore init or longshore demo.
+  In Go      Write handlers, and call service.Service{...}.Main() from package
+             github.com/longshore-go/longshore/host/service. Your program then has
+             its own run, doctor and explain. See docs/guides/tutorial.md.
+  From YAML  Run longshore init, and then longshore run service.yaml. A handler is
+             a command, a long-running worker process or an HTTP endpoint.
 
-` + exitStatusHelp,
+The other commands work with both. Name your service once, and leave it out later:
+
+  export LONGSHORE_JOURNAL="$DATABASE_URL" LONGSHORE_ADMIN=127.0.0.1:9090
+  longshore status
+  longshore dlq list`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          noArgs,
@@ -89,11 +98,33 @@ To get started, run longshore init or longshore demo.
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return &usageError{command: cmd.CommandPath(), err: err}
 	})
-	root.AddCommand(a.initCommand(), a.doctorCommand(), a.pubCommand(), a.subCommand(), a.requestCommand())
-	root.AddCommand(a.findCommand(), a.queueCommand(), a.moveCommand())
-	root.AddCommand(a.runCommand(), a.statusCommand(), a.explainCommand(), a.retriesCommand(), a.scheduledCommand(), a.dlqCommand(), a.eraseCommand(), a.journalCommand(), a.pluginCommand(), a.conformCommand(), a.demoCommand(), a.newCommand(), a.versionCommand(), conformHostCommand())
+	completeValues(root, "log-level", "debug", "info", "warn", "error")
+	completeValues(root, "log-format", "text", "json")
+
+	addGroup(root, "Run a service from YAML:", a.initCommand(), a.runCommand(), a.doctorCommand(), a.explainCommand(), a.demoCommand())
+	addGroup(root, "Watch and control a running service:", a.statusCommand(), a.pauseCommand(), a.resumeCommand(), a.moveCommand())
+	addGroup(root, "Find and fix messages:",
+		a.findCommand(), a.retriesCommand(), a.scheduledCommand(), a.dlqCommand(), a.queueCommand(), a.eraseCommand())
+	addGroup(root, "Send and read messages:", a.pubCommand(), a.subCommand(), a.requestCommand())
+	addGroup(root, "Set up plugins and the journal:", a.pluginCommand(), a.journalCommand())
+	addGroup(root, "Write a transport:", a.newCommand(), a.conformCommand())
+	root.AddCommand(a.versionCommand(), conformHostCommand())
+	// Only the root's help ends with these tables. They follow the commands, which most readers want first.
+	root.SetHelpTemplate(root.HelpTemplate() + "{{if not .HasParent}}\n" + variablesHelp + "\n\n" + exitStatusHelp + "\n{{end}}")
+
+	a.allowDefaults(root)
 	wrapArgErrors(root)
+	completeOtherFlags(root)
 	return root
+}
+
+// addGroup adds commands that the help lists under a title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
 }
 
 // wrapArgErrors turns the argument errors of cmd and its subcommands into usage errors.
@@ -159,6 +190,7 @@ func outputFlag(cmd *cobra.Command, into *string, formats ...string) {
 		}
 	}
 	cmd.Flags().StringVarP(into, "output", "o", formats[0], "output format: "+list)
+	completeValues(cmd, "output", formats...)
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		for _, f := range formats {
 			if *into == f {

@@ -34,7 +34,7 @@ func call(t *testing.T, args ...string) (status int, out, errs string) {
 }
 
 func TestHelp(t *testing.T) {
-	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "scheduled", "scheduled cancel", "journal", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version"} {
+	for _, command := range []string{"", "run", "explain", "retries", "retries list", "retries cancel", "scheduled", "scheduled cancel", "journal", "plugin", "plugin list", "plugin describe", "plugin install", "plugin lock", "conform", "demo", "version", "pause"} {
 		name := strings.ReplaceAll(strings.TrimSpace("longshore "+command), " ", "-")
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append(strings.Fields(command), "--help")...)
@@ -46,6 +46,14 @@ func TestHelp(t *testing.T) {
 				t.Error("got colours off a terminal")
 			}
 		})
+	}
+}
+
+func TestEveryCommandIsInAGroup(t *testing.T) {
+	for _, cmd := range new(App).root().Commands() {
+		if cmd.GroupID == "" && !cmd.Hidden && cmd.Name() != "version" {
+			t.Errorf("%s has no group: add it with addGroup", cmd.Name())
+		}
 	}
 }
 

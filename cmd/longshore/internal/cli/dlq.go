@@ -19,11 +19,11 @@ func (a *App) dlqCommand() *cobra.Command {
 journal, whether or not the service is running.
 
 ` + journalAccessHelp,
-		Example: `  longshore dlq list service.yaml --since 2h
+		Example: `  longshore dlq list --since 2h
   longshore dlq list retries.db --text alice@example.com
   longshore dlq show postgres://app@db/shop --service orders 17
-  longshore dlq replay service.yaml --group 3 --rate 50
-  longshore dlq delete service.yaml --until 720h --dry-run`,
+  longshore dlq replay --group 3 --rate 50
+  longshore dlq delete --until 720h --dry-run`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -40,7 +40,7 @@ func (a *App) dlqListCommand() *cobra.Command {
 		limit         int
 	)
 	cmd := &cobra.Command{
-		Use:   "list JOURNAL",
+		Use:   "list [JOURNAL]",
 		Short: "List dead letters, oldest first, and group them by error",
 		Long: `List dead letters, oldest first, and group them by error.
 
@@ -72,7 +72,7 @@ addresses or quoted strings. HTTP and exit statuses get separate groups. Beyond
 func (a *App) dlqShowCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:   "show JOURNAL ID",
+		Use:   "show [JOURNAL] ID",
 		Short: "Show a dead letter with its attempts, headers and payload",
 		Long: `Show a dead letter with its attempts, headers and payload.
 
@@ -100,7 +100,7 @@ before a restart or on another replica are counted but not listed.`,
 func (a *App) dlqDeleteCommand() *cobra.Command {
 	c := dlqChangeArgs{action: "permanently delete"}
 	cmd := &cobra.Command{
-		Use:   "delete JOURNAL [ID...]",
+		Use:   "delete [JOURNAL] [ID...]",
 		Short: "Delete dead letters permanently",
 		Long:  "Delete dead letters permanently. Select them by ID, with filters, or with --all.",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {

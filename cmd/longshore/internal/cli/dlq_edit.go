@@ -31,14 +31,14 @@ func (a *App) dlqEditCommand() *cobra.Command {
 		replay     bool
 	)
 	cmd := &cobra.Command{
-		Use:   "edit JOURNAL ID",
+		Use:   "edit [JOURNAL] ID",
 		Short: "Change the payload or headers of a dead letter",
 		Long: `Change the payload or headers of a dead letter. The message as it first failed is
 kept, and dlq show prints it. A letter in a running replay cannot be edited.
 
 If the payload is JSON in a schema registry's frame, give only the new JSON. The
 frame is kept, unless the new payload has its own or you add --raw.`,
-		Example: `  longshore dlq edit retries.db 17 --payload '{"id":1}' --set-header tenant:north --replay`,
+		Example: `  longshore dlq edit 17 --payload '{"id":1}' --set-header tenant:north --replay`,
 		Args: cobra.MatchAll(fileAndID(&id), func(cmd *cobra.Command, _ []string) error {
 			switch changed := cmd.Flags().Changed; {
 			case changed("payload") && changed("payload-file"):

@@ -17,7 +17,7 @@ import (
 func (a *App) dlqExportCommand() *cobra.Command {
 	var sel letterSelection
 	cmd := &cobra.Command{
-		Use:   "export JOURNAL [ID...]",
+		Use:   "export [JOURNAL] [ID...]",
 		Short: "Print dead letters in full, one JSON object on each line",
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if err := sel.checkExists(cmd.Context(), s); err != nil {
@@ -42,7 +42,7 @@ func (a *App) dlqExportCommand() *cobra.Command {
 func (a *App) dlqImportCommand() *cobra.Command {
 	var output, path string
 	cmd := &cobra.Command{
-		Use:   "import JOURNAL FILE",
+		Use:   "import [JOURNAL] FILE",
 		Short: "Add the dead letters of an export",
 		Long: `Add the dead letters in FILE, the output of dlq export. Use - for standard input.
 They get new IDs. Letters that are already stored are skipped, so it is safe to

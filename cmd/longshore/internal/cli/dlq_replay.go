@@ -35,7 +35,7 @@ func (a *App) dlqReplayCommand() *cobra.Command {
 	c := replayArgs{dlqChangeArgs: dlqChangeArgs{action: "replay"}}
 	o := &c.options
 	cmd := &cobra.Command{
-		Use:   "replay JOURNAL [ID...]",
+		Use:   "replay [JOURNAL] [ID...]",
 		Short: "Redeliver dead letters to their subscription, or to another",
 		Long: `Redeliver dead letters to their subscription, or to the one that --to names,
 starting at attempt 1. Other subscribers do not see them. Each is deleted once its
@@ -137,7 +137,7 @@ func (a *App) printReplays(cmd *cobra.Command, s *retries.Store, output string, 
 func (a *App) dlqReplaysCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "replays JOURNAL",
+		Use:   "replays [JOURNAL]",
 		Short: "Show the progress of running and recent replays",
 		Args:  exactlyOne("JOURNAL"),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
@@ -155,7 +155,7 @@ func (a *App) dlqReplaysCommand() *cobra.Command {
 func (a *App) dlqCancelCommand() *cobra.Command {
 	var output, id string
 	cmd := &cobra.Command{
-		Use:         "cancel JOURNAL REPLAY_ID",
+		Use:         "cancel [JOURNAL] REPLAY_ID",
 		Short:       "Cancel a replay and keep its pending dead letters",
 		Args:        fileAndID(&id),
 		Annotations: map[string]string{"listed-by": "replays"},

@@ -24,7 +24,7 @@ type eraseArgs struct {
 func (a *App) eraseCommand() *cobra.Command {
 	c := eraseArgs{query: erase.Query{Queues: new(erase.Queues)}}
 	cmd := &cobra.Command{
-		Use:   "erase JOURNAL (--key KEY | --text TEXT)",
+		Use:   "erase [JOURNAL] (--key KEY | --text TEXT)",
 		Short: "Delete one person's messages from a journal and its service's queues",
 		Long: `List one person's dead letters, retries, scheduled messages and outbox messages,
 and then delete those on the list, whether or not the service is running. On SQLite,
@@ -43,7 +43,7 @@ are only named. Logs and backups keep their own copies.
 
 ` + journalAccessHelp,
 		Example: `  longshore erase service.yaml --text alice@example.com --dry-run
-  longshore erase "$DATABASE_URL" --key customer-17 --queued --yes`,
+  longshore erase --key customer-17 --queued --yes`,
 		Args: cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error {
 			if q := c.query.Queues; len(q.Groups) > 0 && !q.Delete {
 				return errors.New("--group deletes queued messages: add --queued")

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/retries"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
 )
@@ -58,7 +56,7 @@ func (a *App) findCommand() *cobra.Command {
 		flags searchFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "find JOURNAL {TERM | --key KEY | --message-id ID | --text TEXT}",
+		Use:   "find [JOURNAL] {TERM | --key KEY | --message-id ID | --text TEXT}",
 		Short: "Show where a message waits, and what happens to it next",
 		Long: `Search the outbox, scheduled messages, queues, retries and dead letters. For each
 match, show where it waits, why, since when, and what happens next. TERM may be a
@@ -68,26 +66,24 @@ The answer ends with the places that were searched, and those that were not. The
 exit status is 11 if a queue that can be searched was not. Ctrl-C prints the matches
 so far, and where to continue. JSON output has items, inbox, places and next_after.
 
-JOURNAL may also be the console link or http:// address of a running service. The
-token is read as in longshore status.
+JOURNAL may also be the ADDRESS of a running service, as in longshore status. Without
+$LONGSHORE_JOURNAL, the default is $LONGSHORE_ADMIN. A lone argument that looks like
+a journal or an address is not a TERM, so search for it with --text or --key.
 
 ` + journalAccessHelp,
-		Example: `  longshore find "$DATABASE_URL" order-42
+		Example: `  longshore find order-42
   longshore find service.yaml --key customer-17
-  longshore find http://127.0.0.1:9090 --text alice@example.com`,
+  longshore find 127.0.0.1:9090 --text alice@example.com`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return errors.New("JOURNAL is missing")
-			}
 			terms := slices.DeleteFunc(append([]string{query.Key, query.MessageID, query.Text}, args[1:]...), func(s string) bool { return s == "" })
 			if len(terms) != 1 || search.Trim(terms[0]) == "" {
-				return errors.New("expected one thing to find: give a TERM, --key, --message-id or --text")
+				return errors.New("expected one thing to find: give a TERM, --key, --message-id or --text, which also takes a path or URL")
 			}
 			term = search.Trim(strings.Join(args[1:], ""))
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if strings.HasPrefix(args[0], "http://") || strings.HasPrefix(args[0], "https://") {
+			if isAdminAddress(args[0]) {
 				pages, err := a.remotePages(args[0], url.Values{"q": {term}, "key": {query.Key}, "message_id": {query.MessageID}, "text": {query.Text}})
 				if err != nil {
 					return &usageError{cmd.CommandPath(), err}
@@ -112,20 +108,17 @@ token is read as in longshore status.
 
 // remotePages searches through a service's admin API.
 func (a *App) remotePages(address string, query url.Values) (pageFunc, error) {
-	base, token, err := parseAdminAddress(address)
+	client, err := a.newAdminClient(address)
 	if err != nil {
 		return nil, err
 	}
-	full, readOnly := serve.Tokens(a.Lookup)
 	return func(ctx context.Context, after string, limit int) (page search.Page, err error) {
 		ctx, cancel := context.WithTimeout(ctx, remoteTimeout)
 		defer cancel()
 		query.Set("after", after)
 		query.Set("limit", strconv.Itoa(min(limit, remotePageSize)))
-		route := base.JoinPath("api/v1/find")
-		route.RawQuery = query.Encode()
-		if _, err := fetchAdmin(ctx, route, cmp.Or(token, full, readOnly), &page, func() bool { return page.Items != nil }); err != nil {
-			return page, fmt.Errorf("search through %s: %w", base.Host, err)
+		if _, err := client.get(ctx, "api/v1/find", query.Encode(), &page, func() bool { return page.Items != nil }); err != nil {
+			return page, fmt.Errorf("search through %s: %w", client.base.Host, err)
 		}
 		return page, nil
 	}, nil

@@ -68,9 +68,6 @@ func fileAndID(id *string) cobra.PositionalArgs {
 func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]string, filtered func() bool) {
 	all := cmd.Flags().Bool("all", false, "select all "+items+" in the journal")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return errors.New("JOURNAL is missing")
-		}
 		*ids = args[1:]
 		for _, id := range *ids {
 			if err := checkID(cmd, id); err != nil {

@@ -19,14 +19,15 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-const journalAccessHelp = `JOURNAL is a service file, the path of a SQLite journal, or a PostgreSQL URL. Put
-the URL's password in PGPASSWORD, where other users cannot see it, and add
---service if the database holds several services. The URL also reaches a PostgreSQL
-queue in the same database, and other queues need the service file. If that gives a
-relative path, run the command in the service's working directory.`
+const journalAccessHelp = `JOURNAL is a PostgreSQL URL, the path of a SQLite journal, or a service file. The
+default is $LONGSHORE_JOURNAL, which also keeps a password out of the process list.
+Add --service if the database holds several services. With the default journal,
+$LONGSHORE_SERVICE does the same. The URL also reaches a PostgreSQL queue in the same
+database, and other queues need the service file. If that gives a relative path, run
+the command in the service's working directory.`
 
 func addServiceFlag(cmd *cobra.Command) {
-	cmd.PersistentFlags().Var(new(nameValue), "service", "with a PostgreSQL URL, the service's `NAME`; set the password in PGPASSWORD")
+	cmd.PersistentFlags().Var(new(nameValue), "service", "with a PostgreSQL URL, the service's `NAME`; the default journal also reads LONGSHORE_SERVICE")
 }
 
 // withJournalStore wraps a command's body. It opens the journal that the first argument
@@ -66,6 +67,7 @@ func (a *App) openStore(cmd *cobra.Command, location string, brokers *shell.Brok
 	}
 	brokers.File, brokers.Database = f, c.Postgres
 	s.Connect = brokers.Connect
+	s.Placeholder = a.journalPlaceholder()
 	return s, nil
 }
 

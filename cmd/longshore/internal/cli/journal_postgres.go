@@ -22,7 +22,9 @@ func (a *App) journalCommand() *cobra.Command {
 		Use:   "journal",
 		Short: "Migrate a PostgreSQL journal, or import a SQLite journal",
 		Long: `Set up a PostgreSQL journal. JOURNAL is its URL, with the password in PGPASSWORD, or
-a service file with journal: {postgres: URL, service: NAME}.
+a service file with journal: {postgres: URL, service: NAME}. The default is
+$LONGSHORE_JOURNAL.
+
 To see what a journal holds, use longshore retries, scheduled and dlq.`,
 		Example: `  longshore journal migrate service.yaml
   longshore journal import postgres://app@db/shop retries.db --service orders`,
@@ -40,7 +42,7 @@ func (a *App) journalMigrateCommand() *cobra.Command {
 		from, to int
 	)
 	cmd := &cobra.Command{
-		Use:   "migrate {JOURNAL | --sql}",
+		Use:   "migrate [JOURNAL] [--sql]",
 		Short: "Create or update the PostgreSQL schema",
 		Long: `Create or update the PostgreSQL schema named longshore, which all services in the
 database share. It is safe to repeat, and safe while services are running.
@@ -109,11 +111,11 @@ func (a *App) migrate(cmd *cobra.Command, location, output string) error {
 func (a *App) journalImportCommand() *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
-		Use:   "import JOURNAL SQLITE_FILE",
+		Use:   "import [JOURNAL] SQLITE_FILE",
 		Short: "Copy a SQLite journal into PostgreSQL",
 		Long: `Copy the retries, scheduled messages, dead letters and running replays of a SQLite
 journal into the PostgreSQL journal. They get new IDs, but schedule names stay.
-With a URL, --service is required.
+With a URL, --service is required, unless LONGSHORE_SERVICE applies.
 
 Stop the service that uses SQLITE_FILE first. The import does not change the
 file, so a service that used it again would repeat the imported messages.

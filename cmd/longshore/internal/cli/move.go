@@ -31,9 +31,9 @@ publishers, and deploy once there is no backlog and no delayed message. After a
 rename, run longshore retries move. End with longshore move dismiss.
 
 ` + journalAccessHelp,
-		Example: `  longshore move begin service.yaml
-  longshore move status service.yaml --wait 10m
-  longshore move finish service.yaml`,
+		Example: `  longshore move begin
+  longshore move status --wait 10m
+  longshore move finish`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -53,7 +53,7 @@ func (a *App) withMoves(run func(*cobra.Command, *retries.Moves) error) func(*co
 func (a *App) moveBeginCommand() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
-		Use:   "begin JOURNAL",
+		Use:   "begin [JOURNAL]",
 		Short: "Stop an endpoint's work, and drain its source into the journal",
 		Long: `Stop an endpoint's handlers, outbox and timers on all replicas, and drain its source
 into the journal. The move lasts until you finish or abort it. Run begin again to
@@ -83,7 +83,7 @@ func (a *App) moveStatusCommand() *cobra.Command {
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "status JOURNAL",
+		Use:   "status [JOURNAL]",
 		Short: "Show the progress of moves, and the sources that were left behind",
 		Long: `Show the progress of moves, the sources that have changed outside a move, and those
 that no replica reads. A moving subscription is in one of these states:
@@ -117,7 +117,7 @@ func (a *App) moveFinishCommand() *cobra.Command {
 		force, yes, assume bool
 	)
 	cmd := &cobra.Command{
-		Use:   "finish JOURNAL",
+		Use:   "finish [JOURNAL]",
 		Short: "Resume on the new broker, after the deploy",
 		Long: `Resume on the new broker, after the deploy. It refuses, with exit status 1, while an
 old replica is running, the source is not drained, a new subscription is not open,
@@ -185,7 +185,7 @@ func (a *App) listBlockers(err error) error {
 func (a *App) moveAbortCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:   "abort JOURNAL",
+		Use:   "abort [JOURNAL]",
 		Short: "Resume on the old broker, before the deploy",
 		Long: `Resume on the old broker, starting with the messages that the move has stored. It
 refuses while a replica with the new settings is running.`,
@@ -206,7 +206,7 @@ refuses while a replica with the new settings is running.`,
 func (a *App) moveDismissCommand() *cobra.Command {
 	var subscription string
 	cmd := &cobra.Command{
-		Use:   "dismiss JOURNAL",
+		Use:   "dismiss [JOURNAL]",
 		Short: "End the reports of changed and unread sources",
 		Long: `End the reports that a transport, group or queue store has changed outside a move, that
 replicas disagree, or that no replica reads a source. Any messages stay where they are.

@@ -43,9 +43,9 @@ written.`,
 			return a.newTransport(cmd, m.WithDefaults())
 		},
 	}
-	cmd.Flags().StringVar(&m.Dir, "dir", "", "output directory, new or empty (default longshore-transport-NAME)")
+	cmd.Flags().StringVar(&m.Dir, "dir", "", "output `DIR`, new or empty (default longshore-transport-NAME)")
 	cmd.Flags().StringVar(&m.Path, "module", "", "module path, ending in longshore-transport-NAME (default example.com/longshore-transport-NAME)")
-	cmd.Flags().StringVar(&m.Replace, "replace", "", "build against the longshore checkout in this directory instead of a release")
+	cmd.Flags().StringVar(&m.Replace, "replace", "", "build against the longshore checkout in this `DIR` instead of a release")
 	return cmd
 }
 

@@ -146,7 +146,7 @@ var operations = []operation{
 // otherCommands lists the commands that are not among the operations, by the reason.
 var otherCommands = map[string][]string{
 	"it is the service itself":         {"run", "demo"},
-	"it asks the service over HTTP":    {"status"},
+	"it asks the service over HTTP":    {"status", "pause", "resume"},
 	"it plans without opening a store": {"explain"},
 	"it talks only to a broker":        {"pub", "sub", "request", "conform", "conform-host"},
 	"it has no service":                {"init", "new transport", "version"},

@@ -67,7 +67,7 @@ func (a *App) pluginDescribeCommand() *cobra.Command {
 			return a.describe(ctx, process.Options{Name: args[0], Path: path, Logger: log}, output)
 		}),
 	}
-	cmd.Flags().StringVar(&path, "path", "", "plugin executable to use instead of searching by name")
+	cmd.Flags().StringVar(&path, "path", "", "use the plugin executable at this `PATH` instead of searching by name")
 	outputFlag(cmd, &output, "text", "json")
 	return cmd
 }

@@ -33,9 +33,9 @@ such as PostgreSQL. Looking leases nothing. A message is in one of these states:
 To show, run or cancel one message, pass its ID to longshore retries.
 
 ` + journalAccessHelp,
-		Example: `  longshore queue list service.yaml --topic orders
-  longshore retries run-now service.yaml queue:broker:orders:shipping:17
-  longshore queue purge service.yaml --topic orders --group shipping`,
+		Example: `  longshore queue list --topic orders
+  longshore retries run-now queue:broker:orders:shipping:17
+  longshore queue purge --topic orders --group shipping`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -50,7 +50,7 @@ func (a *App) queueListCommand() *cobra.Command {
 		flags  searchFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "list JOURNAL",
+		Use:   "list [JOURNAL]",
 		Short: "List the queued messages of every group, newest first",
 		Args:  cobra.MatchAll(exactlyOne("JOURNAL"), func(*cobra.Command, []string) error { return queue.CheckState(filter.State) }),
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
@@ -62,6 +62,7 @@ func (a *App) queueListCommand() *cobra.Command {
 	cmd.Flags().Func("group", "only the consumer group `NAME`", setFilter(&filter.Group))
 	cmd.Flags().Func("key", "only messages with this partition `KEY`", setFilter(&filter.Key))
 	cmd.Flags().Func("state", "only messages in this `STATE`: ready, scheduled, waiting, held or running", setFilter(&filter.State))
+	completeValues(cmd, "state", queue.States...)
 	flags.add(cmd)
 	return cmd
 }
@@ -72,7 +73,7 @@ func (a *App) queuePurgeCommand() *cobra.Command {
 		flags cancelFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "purge JOURNAL --topic NAME --group NAME",
+		Use:   "purge [JOURNAL] --topic NAME --group NAME",
 		Short: "Delete a consumer group's messages permanently",
 		Long: `Delete a consumer group's messages permanently, after a confirmation. The group
 stays, and so do the messages that arrive after they have been counted. Pass
@@ -126,7 +127,7 @@ func (a *App) purge(cmd *cobra.Command, s *retries.Store, name stored.QueueName,
 func (a *App) queueForgetCommand() *cobra.Command {
 	var at core.Destination
 	cmd := &cobra.Command{
-		Use:   "forget JOURNAL --endpoint NAME [--subscription NAME]",
+		Use:   "forget [JOURNAL] --endpoint NAME [--subscription NAME]",
 		Short: "Remove a former endpoint or subscription from the journal's record",
 		Long: `A journal remembers the endpoints, transports, subscriptions and groups of its
 service, because messages may still wait there. Once one is gone, remove it from that

@@ -39,11 +39,11 @@ move prints retries, scheduled, dead_letters and outbox. park prints changed, an
 the new IDs as retries.
 
 ` + journalAccessHelp,
-		Example: `  longshore retries list service.yaml --state parked
+		Example: `  longshore retries list --state parked
   longshore retries show retries.db 17
-  longshore retries run-now service.yaml --all
-  longshore retries move service.yaml --subscription orders --to orders-v2
-  longshore retries cancel service.yaml 17 18`,
+  longshore retries run-now --all
+  longshore retries move --subscription orders --to orders-v2
+  longshore retries cancel 17 18`,
 		Annotations: map[string]string{takesNamedID: "true"},
 		Args:        noArgs,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -61,7 +61,7 @@ func (a *App) retriesListCommand() *cobra.Command {
 		limit         int
 	)
 	cmd := &cobra.Command{
-		Use:   "list JOURNAL",
+		Use:   "list [JOURNAL]",
 		Short: "List stored retries, oldest first, the keys they block, and the outbox",
 		Long: `List stored retries, oldest first, the keys they block, and the outbox.
 If a handler of the running service is failing, the output starts with its latest
@@ -113,7 +113,7 @@ has messages and next_after.`,
 
 func (a *App) retriesShowCommand() *cobra.Command {
 	return a.showCommand("", &cobra.Command{
-		Use:         "show JOURNAL ID",
+		Use:         "show [JOURNAL] ID",
 		Short:       "Show a retry or outbox message with its errors, headers and payload",
 		Annotations: map[string]string{takesOutboxID: "true"},
 	})

@@ -14,7 +14,7 @@ func (a *App) retriesRunNowCommand() *cobra.Command {
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "run-now JOURNAL [ID...]",
+		Use:   "run-now [JOURNAL] [ID...]",
 		Short: "Run retries now instead of after their delay",
 		Long: `Run retries now instead of after their delay. Select them by ID, with filters,
 or with --all.
@@ -42,21 +42,21 @@ func (a *App) retriesCancelCommand() *cobra.Command {
 		flags  cancelFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "cancel JOURNAL [ID...]",
+		Use:   "cancel [JOURNAL] [ID...]",
 		Short: "Delete retries permanently",
 		Long: `Delete retries permanently, without a dead letter. Select them by ID, with
 filters, or with --all. Filters and --all need confirmation.
 
 Retries that the service is running or publishing are skipped, and the exit
-status is 1. If a retry keeps running, pause its subscription first. With
+status is 1. If a retry keeps running, use longshore pause first. With
 keep_order, cancelling a retry unblocks the next message with the same key.
 
 To delete unpublished outbox messages, give IDs such as outbox-17, or add --outbox
 and select them with --endpoint, --destination and --from-service. One that the
 service is publishing at that moment may still be sent.`,
-		Example: `  longshore retries cancel service.yaml 17 18
-  longshore retries cancel service.yaml outbox-17
-  longshore retries cancel service.yaml --outbox --endpoint brokr`,
+		Example: `  longshore retries cancel 17 18
+  longshore retries cancel outbox-17
+  longshore retries cancel --outbox --endpoint brokr`,
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
 			if outbox.selected {
 				return a.cancelOutbox(cmd, s, outbox.filter(sel.Endpoint), outbox.ids, flags)

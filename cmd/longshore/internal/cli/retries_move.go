@@ -21,7 +21,7 @@ func (a *App) retriesMoveCommand() *cobra.Command {
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "move JOURNAL [ID...]",
+		Use:   "move [JOURNAL] [ID...]",
 		Short: "Move stored messages from a renamed or mistyped name to the right one",
 		Long: `Move stored messages from a renamed or mistyped name to the right one. They keep
 their order, attempts and due times.
@@ -36,15 +36,12 @@ their order, attempts and due times.
 
 First stop the instances that use the old endpoint or subscription. Those with
 the new name can keep running, and notice within a second.`,
-		Example: `  longshore retries move service.yaml --subscription orders --to orders-v2
-  longshore retries move service.yaml --endpoint brokr --to-endpoint broker
-  longshore retries move service.yaml --endpoint broker --destination odrers --to orders
-  longshore retries move service.yaml outbox-17 --to large-orders
+		Example: `  longshore retries move --subscription orders --to orders-v2
+  longshore retries move --endpoint brokr --to-endpoint broker
+  longshore retries move --endpoint broker --destination odrers --to orders
+  longshore retries move outbox-17 --to large-orders
   longshore retries move "$DATABASE_URL" --service shop --from-service shpo`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return errors.New("JOURNAL is missing")
-			}
 			m.IDs = args[1:]
 			return cmp.Or(checkOutboxIDs(m.IDs...), checkMoveFlags(m))
 		},

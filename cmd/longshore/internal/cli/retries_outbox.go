@@ -58,9 +58,6 @@ func (s *outboxSelection) addToCancel(cmd *cobra.Command) {
 	s.addFlags(cmd, "delete")
 	checkRetries := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return errors.New("JOURNAL is missing")
-		}
 		s.ids = args[1:]
 		s.selected = s.selected || slices.ContainsFunc(s.ids, isOutboxID)
 		if err := s.checkFlags(cmd); err != nil {
@@ -99,7 +96,7 @@ func (a *App) retriesParkCommand() *cobra.Command {
 		output string
 	)
 	cmd := &cobra.Command{
-		Use:   "park JOURNAL ID...",
+		Use:   "park [JOURNAL] ID...",
 		Short: "Set waiting publishes aside, so that later ones are published",
 		Long: `Set waiting publishes aside, so that later ones are published before them. Use it
 when a destination refuses one message but would accept the others. Give the IDs
@@ -108,8 +105,8 @@ of outbox messages, or of retries that wait to publish.
 Each publish becomes a parked retry with a new ID. The service tries it again
 after 5 minutes, and keeps trying until it is published or cancelled. A message
 that the service is publishing at that moment may be sent twice.`,
-		Example: `  longshore retries park service.yaml outbox-17
-  longshore retries park service.yaml 42`,
+		Example: `  longshore retries park outbox-17
+  longshore retries park 42`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 2 {
 				return errors.New("expected JOURNAL and the IDs of outbox messages or retries")

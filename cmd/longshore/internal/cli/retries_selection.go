@@ -5,11 +5,16 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/host/journal"
 )
+
+var retryStates = []journal.State{
+	journal.StateWaiting, journal.StateHeld, journal.StateRunning, journal.StateParked, journal.StatePublishing, journal.StateScheduled,
+}
 
 // retrySelection is the set of retries that a command's arguments choose.
 type retrySelection struct{ journal.Filter }
@@ -21,12 +26,12 @@ func (s *retrySelection) addFilterFlags(cmd *cobra.Command) {
 	cmd.Flags().Func("key", "only messages with this keep_order `KEY`", setFilter(&s.OrderKey))
 	const states = "waiting, held, running, parked, publishing or scheduled"
 	cmd.Flags().Func("state", "only messages in this `STATE`: "+states, func(value string) error {
-		switch journal.State(value) {
-		case journal.StateWaiting, journal.StateHeld, journal.StateRunning, journal.StateParked, journal.StatePublishing, journal.StateScheduled:
-			return setFilter(&s.State)(value)
+		if !slices.Contains(retryStates, journal.State(value)) {
+			return errors.New("use " + states)
 		}
-		return errors.New("use " + states)
+		return setFilter(&s.State)(value)
 	})
+	completeValues(cmd, "state", retryStates...)
 }
 
 // requireArgs makes cmd take a journal and exactly one of IDs, filters and --all.

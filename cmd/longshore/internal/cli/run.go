@@ -90,6 +90,7 @@ keeps its usual status.
 	cmd.Flags().IntVar(&configStatus, "config-exit-status", 0, "exit with this `status` instead of 2 or 3 if the service file must be edited")
 	server = a.addAdminFlags(cmd)
 	serve.AddPrivacyFlags(cmd.Flags(), &server.Options)
+	completeList(cmd, "admin-redact", "payloads", "headers", "errors")
 	return cmd
 }
 

@@ -28,10 +28,10 @@ To follow a renamed endpoint, use longshore retries move.
 In JSON, send-now and cancel print the counts changed and publishing (skipped).
 
 ` + journalAccessHelp,
-		Example: `  longshore scheduled list service.yaml
+		Example: `  longshore scheduled list
   longshore scheduled show retries.db 17
-  longshore scheduled send-now service.yaml --name reminder-17
-  longshore scheduled cancel service.yaml --endpoint mail`,
+  longshore scheduled send-now --name reminder-17
+  longshore scheduled cancel --endpoint mail`,
 		Annotations: map[string]string{takesNamedID: "true"},
 		Args:        noArgs,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -51,7 +51,7 @@ func (a *App) scheduledListCommand() *cobra.Command {
 		limit         int
 	)
 	cmd := &cobra.Command{
-		Use:   "list JOURNAL",
+		Use:   "list [JOURNAL]",
 		Short: "List scheduled messages",
 		Long: `List scheduled messages: first those without a name, oldest first, and then the
 others by name. A page has at most 10,000. The first page ends with the delayed
@@ -79,7 +79,7 @@ a message, name is the destination, and schedule_name is the message's own name.
 
 func (a *App) scheduledShowCommand() *cobra.Command {
 	cmd := a.showCommand(journal.StateScheduled, &cobra.Command{
-		Use:   "show JOURNAL {ID | --name NAME}",
+		Use:   "show [JOURNAL] {ID | --name NAME}",
 		Short: "Show a scheduled message with its headers and payload",
 	})
 	acceptNamesAsIDs(cmd)
@@ -93,7 +93,7 @@ func (a *App) scheduledSendNowCommand() *cobra.Command {
 		yes    bool
 	)
 	cmd := &cobra.Command{
-		Use:   "send-now JOURNAL [ID...]",
+		Use:   "send-now [JOURNAL] [ID...]",
 		Short: "Send scheduled messages now instead of at their time",
 		Long: `Send scheduled messages now instead of at their time. Select them by ID, with
 --name, with --endpoint, or with --all. --endpoint and --all need confirmation.
@@ -135,7 +135,7 @@ func (a *App) scheduledCancelCommand() *cobra.Command {
 		flags  cancelFlags
 	)
 	cmd := &cobra.Command{
-		Use:   "cancel JOURNAL [ID...]",
+		Use:   "cancel [JOURNAL] [ID...]",
 		Short: "Delete scheduled messages permanently",
 		Long: `Delete scheduled messages permanently. Select them by ID, with --name, with
 --endpoint, or with --all. --endpoint and --all need confirmation.
@@ -170,9 +170,6 @@ func acceptNamesAsIDs(cmd *cobra.Command) {
 	addNameFlag(cmd, &ids)
 	check := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 {
-			return errors.New("JOURNAL is missing")
-		}
 		return check(cmd, slices.Concat(args, ids))
 	}
 }

@@ -33,11 +33,11 @@ func (a *App) pubCommand() *cobra.Command {
 		Use:   "pub SERVICE_FILE ENDPOINT NAME [PAYLOAD]",
 		Short: "Publish a message",
 		Long:  "Publish PAYLOAD, --file or all of standard input, and wait for confirmation.\n\n" + targetHelp,
-		Example: `  longshore pub service.yaml in orders '{"id":1}' -H tenant:north
+		Example: `  longshore pub service.yaml in orders '{"id":1}' --key customer-17 -H tenant:north
   longshore pub -t mqtt -s url=mqtt://localhost --option retain=true status up`,
 		Args: f.checkArgs(1),
 		RunE: a.sendAction(&f, shell.Send, func(ctx context.Context, c *shell.Client, m core.Message) error {
-			sent, err := c.Publish(ctx, m, f.count)
+			sent, err := c.Publish(ctx, m, f.key, f.count)
 			if sent.Published == 0 {
 				return err
 			}
@@ -46,8 +46,20 @@ func (a *App) pubCommand() *cobra.Command {
 	}
 	f.addTargetFlags(cmd, "publish", "connecting and for each publish")
 	f.addMessageFlags(cmd)
+	cmd.Flags().Func("key", "the message's `KEY`, which chooses its partition and orders it, as host.WithKey does", setKey(&f.key))
 	outputFlag(cmd, &f.output, "text", "json")
 	return cmd
+}
+
+// setKey refuses an empty key, so that an unset shell variable cannot publish out of order.
+func setKey(into *string) func(string) error {
+	return func(key string) error {
+		if key == "" || *into != "" {
+			return errors.New("give one key, or omit the flag")
+		}
+		*into = key
+		return nil
+	}
 }
 
 func (a *App) printSent(sent shell.Sent, output string) error {

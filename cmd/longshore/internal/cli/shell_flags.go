@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/cmd/longshore/internal/shell"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/app/letterfile"
 	"github.com/longshore-go/longshore/internal/text/term"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
@@ -30,12 +31,13 @@ type shellFlags struct {
 	count             int
 	output            string
 	headers           []string
-	file              string
+	key, file         string
 	showHeaders       bool
 }
 
 func (f *shellFlags) addTargetFlags(cmd *cobra.Command, optionKind, timeoutScope string) {
 	cmd.Flags().StringVarP(&f.transport, "transport", "t", "", "transport to use instead of SERVICE_FILE and ENDPOINT")
+	completeWith(cmd, "transport", installedTransports)
 	cmd.Flags().StringArrayVarP(&f.settings, "set", "s", nil, "endpoint setting as `key=value` (repeatable)")
 	cmd.Flags().StringArrayVar(&f.options, "option", nil, optionKind+" option as `key=value` (repeatable)")
 	cmd.Flags().StringArrayVar(&f.env, "env", nil, "variable to pass to the plugin, as `NAME` or PREFIX* (repeatable)")
@@ -44,7 +46,7 @@ func (f *shellFlags) addTargetFlags(cmd *cobra.Command, optionKind, timeoutScope
 
 func (f *shellFlags) addMessageFlags(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "header as `key:value` (repeatable)")
-	cmd.Flags().StringVarP(&f.file, "file", "f", "", "read the payload from this file")
+	cmd.Flags().StringVarP(&f.file, "file", "f", "", "read the payload from this `FILE`")
 	cmd.Flags().IntVarP(&f.count, "count", "n", 1, "number of times to send the message")
 }
 
@@ -144,6 +146,9 @@ func (a *App) parseKeyValues(flag string, pairs []string) (map[string]any, error
 func (a *App) shellMessage(cmd *cobra.Command, f *shellFlags, args []string) (m core.Message, err error) {
 	if m.Headers, err = parseHeaders(cmd, f.headers); err != nil {
 		return m, err
+	}
+	if f.key != "" && m.Headers.Has(letterfile.KeyHeader) {
+		return m, &usageError{cmd.CommandPath(), errors.New("--key and the header " + letterfile.KeyHeader + " cannot be combined: use one")}
 	}
 	if len(args) > f.targetArgCount() {
 		m.Payload = []byte(args[f.targetArgCount()])

@@ -34,45 +34,39 @@ func (a *App) statusCommand() *cobra.Command {
 		live    bool
 	)
 	cmd := &cobra.Command{
-		Use:   "status ADDRESS",
+		Use:   "status [ADDRESS]",
 		Short: "Show the state of a running service",
 		Long: `Show whether a service started with --admin is ready, and list its problems, worst
 first. Most problems, such as failing handlers or a full queue, leave it ready.
 In the suggested commands, JOURNAL is the service file, or the journal's path or URL.
 
-ADDRESS is the service's host:port, or the console link that it printed. With the
-admin token, the output also has the handlers' errors, endpoints, subscriptions,
-counters, and the replicas that share a PostgreSQL journal. The token is read from
-the link or from ` + serve.TokenVariable + ` or ` + serve.ReadTokenVariable + `.
+With a token, the output also has the handlers' errors, endpoints, subscriptions,
+counters, and the replicas that share a PostgreSQL journal.
 
 The exit status is 0 if the service is ready, and 1 if it is not or does not answer.
 With --live it is 0 while the service runs, even during a broker outage. Use that
-for a health check that restarts the service.`,
-		Example: "  longshore status 127.0.0.1:9090",
+for a health check that restarts the service.
+
+` + adminAccessHelp,
+		Example: "  longshore status\n  longshore status 127.0.0.1:9090",
 		Args:    exactlyOne("ADDRESS"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if timeout <= 0 {
-				return &usageError{cmd.CommandPath(), fmt.Errorf("--timeout cannot be %v: use a positive duration", timeout)}
-			}
-			base, token, err := parseAdminAddress(args[0])
-			if err != nil {
+			client, err := a.newAdminClient(args[0])
+			if err = cmp.Or(checkAdminTimeout(timeout), err); err != nil {
 				return &usageError{cmd.CommandPath(), err}
 			}
-			full, readOnly := serve.Tokens(a.Lookup)
-			token = cmp.Or(token, full, readOnly)
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			route := base.JoinPath("api/v1/status")
+			path, query := "api/v1/status", ""
 			if live {
-				route, token = base.JoinPath("livez"), ""
-			} else if token == "" {
-				route = base.JoinPath("readyz")
-				route.RawQuery = "verbose"
+				path, client.token = "livez", ""
+			} else if client.token == "" {
+				path, query = "readyz", "verbose"
 			}
 			var s admin.Status // the probes return a subset of its fields
-			body, err := fetchAdmin(ctx, route, token, &s, func() bool { return s.State != "" })
+			body, err := client.get(ctx, path, query, &s, func() bool { return s.State != "" })
 			if err != nil {
-				return fmt.Errorf("get the status of %s: %w", base.Host, err)
+				return fmt.Errorf("get the status of %s: %w", client.base.Host, err)
 			}
 			switch {
 			case output == "json":
@@ -80,7 +74,7 @@ for a health check that restarts the service.`,
 			case live:
 				_, err = fmt.Fprintf(a.Out, "The host is %s\n", escapeStatusText(s.State))
 			default:
-				err = a.printStatus(s, token != "")
+				err = a.printStatus(s, client.token != "")
 			}
 			switch {
 			case err == nil && live && s.State == host.StateStopped:
@@ -93,7 +87,7 @@ for a health check that restarts the service.`,
 	}
 	outputFlag(cmd, &output, "text", "json")
 	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
-	durationFlag(cmd, &timeout, "timeout", 10*time.Second, "how long to wait for the answer")
+	addAdminTimeoutFlag(cmd, &timeout)
 	return cmd
 }
 

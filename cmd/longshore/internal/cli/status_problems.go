@@ -57,12 +57,12 @@ func (a *App) writeProblem(text *strings.Builder, p host.Problem, replicas []hos
 		names = append(names, replicaName(name, self))
 	}
 	field("Replicas", strings.Join(names, ", "))
-	field("Messages", listCommand(p))
+	field("Messages", a.listCommand(p))
 	field("Error", escapeStatusText(p.Error))
 }
 
 // listCommand returns the command that lists the stored messages of a problem, if it has any.
-func listCommand(p host.Problem) string {
+func (a *App) listCommand(p host.Problem) string {
 	flag := func(name, value string) string {
 		if value == "" {
 			return ""
@@ -72,17 +72,18 @@ func listCommand(p host.Problem) string {
 	endpoint, subscription := flag("endpoint", p.Endpoint), flag("subscription", p.Subscription)
 	// A retry matches an endpoint by its destination, which may not be on its subscription's endpoint.
 	retryFilter := cmp.Or(subscription, endpoint)
+	list := " list" + a.journalPlaceholder()
 	switch p.Messages {
 	case "retries":
-		return "longshore retries list JOURNAL" + retryFilter
+		return "longshore retries" + list + retryFilter
 	case "parked":
-		return "longshore retries list JOURNAL --state parked" + retryFilter
+		return "longshore retries" + list + " --state parked" + retryFilter
 	case "outbox":
-		return "longshore retries list JOURNAL --outbox" + endpoint + flag("destination", p.Destination)
+		return "longshore retries" + list + " --outbox" + endpoint + flag("destination", p.Destination)
 	case "scheduled":
-		return "longshore scheduled list JOURNAL" + endpoint
+		return "longshore scheduled" + list + endpoint
 	case "dead_letters":
-		return "longshore dlq list JOURNAL" + endpoint + subscription
+		return "longshore dlq" + list + endpoint + subscription
 	}
 	return ""
 }

@@ -19,6 +19,8 @@ type OutboxTotal struct {
 	Orphaned       bool                `json:"orphaned"`        // the service lacks the endpoint, or is unknown
 	UnknownService bool                `json:"unknown_service"` // another service, of which the database has no other record
 	Destinations   []OutboxDestination `json:"destinations"`    // the few with the oldest messages
+
+	placeholder string // see Store.Placeholder
 }
 
 // OutboxDestination counts the unpublished outbox messages for one topic or queue.
@@ -37,7 +39,7 @@ func (s *Store) outboxTotals(ctx context.Context) (totals []OutboxTotal, err err
 	}
 	backlogs, err := s.Replicated.OutboxBacklogs(ctx)
 	for _, b := range backlogs {
-		t := OutboxTotal{Service: b.Service, Endpoint: b.Endpoint, Waiting: b.Messages, UnknownService: b.UnknownService}
+		t := OutboxTotal{Service: b.Service, Endpoint: b.Endpoint, Waiting: b.Messages, UnknownService: b.UnknownService, placeholder: s.Placeholder}
 		t.Orphaned = b.UnknownService || s.hasRunningReplicas && !b.Served || s.lacksEndpoint(b.Endpoint)
 		for _, d := range b.Destinations {
 			t.Destinations = append(t.Destinations, OutboxDestination{d.Name, d.Messages, d.FirstID, d.OutboxID, term.Escape(string(d.Preview), cellLimit)})
@@ -75,14 +77,14 @@ func outboxText(totals []OutboxTotal) string {
 }
 
 func (t OutboxTotal) advice() string {
-	const commands = "  longshore retries move JOURNAL %s%s\n  longshore retries cancel JOURNAL --outbox %[1]s\n"
+	const commands = "  longshore retries move%s %s%s\n  longshore retries cancel%[1]s --outbox %[2]s\n"
 	switch {
 	case t.UnknownService:
 		return fmt.Sprintf("\nThe service %q is not running, and has never published. If its name is mistyped, move or delete its messages:\n", t.Service) +
-			fmt.Sprintf(commands, fmt.Sprintf("--from-service %q --endpoint %q", t.Service, t.Endpoint), "")
+			fmt.Sprintf(commands, t.placeholder, fmt.Sprintf("--from-service %q --endpoint %q", t.Service, t.Endpoint), "")
 	case t.Orphaned:
 		return fmt.Sprintf("\nThe service lacks the endpoint %q. Move or delete its messages:\n", t.Endpoint) +
-			fmt.Sprintf(commands, fmt.Sprintf("--endpoint %q", t.Endpoint), " --to-endpoint NAME")
+			fmt.Sprintf(commands, t.placeholder, fmt.Sprintf("--endpoint %q", t.Endpoint), " --to-endpoint NAME")
 	}
 	return ""
 }

@@ -33,6 +33,9 @@ const batchSize = stored.PageEntries
 type Store struct {
 	*operator.Journal
 	io.Closer
+	// Placeholder stands for the journal in suggested commands. Unless it is empty, it starts with a space.
+	Placeholder string
+
 	file *config.File // nil without a service file
 	// hasRunningReplicas is set if replicas are running on a shared journal. They may
 	// use a service file with other endpoints and subscriptions, so no entry is

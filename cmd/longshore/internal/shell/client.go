@@ -87,10 +87,11 @@ type Sent struct {
 	Unrouted  int `json:"unrouted"` // published, but known to have had no subscriber
 }
 
-// Publish publishes m count times and stops at the first failure.
-func (c *Client) Publish(ctx context.Context, m core.Message, count int) (sent Sent, err error) {
+// Publish publishes m count times and stops at the first failure. key may be empty.
+func (c *Client) Publish(ctx context.Context, m core.Message, key string, count int) (sent Sent, err error) {
 	h, e := c.newHost(c.log)
-	publisher, opts := host.To[core.Message](h, e.To(c.target.Name)), c.sendOptions()
+	publisher := host.To[core.Message](h, e.To(c.target.Name))
+	opts := append(c.sendOptions(), host.WithKey(key))
 	err = c.whileRunning(ctx, h, func(ctx context.Context) error {
 		// A socket that was just bound discards messages until a subscriber reconnects.
 		bound := c.tools.GetSockets() && c.endpoint.Settings["bind"] != nil

@@ -45,7 +45,7 @@ func describeHandlersFailing(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The handler of %s is failing", name(f.Subscription)),
 		impact:   sentences(share, where, stopped),
-		advice:   fixHandler + " Meanwhile, pause the subscription, so that its messages do not run out of attempts.",
+		advice:   fixHandler + " Meanwhile, pause the subscription in the console or with longshore pause, so that its messages do not run out of attempts.",
 	}
 }
 
@@ -61,7 +61,7 @@ func describePaused(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Subscription %s is paused", name(f.Subscription)),
 		impact:   "Its messages and retries wait. The broker keeps messages only until its retention ends.",
-		advice:   "Open the subscription and choose Resume, once the reason for the pause is gone.",
+		advice:   "Once the reason for the pause is gone, choose Resume in the console, or run longshore resume.",
 	}
 }
 
@@ -103,7 +103,7 @@ func describeDiscarded(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Subscription %s has discarded %s", name(f.Subscription), count(f.Count, "message", "messages")),
 		impact:   "No dead letter was kept, so there is nothing to replay.",
-		advice:   "Unless the handler drops messages on purpose, pause the subscription, make it store dead letters, and ask the producer to resend.",
+		advice:   "Unless the handler drops messages on purpose, pause the subscription with longshore pause, make it store dead letters, and ask the producer to resend.",
 	}
 }
 
