@@ -114,7 +114,7 @@ func omitsFirstArgument(cmd *cobra.Command, next operand, args []string) bool {
 	case searchTerm:
 		return oneShort && (hasIDForm(first) || !resemblesJournal(first) && !resemblesAdminAddress(first))
 	case inputFile:
-		return oneShort && first != "" && !hasServiceFileName(first) && !stored.IsMistakenPath(first)
+		return oneShort && first != "" && !hasServiceFileName(first) && !resemblesDatabase(first)
 	case subscriptionName:
 		return oneShort && first != "" && !resemblesAdminAddress(first)
 	default:
@@ -138,11 +138,16 @@ func hasServiceFileName(path string) bool {
 	return slices.Contains([]string{".yaml", ".yml"}, filepath.Ext(path))
 }
 
+// resemblesDatabase reports whether arg is a connection string, however malformed.
+func resemblesDatabase(arg string) bool {
+	c, err := storage.Parse(arg, "")
+	return err != nil || c.Postgres != ""
+}
+
 // resemblesJournal reports whether arg was probably meant as a journal, even if there is no such
 // journal. An empty argument comes from an unset shell variable.
 func resemblesJournal(arg string) bool {
-	c, err := storage.Parse(arg, "")
-	if err != nil || c.Postgres != "" || arg == "" || isFile(arg) {
+	if arg == "" || isFile(arg) || resemblesDatabase(arg) {
 		return true
 	}
 	return hasServiceFileName(arg) || slices.Contains([]string{".db", ".sqlite", ".sqlite3"}, filepath.Ext(arg))

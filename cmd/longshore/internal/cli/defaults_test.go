@@ -55,7 +55,7 @@ func TestWhichCommandLinesUseADefault(t *testing.T) {
 			// It is given, and what follows is missing.
 			"retries cancel 7", "dlq show store", "find store", "find srvice.yaml", "find lost.db", "find postgres://u:p@db/shop", "find host=db",
 			"find 127.0.0.1:9090", "find https://shop.example", "dlq import service.yaml", "journal import postgres://db/shop",
-			"pause localhost:9090", "pause db:9090#token=t",
+			"dlq import u:p@db/shop", "pause localhost:9090", "pause db:9090#token=t",
 			// No journal is needed.
 			"journal migrate --sql",
 		},
