@@ -88,14 +88,15 @@ func (q *QueueQuery) response(page QueuePage) *transportpb.ListQueuedResponse {
 			r.Skipped++
 			continue
 		}
-		size += m.Message.Size()
+		lastError := convert.LastError(m.LastError)
+		size += m.Message.Size() + len(lastError)
 		if n := len(r.Messages); n == q.Limit || n > 0 && size > q.MaxBytes {
 			r.Next = r.Messages[n-1].GetId()
 			break
 		}
 		r.Messages = append(r.Messages, &transportpb.QueuedMessage{
 			Id: m.ID, Message: convert.FromMessage(m.Message), State: transportpb.QueuedState(m.State), Attempts: m.Attempts,
-			PublishedAt: nanosOrZero(m.PublishedAt), Due: nanosOrZero(m.Due), Identity: m.Identity,
+			PublishedAt: nanosOrZero(m.PublishedAt), Due: nanosOrZero(m.Due), Identity: m.Identity, LastError: lastError,
 		})
 	}
 	return r

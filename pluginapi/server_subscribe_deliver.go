@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 	"github.com/longshore-go/longshore/pluginapi/internal/ledger"
@@ -97,6 +98,7 @@ func (r *receiver) validateDelivery(d *Delivery) *core.Fault {
 func (r *receiver) sanitize(d *Delivery) {
 	m := &d.Message
 	d.Undecodable = truncateFault(d.Undecodable)
+	d.LastError = convert.LastError(d.LastError)
 	switch size := frame.Weight(m); {
 	case size > frame.MaxPayload:
 		d.Undecodable = frame.TooLarge("payload and headers of a message", size, frame.MaxPayload)
@@ -173,14 +175,14 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 		}
 		d := &ds[i]
 		bytes := int64(frame.Weight(&d.Message))
-		size := bytes + itemOverhead + int64(len(d.Message.Name)+len(d.Scope)+len(d.Identity)+len(d.Position)+len(d.Carry))
+		size := bytes + itemOverhead + int64(len(d.Message.Name)+len(d.Scope)+len(d.Identity)+len(d.Position)+len(d.Carry)+len(d.LastError))
 		if !sub.frameBuilder.hasRoom(size) {
 			return i, true
 		}
 		id := sub.ledger.Add(ledger.Entry{Handle: d.Handle, Scope: d.Scope, Bytes: bytes, Profile: d.Profile})
 		item := frame.Delivery{
 			ID: id, Message: d.Message, Attempt: d.Attempt, Profile: d.Profile, Scope: d.Scope,
-			Identity: d.Identity, Position: d.Position, Carry: d.Carry, Undecodable: d.Undecodable,
+			Identity: d.Identity, Position: d.Position, Carry: d.Carry, Undecodable: d.Undecodable, LastError: d.LastError,
 		}
 		if !d.PublishedAt.IsZero() {
 			item.PublishedAt = d.PublishedAt.UnixNano()

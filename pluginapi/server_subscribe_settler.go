@@ -9,6 +9,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/base/guard"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -194,7 +195,7 @@ func (s *settler) addVerdict(run *frame.VerdictRun, id uint64) {
 		e.Settling = run.Kind != core.VerdictExtend
 		s.verdicts = append(s.verdicts, Verdict{
 			Handle: e.Handle, Kind: run.Kind, Delay: run.Delay, Hold: run.Hold, Reason: run.Reason,
-			Refund: run.Refund, id: id,
+			Refund: run.Refund, LastError: convert.LastError(run.LastError), id: id,
 		})
 	}
 	s.pendingResults = append(s.pendingResults, out)

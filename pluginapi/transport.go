@@ -386,6 +386,8 @@ type Delivery struct {
 	PublishedAt time.Time
 	// Undecodable is set if the transport could not parse the message.
 	Undecodable *core.Fault
+	// LastError is as in [QueuedMessage]. A move stores it with a retry that it receives.
+	LastError string
 }
 
 // Void reports deliveries that ended without a verdict, for example because the
@@ -415,8 +417,8 @@ type Verdict struct {
 	Reason string        // why the message is rejected
 	Refund bool          // the requeued delivery must not count; see [core.Capabilities.Refunds]
 	// LastError says why a requeued message has failed, in at most 1 KiB of UTF-8 that may include NUL.
-	// A transport may ignore it, or store it for [QueuedMessage.LastError]. If it is empty, the stored
-	// error stays. The requeue must succeed even if the error cannot be stored.
+	// A transport may ignore it, or store it for [QueuedMessage] and [Delivery]. If it is empty, the
+	// stored error stays. The requeue must succeed even if the error cannot be stored.
 	LastError string
 
 	id uint64 // delivery id; [Held] needs it to report the verdict's result after Settle returns

@@ -86,7 +86,7 @@ type QueuedMessage struct {
 	PublishedAt time.Time // zero if unknown
 	Due         time.Time // when its delay or lease ends; zero if it has none
 	// LastError is the latest [Verdict.LastError] of the message, if the transport stores that. It can
-	// hold personal data, so delete it with the message, and keep it out of logs and deliveries.
+	// hold personal data, so delete it with the message, and keep it out of logs and headers.
 	LastError string
 }
 

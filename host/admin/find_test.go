@@ -59,7 +59,7 @@ func (q *fixedQueue) ListQueued(_ context.Context, query pluginapi.QueueQuery) (
 	before, _ := strconv.Atoi(query.Before)
 	for id := cmp.Or(before, q.length+1) - 1; id > 0; id-- {
 		m := core.Message{Payload: []byte(payloadCanary), Headers: servicetest.Headers("partition-key", headerCanary+strconv.Itoa(id))}
-		page.Messages = append(page.Messages, pluginapi.QueuedMessage{ID: strconv.Itoa(id), Message: m, State: pluginapi.QueuedRetrying})
+		page.Messages = append(page.Messages, pluginapi.QueuedMessage{ID: strconv.Itoa(id), Message: m, State: pluginapi.QueuedRetrying, LastError: errorCanary})
 	}
 	return page, q.err
 }
@@ -132,6 +132,17 @@ func TestASearchForAnyTermLeavesOutTheRedactedParts(t *testing.T) {
 			equal(t, page.Places[len(page.Places)-1].Note, "the service redacts "+part)
 		}
 	}
+}
+
+func TestAQueuedRetrysErrorIsShownAndSearchedUnlessItIsRedacted(t *testing.T) {
+	f := newFixture(t)
+	f.startWith(&fixedQueue{length: 1})
+	f.redact()
+	equal(t, mapSlice(f.find("q="+errorCanary).Items, func(m search.Match) string { return m.Error }), []string{errorCanary})
+	f.expect(request("GET /api/v1/queued/"+queuedID), 200, `"error":"`+errorCanary)
+	f.redact("errors")
+	equal(t, len(f.find("q="+errorCanary).Items), 0)
+	f.expect(request("GET /api/v1/queued/"+queuedID), 200, `"error":"`+redactedText)
 }
 
 func TestBadSearchesAndUnconfirmedPurgesAreRefused(t *testing.T) {

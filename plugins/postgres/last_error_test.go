@@ -36,7 +36,7 @@ func (f *fixture) expectLastErrors(conn pluginapi.Conn, want ...string) {
 	servicetest.Expect(f, "last errors", got, want...)
 }
 
-func TestLastErrorStaysUntilTheNextFailureAndIsNotDelivered(t *testing.T) {
+func TestLastErrorStaysUntilTheNextFailureAndChangesNoHeader(t *testing.T) {
 	f := newFixture(t)
 	conn := f.connect()
 	sub := f.subscribe(conn, options{Group: "g", Lease: longLease})
@@ -58,6 +58,9 @@ func TestLastErrorStaysUntilTheNextFailureAndIsNotDelivered(t *testing.T) {
 		sub.Settle(t.Context(), []pluginapi.Verdict{step.verdict})
 		d = sub.expect("1")[0]
 		f.expectLastErrors(conn, step.want)
+		if d.LastError != step.want {
+			t.Errorf("the redelivery has the error %q, want %q", d.LastError, step.want)
+		}
 		if diff := cmp.Diff(d.Message, m.Message); diff != "" {
 			t.Fatalf("the redelivery differs (-got +want):\n%s", diff)
 		}

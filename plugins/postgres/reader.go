@@ -162,6 +162,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 		bytes += int64(m.Size())
 		deliveries = append(deliveries, pluginapi.Delivery{
 			Handle: h, Message: m, Attempt: attempt, PublishedAt: publishedAt.Time, Identity: identity(h.message, publishedAt.Time),
+			LastError: lastError(headers),
 		})
 	}
 	err = r.db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {

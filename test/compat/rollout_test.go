@@ -17,10 +17,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
+	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // earlierRelease is a release whose replicas must run beside today's.
@@ -60,6 +62,7 @@ func TestReplicaOfAnEarlierReleaseSharesTheJournalAndTheQueue(t *testing.T) {
 			programs := buildRelease(t, release.name, "postgres")
 			t.Run("rollout", func(t *testing.T) { checkRollout(t, release, programs) })
 			t.Run("waiting entries", func(t *testing.T) { checkWaitingEntries(t, programs) })
+			t.Run("stored error", func(t *testing.T) { checkStoredError(t, programs) })
 		})
 	}
 }
@@ -134,6 +137,29 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	}
 	slices.Sort(got)
 	servicetest.Expect(t, "shipped orders", got, want...)
+}
+
+// An earlier release must not take a retry's stored error for a header, which it would forward.
+func checkStoredError(t *testing.T, programs string) {
+	url := postgres.New(t, "fsync=off").Database(t)
+	q := openQueue(t, url)
+	q.publish(order("order for round 1", "k"))
+	sub := q.join("orders", "shipping")
+	d := q.next(sub)
+	sub.StopIntake()
+	q.settle(sub, pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictRequeue, LastError: "declined"})
+	check(t, sub.Close(t.Context()))
+	const withError = "SELECT topic FROM longshore_queue.messages WHERE 'declined' = ANY (headers)"
+	q.wantRows(withError, "(orders)")
+
+	handler := new(roundHandler)
+	handler.startRound(1, 1)
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL))
+	waittest.Until(t, "the order is shipped", func() bool { return q.rows("SELECT topic FROM longshore_queue.messages") == "(shipped)" })
+	q.wantRows(withError, "")
+	wantSampleHeaders(t, q.next(q.join("shipped", "test")).Message.Headers)
 }
 
 // roundHandler echoes the orders of the current round, and fails the others. It answers only

@@ -28,6 +28,14 @@ test("says that an ID was handled, and leaves out other services' topics", async
   await see(/^topics that the service has not declared/);
 });
 
+test("shows why a queued retry has failed", async () => {
+  await follow("Retries");
+  await row("erin queued waiting").getByText("bank is busy").waitFor();
+  await row("erin queued waiting").getByRole("link").click();
+  await see("Last error");
+  await see("bank is busy");
+});
+
 test("runs a queued retry now, and cancels a delayed message", async () => {
   await follow("Retries");
   await click("Run now", row("erin queued waiting"));

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -26,6 +27,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
+	transport "github.com/longshore-go/longshore/plugins/postgres"
+	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
 func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
@@ -143,7 +146,7 @@ func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
 	s.sql("SELECT longshore_queue.publish('invoices', 'bob queued scheduled', key => 'bob', delay => '1 day')")
 	retry := s.idOf("alice", "queued waiting")
 	s.longshore(0, "retries list URL", retry, "Left out groups")
-	s.longshore(0, "retries show URL "+retry, "group shipping", "alice queued waiting")
+	s.longshore(0, "retries show URL "+retry, "group shipping", "alice queued waiting", "Last error", "bank is busy")
 	s.longshore(0, "scheduled list URL", "alice queued scheduled", "bob queued scheduled")
 	s.longshore(0, "queue list URL --topic ordered --state held", "held too")
 	s.Eventually("status counts them", func() bool {
@@ -176,6 +179,29 @@ func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
 		numbers = append(numbers, fmt.Sprint(" ", n+1))
 	}
 	s.expectHandled("carol", numbers...)
+}
+
+func TestAPersonWhoIsOnlyInAQueuedRetrysErrorIsFoundAndErased(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	worker := s.newReplica()
+	broker := worker.Endpoint("broker", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url)})
+	worker.Handle(broker.Subscription("invoices", host.Options(settings.SubscribeOptions{Group: "billing"})),
+		servicetest.Always(host.RetryAfter(time.Hour, errors.New("alice is unknown\x00\xff\x1b[2J"+strings.Repeat("é", 1<<20)))))
+	worker.Start()
+	s.send("invoices", "invoice 7")
+	worker.AwaitRuns(1)
+	s.Eventually("the retry is found", func() bool {
+		found := s.find("URL --text alice").Items
+		return len(found) == 1 && !strings.Contains(found[0].Why, "leased")
+	})
+	if out := s.longshore(0, "find URL alice", "attempt 1 did not succeed\n", "alice is unknown"); strings.ContainsAny(out, "\x00\x1b") {
+		t.Errorf("the output has a control character: %q", out)
+	}
+	s.longshore(0, "erase URL --text alice --yes --queued --group billing", "Deleted 1 message")
+	if tables := s.tablesWith("alice", true); len(tables) > 0 {
+		t.Errorf("the erased person is still in %q", tables)
+	}
 }
 
 func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {

@@ -129,6 +129,7 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 			t.Errorf("%s is due at %v, want %v", payload, got, due)
 		}
 	}
+	s.longshore(0, "retries show URL "+s.awaitRetry("ann waiting", journal.StateWaiting).ID, "Last error", "bank is busy")
 
 	b := hosttest.NewBroker()
 	b.Destination("invoices", core.Publishing{Confirms: core.ConfirmStored, Headers: core.HeadersNativeBytes, MaxBytes: 200})
@@ -157,6 +158,22 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 		t.Errorf("stored messages were published again: %v", got)
 	}
 	s.longshore(0, "queue forget URL --endpoint broker")
+}
+
+// A move receives a retry that is due, instead of listing it.
+func TestMoveCarriesTheErrorOfARetryThatIsDue(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.put("ann", "queued waiting")
+	s.sql("UPDATE longshore_queue.deliveries SET lease = 7") // hides it until the handlers have halted
+	s.longshore(0, "move begin URL --endpoint broker")
+	awaitProblem(s.Service, "move", true)
+	s.Eventually("the replica has halted", func() bool { return !strings.Contains(s.longshore(0, "move status URL"), "finishing") })
+	s.sql("UPDATE longshore_queue.deliveries SET lease = NULL, due = now() + interval '3 seconds'")
+	history := s.awaitRetry("ann queued waiting", journal.StateWaiting).History
+	if len(history) != 1 || history[0].Number != 1 || history[0].Error != "bank is busy" {
+		t.Errorf("got the history %+v, want the error of attempt 1", history)
+	}
 }
 
 func TestMoveTurnsRetryCopiesIntoLocalRetries(t *testing.T) {

@@ -30,7 +30,7 @@ export async function queuedCard(title, filters) {
     ["Queue", (m) => [m.name, h("span.muted", {}, ` for ${m.group ?? "no group"}`)]],
     ["Attempt", (m) => number(m.attempts), "right"],
     ["Due", (m) => m.due && time(m.due)],
-    ["Payload", (m) => h("code", {}, m.preview), "clip"],
+    ["Payload", (m) => [h("code", {}, m.preview), m.error && h("p.bad", {}, m.error)], "clip"],
     ["Actions", (m) => !m.foreign && h("div.actions", {}, queuedButtons(m)), "change"],
   ]);
   const more = found.next_after && link("Show all", "queue", filters);
@@ -58,6 +58,7 @@ export async function queuedMessageView(_, { id }) {
     "Message ID": messageLink(m.message_id),
     Attempts: number(m.attempt),
     Due: hasDelay(m) && time(m.due),
+    "Last error": m.error && h("code.bad", {}, m.error),
   });
   return [
     heading("Queued message", m.destination, queuedButtons(m)),

@@ -157,6 +157,7 @@ func (q *Queue) entry(m *transportpb.QueuedMessage) *journaltype.Entry {
 	e.Copy = journaltype.Copy{
 		Message: convert.ToMessage(m.GetMessage()), To: core.Destination{Endpoint: q.Endpoint, Name: q.Topic}, Endpoint: q.Endpoint, Subscription: q.Topic,
 	}
+	e.Reason = convert.LastError(m.GetLastError())
 	e.OrderKey = stored.KeyOf(&e.Copy.Message)
 	if state := int(m.GetState()); state > 0 && state < len(States) {
 		e.State = States[state]

@@ -121,7 +121,10 @@ func (d *Match) explainQueued(queues *queue.Set) {
 	case d.State == journaltype.StateScheduled:
 		d.explain("it was published with a delay, or snoozed", "it is delivered")
 	case d.State == journaltype.StateWaiting:
-		d.explain(fmt.Sprintf("attempt %d did not succeed; the queue does not store errors", d.Attempts), "it runs again")
+		d.explain(fmt.Sprintf("attempt %d did not succeed", d.Attempts), "it runs again")
+		if d.Error == "" {
+			d.Why += "; the queue has stored no error"
+		}
 	case d.State == journaltype.StateHeld:
 		d.explainHeld()
 	case d.State == journaltype.StateRunning:

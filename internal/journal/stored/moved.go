@@ -23,11 +23,24 @@ func MovedEntry(m *Message, localRetries bool) localretry.Entry {
 		// Replicas of all releases must agree on the key, or each would store the message.
 		Key: fmt.Sprint("moved ", m.ID, " ", DecodeHostData(from.HostData).PublishedAt),
 	}
-	switch {
-	case m.Kind != KindQueued || !localRetries:
+	if m.Kind != KindQueued || !localRetries {
 		e.Attempts = from.Attempt
-	case from.Attempt > 0 && len(e.History) == 0: // it would look like a delayed message
-		e.History = []dlq.Attempt{{Time: time.Now().UTC(), Error: "was waiting in its queue for a retry when the endpoint moved"}}
+	}
+	if m.Kind == KindQueued && from.Attempt > 0 {
+		lastError := from.Reason
+		if lastError == "" && localRetries { // without a history, it would look like a delayed message
+			lastError = "was waiting in its queue for a retry when the endpoint moved"
+		}
+		e.History = QueuedHistory(e.Attempts, lastError)
 	}
 	return e
+}
+
+// QueuedHistory returns the history of a retry that the journal takes from its source, or nil if that
+// has stored no error. Its time is the present, because the source does not store one.
+func QueuedHistory(attempts uint64, lastError string) []dlq.Attempt {
+	if lastError == "" {
+		return nil
+	}
+	return []dlq.Attempt{{Number: attempts, Time: time.Now().UTC(), Error: lastError}}
 }

@@ -46,7 +46,7 @@ func queueCases() []Case {
 		},
 		{
 			ID: "queue/run-now", Section: sectionQueues,
-			Claim:   "A retry is listed unchanged, with its attempts and its due time, and can be run or deleted before that time.",
+			Claim:   "A retry is listed unchanged, with its attempts, its due time and any stored error, and can be run or deleted before that time.",
 			Fix:     "Report a requeued message as retrying, and end its delay without changing its attempts.",
 			Applies: delays, Needs: needFeed, Run: caseRunQueued,
 		},
@@ -183,6 +183,10 @@ func caseRunQueued(t *Trial) {
 		t.Errorf("a retry is listed with %d attempts and is due at %v, want 1 and %v", m.GetAttempts(), listed, due)
 	}
 	q.expectAsDelivered(d)
+	storesErrors := m.GetLastError() != ""
+	if storesErrors {
+		q.expectLastError(d.Key, "after its requeue")
+	}
 	if !q.change(runQueued, d.Key) {
 		t.Errorf("running a retry reported no change")
 	}
@@ -191,11 +195,18 @@ func caseRunQueued(t *Trial) {
 	if countsDeliveries(d.Caps) && again.Attempt != m.GetAttempts()+1 {
 		t.Errorf("a retry with %d attempts was delivered as attempt %d", m.GetAttempts(), again.Attempt)
 	}
+	if again.LastError != m.GetLastError() {
+		t.failf(fixLastError, "%s was delivered with the last_error %.40q, but listed with %.40q", d.Key, again.LastError, m.GetLastError())
+	}
 	if q.change(runQueued, d.Key) && !s.mayBeStale(again) {
 		t.Errorf("%s was made due while it was leased", d.Key)
 	}
 	s.settleUntilDone(again, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: longDelay(d.Caps.MaxDelay)})
 	s.End()
+	if storesErrors {
+		q.expectListed(nil, []string{d.Key})
+		q.expectLastError(d.Key, "after a requeue without an error")
+	}
 	q.expectDeleted(d.Key)
 	q.p.Close()
 }

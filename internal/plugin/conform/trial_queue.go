@@ -5,6 +5,7 @@ package conform
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -15,6 +16,11 @@ import (
 )
 
 const fixListing = "List each message exactly as it would be delivered. longshore move stores the listed message and deletes the original."
+
+const fixLastError = "Store a requeue's last_error unchanged, keep it if a later one is empty, and both list and deliver it. Or ignore the field."
+
+// awkwardError has the maximum length, and characters that a text column or a header may refuse.
+var awkwardError = strings.Repeat("\x00'\"\\\n失", core.MaxReasonBytes/8)
 
 // trialQueue is the queue of a case's subscription.
 type trialQueue struct {
@@ -119,6 +125,14 @@ func (q *trialQueue) expectAsDelivered(d *Delivery) {
 	}
 }
 
+// expectLastError checks the latest listing of a retry, from a plugin that stores errors.
+func (q *trialQueue) expectLastError(key, when string) {
+	if got := q.seen[key].GetLastError(); got != awkwardError {
+		q.p.t.failf(fixLastError, "%s, %s is listed with the last_error %.40q (%d bytes), want %.40q (%d bytes)",
+			when, key, got, len(got), awkwardError, len(awkwardError))
+	}
+}
+
 // expectDeleted deletes the queue's only message, which waits for its time.
 func (q *trialQueue) expectDeleted(key string) {
 	if !q.change(deleteQueued, key) {
@@ -155,7 +169,7 @@ func (q *trialQueue) requeue(s *Sub, d *Delivery) time.Time {
 	delay := longDelay(d.Caps.MaxDelay)
 	due := time.Now().Add(delay)
 	s.Stop()
-	if !s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay}, frame.SettleDone) {
+	if !s.expectResult(d, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: delay, LastError: awkwardError}, frame.SettleDone) {
 		q.p.t.Skipf("the lease expired before the requeue; configure a longer one")
 	}
 	if q.expectListed(nil, []string{d.Key})[d.Key].GetState() == queuedLeased {

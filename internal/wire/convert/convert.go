@@ -26,6 +26,16 @@ func knownEnum[To ~uint8, From ~int32](v From, last To) To {
 // ValidUTF8 replaces invalid UTF-8 in s, which protobuf strings cannot carry.
 func ValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
+// LastError returns an error's text as the protocol carries it: UTF-8 of at most core.MaxReasonBytes.
+func LastError(text string) string {
+	if text == "" { // as for almost every delivery and verdict
+		return ""
+	}
+	// Replacing invalid bytes can make the text longer, so it is cut again, between two characters.
+	text = ValidUTF8(text[:min(len(text), core.MaxReasonBytes+utf8.UTFMax)])
+	return strings.ToValidUTF8(text[:min(len(text), core.MaxReasonBytes)], "")
+}
+
 // Limits on the listen addresses that an endpoint reports (docs/internals/protocol.md). The host
 // displays them and keeps them while the endpoint is up.
 const (

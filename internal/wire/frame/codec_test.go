@@ -69,13 +69,13 @@ var (
 		return Delivery{ID: numbers.Draw(t, "id"), Message: messages.Draw(t, "message"), Attempt: rapid.Uint32().Draw(t, "attempt"),
 			Profile: rapid.Uint32().Draw(t, "profile"), Scope: texts.Draw(t, "scope"), Identity: values.Draw(t, "identity"),
 			Position: values.Draw(t, "position"), Carry: values.Draw(t, "carry"), PublishedAt: rapid.Int64().Draw(t, "at"),
-			Undecodable: faults.Draw(t, "undecodable")}
+			Undecodable: faults.Draw(t, "undecodable"), LastError: texts.Draw(t, "error")}
 	})
 	runs = rapid.Custom(func(t *rapid.T) VerdictRun {
 		return VerdictRun{First: numbers.Draw(t, "first"), Count: numbers.Draw(t, "count"),
 			Kind:  core.VerdictKind(rapid.IntRange(0, int(core.VerdictExtend)).Draw(t, "kind")),
 			Delay: times.Draw(t, "delay"), Hold: times.Draw(t, "hold"), Reason: texts.Draw(t, "reason"),
-			WantResult: rapid.Bool().Draw(t, "want"), Refund: rapid.Bool().Draw(t, "refund")}
+			WantResult: rapid.Bool().Draw(t, "want"), Refund: rapid.Bool().Draw(t, "refund"), LastError: texts.Draw(t, "error")}
 	})
 	results = rapid.Custom(func(t *rapid.T) SettleResult {
 		return SettleResult{First: numbers.Draw(t, "first"), Count: numbers.Draw(t, "count"),

@@ -8,7 +8,8 @@ func sizeDelivery(d *Delivery) int {
 	return sizeUint(d.ID) + sizeBytes(len(d.Message.Name)) + sizeHeaders(d.Message.Headers) +
 		sizeBytes(len(d.Message.Payload)) + sizeUint(uint64(d.Attempt)) + sizeUint(uint64(d.Profile)) +
 		sizeBytes(len(d.Scope)) + sizeBytes(len(d.Identity)) + sizeBytes(len(d.Position)) +
-		sizeBytes(len(d.Carry)) + sizeUint(uint64(d.PublishedAt)) + sizeFaultField(d.Undecodable)
+		sizeBytes(len(d.Carry)) + sizeUint(uint64(d.PublishedAt)) + sizeFaultField(d.Undecodable) +
+		sizeBytes(len(d.LastError))
 }
 
 func appendDelivery(b []byte, d *Delivery) []byte {
@@ -24,7 +25,8 @@ func appendDelivery(b []byte, d *Delivery) []byte {
 	b = appendBytes(b, 9, d.Position)
 	b = appendBytes(b, 10, d.Carry)
 	b = appendUint(b, 11, uint64(d.PublishedAt))
-	return appendFault(b, 12, d.Undecodable)
+	b = appendFault(b, 12, d.Undecodable)
+	return appendString(b, 13, d.LastError)
 }
 
 // readDeliveries appends the items of a Deliveries message to d. Their byte slices
@@ -95,6 +97,8 @@ func readDelivery(b []byte, d *Delivery, s *storage, in *interner) error {
 			d.PublishedAt = int64(n)
 		case 12<<3 | wireBytes:
 			d.Undecodable, err = m.fault(d.Undecodable)
+		case 13<<3 | wireBytes:
+			d.LastError, err = m.copiedString()
 		default:
 			err = m.skip(tag)
 		}

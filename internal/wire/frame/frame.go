@@ -49,6 +49,7 @@ type VerdictRun struct {
 	Reason     string
 	WantResult bool
 	Refund     bool
+	LastError  string
 }
 
 // SubscribeResponse is a message from the plugin on a Subscribe stream. Exactly one
@@ -79,6 +80,7 @@ type Delivery struct {
 	Carry       []byte
 	PublishedAt int64 // nanoseconds since 1970, 0 = unknown
 	Undecodable *core.Fault
+	LastError   string
 }
 
 // SettleResult is the result of the verdicts for Count deliveries with consecutive IDs.

@@ -72,7 +72,7 @@ func genRequest(r *SubscribeRequest) *pb.SubscribeRequest {
 		s := &pb.Settle{}
 		for _, v := range r.Settle {
 			s.Runs = append(s.Runs, &pb.VerdictRun{First: v.First, Count: v.Count, Kind: pb.VerdictKind(v.Kind),
-				Delay: int64(v.Delay), Hold: int64(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund})
+				Delay: int64(v.Delay), Hold: int64(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund, LastError: v.LastError})
 		}
 		return &pb.SubscribeRequest{Part: &pb.SubscribeRequest_Settle{Settle: s}}
 	case r.Seek != nil:
@@ -93,7 +93,7 @@ func plainRequest(g *pb.SubscribeRequest) *SubscribeRequest {
 	for _, v := range g.GetSettle().GetRuns() {
 		r.Settle = append(r.Settle, VerdictRun{First: v.First, Count: v.Count,
 			Kind: core.VerdictKind(known(int32(v.Kind), int32(core.VerdictExtend))), Delay: time.Duration(v.Delay),
-			Hold: time.Duration(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund})
+			Hold: time.Duration(v.Hold), Reason: v.Reason, WantResult: v.WantResult, Refund: v.Refund, LastError: v.LastError})
 	}
 	return r
 }
@@ -107,7 +107,7 @@ func genResponse(r *SubscribeResponse) *pb.SubscribeResponse {
 		for _, d := range r.Deliveries.Items {
 			ds.Items = append(ds.Items, &pb.Delivery{Id: d.ID, Name: d.Message.Name, Headers: genHeaders(d.Message.Headers),
 				Payload: d.Message.Payload, Attempt: d.Attempt, Profile: d.Profile, Scope: d.Scope, Identity: d.Identity,
-				Position: d.Position, Carry: d.Carry, PublishedAt: d.PublishedAt, Undecodable: genFault(d.Undecodable)})
+				Position: d.Position, Carry: d.Carry, PublishedAt: d.PublishedAt, Undecodable: genFault(d.Undecodable), LastError: d.LastError})
 		}
 		return &pb.SubscribeResponse{Part: &pb.SubscribeResponse_Deliveries{Deliveries: ds}}
 	case len(r.Settled) > 0:
@@ -144,7 +144,7 @@ func plainResponse(g *pb.SubscribeResponse) *SubscribeResponse {
 			r.Deliveries.Items = append(r.Deliveries.Items, Delivery{ID: d.Id,
 				Message: core.Message{Name: d.Name, Headers: plainHeaders(d.Headers), Payload: d.Payload},
 				Attempt: d.Attempt, Profile: d.Profile, Scope: d.Scope, Identity: d.Identity, Position: d.Position,
-				Carry: d.Carry, PublishedAt: d.PublishedAt, Undecodable: plainFault(d.Undecodable)})
+				Carry: d.Carry, PublishedAt: d.PublishedAt, Undecodable: plainFault(d.Undecodable), LastError: d.LastError})
 		}
 	}
 	for _, x := range g.GetSettled().GetResults() {

@@ -83,7 +83,8 @@ func (e *SubscribeRequestEncoder) Append(b []byte) []byte {
 
 func sizeVerdictRun(v *VerdictRun) int {
 	return sizeUint(v.First) + sizeUint(v.Count) + sizeUint(uint64(v.Kind)) + sizeUint(uint64(v.Delay)) +
-		sizeUint(uint64(v.Hold)) + sizeBytes(len(v.Reason)) + sizeBool(v.WantResult) + sizeBool(v.Refund)
+		sizeUint(uint64(v.Hold)) + sizeBytes(len(v.Reason)) + sizeBool(v.WantResult) + sizeBool(v.Refund) +
+		sizeBytes(len(v.LastError))
 }
 
 func appendVerdictRun(b []byte, v *VerdictRun) []byte {
@@ -95,7 +96,8 @@ func appendVerdictRun(b []byte, v *VerdictRun) []byte {
 	b = appendUint(b, 5, uint64(v.Hold))
 	b = appendString(b, 6, v.Reason)
 	b = appendBool(b, 7, v.WantResult)
-	return appendBool(b, 8, v.Refund)
+	b = appendBool(b, 8, v.Refund)
+	return appendString(b, 9, v.LastError)
 }
 
 // SubscribeRequestDecoder decodes SubscribeRequests, reusing its memory between calls.
@@ -221,6 +223,8 @@ func readVerdictRun(b []byte, v *VerdictRun) error {
 		case 8<<3 | wireVarint:
 			n, err = m.varint()
 			v.Refund = n != 0
+		case 9<<3 | wireBytes:
+			v.LastError, err = m.copiedString()
 		default:
 			err = m.skip(tag)
 		}

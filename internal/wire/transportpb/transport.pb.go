@@ -3367,7 +3367,10 @@ type VerdictRun struct {
 	WantResult bool `protobuf:"varint,7,opt,name=want_result,json=wantResult,proto3" json:"want_result,omitempty"`
 	// No handler has started the delivery, so this requeue must not count it. Sent
 	// only if the profile has refunds.
-	Refund        bool `protobuf:"varint,8,opt,name=refund,proto3" json:"refund,omitempty"`
+	Refund bool `protobuf:"varint,8,opt,name=refund,proto3" json:"refund,omitempty"`
+	// Why a requeued message has failed, in at most 1,024 bytes. The plugin may store
+	// it with the message. If it is empty, the stored error stays.
+	LastError     string `protobuf:"bytes,9,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3456,6 +3459,13 @@ func (x *VerdictRun) GetRefund() bool {
 		return x.Refund
 	}
 	return false
+}
+
+func (x *VerdictRun) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
 }
 
 // Settle carries verdicts to apply in order.
@@ -3948,7 +3958,9 @@ type Delivery struct {
 	// Nanoseconds since 1970; 0 = unknown.
 	PublishedAt int64 `protobuf:"varint,11,opt,name=published_at,json=publishedAt,proto3" json:"published_at,omitempty"`
 	// Set if the transport could not parse the message.
-	Undecodable   *Fault `protobuf:"bytes,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	Undecodable *Fault `protobuf:"bytes,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	// As in QueuedMessage. A move stores it with a retry that it receives.
+	LastError     string `protobuf:"bytes,13,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4065,6 +4077,13 @@ func (x *Delivery) GetUndecodable() *Fault {
 		return x.Undecodable
 	}
 	return nil
+}
+
+func (x *Delivery) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
 }
 
 // Deliveries is one frame of messages.
@@ -5366,7 +5385,9 @@ type QueuedMessage struct {
 	// When its delay or lease ends, Unix nanoseconds; 0 = it has none.
 	Due int64 `protobuf:"varint,6,opt,name=due,proto3" json:"due,omitempty"`
 	// The identity that a delivery would have.
-	Identity      []byte `protobuf:"bytes,7,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity []byte `protobuf:"bytes,7,opt,name=identity,proto3" json:"identity,omitempty"`
+	// The latest last_error of its requeues, if the plugin stores that.
+	LastError     string `protobuf:"bytes,8,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5448,6 +5469,13 @@ func (x *QueuedMessage) GetIdentity() []byte {
 		return x.Identity
 	}
 	return nil
+}
+
+func (x *QueuedMessage) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
 }
 
 // ListQueuesRequest asks for the broker's queues.
@@ -6618,7 +6646,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x0faccepts_problem\x18\x03 \x01(\bR\x0eacceptsProblem\":\n" +
 	"\x06Credit\x12\x1a\n" +
 	"\bmessages\x18\x01 \x01(\x04R\bmessages\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xec\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\x8b\x02\n" +
 	"\n" +
 	"VerdictRun\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x14\n" +
@@ -6629,7 +6657,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vwant_result\x18\a \x01(\bR\n" +
 	"wantResult\x12\x16\n" +
-	"\x06refund\x18\b \x01(\bR\x06refund\"@\n" +
+	"\x06refund\x18\b \x01(\bR\x06refund\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\t \x01(\tR\tlastError\"@\n" +
 	"\x06Settle\x126\n" +
 	"\x04runs\x18\x01 \x03(\v2\".longshore.transport.v1.VerdictRunR\x04runs\"j\n" +
 	"\x04Seek\x128\n" +
@@ -6655,7 +6685,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x04part\"z\n" +
 	"\aStarted\x12@\n" +
 	"\bprofiles\x18\x01 \x03(\v2$.longshore.transport.v1.CapabilitiesR\bprofiles\x12-\n" +
-	"\x12confirms_ownership\x18\x02 \x01(\bR\x11confirmsOwnership\"\xfe\x02\n" +
+	"\x12confirms_ownership\x18\x02 \x01(\bR\x11confirmsOwnership\"\x9d\x03\n" +
 	"\bDelivery\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +
@@ -6669,7 +6699,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05carry\x18\n" +
 	" \x01(\fR\x05carry\x12!\n" +
 	"\fpublished_at\x18\v \x01(\x03R\vpublishedAt\x12?\n" +
-	"\vundecodable\x18\f \x01(\v2\x1d.longshore.transport.v1.FaultR\vundecodable\"D\n" +
+	"\vundecodable\x18\f \x01(\v2\x1d.longshore.transport.v1.FaultR\vundecodable\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\r \x01(\tR\tlastError\"D\n" +
 	"\n" +
 	"Deliveries\x126\n" +
 	"\x05items\x18\x01 \x03(\v2 .longshore.transport.v1.DeliveryR\x05items\"\xad\x01\n" +
@@ -6754,7 +6786,7 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\x05fault\x18\x03 \x01(\v2\x1d.longshore.transport.v1.FaultR\x05fault\"1\n" +
 	"\x05Queue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05group\x18\x02 \x01(\tR\x05group\"\x82\x02\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\"\xa1\x02\n" +
 	"\rQueuedMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x129\n" +
 	"\amessage\x18\x02 \x01(\v2\x1f.longshore.transport.v1.MessageR\amessage\x129\n" +
@@ -6762,7 +6794,9 @@ const file_longshore_transport_v1_transport_proto_rawDesc = "" +
 	"\battempts\x18\x04 \x01(\rR\battempts\x12!\n" +
 	"\fpublished_at\x18\x05 \x01(\x03R\vpublishedAt\x12\x10\n" +
 	"\x03due\x18\x06 \x01(\x03R\x03due\x12\x1a\n" +
-	"\bidentity\x18\a \x01(\fR\bidentity\"\x13\n" +
+	"\bidentity\x18\a \x01(\fR\bidentity\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\b \x01(\tR\tlastError\"\x13\n" +
 	"\x11ListQueuesRequest\"K\n" +
 	"\x12ListQueuesResponse\x125\n" +
 	"\x06queues\x18\x01 \x03(\v2\x1d.longshore.transport.v1.QueueR\x06queues\"\xd5\x01\n" +

@@ -103,6 +103,9 @@ func (d Detail) Text(now time.Time) string {
 	case id != "":
 		b.add("Queue", queue)
 		b.add("Attempts", d.Attempt)
+		if d.Error != "" {
+			b.add("Last error", d.Error)
+		}
 	case d.local:
 		d.addLocal(&b)
 	default:

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/host/internal/store/copies"
 	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -39,20 +40,41 @@ func AppendAttempt(history []dlq.Attempt, a dlq.Attempt) []dlq.Attempt {
 	return slices.Delete(history, 1, 1+max(len(history)-maxAttempts, 0))
 }
 
+// failureText returns why the attempt has failed, as the journal and the source store that.
+func (p planner) failureText() string {
+	if err := p.run.result.Err; err != nil {
+		return strings.Clone(errtext.Truncate(err.Error(), core.MaxReasonBytes))
+	}
+	return "the handler's result was " + p.decision.Outcome.Kind.String()
+}
+
+// lastError returns the error that goes with a requeue. It is empty unless a handler has just failed,
+// so that the source keeps the error of the last one that did.
+func (p planner) lastError() string {
+	switch r := p.run; {
+	case r.purpose != settling, !p.decision.ran():
+		return ""
+	case r.result.Snooze && r.result.Err == nil: // it is over its limits
+		return ""
+	default:
+		return convert.LastError(p.failureText())
+	}
+}
+
 // noteFailure remembers a failed attempt, and returns the message's history. If the plan stores
 // a dead letter, it builds the record.
 func (p planner) noteFailure() []dlq.Attempt {
 	e, d, in := p.e, p.decision, &p.Delivery
-	ran := d.plan.Notes&core.NoteOverCap == 0
+	ran := d.ran()
 	// A rule can ack a panic or an undecodable message, but that is no success.
 	succeeded := d.Outcome.Kind == core.OutcomeAck && d.Outcome.Cause != core.CausePanic && d.Outcome.Cause != core.CauseUndecodable
 	if ran && (succeeded || d.Outcome.Kind == core.OutcomeLeave && e.Phase() != Running) {
 		return nil
 	}
-	l := &dlq.Letter{Time: time.Now().UTC(), Error: "the handler's result was " + d.Outcome.Kind.String()}
+	l := &dlq.Letter{Time: time.Now().UTC(), Error: p.failureText()}
 	l.Type = in.shortType()
 	if r := &p.run.result; r.Err != nil {
-		l.Error, l.ErrorType = strings.Clone(errtext.Truncate(r.Err.Error(), core.MaxReasonBytes)), errtext.TypeName(r.Err)
+		l.ErrorType = errtext.TypeName(r.Err)
 		l.Stack = errtext.Truncate(r.Stack, core.MaxStackBytes)
 	}
 	if p.replayed() {

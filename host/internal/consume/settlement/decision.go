@@ -51,6 +51,9 @@ func (d *decision) ignoresAnswer(step *core.Step) bool {
 	return failure.Do == core.ActLog && failure.Code == core.LogUnsettled && failure.End
 }
 
+// ran reports whether the plan follows a handler, and not just a count of deliveries over the limit.
+func (d *decision) ran() bool { return d.plan.Notes&core.NoteOverCap == 0 }
+
 // copyStep returns the first step about a copy or dead letter, or nil.
 func (d *decision) copyStep() *core.Step {
 	for i := range d.plan.N {

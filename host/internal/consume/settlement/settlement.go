@@ -9,6 +9,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/internal/fate"
+	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
@@ -148,6 +150,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	case !s.e.rules.LocalRetries: // the source has counted its attempts
 		past.Attempts = max(s.Delivery.Number, 1) - 1
 	}
+	past.History = stored.QueuedHistory(past.Attempts, convert.LastError(s.item.Delivery().LastError))
 	return mover{s}.store(past)
 }
 

@@ -24,6 +24,7 @@ func sendVerdict(s *Settlement) (waits bool) {
 		v.Kind = core.VerdictAck
 	case core.ActRequeue:
 		v.Kind = core.VerdictRequeue
+		v.LastError = planner{&s.attempt, &s.decision, r}.lastError()
 	case core.ActReject:
 		v.Kind, v.Reason = core.VerdictReject, r.rejectReason()
 	}

@@ -37,7 +37,8 @@ func (q *requests) add(r frame.VerdictRun) {
 	if n := len(q.runs); n > 0 {
 		last := &q.runs[n-1]
 		if last.First+last.Count == r.First && last.First != 0 && last.Kind == r.Kind && last.Delay == r.Delay &&
-			last.Hold == r.Hold && last.WantResult == r.WantResult && last.Reason == r.Reason && last.Refund == r.Refund {
+			last.Hold == r.Hold && last.WantResult == r.WantResult && last.Reason == r.Reason && last.Refund == r.Refund &&
+			last.LastError == r.LastError {
 			last.Count += r.Count
 			return
 		}

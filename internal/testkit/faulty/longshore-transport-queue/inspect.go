@@ -44,7 +44,7 @@ func (s *session) ListQueued(_ context.Context, q pluginapi.QueueQuery) (page pl
 func (s *session) listed(q pluginapi.QueueQuery, m *queuebroker.Message) pluginapi.QueuedMessage {
 	id := strconv.Itoa(m.ID)
 	listed := pluginapi.QueuedMessage{
-		ID: id, Identity: []byte(id), State: stateOf(m), Attempts: m.Attempts, Due: m.Due,
+		ID: id, Identity: []byte(id), State: stateOf(m), Attempts: m.Attempts, Due: m.Due, LastError: s.lastError(m),
 		Message: core.Message{Name: q.Queue.Name, Payload: m.Payload, Headers: m.Headers},
 	}
 	switch s.Defect {
@@ -62,6 +62,21 @@ func (s *session) listed(q pluginapi.QueueQuery, m *queuebroker.Message) plugina
 		listed.PublishedAt = time.Now()
 	}
 	return listed
+}
+
+func (s *session) lastError(m *queuebroker.Message) (last string) {
+	for _, text := range m.Errors {
+		if text != "" || s.Defect == "empty-error-replaces" {
+			last = text
+		}
+	}
+	switch s.Defect {
+	case "stores-no-errors": // which is allowed
+		return ""
+	case "cuts-errors":
+		return last[:len(last)/2]
+	}
+	return last
 }
 
 func stateOf(m *queuebroker.Message) pluginapi.QueuedState {

@@ -100,10 +100,14 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 		}
 		reply, err := s.call("Receive", queuebroker.Request{Queue: sub.Name, Lease: time.Duration(s.Lease), Consumer: os.Getpid()})
 		for _, m := range reply.Messages {
-			sub.Put(pluginapi.Delivery{
+			d := pluginapi.Delivery{
 				Handle: handle{sub.Name, m.ID}, Identity: []byte(strconv.Itoa(m.ID)),
 				Message: core.Message{Name: sub.Name, Payload: m.Payload, Headers: m.Headers},
-			})
+			}
+			if s.Defect != "delivers-no-error" {
+				d.LastError = s.lastError(&m)
+			}
+			sub.Put(d)
 		}
 		return err
 	})
@@ -116,7 +120,7 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail f
 		if v.Kind == core.VerdictRequeue {
 			method = "Release"
 		}
-		_, err := s.call(method, queuebroker.Request{Queue: h.queue, IDs: []int{h.id}, Delay: v.Delay})
+		_, err := s.call(method, queuebroker.Request{Queue: h.queue, IDs: []int{h.id}, Delay: v.Delay, Error: v.LastError})
 		if s.Defect != "ignores-failed-acks" {
 			fail(i, err)
 		}

@@ -35,8 +35,9 @@ type Message struct {
 	Headers  core.Headers
 	Due      time.Time // when its delay ends
 	Attempts uint32
-	Consumer int  // of the latest delivery, unless that was released
-	Leased   bool // from List
+	Consumer int      // of the latest delivery, unless that was released
+	Leased   bool     // from List
+	Errors   []string // one for each release
 
 	leasedUntil time.Time
 	deleted     bool
@@ -49,6 +50,7 @@ type Request struct {
 	Lease    time.Duration // for Receive
 	Consumer int           // for Receive
 	Delay    time.Duration // for Release
+	Error    string        // for Release
 	IDs      []int         // for Delete and Release
 }
 
@@ -136,6 +138,7 @@ func (b *Broker) Release(r Request, _ *Reply) error {
 		for _, id := range r.IDs {
 			m := &q.messages[id]
 			m.leasedUntil, m.Consumer, m.Due = time.Time{}, 0, time.Now().Add(r.Delay)
+			m.Errors = append(m.Errors, r.Error)
 		}
 	})
 }
