@@ -53,6 +53,10 @@ func (o withOutbox) ListOutbox(context.Context, operator.OutboxFilter, int) ([]j
 
 var _ operator.Replicated = withOutbox{}
 
+func (withOutbox) Service() string { return "shop" }
+
+func (withOutbox) Services(context.Context) (names, others []string, _ error) { return nil, nil, nil }
+
 func (withOutbox) CountDelayed(context.Context) (map[core.Destination]int, error) { return nil, nil }
 
 func (withOutbox) HasMark(context.Context, []byte) (bool, error)               { return false, nil }

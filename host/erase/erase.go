@@ -275,5 +275,6 @@ func (j *job) scan(ctx context.Context, r *Report, visit func(*stored.Message, s
 		return err
 	}
 	r.addPlaces(scanner.Places())
-	return nil
+	r.SkippedServices, err = j.journal.OtherServices(ctx)
+	return err
 }

@@ -18,6 +18,10 @@ type Report struct {
 	// as a Kafka topic, and says what may remain there. They do not make an erasure incomplete.
 	Searched  []string `json:"searched"`
 	Elsewhere []string `json:"elsewhere,omitempty"`
+	// SkippedServices names the other services in a PostgreSQL journal's database. Each needs its own Run
+	// for its retries, dead letters, scheduled messages and outbox, even if Queues.Groups names its group.
+	// They do not make an erasure incomplete.
+	SkippedServices []string `json:"skipped_services,omitempty"`
 }
 
 // Message is a stored message that matches a [Query].

@@ -81,7 +81,7 @@ test("finds a dead letter by the ID in the log, edits it and replays it", async 
     await see(new RegExp(`^Messages with the (ID|key, ID or text) ${id}$`));
     await row('"invoice":7').waitFor();
   }
-  await follow("#10002");
+  await follow("10002");
   for (const currency of ["USD", "EUR"]) {
     await click("Edit");
     await dialog.getByLabel("Payload").fill(`{"invoice":7,"currency":"${currency}"}`);
@@ -125,7 +125,7 @@ test("offers no actions to the read-only token", async () => {
   ]) {
     await open(route);
     await page.locator("main section").first().waitFor();
-    assert.equal(await page.locator("main :is(button, input):visible").count(), 0, route);
+    assert.equal(await page.locator("main :is(button:not(.copy), input):visible").count(), 0, route);
   }
   await page.goto(link);
   await see("Pause");
@@ -136,7 +136,7 @@ test("finds a waiting retry by its message ID, and shows its history", async () 
   await row("bank is busy").getByText("1", { exact: true }).waitFor();
   await page.locator("dd a").click();
   await see("because attempt 1 has failed");
-  await see("#4");
+  await row("for longshore retries").getByRole("link", { name: "4", exact: true }).waitFor();
 });
 
 test("shows held keys as text, and releases them", async () => {
@@ -153,7 +153,7 @@ test("shows held keys as text, and releases them", async () => {
   await see("No retries in the journal");
 
   await follow("Show all retries");
-  await follow("dead letter #10001");
+  await follow("dead letter 10001");
   await see(/Later messages of this key wait .*: 1 so far/);
   await click("Delete");
   await click("Delete", dialog);
@@ -251,7 +251,7 @@ test("sends only what was edited, with its line endings and frame, and keeps the
   /** @param {number} id @param {string} label @param {(old: string) => string} change */
   const edit = async (id, label, change, dropFrame = false) => {
     await open(`dead-letters/show?id=${id}`);
-    await see(`Dead letter #${id}`);
+    await see(`Dead letter ${id}`);
     await click("Edit");
     await click("Add header", dialog);
     const field = dialog.getByLabel(label);
@@ -285,7 +285,7 @@ test("scans once for a search, however often the page refreshes, and can cancel 
   await Promise.all([page.waitForEvent("requestfailed"), click("Cancel search")]);
   await see("The search was cancelled.");
   await search(markup);
-  await see("#9993");
+  await see("9993");
   await see(/^Found 50 among/);
   const scansOfThePage = scans;
   await page.waitForResponse(/ids=/);
@@ -300,12 +300,12 @@ test("exports, deletes and imports the selected dead letters", async () => {
   await search("in order 999");
   await page.getByLabel("Select all").check();
   await see("3 selected");
-  await page.getByLabel("Select #9991").uncheck();
+  await page.getByLabel("Select 9991").uncheck();
   const [file] = await Promise.all([page.waitForEvent("download"), click("Export")]);
   await click("Delete");
   await click("Delete", dialog);
   await see("Deleted 2 dead letters.");
-  await see("#9991");
+  await see("9991");
   await open("dead-letters");
   await click("Import");
   await dialog.getByLabel("Export file").setInputFiles(await file.path());
@@ -442,7 +442,7 @@ test("opens, parks and cancels the outbox messages of a problem", async () => {
   await see("Outbox message");
   await click("Park");
   await click("Park", dialog);
-  await see("The message is now retry #9.");
+  await see("The message is now retry 9.");
   await page.unrouteAll({ behavior: "wait" });
 });
 
@@ -453,8 +453,8 @@ test("names the user, and offers nothing that a redacting service refuses", asyn
   assert.equal(await page.locator("#user").textContent(), markup);
   assert.equal(await page.getByRole("button", { name: /Import|Export/ }).count(), 0);
   await open("dead-letters/show?id=7");
-  await see("Dead letter #7");
-  assert.deepEqual(await page.getByRole("main").getByRole("button").allTextContents(), ["Replay", "Delete"]);
+  await see("Dead letter 7");
+  assert.deepEqual(await page.locator("main button:not(.copy):visible").allTextContents(), ["Replay", "Delete"]);
   await page.getByPlaceholder("text search is off").waitFor();
   await page.unrouteAll({ behavior: "wait" });
 });

@@ -1,23 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Usage: node find.mjs CONSOLE-LINK CHROMIUM PLACE... find_test.go prepares the service.
+// Usage: node find.mjs CONSOLE-LINK CHROMIUM LONGSHORE DATABASE-URL PLACE... find_test.go prepares the service.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { args, click, dialog, follow, link, open, page, row, search, see } from "./page.mjs";
+import { args, base, click, dialog, follow, link, open, page, row, search, see } from "./page.mjs";
+
+const [longshore, databaseURL, ...places] = args;
+
+/** Runs a script with the CLI as $0 and the database's URL as $1. @param {string} script */
+const shell = (script) => execFileSync("bash", ["-c", script, longshore, databaseURL], { encoding: "utf8" });
+
+/** @param {import("playwright-core").Locator} within */
+const copyID = async (within) => {
+  await click("Copy ID", within);
+  return page.evaluate(() => navigator.clipboard.readText());
+};
 
 test("shows a person's message in every place, and opens each", async () => {
   await page.goto(link);
   await search("alice");
-  await see(new RegExp(`^Found ${args.length} among`));
+  await see(new RegExp(`^Found ${places.length} among`));
   const payloads = await page.locator("tbody code").allTextContents();
-  assert.deepEqual(payloads.map((p) => p.replace(/^\w+ /, "")).sort(), args);
+  assert.deepEqual(payloads.map((p) => p.replace(/^\w+ /, "")).sort(), places);
   for (const text of ["card declined", /^outbox; .*; dead letters$/, /^endpoint events/]) await see(text);
   const links = await page.locator("tbody a").evaluateAll((all) => all.map((a) => a.getAttribute("href") ?? ""));
   for (const [i, href] of links.entries()) {
     await open(href.slice("#/".length));
     await page.locator("pre", { hasText: payloads[i] }).first().waitFor();
   }
+});
+
+test("shows each ID as the CLI does, and copies it in a form that a shell passes on", async () => {
+  await page.context().grantPermissions(["clipboard-read"]);
+  await search("alice");
+  await see(new RegExp(`^Found ${places.length} among`));
+  const listed = shell('"$0" find "$1" alice');
+  const copied = new Map();
+  for (const match of await page.locator("tbody tr").all()) {
+    const id = await copyID(match);
+    assert.equal(await match.locator(".id").textContent(), id);
+    assert.ok(listed.includes(`  ${id}\n`), `longshore find does not print ${id}`);
+    const command = (await match.getByText("for longshore").innerText()).split(" ").at(-1);
+    const payload = await match.locator("code").innerText();
+    assert.ok(shell(`"$0" ${command} show "$1" ${id}`).includes(`  ${payload}\n`), `${id} is not ${payload}`);
+    copied.set(await match.getByRole("link").getAttribute("href"), id);
+  }
+  for (const [href, id] of copied) {
+    await open(href.slice("#/".length));
+    assert.equal(await copyID(page.locator("main")), id);
+  }
+  for (const list of ["retries", "retries/outbox", "scheduled", "dead-letters/group?group=1"]) {
+    await open(list);
+    const rows = page.locator("tr:has(.id)", { hasText: /alice (queued|retry|outbox|scheduled|dead)/ });
+    await rows.first().waitFor();
+    for (const listRow of await rows.all()) {
+      assert.equal(await copyID(listRow), copied.get(await listRow.getByRole("link").getAttribute("href")));
+    }
+  }
+});
+
+test("quotes an ID with invisible characters for a shell", async () => {
+  const id = "name:é\t1\n'\\!\u202e";
+  const quoted = await page.evaluate(async ([url, id]) => (await import(url)).shellQuote(id), [`${base}ids.js`, id]);
+  assert.match(quoted, /^[ -~]+$/);
+  assert.equal(shell(`printf %s ${quoted}`), id);
 });
 
 test("says that an ID was handled, and leaves out other services' topics", async () => {

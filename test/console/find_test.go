@@ -5,6 +5,7 @@
 package console
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -20,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/erase"
+	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/sources"
@@ -59,7 +61,7 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 	s.put("dave", "queued scheduled")
 	s.put("erin", "queued waiting")
 	s.sql("SELECT longshore_queue.publish('receipts', 'x', delay => '1 day'), longshore_queue.publish('salaries', 'frank')")
-	runBrowser(t.Context(), t, "find.mjs", s.link, all...)
+	runBrowser(t.Context(), t, "find.mjs", s.link, append([]string{programtest.Path(t, "./cmd/longshore"), s.url}, all...)...)
 	s.awaitFound("dave")
 
 	inUse := []string{"queued running", "retry running", "retry publishing"}
@@ -137,6 +139,28 @@ func (s *shop) expectHandled(pattern string, endings ...string) {
 	if !slices.EqualFunc(got, endings, strings.HasSuffix) {
 		s.Errorf("handled %q, want the endings %q", got, endings)
 	}
+}
+
+func TestOtherServicesInTheDatabaseAreNamed(t *testing.T) {
+	t.Parallel()
+	s := startShop(t)
+	s.put("alice", "queued ready for billing")
+	billing, err := pgjournal.Open(t.Context(), s.pool, "billing")
+	must(t, err)
+	defer billing.Close(t.Context())
+	retry := host.JournalEntry{Copy: copyTo("mail", core.Message{Payload: []byte("alice")}), Due: time.Now().Add(time.Hour)}
+	_, err = billing.Write(t.Context(), host.JournalBatch{Add: []host.JournalEntry{retry}})
+	must(t, err)
+
+	const leftOut = "Left out the journal of service billing"
+	s.longshore(0, "find URL --service shop alice", "Found 1", leftOut)
+	s.longshore(0, "find "+s.link+" alice", leftOut)
+	const eraseAlice = "erase URL --service shop --text alice --queued --group billing "
+	s.longshore(0, eraseAlice+"--dry-run", "Skipped the journal of service billing")
+	s.longshore(0, eraseAlice+"--yes", "Deleted 1 message", "use --service billing")
+	var report erase.Report
+	must(t, json.Unmarshal([]byte(s.longshore(0, eraseAlice+"--yes -o json")), &report))
+	servicetest.Expect(t, "skipped services", report.SkippedServices, "billing")
 }
 
 func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {

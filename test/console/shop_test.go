@@ -187,7 +187,7 @@ var places = []struct {
 	}},
 	{"scheduled scheduled", store("mail", "", 0)},
 	{"scheduled scheduled by name", func(s *shop, m core.Message) {
-		publish("orders", host.WithDelay(time.Hour), host.WithScheduleName("remind-"+stored.KeyOf(&m)))(s, m)
+		publish("orders", host.WithDelay(time.Hour), host.WithScheduleName("#1  of "+stored.KeyOf(&m)+"'s $HOME"))(s, m)
 	}},
 	{"queued scheduled", publish("orders", host.WithDelay(time.Hour))},
 	{"queued waiting", publish("orders")},

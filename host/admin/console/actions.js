@@ -11,7 +11,7 @@ export function refreshNow() {
 }
 
 /** @param {string} text @param {"good" | "bad"} tone */
-function toast(text, tone) {
+export function toast(text, tone) {
   const note = h(`p.toast.${tone}`, {}, text);
   byId("toast").replaceChildren(note);
   setTimeout(() => note.remove(), toastMs);

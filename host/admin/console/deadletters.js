@@ -6,6 +6,7 @@ import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { editButton } from "./edit.js";
 import { attempt, inline, number, plural } from "./format.js";
+import { copyableID } from "./ids.js";
 import { historyCard, messageCard } from "./message.js";
 import { exportButton, letterButtons, replaysCard } from "./replays.js";
 import { keyLink } from "./retries.js";
@@ -66,6 +67,7 @@ export async function letterView(_, { id }) {
   const actions = l.replay ? badge("replaying") : [editButton(l), letterButtons(() => choice)];
   const summary = facts({
     Error: h("code.bad", {}, l.error),
+    ID: copyableID(l.id),
     "Message ID": l.message_id && h("code", {}, l.message_id),
     Type: l.type,
     [l.key ? "Topic" : "Topic or key"]: l.name,
@@ -86,7 +88,7 @@ export async function letterView(_, { id }) {
     Stack: l.stack && codeBlock(l.stack),
   });
   return [
-    heading(`Dead letter #${l.id}`, source(l), actions),
+    heading(`Dead letter ${l.id}`, source(l), actions),
     card("Failure", link("Similar failures", "dead-letters/group", { group: l.group }), summary),
     messageCard(l),
     h("div.beside", {}, historyCard(l.history), l.original && messageCard(l.original, "Original message")),

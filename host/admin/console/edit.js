@@ -23,7 +23,7 @@ async function edit(letter) {
   const note = h("p.muted", {}, "The dead letter keeps its original message.");
   const content = [payload.element, headers.element, target.element, note];
   const saved = await ask(
-    `Edit dead letter #${letter.id}`,
+    `Edit dead letter ${letter.id}`,
     content,
     h("button.primary", {}, "Save and replay"),
     async () => {

@@ -3,15 +3,16 @@
 /** @import { Found, Match } from "./types.js" */
 import { h } from "./dom.js";
 import { plural } from "./format.js";
+import { copyableID } from "./ids.js";
 import { checkbox } from "./selection.js";
-import { facts, link, table, time } from "./widgets.js";
+import { facts, table, time } from "./widgets.js";
 
-const detailRoutes = {
-  outbox: "retries/outbox/show",
-  scheduled: "scheduled/show",
-  queued: "queue/show",
-  retry: "retries/show",
-  dead_letter: "dead-letters/show",
+const kinds = {
+  outbox: { route: "retries/outbox/show", command: "retries" },
+  scheduled: { route: "scheduled/show", command: "scheduled" },
+  queued: { route: "queue/show", command: "retries" },
+  retry: { route: "retries/show", command: "retries" },
+  dead_letter: { route: "dead-letters/show", command: "dlq" },
 };
 
 /** Lists waiting messages of any kind. @param {Match[]} matches */
@@ -19,7 +20,7 @@ export function matchesTable(matches) {
   // A retry and a dead letter can have the same ID.
   const rows = matches.map((m, i) => ({ id: `${i}/${m.kind}/${m.id}`, m }));
   return table(rows, [
-    ["ID", ({ m }) => [m.kind === "dead_letter" && checkbox([m], `Select #${m.id}`), matchLink(m)], "label"],
+    ["ID", ({ m }) => idCell(m)],
     ["Waits in", ({ m }) => [m.where, h("p.muted", {}, `because ${m.why}`)], "name"],
     ["Since", ({ m }) => (m.since ? time(m.since) : h("span.muted", {}, "not recorded"))],
     ["Next", ({ m }) => [m.next, m.due && [", due ", time(m.due)]], "name"],
@@ -27,10 +28,14 @@ export function matchesTable(matches) {
   ]);
 }
 
-/** @param {Match} match */
-export function matchLink({ id, kind }) {
-  const short = kind === "queued" ? id.slice(id.lastIndexOf(":") + 1) : id;
-  return link(/^\d/.test(short) ? `#${short}` : short.replace(/^name:/, ""), detailRoutes[kind], { id });
+/** Names the command that takes the ID, because dead letters are numbered separately. @param {Match} m */
+function idCell(m) {
+  const { route, command } = kinds[m.kind];
+  return [
+    m.kind === "dead_letter" && checkbox([m], `Select ${m.id}`),
+    copyableID(m.id, route),
+    h("div.muted", {}, `for longshore ${command}`),
+  ];
 }
 
 /** Says where a search has looked, and where it has not. @param {Found} found */

@@ -5,6 +5,7 @@ import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { number } from "./format.js";
+import { copyableID } from "./ids.js";
 import { messageCard, payloadCell } from "./message.js";
 import { card, empty, facts, heading, link, pager, table } from "./widgets.js";
 
@@ -26,7 +27,7 @@ export async function outboxView(status, params) {
   const subtitle = ["Messages", scope, " that transactions have committed and that are not yet published."];
   const page = await get("retries/outbox", params);
   const list = table(page.items, [
-    ["ID", (m) => link(m.id, "retries/outbox/show", { id: m.id })],
+    ["ID", (m) => copyableID(m.id, "retries/outbox/show")],
     ["Destination", (m) => m.destination],
     ["Payload", (m) => payloadCell({ ...m, error: failure(status, m) }), "clip"],
     ["Actions", (m) => h("div.actions", {}, outboxButtons(m)), "change"],
@@ -48,6 +49,7 @@ export async function outboxMessageView(status, { id }) {
   const error = failure(status, m);
   const summary = facts({
     Error: error && h("code.bad", {}, error),
+    ID: copyableID(m.id),
     "Message ID": m.message_id && h("code", {}, m.message_id),
     Destination: m.destination,
   });
@@ -66,7 +68,7 @@ export function parkButton(id) {
       `Park ${id}?`,
       h("p", {}, "It becomes a retry and is tried again later. Later messages pass it, even those with the same key."),
       h("button.primary", {}, "Park"),
-      async () => `The message is now retry #${(await post(`retries/${id}/park`)).retry}.`,
+      async () => `The message is now retry ${(await post(`retries/${id}/park`)).retry}.`,
     ),
   );
 }

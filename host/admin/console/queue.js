@@ -5,7 +5,8 @@ import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { number, plural } from "./format.js";
-import { matchLink, placesList } from "./matches.js";
+import { copyableID } from "./ids.js";
+import { placesList } from "./matches.js";
 import { messageCard } from "./message.js";
 import { subscriptionsOf } from "./rates.js";
 import { endSearch, results, search } from "./search.js";
@@ -26,7 +27,7 @@ export function queuedCount(status, count) {
 export async function queuedCard(title, filters) {
   const found = await get("queued", { ...filters, limit: String(shownInCard) });
   const list = table(found.items, [
-    ["ID", matchLink],
+    ["ID", (m) => copyableID(m.id, "queue/show")],
     ["Queue", (m) => [m.name, h("span.muted", {}, ` for ${m.group ?? "no group"}`)]],
     ["Attempt", (m) => number(m.attempts), "right"],
     ["Due", (m) => m.due && time(m.due)],
@@ -54,7 +55,7 @@ export async function queuedMessageView(_, { id }) {
   const m = await getOne("queued", id);
   if (!m) return empty("This message is no longer in its queue", link("Show the queues", "queue"));
   const summary = facts({
-    ID: h("code", {}, m.id),
+    ID: copyableID(m.id),
     "Message ID": messageLink(m.message_id),
     Attempts: number(m.attempt),
     Due: hasDelay(m) && time(m.due),

@@ -6,6 +6,7 @@ import { askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { inline, number, stored } from "./format.js";
+import { copyableID } from "./ids.js";
 import { historyCard, messageCard, payloadCell } from "./message.js";
 import { outboxLink, parkButton } from "./outbox.js";
 import { problemList } from "./problems.js";
@@ -68,7 +69,7 @@ function unlistedRetries(status, subscription) {
 /** @param {Retry[]} retries */
 function retriesTable(retries) {
   return table(retries, [
-    ["ID", (r) => link(`#${r.id}`, "retries/show", { id: r.id })],
+    ["ID", (r) => copyableID(r.id, "retries/show")],
     ["Subscription", (r) => r.subscription || h("span.muted", {}, "publish")],
     ["Destination", destination],
     ["State", (r) => badge(r.state)],
@@ -86,13 +87,14 @@ export async function retryView(status, { id }) {
   if (r.state === "scheduled") return scheduledMessageView(status, { id });
   const summary = facts({
     Error: r.error && h("code.bad", {}, r.error),
+    ID: copyableID(r.id),
     "Message ID": messageLink(r.message_id),
     Destination: destination(r),
     Key: r.key && h("code", {}, inline(r.key)),
     Due: due(r),
   });
   return [
-    heading(`Retry #${r.id}`, r.subscription || "Publish", retryButtons(r)),
+    heading(`Retry ${r.id}`, r.subscription || "Publish", retryButtons(r)),
     card("Next attempt", badge(r.state), summary),
     messageCard(r),
     r.publishes?.map((p) => messageCard(p, `Publish to ${p.destination}`)),
@@ -117,7 +119,7 @@ function due(r) {
 function retryButtons({ id, state, publishes }) {
   const warning = h("p", {}, "The message is discarded, and does not become a dead letter. This cannot be undone.");
   const cancel = () =>
-    askToDiscard(`Discard retry #${id}?`, warning, async () => {
+    askToDiscard(`Discard retry ${id}?`, warning, async () => {
       await post(`retries/${id}/cancel`);
       return "The retry was cancelled.";
     });
@@ -184,7 +186,7 @@ export function keyLink({ endpoint, subscription, key }) {
 function holder({ due = "", dead_letter: id, awaits }) {
   if (awaits) return `A publish to ${awaits}`;
   if (!id) return ["A retry, due ", time(due)];
-  return ["Replay or deletion of ", link(`dead letter #${id}`, "dead-letters/show", { id })];
+  return ["Replay or deletion of ", link(`dead letter ${id}`, "dead-letters/show", { id })];
 }
 
 /** @param {string} id */

@@ -5,6 +5,7 @@ import { ask, askToDiscard, button } from "./actions.js";
 import { get, getOne, post } from "./api.js";
 import { h } from "./dom.js";
 import { plural } from "./format.js";
+import { copyableID, shellQuote } from "./ids.js";
 import { messageCard, payloadCell } from "./message.js";
 import { queuedCard } from "./queue.js";
 import { card, empty, facts, heading, link, messageLink, pager, table, time } from "./widgets.js";
@@ -44,7 +45,7 @@ export async function scheduledView(status, params) {
 /** @param {Scheduled[]} messages */
 function scheduledTable(messages) {
   return table(messages, [
-    ["Name", (m) => link(label(m), "scheduled/show", { id: m.id }), "name"],
+    ["ID", (m) => copyableID(m.id, "scheduled/show")],
     ["Destination", (m) => m.destination],
     ["Due", due],
     ["Payload", payloadCell, "clip"],
@@ -58,11 +59,13 @@ export async function scheduledMessageView(_, { id }) {
   if (!m) return empty("This message is no longer scheduled", showAll());
   const summary = facts({
     Error: m.error && h("code.bad", {}, m.error),
+    ID: copyableID(m.id),
     "Message ID": messageLink(m.message_id),
     Destination: m.destination,
     Due: due(m),
   });
-  return [heading(label(m), "Scheduled message", scheduledButtons(m)), card("Schedule", "", summary), messageCard(m)];
+  const title = heading(shellQuote(m.id), "Scheduled message", scheduledButtons(m));
+  return [title, card("Schedule", "", summary), messageCard(m)];
 }
 
 function findForm(name = "") {
@@ -76,19 +79,15 @@ function findForm(name = "") {
 }
 
 /** @param {Scheduled} m */
-function label(m) {
-  return m.name ?? `#${m.id}`;
-}
-
-/** @param {Scheduled} m */
 function due(m) {
   return [time(m.due), h("div.muted", {}, new Date(m.due).toLocaleString())];
 }
 
 /** @param {Scheduled} m */
 function scheduledButtons(m) {
+  const id = () => h("p", {}, h("code", {}, shellQuote(m.id)));
   /** @param {string} warning */
-  const details = (warning) => [h("p", {}, h("code", {}, label(m))), h("p", {}, `${warning} This cannot be undone.`)];
+  const details = (warning) => [id(), h("p", {}, `${warning} This cannot be undone.`)];
   /** @param {string} route @param {string} result */
   const change = (route, result) => () => post(`scheduled/${route}`, { id: m.id }).then(() => result);
   const send = () =>

@@ -4,8 +4,9 @@
 import { refreshNow } from "./actions.js";
 import { h } from "./dom.js";
 import { attempt, inline, preview } from "./format.js";
+import { copyableID } from "./ids.js";
 import { letterButtons } from "./replays.js";
-import { badge, card, link, source, table, time } from "./widgets.js";
+import { badge, card, source, table, time } from "./widgets.js";
 
 /** The IDs of the ticked dead letters. @type {Set<string>} */
 export const selected = new Set();
@@ -28,7 +29,7 @@ export function selectionToolbar(letters) {
 /** Lists dead letters, which can be ticked. @param {string} title @param {Child} pages @param {Letter[]} letters */
 export function lettersCard(title, pages, letters) {
   const list = table(letters, [
-    ["ID", (l) => [checkbox([l], `Select #${l.id}`), link(`#${l.id}`, "dead-letters/show", { id: l.id })]],
+    ["ID", (l) => [checkbox([l], `Select ${l.id}`), copyableID(l.id, "dead-letters/show")]],
     ["Subscription", (l) => [source(l), " ", l.replay && badge("replaying")]],
     ["Stored", (l) => time(l.time)],
     ["Attempts", (l) => attempt(l.attempts), "right"],

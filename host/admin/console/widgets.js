@@ -69,7 +69,7 @@ export function codeBlock(text) {
 /**
  * @template {object} Row
  * @param {Row[]} rows
- * @param {[title: string, cell: (row: Row) => Child, layout?: "right" | "wide" | "name" | "label" | "clip" | "change"][]} columns
+ * @param {[title: string, cell: (row: Row) => Child, layout?: "right" | "wide" | "name" | "clip" | "change"][]} columns
  */
 export function table(rows, columns) {
   const head = columns.map(([title, , layout = ""]) => h("th", { scope: "col", class: layout }, title));

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/app/storage"
 	"github.com/longshore-go/longshore/internal/client/pgclient"
+	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // openTimeout ends the wait for a server that accepts connections but does not answer.
@@ -69,9 +70,7 @@ func (j *Journal) Close() error {
 	return err
 }
 
-// Services returns the sorted names of the services that have a replica or have stored a retry or
-// dead letter. others have only used the outbox or scheduled messages, so their names may be
-// mistyped. It ignores c.Service, and does not change the schema.
+// Services is like that of [operator.Replicated]. It ignores c.Service, and does not change the schema.
 func Services(ctx context.Context, c storage.Config) (names, others []string, err error) {
 	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // for its checks of the server, schema and role
 	if errors.Is(err, pgjournal.ErrNeedsMigration) {
@@ -82,40 +81,8 @@ func Services(ctx context.Context, c storage.Config) (names, others []string, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	names, others, err = listServices(ctx, j.pool)
-	if err != nil {
-		err = fmt.Errorf("list the services: %w", err)
-	}
+	names, others, err = operator.Of(j.Admin()).Replicated.Services(ctx)
 	return names, others, errors.Join(err, j.Close())
-}
-
-func listServices(ctx context.Context, pool *pgxpool.Pool) (names, others []string, err error) {
-	var hasScheduled, hasSources bool // older schemas lack the tables
-	const hasTables = "SELECT to_regclass('longshore.scheduled') IS NOT NULL, to_regclass('longshore.sources') IS NOT NULL"
-	if err := pool.QueryRow(ctx, hasTables).Scan(&hasScheduled, &hasSources); err != nil {
-		return nil, nil, err
-	}
-	senders := "SELECT service FROM longshore.relays UNION " + servicesIn("longshore.outbox")
-	if hasScheduled {
-		senders += " UNION " + servicesIn("longshore.scheduled")
-	}
-	if hasSources { // all of a stopped service's messages may be in its queues
-		senders += " UNION SELECT service FROM longshore.sources"
-	}
-	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
-		SELECT ARRAY(SELECT service FROM known ORDER BY 1), ARRAY(` + senders + ` EXCEPT SELECT service FROM known ORDER BY 1)`
-	err = pool.QueryRow(ctx, query).Scan(&names, &others)
-	return names, others, err
-}
-
-// servicesIn returns a query for the services in a large table. Unlike DISTINCT, it reads only one
-// index entry for each.
-func servicesIn(table string) string {
-	return `(WITH RECURSIVE found (service) AS (
-			SELECT min(service) FROM ` + table + `
-			UNION ALL
-			SELECT (SELECT min(service) FROM ` + table + ` WHERE service > f.service) FROM found f WHERE f.service IS NOT NULL
-		) SELECT service FROM found WHERE service IS NOT NULL)`
 }
 
 // Migrate updates the schema, and returns its versions before and after.

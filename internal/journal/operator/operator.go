@@ -8,6 +8,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/longshore-go/longshore/core"
@@ -38,6 +39,12 @@ type Mover interface {
 type Replicated interface {
 	Builtin
 	Outbox
+	// Service returns the name of the journal's own service.
+	Service() string
+	// Services returns the sorted names of the database's services that have a replica, or have stored a
+	// retry or dead letter. others have only used the outbox, scheduled messages or a queue, so their
+	// names may be mistyped.
+	Services(ctx context.Context) (names, others []string, err error)
 	// MarkRate estimates how many inbox marks with the given retention the service has written per
 	// second in the last minutes. Its cost does not depend on the inbox's size.
 	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
@@ -92,6 +99,18 @@ func (j *Journal) CountDelayed(ctx context.Context) (map[core.Destination]int, e
 		return nil, nil
 	}
 	return j.Replicated.CountDelayed(ctx)
+}
+
+// OtherServices returns the sorted names of the other services in the journal's database. No search
+// or change of j reaches their journals.
+func (j *Journal) OtherServices(ctx context.Context) ([]string, error) {
+	if j.Replicated == nil {
+		return nil, nil
+	}
+	names, others, err := j.Replicated.Services(ctx)
+	all := slices.Concat(names, others)
+	slices.Sort(all)
+	return slices.DeleteFunc(all, func(name string) bool { return name == j.Replicated.Service() }), err
 }
 
 // Get returns a retry, or a scheduled, queued or outbox message. Its error can match

@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
+	"github.com/longshore-go/longshore/internal/text/term"
 )
 
 // A page ends after this much work, even without a match. The caller can then show progress, or cancel.
@@ -102,11 +103,28 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 	if q.Key+q.Queued.Key != "" {
 		p.Places = append(p.Places, scanner.Queues.ComputedKeys(q.Queued)...)
 	}
+	if !q.QueuesOnly {
+		if err := p.addOtherServices(ctx, j); err != nil {
+			return Page{}, err
+		}
+	}
 	// The inbox comes last, so that it has a message which was handled during the search.
 	if scanner.Done() && q.MessageID != "" && !q.QueuesOnly {
 		p.Inbox, err = askInbox(ctx, j, q.MessageID)
 	}
 	return p, err
+}
+
+// addOtherServices names the journals that share the database, so that nobody takes them as searched.
+func (p *Page) addOtherServices(ctx context.Context, j *operator.Journal) error {
+	services, err := j.OtherServices(ctx)
+	for _, name := range services {
+		name = term.ShellQuote(name)
+		p.Places = append(p.Places, queue.Place{
+			Name: "the journal of service " + name, Status: queue.Skipped, Note: "search it with longshore find --service " + name,
+		})
+	}
+	return err
 }
 
 // narrowed returns the scope, with what lets a broker or an index skip messages.

@@ -39,7 +39,8 @@ of jimbob@example.com.
 
 The exit status is 11 if a match remains or something could not be searched, such as
 a compressed payload or an unreachable queue. Brokers that cannot show their messages
-are only named. Logs and backups keep their own copies.
+are only named, and so are the other services in a PostgreSQL database: erase once
+for each, with --service. Logs and backups keep their own copies.
 
 ` + journalAccessHelp,
 		Example: `  longshore erase service.yaml --text alice@example.com --dry-run

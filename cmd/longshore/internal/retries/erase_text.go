@@ -27,7 +27,7 @@ func EraseList(r erase.Report) string {
 		if m.Excerpt != "" {
 			found += ": " + term.Escape(m.Excerpt, patternLimit)
 		}
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", m.Kind, term.Escape(m.ID, patternLimit), sourceCell(m.Endpoint, m.Name), found)
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\n", m.Kind, term.ShellQuote(m.ID), sourceCell(m.Endpoint, m.Name), found)
 	}
 	if len(r.Listed) > shownErased {
 		fmt.Fprintf(&b, "Use --output json for all %d messages.\n", len(r.Listed))
@@ -53,6 +53,10 @@ func reachText(r erase.Report) string {
 	b.WriteString(gapsText(r.Gaps) + listLine("Looked in", r.Searched...))
 	for _, place := range r.Elsewhere {
 		b.WriteString(listLine("Messages may remain in", place))
+	}
+	for _, service := range r.SkippedServices {
+		name := term.ShellQuote(service)
+		fmt.Fprintf(&b, "Skipped the journal of service %s in this database. To erase there too, use --service %[1]s.\n", name)
 	}
 	return b.String()
 }
@@ -95,7 +99,7 @@ var erasedNouns = map[stored.Kind]Noun{
 func gapMessages(g erase.Gap) string {
 	var ids []string
 	for _, id := range g.IDs {
-		ids = append(ids, term.Escape(id, patternLimit))
+		ids = append(ids, term.ShellQuote(id))
 	}
 	if g.Count > len(ids) {
 		ids = append(ids, "...")

@@ -39,7 +39,7 @@ func matchText(m search.Match, now time.Time) string {
 		next += ", due " + at(m.Due)
 	}
 	var b detailBuilder
-	b.add("ID", m.ID)
+	b.addID(m.ID)
 	b.add("Waits in", m.Where)
 	b.add("Because", m.Why)
 	b.add("Since", since)
@@ -84,7 +84,7 @@ func queuedTable(p search.Page, now time.Time) string {
 		if !m.Due.IsZero() {
 			due = relativeTime(m.Due, now)
 		}
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", m.ID, m.State, due, m.Attempts, term.Escape(m.Preview, cellLimit))
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%d\t%s\n", term.ShellQuote(m.ID), m.State, due, m.Attempts, term.Escape(m.Preview, cellLimit))
 	}
 	return align(b.String())
 }

@@ -61,7 +61,7 @@ func (p ScheduledPage) storedText(now time.Time) string {
 		b.WriteString("ID\tDUE\tENDPOINT\tDESTINATION\tPAYLOAD\n")
 	}
 	for _, m := range p.Messages {
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%s\n", term.Escape(m.ID, valueLimit), m.dueAt(now), m.endpointCell(), term.Escape(m.Name, cellLimit), m.preview)
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%s\n", term.ShellQuote(m.ID), m.dueAt(now), m.endpointCell(), term.Escape(m.Name, cellLimit), m.preview)
 	}
 	b.WriteString(nextPageText(Scheduled, p.NextAfter) + "\n")
 	for _, t := range p.Totals {

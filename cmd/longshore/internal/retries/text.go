@@ -61,7 +61,7 @@ func (p Page) storedText(now time.Time) string {
 		b.WriteString("ID\tSTATE\tKIND\tDUE\tATTEMPT\tENDPOINT\tNAME\t" + keyTitle + "PAYLOAD\n")
 	}
 	for _, s := range p.Retries {
-		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", term.Escape(s.ID, valueLimit), s.State, s.Kind, s.dueIn(now), s.Attempt,
+		fmt.Fprintf(&b, "%s\t%s\t%s\t%s\t%d\t%s\t%s\t", term.ShellQuote(s.ID), s.State, s.Kind, s.dueIn(now), s.Attempt,
 			s.endpointCell(), term.Escape(s.Name, cellLimit))
 		if keyTitle != "" {
 			b.WriteString(term.Escape(string(cmp.Or(s.Key, &letterfile.Bytes{}).Raw), cellLimit) + "\t")
@@ -87,7 +87,7 @@ func (p Page) storedText(now time.Time) string {
 // Text formats the message with one field on each line.
 func (d Detail) Text(now time.Time) string {
 	var b detailBuilder
-	b.add("ID", d.ID)
+	b.addID(d.ID)
 	b.add("Message ID", d.MessageID)
 	b.add("State", d.State)
 	b.add("Kind", d.Kind)
@@ -161,6 +161,11 @@ type detailBuilder struct{ strings.Builder }
 
 func (b *detailBuilder) add(name string, value any) {
 	_, _ = fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
+}
+
+// addID adds an ID in the form that a shell passes on unchanged.
+func (b *detailBuilder) addID(id string) {
+	b.WriteString("ID\t" + term.ShellQuote(id) + "\n")
 }
 
 func (b *detailBuilder) addHistory(history []dlq.Attempt) {

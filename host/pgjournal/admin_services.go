@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgjournal
+
+import (
+	"context"
+	"fmt"
+)
+
+// Service implements operator.Replicated.
+func (a admin) Service() string { return a.d.service }
+
+// Services implements operator.Replicated.
+func (a admin) Services(ctx context.Context) (names, others []string, _ error) {
+	if err := a.read(ctx, func() (err error) {
+		names, others, err = listServices(ctx, a.d.pool)
+		return err
+	}); err != nil {
+		return nil, nil, fmt.Errorf("list the services: %w", err)
+	}
+	return names, others, nil
+}
+
+func listServices(ctx context.Context, pool *pool) (names, others []string, err error) {
+	var hasScheduled, hasSources bool // older schemas lack the tables
+	const hasTables = "SELECT to_regclass('longshore.scheduled') IS NOT NULL, to_regclass('longshore.sources') IS NOT NULL"
+	if err := pool.QueryRow(ctx, hasTables).Scan(&hasScheduled, &hasSources); err != nil {
+		return nil, nil, err
+	}
+	senders := "SELECT service FROM longshore.relays UNION " + servicesIn("longshore.outbox")
+	if hasScheduled {
+		senders += " UNION " + servicesIn("longshore.scheduled")
+	}
+	if hasSources { // all of a stopped service's messages may be in its queues
+		senders += " UNION SELECT service FROM longshore.sources"
+	}
+	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)
+		SELECT ARRAY(SELECT service FROM known ORDER BY 1), ARRAY(` + senders + ` EXCEPT SELECT service FROM known ORDER BY 1)`
+	err = pool.QueryRow(ctx, query).Scan(&names, &others)
+	return names, others, err
+}
+
+// servicesIn returns a query for the services in a large table. Unlike DISTINCT, it reads only one
+// index entry for each.
+func servicesIn(table string) string {
+	return `(WITH RECURSIVE found (service) AS (
+			SELECT min(service) FROM ` + table + `
+			UNION ALL
+			SELECT (SELECT min(service) FROM ` + table + ` WHERE service > f.service) FROM found f WHERE f.service IS NOT NULL
+		) SELECT service FROM found WHERE service IS NOT NULL)`
+}
