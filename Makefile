@@ -23,7 +23,11 @@ export GORACE ?= atexit_sleep_ms=0
 export RAPID_SEED ?= 1
 
 plugins  = $(foreach name,$(1),./plugins/$(name)/longshore-transport-$(name))
-PROGRAMS := ./cmd/longshore $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres sqs)
+PLUGINS  := $(call plugins,pipe file zmq mqtt pulsar nats rabbitmq kafka postgres sqs)
+PROGRAMS := ./cmd/longshore $(PLUGINS)
+# With -trimpath a plugin does not depend on its checkout's directory, so a teammate's build matches
+# the lock file. The CLI keeps its paths, because it finds the checkout by them.
+PLUGINFLAGS ?= -trimpath
 # Separate Go modules.
 TESTED_MODULES := ./examples/database-sql ./examples/redis-transport ./test/thirdparty
 MODULES        := ./bench/river ./bench/watermill $(TESTED_MODULES)
@@ -57,11 +61,13 @@ help: ## list the targets
 .PHONY: build
 build: ## build the CLI and the transport plugins into bin/
 	@mkdir -p $(BIN)
-	$(PURE) $(LESS_GC) $(GO) build -o $(BIN)/ $(PROGRAMS)
+	$(PURE) $(LESS_GC) $(GO) build -o $(BIN)/ ./cmd/longshore
+	$(PURE) $(LESS_GC) $(GO) build $(PLUGINFLAGS) -o $(BIN)/ $(PLUGINS)
 
 .PHONY: install
 install: ## install the CLI and the transport plugins into GOBIN (default ~/go/bin)
-	$(PURE) $(GO) install $(PROGRAMS)
+	$(PURE) $(GO) install ./cmd/longshore
+	$(PURE) $(GO) install $(PLUGINFLAGS) $(PLUGINS)
 
 DIST      ?= $(BIN)/dist
 DISTFLAGS ?= -trimpath -buildvcs=true
@@ -116,7 +122,9 @@ test-race: needs ## run both tiers under the race detector; PKG=./host/internal/
 needs: ## install the programs that integration tests need (uses apt-get and sudo)
 	@./tools/needs.sh
 
+# Without -trimpath, the plugins share their compiled packages with the tests.
 .PHONY: reports
+reports: PLUGINFLAGS =
 reports: needs build ## write a conformance report for each transport to bin/reports/
 	@mkdir -p $(BIN)/reports
 	$(PURE) $(GO) build -tags integration -o $(BIN)/ ./internal/testkit/mosquitto/longshore-mqtt-outside ./internal/testkit/pulsarbroker/longshore-pulsar ./internal/testkit/pulsarbroker/longshore-pulsar-outside ./internal/testkit/longshore-broker

@@ -31,7 +31,7 @@ compile_for() ( # OS/ARCH
 	GOFLAGS="$("$go" env GOFLAGS) -ldflags=-s '-gcflags=all=-N -l -dwarf=false'"
 	export GOFLAGS GOOS=${1%/*} GOARCH=${1#*/} CGO_ENABLED=0 GOGC=400
 	"$go" list -test -export -tags integration ./... >/dev/null &&
-		make build BIN="$scratch/$1"
+		make build PLUGINFLAGS= BIN="$scratch/$1"
 )
 
 on_platforms() {

@@ -157,3 +157,44 @@ func TestSyncFillsADirectoryForAnImage(t *testing.T) {
 	u.expect(0, "Up to date: pipe 0.1.0", "plugin", "sync", image, "--dir", image)
 	u.expect(0, "All plugins match", "plugin", "verify", image)
 }
+
+const pipeService = `endpoints: {io: {transport: pipe, stdio: true, settings: {loopback: true}}}
+subscriptions: [{from: io, name: a, forward: {to: io, name: b}}]
+`
+
+// editLock changes the lock file of a service.
+func (u pluginUser) editLock(serviceFile string, edit func(plugins map[string]lockfile.Plugin)) {
+	u.t.Helper()
+	lock, err := lockfile.Read(lockfile.Beside(serviceFile))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	edit(lock.Plugins)
+	if err := lock.Write(lockfile.Beside(serviceFile)); err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+func TestLockDowngradesOnlyIfAsked(t *testing.T) {
+	u, file := pluginUser{t, t.TempDir()}, service(t, pipeService)
+	u.expect(0, "pipe 0.1.0", "plugin", "lock", file)
+	sum := "sha256:" + strings.Repeat("ab", 32)
+	u.editLock(file, func(plugins map[string]lockfile.Plugin) {
+		plugins["pipe"] = lockfile.Plugin{Version: "0.2.0", Checksums: map[string]string{lockfile.Platform: sum, "plan9/386": sum}}
+	})
+	if r := u.expect(0, "pipe 0.2.0 for "+lockfile.Platform+", plan9/386", "plugin", "lock", file); !strings.Contains(r.err, "add --downgrade") {
+		t.Errorf("got %q, want a warning about the older plugin", r.err)
+	}
+	u.editLock(file, func(plugins map[string]lockfile.Plugin) { delete(plugins["pipe"].Checksums, lockfile.Platform) })
+	u.expect(3, "has no build for "+lockfile.Platform, "plugin", "lock", file)
+	u.expect(2, "downgrade", "plugin", "lock", file, "--downgrade", "--keep")
+	u.expect(0, "Replaces version 0.2.0", "plugin", "lock", file, "--downgrade")
+}
+
+func TestSyncOfAServiceFileNeedsOnlyItsOwnPlugins(t *testing.T) {
+	u, file := pluginUser{t, t.TempDir()}, service(t, pipeService)
+	pluginUser{t, t.TempDir()}.expect(0, "Wrote", "plugin", "lock", file)
+	u.editLock(file, func(plugins map[string]lockfile.Plugin) { plugins["unused"] = lockfile.Plugin{} })
+	u.expect(3, `plugin "unused"`, "plugin", "sync", lockfile.Beside(file))
+	u.expect(0, "Installed pipe 0.1.0", "plugin", "sync", file)
+}

@@ -38,7 +38,7 @@ func (u user) shipATransport() {
 subscriptions: [{from: q, name: jobs, exec: {command: [cat]}}]' | tee old/service.yaml new/service.yaml
 		read -r sum archive < site/v0.1.0/SHA256SUMS
 		longshore plugin install "$SITE/v0.1.0/$archive?token=secret" --sha256 "$sum"
-		longshore plugin lock old/service.yaml --add "site/v0.1.0/$archive"
+		longshore plugin lock old/service.yaml --add "site/v0.1.0/$archive" --checksums "$SITE/v0.1.0/SHA256SUMS?token=secret"
 		longshore plugin install "$ORG/` + harbour + `@v0.2.0"
 		longshore plugin lock new/service.yaml
 		! grep -e secret -e "$HOME" old/longshore.lock new/longshore.lock`)

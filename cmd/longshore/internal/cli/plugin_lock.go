@@ -27,9 +27,14 @@ import (
 
 var errNoLock = errors.New("there is no " + lockfile.Name)
 
+// lockFlags holds the flags of plugin lock.
+type lockFlags struct {
+	keep, downgrade bool
+	add, checksums  []string
+}
+
 func (a *App) pluginLockCommand() *cobra.Command {
-	var add []string
-	var keep bool
+	var flags lockFlags
 	cmd := &cobra.Command{
 		Use:   "lock " + lockfile.Target,
 		Short: "Pin a service's plugins in longshore.lock",
@@ -38,19 +43,33 @@ longshore.lock, next to the service file. The service then uses only those build
 Commit the lock file, so that plugin sync can install them elsewhere. After an
 upgrade, run this command again to move the service to the new version.
 
+If the installed plugin is older than the locked one, the entry stays as it is.
+To lock the older one, add --downgrade, or name it by its path or directory.
+
+Builds are locked for each platform. --checksums adds all platforms of the
+installed release: it reads every .tar.gz archive that the checksum file lists
+from the same directory, with the same login and query, and verifies it.
+
 For a Go service that uses host.WithLockFile, pass its plugin directory instead.
 
 Locking needs no brokers or secrets. It warns if a plugin has lost a capability,
 but does not compare numeric limits. A script's checksum does not cover the files
 that it loads. Unused entries stay, because the service files in a directory share
 one lock file.`,
-		Args: exactlyOne("SERVICE_FILE"),
+		Example: `  longshore plugin lock service.yaml
+  longshore plugin lock service.yaml --checksums https://example.com/v1.2.0/SHA256SUMS`,
+		Args: cobra.MatchAll(exactlyOne("SERVICE_FILE"), func(*cobra.Command, []string) error {
+			if flags.keep && flags.downgrade {
+				return errors.New("--keep and --downgrade cannot be combined: use one of them")
+			}
+			return nil
+		}),
 		RunE: a.pluginAction(func(ctx context.Context, args []string, log *slog.Logger) error {
 			target, err := a.loadLockTarget(args[0], log)
 			if err != nil {
 				return err
 			}
-			before, after, err := target.update(ctx, add, keep, a.Err)
+			before, after, err := target.update(ctx, flags, a.Err)
 			if err != nil {
 				return target.wrapError(err)
 			}
@@ -58,8 +77,10 @@ one lock file.`,
 			return err
 		}),
 	}
-	cmd.Flags().BoolVar(&keep, "keep", false, "keep the builds that are already locked, even if other versions are installed")
-	cmd.Flags().StringArrayVar(&add, "add", nil, "add another platform from the archive or executable at this `URL|FILE` (repeatable)")
+	cmd.Flags().BoolVar(&flags.keep, "keep", false, "keep the builds that are already locked, even if other versions are installed")
+	cmd.Flags().StringArrayVar(&flags.add, "add", nil, "add another platform from the archive or executable at this `URL|FILE` (repeatable)")
+	cmd.Flags().StringArrayVar(&flags.checksums, "checksums", nil, "add all platforms in the release's checksum file at this `URL|FILE` (repeatable)")
+	cmd.Flags().BoolVar(&flags.downgrade, "downgrade", false, "lock the installed plugins even if they are older than the locked ones")
 	return cmd
 }
 
@@ -124,23 +145,40 @@ func serviceLockTarget(f *config.File, log *slog.Logger) lockTarget {
 }
 
 // update rewrites the lock file and returns its old and new entries.
-func (t lockTarget) update(ctx context.Context, platformFiles []string, keep bool, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
+func (t lockTarget) update(ctx context.Context, flags lockFlags, progress io.Writer) (before, after map[string]lockfile.Plugin, err error) {
 	err = install.EditLock(ctx, t.path, process.DataDir(), progress, func(lock *lockfile.File) error {
 		before, after = maps.Clone(lock.Plugins), lock.Plugins
 		plugins := slices.DeleteFunc(slices.Clone(t.plugins), func(o process.Options) bool {
-			return keep && lock.Plugins[o.Name].Checksums[lockfile.Platform] != ""
+			return flags.keep && lock.Plugins[o.Name].Checksums[lockfile.Platform] != ""
 		})
-		if err := install.Lock(ctx, lock, plugins, storedVersions(), progress); err != nil {
+		locker := install.Locker{Versions: storedVersions(), Downgrade: flags.downgrade, Progress: progress}
+		if err := locker.Lock(ctx, lock, plugins); err != nil {
 			return err
 		}
-		for _, arg := range platformFiles {
+		for _, arg := range flags.checksums {
+			if err := pluginResolver().AddRelease(ctx, lock, arg, progress); err != nil {
+				return fmt.Errorf("--checksums: %w", err)
+			}
+		}
+		for _, arg := range flags.add {
 			if err := pluginResolver().AddPlatform(ctx, lock, arg, progress); err != nil {
 				return fmt.Errorf("--add: %w", err)
 			}
 		}
-		return nil
+		return t.checkPlatform(lock)
 	})
 	return before, after, err
+}
+
+// checkPlatform fails if the lock file has kept a newer version that cannot run on this machine.
+func (t lockTarget) checkPlatform(lock *lockfile.File) error {
+	for _, o := range t.plugins {
+		if p := lock.Plugins[o.Name]; p.Checksums[lockfile.Platform] == "" {
+			return fmt.Errorf("the locked %s %q has no build for %s; install that version, or use --checksums, --add or --downgrade",
+				o.Name, p.Version, lockfile.Platform)
+		}
+	}
+	return nil
 }
 
 func (t lockTarget) verify(ctx context.Context) error {
@@ -185,7 +223,11 @@ func lockSummary(before, after map[string]lockfile.Plugin) string {
 			line("    Replaces version %s.", old.Version)
 		}
 		for _, platform := range slices.Sorted(maps.Keys(now.Checksums)) {
-			if !now.Origins[platform].Remote() {
+			switch origin := now.Origins[platform]; {
+			case origin.Remote():
+			case install.FromCheckout(name, origin):
+				line("    The build for %s has no URL or published Go module. Elsewhere, build the same commit with %s, or use plugin sync --mirror.", platform, origin.Go)
+			default:
 				line("    The build for %s has no URL or reproducible Go module. Elsewhere, plugin sync needs --mirror.", platform)
 			}
 		}
@@ -194,7 +236,7 @@ func lockSummary(before, after map[string]lockfile.Plugin) string {
 		}
 		for _, platform := range slices.Sorted(maps.Keys(old.Checksums)) {
 			if now.Checksums[platform] == "" {
-				line("    Warning: removed the old version's checksum for %s. Use --add, or lock on that platform.", platform)
+				line("    Warning: removed the old version's checksum for %s. Use --checksums or --add, or lock on that platform.", platform)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -30,10 +31,13 @@ are kept. The lock file, other versions and unlocked services stay as they are.
 
 A build that is already on this machine is copied. Any other is downloaded, or
 built from its Go module with the recorded Go version, which go may download.
+A bundled plugin that was locked from a checkout is built from the checkout in
+which longshore was built. Both need the same commit, without changed files.
 With --mirror, it comes from the executables and .tar.gz archives in that
 directory or below it, and the network is not used.
 
-If any plugin cannot be fetched, none is installed, and the exit status is 3.
+If a plugin cannot be fetched, none is installed, and the exit status is 3. If
+you give a service file, an entry that it does not use causes only a warning.
 Delete an entry from the lock file once no service uses it.`,
 		Example: "  longshore plugin sync service.yaml\n  longshore plugin sync --mirror /mnt/plugins --dir image/bin",
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -86,9 +90,12 @@ func (t lockTarget) sync(ctx context.Context, dir, mirror string, progress io.Wr
 	if err != nil {
 		return nil, err
 	}
-	s := install.Sync{Lock: lock, Client: http.DefaultClient, Mirror: mirror, Progress: progress}
+	s := install.Sync{Lock: lock, Client: http.DefaultClient, Mirror: mirror, Checkout: pluginResolver().Checkout, Progress: progress}
 	for name := range lock.Plugins {
 		s.Nearby = append(s.Nearby, filepath.Join(filepath.Dir(t.path), handshake.FilePrefix+name))
+		if len(t.plugins) > 0 && !slices.ContainsFunc(t.plugins, func(o process.Options) bool { return o.Name == name }) {
+			s.Optional = append(s.Optional, name)
+		}
 	}
 	for _, o := range t.plugins {
 		if _, ok := lock.Plugins[o.Name]; !ok {

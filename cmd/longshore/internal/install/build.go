@@ -18,19 +18,21 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
+	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
 const noCgo = "CGO_ENABLED=0"
 
-// goInstall is a run of "go install", with the user's proxy, checksum and build settings.
+// goInstall is a run of "go install", with the user's proxy, checksum and build settings. It passes
+// -trimpath, so that the result does not depend on where the sources are.
 type goInstall struct {
 	workDir, pkg string
-	flags, env   []string
+	env          []string
 }
 
 func (g goInstall) fetch(ctx context.Context, dir string, progress io.Writer) (none lockfile.Origin, _ error) {
 	_, _ = fmt.Fprintf(progress, "Building %s\n", filepath.Join(g.workDir, g.pkg))
-	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"install"}, g.flags, []string{"--", g.pkg})...)
+	cmd := exec.CommandContext(ctx, "go", "install", "-trimpath", "--", g.pkg)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = g.workDir, progress, progress
 	cmd.Env = append(append(cmd.Environ(), g.env...), "GOBIN="+dir)
 	cmd.WaitDelay = 10 * time.Second // a compiler can outlive a cancelled go command
@@ -45,7 +47,18 @@ func (g goInstall) fetch(ctx context.Context, dir string, progress io.Writer) (n
 
 // reproducibleBuild builds PACKAGE@VERSION so that the result does not depend on the machine.
 func reproducibleBuild(pkg string, env ...string) fetcher {
-	return goInstall{pkg: pkg, flags: []string{"-trimpath"}, env: append(env, noCgo)}.fetch
+	return goInstall{pkg: pkg, env: append(env, noCgo)}.fetch
+}
+
+// checkoutBuild is like reproducibleBuild, for the main package in a directory.
+func checkoutBuild(dir string, env ...string) fetcher {
+	return goInstall{workDir: dir, pkg: ".", env: append(env, noCgo)}.fetch
+}
+
+// FromCheckout reports whether a build of the named plugin is unpublished, but can be reproduced from
+// its source directory. That excludes builds from archives, which have linker flags that Go does not record.
+func FromCheckout(name string, o lockfile.Origin) bool {
+	return !o.Remote() && goRelease.MatchString(o.Go) && (o.File == "" || o.File == handshake.FilePrefix+name)
 }
 
 // compileError matches the output of a build that may lack cgo, but not that of a failed download.
@@ -86,6 +99,18 @@ func rebuild(o lockfile.Origin) (fetcher, error) {
 	return reproducibleBuild(o.Package, "GOTOOLCHAIN="+toolchain), nil
 }
 
+// explainCheckoutMismatch is like explainMismatch, for a build from a checkout. Go takes the version
+// in its source from git.
+func explainCheckoutMismatch(source string, locked lockfile.Origin, built goBuild) string {
+	switch {
+	case built.source != source:
+		return fmt.Sprintf("the checkout has %q instead of %q; use the same commit and tags, without changed or untracked files", built.source, source)
+	case built.origin.Go != locked.Go || built.origin.Settings != locked.Settings:
+		return explainMismatch(locked, built.origin)
+	}
+	return "the commit, Go version and settings agree, so one build probably had -ldflags or changed files; check go env GOFLAGS and git status"
+}
+
 // explainMismatch names the likely reason why a new build differs from the locked one.
 func explainMismatch(locked, built lockfile.Origin) string {
 	switch {
@@ -124,9 +149,13 @@ func readGoBuild(path string) goBuild {
 		}
 	}
 	b := goBuild{source: info.Path + "@" + info.Main.Version, platform: filepath.Join(settings["GOOS"], settings["GOARCH"])}
+	if settings["-trimpath"] != "true" || settings["CGO_ENABLED"] != "0" {
+		return b
+	}
+	b.origin = lockfile.Origin{Go: info.GoVersion, Settings: strings.Join(others, " ")}
 	published := info.Main.Sum != "" && !slices.ContainsFunc(info.Deps, func(m *debug.Module) bool { return m.Replace != nil })
-	if published && settings["-trimpath"] == "true" && settings["CGO_ENABLED"] == "0" {
-		b.origin = lockfile.Origin{Package: b.source, Go: info.GoVersion, ModuleSum: info.Main.Sum, Settings: strings.Join(others, " ")}
+	if published {
+		b.origin.Package, b.origin.ModuleSum = b.source, info.Main.Sum
 	}
 	return b
 }

@@ -19,6 +19,7 @@ const (
 	stallTimeout    = time.Minute
 	downloadName    = "download" // the file name of a download that is not an archive
 	progressStep    = 8 << 20
+	maxRedirects    = 10 // as in package http
 )
 
 // parseHTTPS does not quote the URL in its error, because it may hold a token.
@@ -46,6 +47,20 @@ func usedOnlyHTTPS(resp *http.Response) bool {
 	return true
 }
 
+// withoutReferer returns a copy of client that does not tell the target of a redirect the previous
+// URL, which may hold a token.
+func withoutReferer(client *http.Client) *http.Client {
+	private := *client
+	private.CheckRedirect = func(req *http.Request, via []*http.Request) error {
+		if len(via) >= maxRedirects {
+			return fmt.Errorf("stopped after %d redirects", maxRedirects)
+		}
+		req.Header.Del("Referer")
+		return nil
+	}
+	return &private
+}
+
 // download fetches an archive or executable. It must have the given SHA-256, unless that is empty.
 func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 	return func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error) {
@@ -64,7 +79,9 @@ func download(client *http.Client, u *url.URL, sum []byte) fetcher {
 		}
 		// Some servers label a .tar.gz as gzip-encoded. Decoding it would change its checksum.
 		req.Header.Set("Accept-Encoding", "identity")
-		resp, err := client.Do(req)
+		// Without this, GitHub's API sends a description of a release's asset instead of the file.
+		req.Header.Set("Accept", "application/octet-stream")
+		resp, err := withoutReferer(client).Do(req)
 		if err != nil {
 			// Unwrap the error, because the outer one quotes the URL, whose query may
 			// hold a token.

@@ -62,7 +62,7 @@ type entry struct {
 
 func tarball(t *testing.T, entries ...entry) string {
 	var b bytes.Buffer
-	zipped := gzip.NewWriter(&b)
+	zipped, _ := gzip.NewWriterLevel(&b, gzip.BestSpeed)
 	w := tar.NewWriter(zipped)
 	for _, e := range entries {
 		h := &tar.Header{Name: e.name, Mode: 0o755, Size: max(e.size, int64(len(e.content))), Linkname: e.link}
@@ -195,7 +195,7 @@ func TestResolveRefusesBadArguments(t *testing.T) {
 
 func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	lock, plugins := lockfile.New(), []process.Options{{Name: "file", Path: filePlugin(t)}}
-	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
+	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 	// Editing the build information is much cheaper than cross-compiling.
 	foreign := filepath.Join(t.TempDir(), fileName)
 	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(read(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
@@ -204,7 +204,7 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	check(t, err)
 
 	check(t, Resolver{}.AddPlatform(t.Context(), lock, foreign, io.Discard))
-	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
+	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 	locked := lock.Plugins["file"]
 	if got := locked.Checksums; len(got) != 2 || got[platform] != want {
 		t.Errorf("got %v, want this platform and %s: %s", got, platform, want)
@@ -213,7 +213,7 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	locked.Source = "older@v0.0.1"
 	lock.Plugins["file"] = locked
 	wantError(t, Resolver{}.AddPlatform(t.Context(), lock, foreign, io.Discard), "use the same release")
-	check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
+	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 	if got := lock.Plugins["file"].Checksums; len(got) != 1 {
 		t.Errorf("got %v after an upgrade, want only this platform", got)
 	}

@@ -12,9 +12,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
+	"golang.org/x/mod/semver"
 	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
@@ -62,38 +62,85 @@ func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, ed
 	return nil
 }
 
+// Locker records the builds that are installed on this machine.
+type Locker struct {
+	Versions  Versions
+	Downgrade bool // a plugin that is looked up by name may replace a newer locked one
+	Progress  io.Writer
+}
+
 // Lock records the current build of each plugin, and keeps a copy of those that are looked up by
 // name. Other entries stay, because the service files of a directory share one lock file.
-func Lock(ctx context.Context, lock *lockfile.File, plugins []process.Options, versions Versions, progress io.Writer) error {
+func (l Locker) Lock(ctx context.Context, lock *lockfile.File, plugins []process.Options) error {
 	seen := map[string]string{}
 	for _, o := range plugins {
-		old := lock.Plugins[o.Name]
-		path, err := locateForLock(o, old)
-		if err != nil {
+		if err := l.lockPlugin(ctx, lock, o); err != nil {
 			return err
 		}
-		entry, sum, err := describeBuild(ctx, o, path)
-		if err != nil {
-			return err
-		}
+		sum := lock.Plugins[o.Name].Checksums[lockfile.Platform]
 		if other, ok := seen[o.Name]; ok && other != sum {
 			return fmt.Errorf("two endpoints use different builds of transport %s; give them the same path", o.Name)
 		}
 		seen[o.Name] = sum
-		// The other platforms' builds are valid only for the same release.
-		if old.Version == entry.Version && old.Source == entry.Source {
-			entry.Checksums, entry.Origins = old.Checksums, old.Origins
-		}
-		origin := versions.read(o.Name, sum).Origin.Or(readGoBuild(path).origin)
-		lock.Plugins[o.Name] = withBuild(entry, lockfile.Platform, sum, origin)
-		if o.Path != "" {
-			continue
-		}
-		if err := versions.keep(o.Name, path, record{entry.Version, origin}); err != nil {
-			_, _ = fmt.Fprintf(progress, "Warning: could not keep a copy of %s: %v. Replacing that file will stop the service.\n", path, err)
-		}
 	}
 	return nil
+}
+
+func (l Locker) lockPlugin(ctx context.Context, lock *lockfile.File, o process.Options) error {
+	old := lock.Plugins[o.Name]
+	path, err := locateForLock(o, old)
+	if err != nil {
+		return err
+	}
+	entry, sum, err := describeBuild(ctx, o, path)
+	if err != nil {
+		return err
+	}
+	chosen := o.Path != "" || o.Checksum != "" // the service can use no other build
+	if isOlder(entry, old) && !chosen && !l.Downgrade {
+		_, _ = fmt.Fprintf(l.Progress, "Warning: kept the locked %s %q, because the installed %q is older. To lock that one, add --downgrade.\n",
+			o.Name, releaseName(old, entry), releaseName(entry, old))
+		return nil
+	}
+	// The other platforms' builds are valid only for the same release.
+	if old.Version == entry.Version && old.Source == entry.Source {
+		entry.Checksums, entry.Origins = old.Checksums, old.Origins
+	}
+	origin := l.Versions.read(o.Name, sum).Origin.Or(readGoBuild(path).origin)
+	lock.Plugins[o.Name] = withBuild(entry, lockfile.Platform, sum, origin)
+	if o.Path != "" {
+		return nil
+	}
+	if err := l.Versions.keep(o.Name, path, record{entry.Version, origin}); err != nil {
+		_, _ = fmt.Fprintf(l.Progress, "Warning: could not keep a copy of %s: %v. Replacing that file will stop the service.\n", path, err)
+	}
+	return nil
+}
+
+// isOlder reports whether p is known to be an earlier release than other. If the plugins report the
+// same version, the versions of their Go modules decide.
+func isOlder(p, other lockfile.Plugin) bool {
+	if p.Version != other.Version {
+		return precedes(p.Version, other.Version)
+	}
+	pkg, version, _ := strings.Cut(p.Source, "@")
+	otherPkg, otherVersion, _ := strings.Cut(other.Source, "@")
+	return pkg == otherPkg && precedes(version, otherVersion)
+}
+
+// precedes reports whether a and b are semantic versions, and a is the lower one.
+func precedes(a, b string) bool {
+	a = "v" + strings.TrimPrefix(a, "v")
+	b = "v" + strings.TrimPrefix(b, "v")
+	return semver.IsValid(a) && semver.IsValid(b) && semver.Compare(a, b) < 0
+}
+
+// releaseName returns what tells p from other.
+func releaseName(p, other lockfile.Plugin) string {
+	if p.Version != other.Version {
+		return p.Version
+	}
+	return p.Source
 }
 
 // locateForLock returns the plugin that an unlocked service would use. If there is none, as on a
@@ -138,66 +185,4 @@ func withBuild(p lockfile.Plugin, platform, sum string, origin lockfile.Origin) 
 	}
 	p.Checksums, p.Origins = checksums, origins
 	return p
-}
-
-// AddPlatform records the builds of locked plugins in another platform's archive or executable,
-// which arg names by path or URL. It cannot run them, so it relies on their file names and Go
-// build information.
-func (r Resolver) AddPlatform(ctx context.Context, lock *lockfile.File, arg string, progress io.Writer) error {
-	fetch := localFile(arg, nil)
-	if isURL(arg) {
-		u, err := parseHTTPS(arg)
-		if err != nil {
-			return err
-		}
-		arg, fetch = publicURL(u), download(r.Client, u, nil)
-	}
-	dir, err := os.MkdirTemp("", "longshore-lock")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	origin, err := fetch(ctx, dir, progress)
-	if err == nil {
-		err = addBuilds(lock, dir, origin)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", arg, err)
-	}
-	return nil
-}
-
-func addBuilds(lock *lockfile.File, dir string, origin lockfile.Origin) error {
-	added := false
-	for _, name := range slices.Sorted(maps.Keys(lock.Plugins)) {
-		entry := lock.Plugins[name]
-		file, ok := findFile(dir, handshake.FilePrefix+name)
-		if !ok && entry.Source != "" {
-			file = filepath.Join(dir, downloadName)
-			ok = readGoBuild(file).source == entry.Source
-		}
-		if !ok || entry.Checksums == nil {
-			continue
-		}
-		build := readGoBuild(file)
-		switch {
-		case build.platform == "":
-			return fmt.Errorf("plugin %s is not a Go executable; lock it on its own platform", name)
-		case build.source != entry.Source:
-			return fmt.Errorf("plugin %s was built from %q, but %q is locked; use the same release", name, build.source, entry.Source)
-		}
-		sum, err := process.Checksum(file)
-		if err != nil {
-			return err
-		}
-		if old, ok := entry.Checksums[build.platform]; ok && old != sum && build.platform == lockfile.Platform {
-			return fmt.Errorf("plugin %s differs from the installed build for %s; install it first", name, build.platform)
-		}
-		lock.Plugins[name] = withBuild(entry, build.platform, sum, origin.Or(build.origin))
-		added = true
-	}
-	if !added {
-		return fmt.Errorf("found no locked plugin; give a release archive or a file named %sNAME", handshake.FilePrefix)
-	}
-	return nil
 }

@@ -88,7 +88,7 @@ func (r Resolver) bundled(name, dir string) (Source, error) {
 		return Source{name, localFile(path, nil)}, nil
 	}
 	if path, ok := findFile(r.Checkout, dir); ok {
-		return Source{name, goInstall{workDir: path, pkg: ".", env: []string{noCgo}}.fetch}, nil
+		return Source{name, checkoutBuild(path)}, nil
 	}
 	if r.Release == "" {
 		return Source{}, fmt.Errorf("this development build cannot find its clone: install %s@VERSION or CLONE/%s", name, dir)

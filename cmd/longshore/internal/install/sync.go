@@ -29,12 +29,14 @@ import (
 const syncStagingDir = ".longshore-sync"
 
 // Sync installs the builds that a lock file names for this platform. It starts none of them, and
-// changes nothing until it has them all.
+// changes nothing until it has all that are not optional.
 type Sync struct {
 	Lock     *lockfile.File
 	Client   *http.Client
 	Nearby   []string // files outside the plugin directories that may be locked builds
 	Mirror   string   // if set, a directory that replaces all origins
+	Checkout string   // see Resolver
+	Optional []string // the plugins that are left out with a warning if they cannot be fetched
 	Progress io.Writer
 }
 
@@ -93,7 +95,10 @@ func (s Sync) run(ctx context.Context, dir string, pathOf func(Build) string) ([
 	for _, name := range slices.Sorted(maps.Keys(s.Lock.Plugins)) {
 		b, err := lockedBuild(name, s.Lock.Plugins[name])
 		if err != nil {
-			return nil, fmt.Errorf("plugin %q: %w", name, err)
+			if err := s.unlessOptional(name, fmt.Errorf("plugin %q: %w", name, err)); err != nil {
+				return nil, err
+			}
+			continue
 		}
 		b.Path = pathOf(b)
 		missing := !isInstalled(b.Path, b.Checksum)
@@ -114,7 +119,16 @@ func (s Sync) run(ctx context.Context, dir string, pathOf func(Build) string) ([
 	if err := stage.commit(); err != nil {
 		return nil, err
 	}
-	return all, nil
+	return slices.DeleteFunc(all, func(b Synced) bool { return stage.lacks(b.Build) }), nil
+}
+
+// unlessOptional returns the error of a plugin, or only warns of it if the plugin is optional.
+func (s Sync) unlessOptional(name string, err error) error {
+	if !slices.Contains(s.Optional, name) {
+		return err
+	}
+	_, _ = fmt.Fprintf(s.Progress, "Warning: skipped an entry that this service does not use: %v\n", err)
+	return nil
 }
 
 // lockedBuild validates an entry, because its name and checksum become a path.
@@ -151,7 +165,7 @@ func (s Sync) fetchAll(ctx context.Context, stage *staging) error {
 			continue
 		}
 		if err := s.fetchFromOrigin(ctx, stage, b); err != nil {
-			failures = append(failures, fmt.Errorf("plugin %s %q: %w", b.Name, b.Version, err))
+			failures = append(failures, s.unlessOptional(b.Name, fmt.Errorf("plugin %s %q: %w", b.Name, b.Version, err)))
 		}
 	}
 	return errors.Join(failures...)
@@ -193,9 +207,18 @@ func (s Sync) mayHoldBuild(path string, builds []Build) bool {
 func (s Sync) fetchFromOrigin(ctx context.Context, stage *staging, b Build) error {
 	const publish = "or install the plugin from a URL or a Go module, and run: " + lockfile.Command
 	origin := s.origin(b.Name)
+	sourceDir, inCheckout := s.findInCheckout(b.Name)
 	switch {
 	case s.Mirror != "":
 		return fmt.Errorf("the mirror has no build with the checksum %s; add the locked executable or .tar.gz archive for %s", b.Checksum, lockfile.Platform)
+	case inCheckout:
+		if err := s.buildFromCheckout(ctx, stage, b, sourceDir); err != nil {
+			return fmt.Errorf("%w; or pass a directory with the locked build as --mirror", err)
+		}
+		return nil
+	case FromCheckout(b.Name, origin):
+		return fmt.Errorf("it is a local build of %q; build and install the same commit with %q, -trimpath and without cgo, "+
+			"or pass a directory with the locked build as --mirror", s.Lock.Plugins[b.Name].Source, origin.Go)
 	case origin.File != "":
 		return fmt.Errorf("it was installed from the local file %q; pass a directory with that file as --mirror, %s", origin.File, publish)
 	case !origin.Remote():
@@ -218,6 +241,28 @@ func (s Sync) fetchFromOrigin(ctx context.Context, stage *staging, b Build) erro
 		return errors.New("the download does not contain the locked build; restore the lock file")
 	}
 	return fmt.Errorf("the new build differs from the locked one: %s", explainMismatch(origin, rejected.origin))
+}
+
+// findInCheckout returns the source directory of a bundled plugin whose locked build can be
+// reproduced only from a checkout.
+func (s Sync) findInCheckout(name string) (string, bool) {
+	dir, _ := process.Bundled(name)
+	if !FromCheckout(name, s.origin(name)) || !strings.HasPrefix(s.Lock.Plugins[name].Source, process.Module+"/"+dir+"@") {
+		return "", false
+	}
+	return findFile(s.Checkout, dir)
+}
+
+func (s Sync) buildFromCheckout(ctx context.Context, stage *staging, b Build, dir string) error {
+	origin := s.origin(b.Name)
+	built, err := stage.take(ctx, checkoutBuild(dir, "GOTOOLCHAIN="+goRelease.FindString(origin.Go)))
+	switch {
+	case err != nil:
+		return fmt.Errorf("build with %q: %w", origin.Go, err)
+	case stage.lacks(b):
+		return fmt.Errorf("the new build differs from the locked one: %s", explainCheckoutMismatch(s.Lock.Plugins[b.Name].Source, origin, built))
+	}
+	return nil
 }
 
 func (s Sync) fetcherOf(origin lockfile.Origin) (fetcher, error) {

@@ -188,10 +188,10 @@ func TestMismatchNamesItsLikelyCause(t *testing.T) {
 func TestAddedURLIsRecordedWithoutCredentialsAndSurvivesLockingAgain(t *testing.T) {
 	r, plugins := newRelease(t), []process.Options{{Name: "file", Path: filePlugin(t)}}
 	r.archive = read(t, filePlugin(t))
-	check(t, Lock(t.Context(), r.Lock, plugins, Versions{}, io.Discard))
+	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), r.Lock, plugins))
 	private := strings.Replace(r.url, "//", "//user:secret@", 1) + "/a%2Fb?token=secret"
 	check(t, Resolver{Client: r.Client}.AddPlatform(t.Context(), r.Lock, private, io.Discard))
-	check(t, Lock(t.Context(), r.Lock, plugins, Versions{}, io.Discard))
+	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), r.Lock, plugins))
 	if got, want := r.origin("file"), (lockfile.Origin{URL: r.url + "/a%2Fb", SHA256: digest(r.archive)}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -216,14 +216,58 @@ func TestLockedPluginStartsAgainAfterAnUpgrade(t *testing.T) {
 		check(t, os.WriteFile(store.path("file"), []byte(old), 0o700))
 		lock, plugins := lockfile.New(), []process.Options{{Name: "file"}}
 		if overwritten {
-			check(t, Lock(t.Context(), lock, plugins, store.versions(), io.Discard))
+			check(t, Locker{Versions: store.versions(), Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, os.WriteFile(store.path("file"), []byte(upgrade), 0o700))
 		} else { // an earlier release kept no copy when it locked
-			check(t, Lock(t.Context(), lock, plugins, Versions{}, io.Discard))
+			check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, response{body: upgrade}.install(t, store))
 		}
 		if _, err := process.Describe(t.Context(), process.Options{Name: "file", Lock: lock}); err != nil {
 			t.Errorf("overwritten %t: %v", overwritten, err)
 		}
 	}
+}
+
+func TestSyncSkipsOptionalPluginsThatItCannotFetch(t *testing.T) {
+	r, dir := newRelease(t), t.TempDir()
+	var warnings strings.Builder
+	r.Progress, r.Optional = &warnings, []string{"b", "foreign", "local"}
+	r.pin("foreign", "", lockfile.Origin{})
+	r.pin("local", "sha256:"+digest("local"), lockfile.Origin{})
+	synced, err := r.IntoDir(t.Context(), dir)
+	check(t, err)
+	wantFiles(t, dir, "a", "b")
+	if len(synced) != 2 || strings.Count(warnings.String(), "Warning: skipped") != 2 {
+		t.Errorf("got %+v and %q, want two builds and two warnings", synced, &warnings)
+	}
+}
+
+func TestDownloadAsksForTheFileAndHidesItsURLFromTheNextServer(t *testing.T) {
+	plugin := wrapper(t, "1")
+	storage := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if referer := r.Referer(); referer != "" {
+			t.Errorf("the next server got the Referer %q", referer)
+		}
+		io.WriteString(w, plugin)
+	}))
+	defer storage.Close()
+	// GitHub's asset API answers like this.
+	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Accept") != "application/octet-stream" {
+			io.WriteString(w, `{"id": 1}`)
+			return
+		}
+		http.Redirect(w, r, storage.URL, http.StatusFound)
+	}))
+	defer api.Close()
+	from, err := Resolver{Client: api.Client()}.Resolve(api.URL+"/repos/a/b/releases/assets/1?token=secret", digest(plugin))
+	check(t, err)
+	_, err = open(t).Install(t.Context(), from, "", io.Discard)
+	check(t, err)
+}
+
+func TestRedirectLoopEnds(t *testing.T) {
+	server := httptest.NewTLSServer(http.RedirectHandler("/", http.StatusFound))
+	defer server.Close()
+	wantError(t, Resolver{Client: server.Client()}.AddPlatform(t.Context(), lockfile.New(), server.URL, io.Discard), "10 redirects")
 }
