@@ -55,7 +55,7 @@ func checkLimit(limit int) error {
 func fileAndID(id *string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
-			return errors.New("expected JOURNAL and one ID")
+			return errors.New("expected JOURNAL and one ID, or only the ID if " + journalVariable + " is set")
 		}
 		*id = args[1]
 		return checkID(cmd, *id)

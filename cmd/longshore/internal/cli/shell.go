@@ -32,7 +32,11 @@ func (a *App) pubCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pub SERVICE_FILE ENDPOINT NAME [PAYLOAD]",
 		Short: "Publish a message",
-		Long:  "Publish PAYLOAD, --file or all of standard input, and wait for confirmation.\n\n" + targetHelp,
+		Long: `Publish PAYLOAD, --file or all of standard input, and wait for confirmation.
+Subscribers get --key as the header partition-key, so a destination without headers
+refuses it.
+
+` + targetHelp,
 		Example: `  longshore pub service.yaml in orders '{"id":1}' --key customer-17 -H tenant:north
   longshore pub -t mqtt -s url=mqtt://localhost --option retain=true status up`,
 		Args: f.checkArgs(1),
