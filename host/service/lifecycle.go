@@ -19,8 +19,9 @@ const minCleanupTime = time.Second
 
 // lifecycle runs the phases that [App] describes.
 type lifecycle struct {
-	app  *App
-	host hostlink.Lifecycle
+	app         *App
+	host        hostlink.Lifecycle
+	startExport func() // of telemetry
 }
 
 func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) error) error {
@@ -34,6 +35,7 @@ func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) er
 		return l.abandonSetup(settingUp, servers, err)
 	}
 
+	l.startExport()
 	if len(servers) > 0 {
 		l.host.StayUp()
 	}

@@ -65,8 +65,11 @@ type Service struct {
 }
 
 // Run runs the service until its input ends, it fails, or ctx or a signal stops it; see
-// [host.RunUntilSignal]. If telemetry is exported, Run also sets OpenTelemetry's global
-// providers, unless the program has done so.
+// [host.RunUntilSignal].
+//
+// If the OTEL_* variables ask for telemetry, its export starts after Setup. The host uses the global
+// tracer provider and propagator that the program has set by then. Run sets the globals that are
+// missing, and shuts down only its own providers.
 func (s Service) Run(ctx context.Context) error { return s.run(ctx, admin.Options{}) }
 
 // run is Run with the admin options that flags have set.
@@ -86,13 +89,15 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 	}
 	ctx = serve.WithMemoryLimits(ctx, c.Log)
 	app := &App{log: s.logger()}
+	var startExport func()
 	if s.Setup != nil {
+		c.DelayExport = true // Setup may set the program's own providers
 		ctx = hostlink.WithRunner(ctx, func(ctx context.Context, h hostlink.Lifecycle) error {
-			return lifecycle{app, h}.run(ctx, s.Setup)
+			return lifecycle{app, h, startExport}.run(ctx, s.Setup)
 		})
 	}
 	return serve.Run(ctx, c, func(p serve.Parts) (*host.Host, error) {
-		app.database = p.Postgres
+		app.database, startExport = p.Postgres, p.StartExport
 		defaults := []host.Option{p.Meter}
 		if p.Tracer != nil {
 			defaults = append(defaults, host.WithTracer(p.Tracer))

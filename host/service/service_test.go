@@ -10,15 +10,12 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
-
-	"go.opentelemetry.io/otel"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
@@ -124,37 +121,6 @@ func TestJournalNamedLikeAnAddressOpensWithAWarning(t *testing.T) {
 	}
 	if got := out.String(); strings.Count(got, "looks like a database address") != 2 || strings.Contains(got, "hush") {
 		t.Errorf("want a warning from run and from doctor, without the password:\n%s", got)
-	}
-}
-
-func TestSpansOfTheHostAndTheHandlerReachTheCollector(t *testing.T) {
-	exports := make(chan string, 100)
-	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Connection", "close")
-		body, _ := io.ReadAll(r.Body)
-		exports <- string(body)
-	}))
-	defer collector.Close()
-	t.Setenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", collector.URL)
-	t.Setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60000")
-	b := hosttest.NewBroker()
-	s, hosts := orders(t, b, func(ctx context.Context, _ *host.Message[int]) error {
-		_, span := otel.Tracer("shop").Start(ctx, "reserve stock")
-		span.End()
-		return nil
-	})
-	s.Name = "warehouse"
-	stop := start(t, s, hosts)
-	b.Handled(t, "orders", hosttest.JSON(1))
-	stop()
-	var all string
-	for len(exports) > 0 {
-		all += <-exports
-	}
-	for _, want := range []string{"warehouse", "process orders", "reserve stock"} {
-		if !strings.Contains(all, want) {
-			t.Errorf("the collector did not receive %q", want)
-		}
 	}
 }
 

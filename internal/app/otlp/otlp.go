@@ -18,107 +18,162 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlpmetric/otlpmetrichttp"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
-	metricnoop "go.opentelemetry.io/otel/metric/noop"
+	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/sdk/metric"
 	"go.opentelemetry.io/otel/sdk/resource"
 	"go.opentelemetry.io/otel/sdk/trace"
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
-	tracenoop "go.opentelemetry.io/otel/trace/noop"
 	"golang.org/x/time/rate"
 
+	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/telemetry"
 )
 
 // Options describes the service. The OTEL_* variables override Name and Version.
 type Options struct {
 	Name, Version string
-	// Global also exports the spans and metrics that the program records through package
-	// otel, unless it has set up the SDK itself.
+	// Global shares package otel with the program. The host then uses the program's tracer provider
+	// and propagator, and the globals that the program has not set are set to the Exporter's.
 	Global bool
 }
 
-// Exporter sends telemetry to a collector.
+// Exporter sends telemetry to a collector. Create it with [New], give its Metrics and Tracer to a
+// host, and call Start before that runs.
 type Exporter struct {
-	Metrics *telemetry.Metrics // nil unless metrics are exported
-	Tracer  *telemetry.Tracer  // nil unless traces are exported
+	Metrics *telemetry.Metrics     // nil unless metrics are exported
+	Tracer  host.PropagatingTracer // nil unless the environment asks for traces
 
-	log      *slog.Logger
-	global   bool
+	log             *slog.Logger
+	options         Options
+	traces, metrics *target // nil if not exported
+	tracesErr       error   // matters only if the program has no tracer provider
+	late            lateTracer
+
+	// Set by Start.
+	program  program
 	resource func() *resource.Resource
 	// redirectLogs changes the SDK's global state, so it runs only if something is exported.
 	redirectLogs func()
-	// unsetGlobals keep a later Start from taking the closed providers for the program's own.
-	unsetGlobals []func()
-	shutdown     []func(context.Context) error
+	shutdown     []func(context.Context) error // of the Exporter's own providers
 }
 
-// Start begins to export the signals that the environment asks for, if any. It does not
-// wait for a connection.
-func Start(ctx context.Context, log *slog.Logger, o Options) *Exporter {
-	e := &Exporter{log: log, global: o.Global, redirectLogs: sync.OnceFunc(func() { redirectLogs(log) })}
-	e.resource = sync.OnceValue(func() *resource.Resource {
-		r, err := resource.New(ctx, resource.WithTelemetrySDK(),
-			resource.WithAttributes(semconv.ServiceName(o.Name), semconv.ServiceVersion(o.Version), semconv.ServiceInstanceID(rand.Text())),
-			resource.WithFromEnv())
-		if err != nil {
-			log.Warn("part of OTEL_RESOURCE_ATTRIBUTES is ignored", "error", err, "fix", "use key=value,key=value")
-		}
-		return r
-	})
-	if err := e.startTraces(ctx); err != nil {
-		log.Error("traces are not exported", "error", err)
+// New returns an exporter for the signals that the environment asks for, if any.
+func New(log *slog.Logger, o Options) *Exporter {
+	e := &Exporter{log: log, options: o}
+	e.traces, e.tracesErr = targetOf("TRACES")
+	if e.traces != nil || e.tracesErr != nil {
+		e.Tracer = &e.late
 	}
-	if err := e.startMetrics(ctx); err != nil {
+	var err error
+	e.metrics, err = targetOf("METRICS")
+	if err != nil {
 		log.Error("metrics are not exported", "error", err)
+	}
+	if e.metrics != nil {
+		e.Metrics = telemetry.NewMetrics()
 	}
 	return e
 }
 
-func (e *Exporter) startTraces(ctx context.Context) error {
-	to, err := targetOf("TRACES")
-	if to == nil {
-		return err
+// Start begins to export. It does not wait for a connection. Call it once, after the program has had
+// its chance to set the globals, because package otel binds existing tracers and meters to the
+// first provider that is set.
+func (e *Exporter) Start(ctx context.Context) {
+	if e.options.Global {
+		e.program = readGlobals()
 	}
-	e.redirectLogs()
-	var exporter trace.SpanExporter
-	if to.grpc {
-		options := optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())
-		exporter, err = otlptracegrpc.New(ctx, append(options, otlptracegrpc.WithDialOption(dialOptions()...))...)
-	} else {
-		exporter, err = otlptracehttp.New(ctx, optionIf(to.defaultEndpoint, otlptracehttp.WithInsecure())...)
+	e.resource = sync.OnceValue(func() *resource.Resource { return e.newResource(ctx) })
+	e.redirectLogs = sync.OnceFunc(func() {
+		if !e.program.hasProvider() { // otherwise the SDK's errors are the program's to handle
+			redirectLogs(e.log)
+		}
+	})
+	if err := e.startTraces(ctx); err != nil {
+		e.log.Error("traces are not exported", "error", err)
 	}
+	if err := e.startMetrics(ctx); err != nil {
+		e.log.Error("metrics are not exported", "error", err)
+	}
+}
+
+func (e *Exporter) newResource(ctx context.Context) *resource.Resource {
+	o := e.options
+	r, err := resource.New(ctx, resource.WithTelemetrySDK(),
+		resource.WithAttributes(semconv.ServiceName(o.Name), semconv.ServiceVersion(o.Version), semconv.ServiceInstanceID(rand.Text())),
+		resource.WithFromEnv())
 	if err != nil {
-		return err
+		e.log.Warn("part of OTEL_RESOURCE_ATTRIBUTES is ignored", "error", err, "fix", "use key=value,key=value")
+	}
+	return r
+}
+
+func (e *Exporter) startTraces(ctx context.Context) error {
+	if e.Tracer == nil {
+		return nil
+	}
+	provider, format := e.program.tracers, e.choosePropagator()
+	if provider == nil {
+		var err error
+		if provider, err = e.exportTraces(ctx, format); err != nil {
+			return err
+		}
+		e.log.Info("exporting traces over OTLP")
+	} else {
+		e.log.Info("tracing with the program's tracer provider")
+	}
+	e.late.tracer.Store(telemetry.NewTracer(provider, telemetry.ContinueTraces(), telemetry.WithPropagator(format)))
+	return nil
+}
+
+// choosePropagator returns the program's propagator, or else those of OTEL_PROPAGATORS.
+func (e *Exporter) choosePropagator() propagation.TextMapPropagator {
+	if e.program.propagator != nil {
+		return e.program.propagator
 	}
 	format, unknown := propagator()
 	if len(unknown) > 0 {
 		e.log.Warn("part of OTEL_PROPAGATORS is ignored", "names", unknown, "fix", "use tracecontext, baggage or none")
 	}
-	provider := trace.NewTracerProvider(trace.WithBatcher(watchedSpans{exporter}), trace.WithResource(e.resource()))
-	if _, own := otel.GetTracerProvider().(*trace.TracerProvider); e.global && !own {
-		otel.SetTracerProvider(provider)
-		otel.SetTextMapPropagator(format)
-		e.unsetGlobals = append(e.unsetGlobals, func() { otel.SetTracerProvider(tracenoop.NewTracerProvider()) })
-	}
-	e.Tracer = telemetry.NewTracer(provider, telemetry.ContinueTraces(), telemetry.WithPropagator(format))
-	e.shutdown = append(e.shutdown, provider.Shutdown)
-	e.log.Info("exporting traces over OTLP")
-	return nil
+	return format
 }
 
-func (e *Exporter) startMetrics(ctx context.Context) error {
-	to, err := targetOf("METRICS")
-	if to == nil {
-		return err
+// exportTraces creates a tracer provider for a program that has none.
+func (e *Exporter) exportTraces(ctx context.Context, format propagation.TextMapPropagator) (*trace.TracerProvider, error) {
+	if e.tracesErr != nil {
+		return nil, e.tracesErr
 	}
 	e.redirectLogs()
-	var exporter metric.Exporter
-	if to.grpc {
-		options := optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())
-		exporter, err = otlpmetricgrpc.New(ctx, append(options, otlpmetricgrpc.WithDialOption(dialOptions()...))...)
-	} else {
-		exporter, err = otlpmetrichttp.New(ctx, optionIf(to.defaultEndpoint, otlpmetrichttp.WithInsecure())...)
+	exporter, err := newSpanExporter(ctx, e.traces)
+	if err != nil {
+		return nil, err
 	}
+	provider := trace.NewTracerProvider(trace.WithBatcher(watchedSpans{exporter}), trace.WithResource(e.resource()))
+	e.shutdown = append(e.shutdown, provider.Shutdown)
+	if e.options.Global {
+		otel.SetTracerProvider(serviceTracers{provider})
+		if e.program.propagator == nil {
+			otel.SetTextMapPropagator(servicePropagator{format})
+		}
+	}
+	return provider, nil
+}
+
+func newSpanExporter(ctx context.Context, to *target) (trace.SpanExporter, error) {
+	if to.grpc {
+		options := optionIf(to.defaultEndpoint, otlptracegrpc.WithInsecure())
+		return otlptracegrpc.New(ctx, append(options, otlptracegrpc.WithDialOption(dialOptions()...))...)
+	}
+	return otlptracehttp.New(ctx, optionIf(to.defaultEndpoint, otlptracehttp.WithInsecure())...)
+}
+
+// startMetrics creates a meter provider even if the program has one. The host's metrics come from
+// a producer, which cannot be added to an existing provider.
+func (e *Exporter) startMetrics(ctx context.Context) error {
+	if e.metrics == nil {
+		return nil
+	}
+	e.redirectLogs()
+	exporter, err := newMetricExporter(ctx, e.metrics)
 	if err != nil {
 		return err
 	}
@@ -126,25 +181,29 @@ func (e *Exporter) startMetrics(ctx context.Context) error {
 	if value := lowerEnv(temporality); value != "" && value != "cumulative" {
 		e.log.Warn(temporality+" is ignored: metrics are cumulative", "fix", "convert them to deltas in the collector")
 	}
-	e.Metrics = telemetry.NewMetrics()
 	reader := metric.NewPeriodicReader(watchedMetrics{exporter}, metric.WithProducer(e.Metrics))
 	provider := metric.NewMeterProvider(metric.WithReader(reader), metric.WithResource(e.resource()))
-	if _, own := otel.GetMeterProvider().(*metric.MeterProvider); e.global && !own {
-		otel.SetMeterProvider(provider)
-		e.unsetGlobals = append(e.unsetGlobals, func() { otel.SetMeterProvider(metricnoop.NewMeterProvider()) })
+	if e.options.Global && !e.program.hasMeters {
+		otel.SetMeterProvider(serviceMeters{provider})
 	}
 	e.shutdown = append(e.shutdown, provider.Shutdown)
 	e.log.Info("exporting metrics over OTLP")
 	return nil
 }
 
-// Close sends the remaining spans and the final metrics, even if ctx has ended.
+func newMetricExporter(ctx context.Context, to *target) (metric.Exporter, error) {
+	if to.grpc {
+		options := optionIf(to.defaultEndpoint, otlpmetricgrpc.WithInsecure())
+		return otlpmetricgrpc.New(ctx, append(options, otlpmetricgrpc.WithDialOption(dialOptions()...))...)
+	}
+	return otlpmetrichttp.New(ctx, optionIf(to.defaultEndpoint, otlpmetrichttp.WithInsecure())...)
+}
+
+// Close sends the remaining spans and the final metrics, even if ctx has ended. It leaves the
+// program's providers running.
 func (e *Exporter) Close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout())
 	defer cancel()
-	for _, unset := range e.unsetGlobals {
-		unset()
-	}
 	var all sync.WaitGroup
 	for _, shutdown := range e.shutdown {
 		all.Go(func() {

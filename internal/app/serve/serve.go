@@ -25,6 +25,8 @@ type Config struct {
 	Admin   Admin
 	OTLP    otlp.Options
 	Log     *slog.Logger
+	// DelayExport leaves it to the caller to start the OTLP export, with Parts.StartExport.
+	DelayExport bool
 }
 
 // Parts are what [Run] has prepared for the host. An unused part is the zero value.
@@ -32,6 +34,7 @@ type Parts struct {
 	Journal, Meter host.Option
 	Tracer         host.PropagatingTracer
 	Postgres       *postgres.Journal
+	StartExport    func()
 }
 
 // Run runs the host that build returns, until its input ends, it fails, or ctx or a signal stops it.
@@ -44,15 +47,18 @@ func Run(ctx context.Context, c Config, build func(Parts) (*host.Host, error)) (
 		}
 		defer func() { err = errors.Join(err, closeJournal()) }()
 	}
-	export := otlp.Start(ctx, c.Log, c.OTLP)
+	export := otlp.New(c.Log, c.OTLP)
+	if c.DelayExport {
+		parts.StartExport = func() { export.Start(ctx) }
+	} else {
+		export.Start(ctx)
+	}
 	defer func() {
 		if _, aborted := errors.AsType[*host.SignalError](err); !aborted {
 			export.Close(ctx)
 		}
 	}()
-	if export.Tracer != nil {
-		parts.Tracer = export.Tracer
-	}
+	parts.Tracer = export.Tracer
 	// Metrics have a cost for each message, so they are recorded only if something reads them.
 	c.Admin.Metrics = export.Metrics
 	if export.Metrics == nil && c.Admin.Address != "" {
