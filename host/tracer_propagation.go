@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
 // The headers of W3C Trace Context.
@@ -33,6 +35,7 @@ type TraceInfo struct {
 	Transport  string // the name of the endpoint's transport
 	FailedSpan string // the traceparent of the previous attempt, if known; not validated
 	Type       string // see [Message.Type]
+	Group      string // the consumer group; empty if there is none, or it is temporary
 }
 
 // TraceInfoOf describes the message that was passed to [Tracer.StartHandling].
@@ -46,15 +49,41 @@ func TraceInfoOf(m Incoming) TraceInfo {
 		info.FailedSpan = t.Failed
 	}
 	if r := e.subscription.endpoint.host.run.Load(); r != nil {
-		info.Transport = r.byName[e.subscription.endpoint.name].plugin()
+		a := r.byName[e.subscription.endpoint.name]
+		info.Transport, info.Group = a.plugin(), a.groupOf(e.subscription)
 	}
 	return info
+}
+
+// groupOf returns a subscription's consumer group. A temporary group has only a placeholder for a name.
+func (a *attachedEndpoint) groupOf(config *Subscription) string {
+	for _, s := range a.subs {
+		if s.config == config && s.group != nil && !s.temporary {
+			return *s.group
+		}
+	}
+	return ""
+}
+
+// destinations describes a host's destinations to package telemetry.
+type destinations struct{ host *Host }
+
+// Describe implements hostlink.Destinations.
+func (d destinations) Describe(to core.Destination) hostlink.Destination {
+	r := d.host.run.Load()
+	if r == nil || r.byName[to.Endpoint] == nil {
+		return hostlink.Destination{}
+	}
+	a := r.byName[to.Endpoint]
+	isTarget := func(t *transportpb.Target) bool { return t.GetName() == to.Name }
+	return hostlink.Destination{Transport: a.plugin(), Declared: slices.ContainsFunc(a.usage.request.GetDestinations(), isTarget)}
 }
 
 // propagator adapts a PropagatingTracer to Tracer, and writes the trace headers for it.
 type propagator struct{ tracer PropagatingTracer }
 
 func (p propagator) StartHandling(ctx context.Context, m Incoming) (context.Context, func(error)) {
+	ctx = hostlink.WithDestinations(ctx, destinations{m.envelope().subscription.endpoint.host})
 	spanCtx, end := p.tracer.StartHandling(ctx, m)
 	if spanCtx != nil {
 		d := m.envelope().delivery
@@ -67,6 +96,7 @@ func (p propagator) StartHandling(ctx context.Context, m Incoming) (context.Cont
 }
 
 func (p propagator) StartPublishing(ctx context.Context, o *Outgoing) (context.Context, func(error)) {
+	ctx = hostlink.WithDestinations(ctx, destinations{o.bound.endpoint.run.host})
 	spanCtx, end := p.tracer.StartPublishing(ctx, o)
 	if spanCtx != nil {
 		addTrace(&o.Message, o.bound.caps, p.tracer.TraceHeaders(spanCtx)...)

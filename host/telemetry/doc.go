@@ -18,7 +18,13 @@
 //
 // # Spans
 //
-// A process span has the attribute longshore.message.type if the message has a type.
+// A span's messaging.system is the transport's name, or the conventions' longer form of it, such as
+// aws_sqs. The host does not know a broker's address or a message's partition, so spans omit them.
+//
+// A process span has messaging.consumer.group.name unless the group is temporary, and
+// longshore.message.type if the message has a type. If the subscription's name differs from the
+// message's, as a pattern does, it is the messaging.destination.template.
+//
 // Undecodable and ignored messages have no span. The send span of PublishAsync or PublishWith
 // ends when the message is queued. Forwards and replies have a send span only if they fail.
 //

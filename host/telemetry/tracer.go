@@ -6,11 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 
 	"go.opentelemetry.io/otel"
-	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
 	semconv "go.opentelemetry.io/otel/semconv/v1.43.0"
@@ -18,14 +16,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
-)
-
-const (
-	keyEndpoint = attribute.Key("longshore.endpoint")
-	keyAttempt  = attribute.Key("longshore.attempt")
-	keyType     = attribute.Key("longshore.message.type")
-	keyLink     = attribute.Key("longshore.link")
 )
 
 // Tracer creates a "process" span for each attempt and a "send" span for each publish. Pass
@@ -75,22 +67,8 @@ func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Co
 	// parent of every message.
 	ctx = t.propagator.Extract(trace.ContextWithSpanContext(ctx, trace.SpanContext{}), &carrier{m.Headers()})
 	failed := link(propagation.TraceContext{}.Extract(context.Background(), propagation.MapCarrier{"traceparent": info.FailedSpan}), "failed_attempt")
-	attrs := operationAttributes(operationProcess, info.Transport,
-		keyEndpoint.String(m.Endpoint()),
-		semconv.MessagingDestinationName(sanitize(m.Name())),
-		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
-		semconv.MessagingMessageID(info.MessageID))
-	if n := m.Attempt(); n > 0 {
-		attrs = append(attrs, keyAttempt.Int64(int64(min(n, math.MaxInt64))))
-	}
-	if info.Type != "" {
-		attrs = append(attrs, keyType.String(sanitize(info.Type)))
-	}
-	if id := m.Header("correlation-id"); id != "" {
-		attrs = append(attrs, semconv.MessagingMessageConversationID(sanitize(id)))
-	}
 	opts := []trace.SpanStartOption{
-		trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(attrs...),
+		trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(processAttributes(m, info)...),
 		trace.WithLinks(append(link(ctx, "producer"), failed...)...),
 	}
 	if !t.continueTraces || m.Attempt() > 1 || failed != nil {
@@ -110,23 +88,35 @@ func (t *Tracer) StartHandling(ctx context.Context, m host.Incoming) (context.Co
 // succeeded.
 func (t *Tracer) recordFailedSend(ctx context.Context, err error) {
 	if failed, ok := errors.AsType[*host.PublishError](err); ok {
-		_, span := t.tracer.Start(ctx, operationSend+" "+failed.To.Endpoint, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
-			keyEndpoint.String(failed.To.Endpoint), semconv.MessagingDestinationName(sanitize(failed.To.Name))))
+		dest := hostlink.DescribeDestination(ctx, failed.To)
+		_, span := t.tracer.Start(ctx, sendSpanName(failed.To, dest), trace.WithSpanKind(trace.SpanKindClient),
+			trace.WithAttributes(sendAttributes(failed.To, dest.Transport)...))
 		finish(span, err)
 	}
 }
 
-// StartPublishing implements [host.Tracer]. The span is named after the endpoint, because
-// destination names are unbounded.
+// StartPublishing implements [host.Tracer].
 func (t *Tracer) StartPublishing(ctx context.Context, o *host.Outgoing) (context.Context, func(error)) {
-	kind, name := trace.SpanKindProducer, sanitize(o.To.Name)
+	kind := trace.SpanKindProducer
 	producer := link(t.propagator.Extract(context.Background(), &carrier{o.Message.Headers}), "producer")
 	if producer != nil { // the message already has a trace context, and keeps it
 		kind = trace.SpanKindClient
 	}
-	ctx, span := t.tracer.Start(ctx, operationSend+" "+o.To.Endpoint, trace.WithSpanKind(kind), trace.WithLinks(producer...),
-		trace.WithAttributes(operationAttributes(operationSend, o.Transport(), keyEndpoint.String(o.To.Endpoint), semconv.MessagingDestinationName(name))...))
+	name := sendSpanName(o.To, hostlink.DescribeDestination(ctx, o.To))
+	ctx, span := t.tracer.Start(ctx, name, trace.WithSpanKind(kind), trace.WithLinks(producer...),
+		trace.WithAttributes(sendAttributes(o.To, o.Transport())...))
+	if span.IsRecording() {
+		span.SetAttributes(outgoingAttributes(o)...)
+	}
 	return ctx, func(err error) { finish(span, err) }
+}
+
+// sendSpanName omits a destination that was chosen for one message, because span names must be few.
+func sendSpanName(to core.Destination, dest hostlink.Destination) string {
+	if !dest.Declared || to.Name == "" {
+		return operationSend
+	}
+	return operationSend + " " + sanitize(to.Name)
 }
 
 // TraceHeaders implements [host.PropagatingTracer].

@@ -36,9 +36,14 @@ type fixture struct {
 	log   servicetest.Log
 }
 
-func newFixture(opts ...telemetry.TracerOption) *fixture {
+// newRecorder returns a fixture without a host, and the provider whose spans it records.
+func newRecorder() (*fixture, *trace.TracerProvider) {
 	f := &fixture{Broker: hosttest.NewBroker(), spans: tracetest.NewSpanRecorder()}
-	provider := trace.NewTracerProvider(trace.WithSpanProcessor(f.spans), trace.WithSampler(trace.AlwaysSample()))
+	return f, trace.NewTracerProvider(trace.WithSpanProcessor(f.spans), trace.WithSampler(trace.AlwaysSample()))
+}
+
+func newFixture(opts ...telemetry.TracerOption) *fixture {
+	f, provider := newRecorder()
 	f.host = host.New(windowtest.Automatic(f.Broker), host.WithLogger(slog.New(slog.NewTextHandler(&f.log, nil))), host.WithTracer(telemetry.NewTracer(provider, opts...)))
 	f.shop = f.host.Endpoint("shop", host.Plugin{Name: "mqtt"}, nil)
 	return f
@@ -152,7 +157,7 @@ func TestTraceHeadersAreAddedOnlyWhereTheyAreHarmless(t *testing.T) {
 			}, host.Forward(f.shop.To("next")))
 			spans := f.deliver(t, hosttest.Text("bread"), 2)
 			process, send := traceparent(spans[0].SpanContext()), traceparent(spans[1].SpanContext())
-			equal(t, "name", spans[1].Name(), "send shop")
+			equal(t, "name", spans[1].Name(), "send news")
 			equal(t, "parent", traceparent(spans[1].Parent()), process)
 			if name != "native" {
 				process, send = "", ""

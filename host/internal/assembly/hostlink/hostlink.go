@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hostlink connects package host to packages hosttest and service, without adding to the
-// public API.
+// Package hostlink connects package host to packages hosttest, service and telemetry, without
+// adding to the public API.
 package hostlink
 
 import (

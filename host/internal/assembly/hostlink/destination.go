@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostlink
+
+import (
+	"context"
+
+	"github.com/longshore-go/longshore/core"
+)
+
+// Destination is what a host knows about a place that it publishes to.
+type Destination struct {
+	Transport string
+	Declared  bool // it was known at startup, so its name does not come from a message
+}
+
+// Destinations describes a host's destinations. It is safe for concurrent use.
+type Destinations interface {
+	Describe(core.Destination) Destination
+}
+
+type destinationsKey struct{}
+
+// WithDestinations returns a context for a tracer, with which DescribeDestination asks d.
+func WithDestinations(ctx context.Context, d Destinations) context.Context {
+	return context.WithValue(ctx, destinationsKey{}, d)
+}
+
+// DescribeDestination returns the zero value unless ctx comes from WithDestinations.
+func DescribeDestination(ctx context.Context, to core.Destination) Destination {
+	if d, ok := ctx.Value(destinationsKey{}).(Destinations); ok {
+		return d.Describe(to)
+	}
+	return Destination{}
+}
