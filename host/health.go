@@ -235,9 +235,20 @@ type SubscriptionHealth struct {
 	QueuedDelayed int `json:"queued_delayed,omitempty"`
 	// RateLimited means that messages are waiting for a [RateLimit] or a [SharedRateLimit].
 	RateLimited bool `json:"rate_limited,omitempty"`
+	// RateLimit and SharedRateLimit are this replica's settings for the rules of those names. Each is
+	// zero without its rule.
+	RateLimit       Rate `json:"rate_limit,omitzero"`
+	SharedRateLimit Rate `json:"shared_rate_limit,omitzero"`
 	// OldestHandler is when the oldest running handler started, up to 5 s late. It is zero if
 	// none is running, and may be zero if all started in the last 5 s.
 	OldestHandler time.Time `json:"oldest_handler,omitzero"`
+}
+
+// Rate describes a [RateLimit] or a [SharedRateLimit].
+type Rate struct {
+	Name      string  `json:"name,omitempty"` // of a shared limit
+	PerSecond float64 `json:"per_second"`
+	Burst     int     `json:"burst"`
 }
 
 // SubscriptionState is the status of a subscription.

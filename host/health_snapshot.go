@@ -167,6 +167,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 		LocalRetries: waiting.Retries, Snoozed: waiting.Snoozed, HeldKeys: waiting.BlockedKeys, Held: waiting.Blocked, Duplicates: s.inbox.duplicates.Load(),
 		RateLimited: consumer.Throttled, Moving: consumer.Moving,
 	}
+	out.RateLimit, out.SharedRateLimit = s.rules().rates()
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = clampInt(stats.GetUncommitted())
 		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date

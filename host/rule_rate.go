@@ -45,6 +45,9 @@ func RateLimit(perSecond float64, burst int) Rule {
 // With SQLite or no journal, it covers this host. If a subscription has a RateLimit too,
 // both apply.
 //
+// Each replica applies its own rate and burst, so a lower limit holds only once the replicas
+// with the old one have stopped. Without PostgreSQL, a restart refills the burst.
+//
 // A waiting message uses no attempt, worker or transaction. A broker with a fixed ack
 // deadline can still redeliver it and count that, so keep the [Window] small there.
 //
@@ -72,6 +75,14 @@ func SharedRateLimit(name string, perSecond float64, burst int) Rule {
 
 func requireBurst(burst int) *problem {
 	return require(burst > 0, fmt.Sprintf("invalid burst %d", burst), "use a burst of 1 or more")
+}
+
+// rates describes the limits for [Host.Health].
+func (d *dispatchRules) rates() (own, named Rate) {
+	if b := d.sharedRate; b != nil {
+		named = Rate{Name: b.Name, PerSecond: b.PerSecond, Burst: b.Burst}
+	}
+	return Rate{PerSecond: float64(d.rateLimit), Burst: d.burst}, named
 }
 
 // highestRate returns the subscription's rate while all others are idle, or 0 without a limit.

@@ -4,6 +4,7 @@ package handlers_test
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -115,6 +116,25 @@ func TestSharedRateLimitNeedsTheSameValuesEverywhere(t *testing.T) {
 		const want = "has rate 5 and burst 1 here, but rate 4 and burst 1 on subscription receipts"
 		if err := rig.StartError(t, s); !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
+		}
+	})
+}
+
+func TestHealthHasTheRateLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := rig.NewService()
+		in := rig.Attach(s.Host, "in", rig.NewQueues())
+		host.Handle(in.Subscription("receipts"), rig.Acks, host.SharedRateLimit("mail", 400, 5), host.RateLimit(0.5, 2))
+		host.Handle(in.Subscription("orders"), rig.Acks)
+		s.Serve(t)
+		subs := s.Host.Health().Endpoints[0].Subscriptions
+		limited, _ := json.Marshal(subs[0])
+		const want = `"rate_limit":{"per_second":0.5,"burst":2},"shared_rate_limit":{"name":"mail","per_second":400,"burst":5}`
+		if !strings.Contains(string(limited), want) {
+			t.Errorf("got %s, want %s in it", limited, want)
+		}
+		if free, _ := json.Marshal(subs[1]); strings.Contains(string(free), "rate_limit") {
+			t.Errorf("got %s, want no limit", free)
 		}
 	})
 }

@@ -127,6 +127,7 @@ func writeStatusTables(text *strings.Builder, s admin.Status) {
 	writeLocalRetries(text, s)
 	writeDuplicates(text, s)
 	writeBacklogs(text, s)
+	writeRateLimits(text, s)
 	writeStalls(text, s.Stalls)
 	if s.CountsStale {
 		text.WriteString("\nStored messages and replicas: unknown while the journal is failing\n")
@@ -211,6 +212,42 @@ func writeBacklogs(text *strings.Builder, s admin.Status) {
 	if needed {
 		text.WriteString("\nSUBSCRIPTION\tENDPOINT\tBACKLOG\tOLDEST HANDLER\n" + rows.String())
 	}
+}
+
+// writeRateLimits lists the subscriptions' limits. The host does not report which of a
+// subscription's two limits its messages wait for.
+func writeRateLimits(text *strings.Builder, s admin.Status) {
+	title := "\nSUBSCRIPTION\tENDPOINT\tRATE LIMIT\tMESSAGES WAITING\n"
+	for _, e := range s.Endpoints {
+		for _, sub := range e.Subscriptions {
+			limits := describeRates(sub.RateLimit, sub.SharedRateLimit)
+			if limits == "" {
+				continue
+			}
+			waiting := "no"
+			if sub.RateLimited {
+				waiting = "yes"
+			}
+			fmt.Fprintf(text, "%s%s\t%s\t%s\t%s\n", title, escapeStatusText(sub.Name), escapeStatusText(e.Name), limits, waiting)
+			title = ""
+		}
+	}
+}
+
+// describeRates returns a string such as "10/s, burst 1, shared as mail". It omits rates that are zero.
+func describeRates(rates ...host.Rate) string {
+	var parts []string
+	for _, r := range rates {
+		if r.PerSecond == 0 {
+			continue
+		}
+		part := fmt.Sprintf("%.7g/s, burst %d", r.PerSecond, r.Burst)
+		if r.Name != "" {
+			part += ", shared as " + escapeStatusText(r.Name)
+		}
+		parts = append(parts, part)
+	}
+	return strings.Join(parts, "; ")
 }
 
 func writeStalls(text *strings.Builder, stalls []host.Stall) {

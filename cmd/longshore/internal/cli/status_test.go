@@ -18,6 +18,20 @@ func TestStatusListsSkippedDuplicates(t *testing.T) {
 	runSteps(t, step{"status " + server.URL + "#token=t", 0, "DUPLICATES SKIPPED\norders in 3\n"})
 }
 
+func TestStatusListsRateLimits(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "endpoints": [{"name": "in", "subscriptions": [
+			{"name": "orders"},
+			{"name": "offers", "rate_limited": true, "shared_rate_limit": {"name": "mail\u001b", "per_second": 10, "burst": 1}},
+			{"name": "bills", "rate_limit": {"per_second": 0.5, "burst": 2}, "shared_rate_limit": {"name": "tax", "per_second": 3, "burst": 4}}]}]}`)
+	}))
+	defer server.Close()
+	runSteps(t, step{"status " + server.URL + "#token=t", 0, `RATE LIMIT MESSAGES WAITING
+offers in 10/s, burst 1, shared as mail\x1b yes
+bills in 0.5/s, burst 2; 3/s, burst 4, shared as tax no
+`})
+}
+
 func TestStatusCountsScheduledMessagesApartFromRetries(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"state": "serving", "ready": true, "waiting": 1, "scheduled": 2, "orphaned": 3}`)
