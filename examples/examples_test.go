@@ -111,7 +111,7 @@ func TestShopWiringIsShort(t *testing.T) {
 func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 	tests := readText(t, "shop/main_test.go") + readText(t, "shop/postgres_test.go")
 	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/guides/testing.md"), -1) {
-		if !strings.Contains(tests, m[2]) {
+		if m[1] != "diff" && !strings.Contains(tests, m[2]) { // TestDebuggingGuide applies the diff
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -76,6 +77,23 @@ func TestDuplicateOrderIsReservedOnce(t *testing.T) {
 	err := s.pool.QueryRow(t.Context(), "SELECT quantity FROM stock WHERE item = 'rope'").Scan(&left)
 	if err != nil || left != 98 {
 		t.Errorf("got %d ropes and %v, want 98", left, err)
+	}
+}
+
+// TestOneOrder can wait at a breakpoint for an hour. To debug another message, copy it from the
+// output of "longshore dlq show".
+func TestOneOrder(t *testing.T) {
+	s, broker := openShop(t), hosttest.NewBroker(hosttest.WaitLimit(time.Hour))
+	broker.Source("orders", hosttest.Group()) // has no leases
+	hosttest.StartService(t, s.service(), broker, host.WithJournal(s.journal))
+
+	order := hosttest.Encode(OrderPlaced{Order: 7, Item: "rope", Quantity: 1}, event("order.placed"), host.WithKey("7"))
+	broker.Handled(t, "orders", order)
+
+	var left int
+	err := s.pool.QueryRow(t.Context(), "SELECT quantity FROM stock WHERE item = 'rope'").Scan(&left)
+	if err != nil || left != 99 {
+		t.Errorf("got %d ropes and %v, want 99", left, err)
 	}
 }
 

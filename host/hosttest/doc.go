@@ -68,6 +68,11 @@
 // failed wait reports what happened instead and the state of the messages. A test
 // also fails if its host does not shut down or returns an unexpected error.
 //
+// # Debugging
+//
+// In a synctest bubble, a breakpoint stops the clock. Outside one, raise [WaitLimit], and give
+// the subscription a source without leases, such as [Group].
+//
 // # Caveats
 //
 //   - The synctest clock advances only while all goroutines are durably blocked. A
