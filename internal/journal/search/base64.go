@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -20,7 +21,7 @@ import (
 func base64Runs(data []byte, size int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var r base64Run
-		for len(data) > 0 {
+		for data = skipShortRuns(data, size); len(data) > 0; data = skipShortRuns(data, size) {
 			data = r.read(data)
 			for digits := range r.candidates {
 				if base64.RawStdEncoding.DecodedLen(len(digits)) < size {
@@ -33,6 +34,30 @@ func base64Runs(data []byte, size int) iter.Seq[[]byte] {
 			}
 		}
 	}
+}
+
+// isBase64 is true for the characters of the standard and the URL alphabet.
+var isBase64 = func() (table [256]bool) {
+	for c := range table {
+		table[c] = isAlphanumeric(byte(c)) || strings.ContainsRune("+/-_", rune(c))
+	}
+	return table
+}()
+
+// skipShortRuns returns data from the first run that may stand for size bytes. It only saves time:
+// each word of ordinary text is a run, and reading it would take most of a search.
+func skipShortRuns(data []byte, size int) []byte {
+	start, digits := 0, base64.RawStdEncoding.EncodedLen(size)
+	for i, c := range data {
+		switch {
+		case isBase64[c] && i+1-start < digits:
+		case isBase64[c], c == '\r', c == '\n':
+			return data[start:]
+		default:
+			start = i + 1
+		}
+	}
+	return nil
 }
 
 // base64Run is a run of base64 characters.

@@ -51,11 +51,30 @@ func hasBinaryEventData(text []byte) bool {
 }
 
 func isText(data []byte) bool {
-	return utf8.Valid(data) && !slices.ContainsFunc(data, func(c byte) bool { return c < ' ' && c != '\t' && c != '\n' && c != '\r' })
+	for _, c := range data {
+		if c < ' ' && c != '\t' && c != '\n' && c != '\r' {
+			return false
+		}
+	}
+	return utf8.Valid(data)
 }
 
-// fold returns text in a form that is the same for all letter cases and Unicode spellings.
-func fold(text []byte) []byte {
+// fold returns text in a form that is the same for all letter cases and Unicode spellings. The result
+// may use the memory of buffer.
+func fold(buffer, text []byte) []byte {
+	lower := append(buffer[:0], text...)
+	for i, c := range lower {
+		switch {
+		case c >= utf8.RuneSelf:
+			return foldUnicode(text)
+		case c-'A' <= 'Z'-'A':
+			lower[i] += 'a' - 'A'
+		}
+	}
+	return lower
+}
+
+func foldUnicode(text []byte) []byte {
 	lower := bytes.ToLower(text)
 	if !slices.ContainsFunc(lower, func(c byte) bool { return c >= utf8.RuneSelf }) {
 		return lower

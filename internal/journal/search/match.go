@@ -86,10 +86,14 @@ type textMatcher struct {
 	// visibleOnly leaves out the parts that the tools hide. A user could otherwise guess them byte by byte.
 	visibleOnly bool
 	hidden      map[string]bool // caches isHidden, which would take half of a search's time
+	buffer      []byte          // for fold
 }
 
+// foldBufferSize saves an allocation for most payloads.
+const foldBufferSize = 16 << 10
+
 func newTextMatcher(text string, visibleOnly bool) textMatcher {
-	return textMatcher{fold([]byte(text)), visibleOnly, make(map[string]bool)}
+	return textMatcher{fold(nil, []byte(text)), visibleOnly, make(map[string]bool), make([]byte, 0, foldBufferSize)}
 }
 
 // isHidden reports whether a header can hold credentials.
@@ -111,7 +115,10 @@ func (t textMatcher) Match(c *stored.Content) Hit {
 	if found.Field != "" {
 		return found
 	}
-	for _, text := range append([]stored.Text{{Name: "key", Value: c.OrderKey}}, c.Texts...) {
+	if excerpt := t.find([]byte(c.OrderKey)); excerpt != "" {
+		return Hit{Field: "key", Excerpt: excerpt}
+	}
+	for _, text := range c.Texts {
 		if excerpt := t.find([]byte(text.Value)); excerpt != "" {
 			return Hit{Field: text.Name, Excerpt: excerpt}
 		}
@@ -165,7 +172,10 @@ func (t textMatcher) find(data []byte) string { return t.findEncoded(data, maxEn
 
 // findEncoded is like find. It sets compressed if it meets compressed data inside base64.
 func (t textMatcher) findEncoded(data []byte, encodings int, compressed *bool) string {
-	folded := fold(data)
+	if len(data) == 0 {
+		return ""
+	}
+	folded := fold(t.buffer, data)
 	if at := bytes.Index(folded, t.text); at >= 0 {
 		around := folded[max(at-excerptMargin, 0):min(at+len(t.text)+excerptMargin, len(folded))]
 		return strings.ToValidUTF8(string(around), "")

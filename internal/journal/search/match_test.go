@@ -62,6 +62,31 @@ func TestTextIsFoundInOtherSpellings(t *testing.T) {
 	}
 }
 
+func TestTextIsFoundInTheShortestBase64ThatCanHoldIt(t *testing.T) {
+	const text = "al?ce>>@example.com" // its encodings differ between the alphabets
+	for n := 1; n <= len(text); n++ {
+		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
+			run := encoding.EncodeToString([]byte(text[:n]))
+			for _, payload := range []string{run, `{"to":"` + run + `"}`, "to " + run[:1] + "\r\n " + run[1:]} {
+				if matchIn(ByText(text[:n]), core.Message{Payload: []byte(payload)}).Field == "" {
+					t.Errorf("%q was not found in %q", text[:n], payload)
+				}
+			}
+		}
+	}
+}
+
+func TestMessageIsFoundByItsHashedOrGivenID(t *testing.T) {
+	for _, headers := range []core.Headers{nil, {{Name: core.IDHeader, Value: []byte("order-7")}}} {
+		var e journal.Entry
+		e.Copy.Message = core.Message{Headers: headers, Payload: []byte("{}")}
+		m, id := stored.FromEntry(&e), e.Copy.Message.ID()
+		if !hasID(m, id) || hasID(m, id[1:]) || hasID(m, id[1:]+"x") {
+			t.Errorf("the message with the ID %q is not found by exactly that ID", id)
+		}
+	}
+}
+
 func TestFindNeverMatchesAHiddenPart(t *testing.T) {
 	secret := core.Headers{{Name: "Authorization", Value: []byte("hunter2")}}
 	m := letterOf(core.Message{Headers: append(secret, core.Header{Name: core.EncodedHeader, Value: []byte(secret.Encode())})})

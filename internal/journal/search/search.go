@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
@@ -159,7 +160,14 @@ func (q *Query) matcher() func(*stored.Message) (hit Hit, matches bool) {
 	}
 }
 
+// hashedIDLength is the length of the ID of a message without core.IDHeader.
+var hashedIDLength = len(core.Message{}.ID())
+
 func hasID(m *stored.Message, id string) bool {
+	inHeader := func(c stored.Content) bool { return c.Message.Headers.Value(core.IDHeader) == id }
+	if m.Letter == nil && len(id) != hashedIDLength && !slices.ContainsFunc(m.Contents, inHeader) {
+		return false // without hashing the payload
+	}
 	return m.MessageID() == id || slices.ContainsFunc(m.Publishes(), func(p stored.Outgoing) bool { return p.Copy.Message.ID() == id })
 }
 

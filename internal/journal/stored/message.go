@@ -91,7 +91,7 @@ func FromEntry(e *journaltype.Entry) *Message {
 	metadata := e.HostData
 	if err != nil {
 		m.Damaged = true
-	} else {
+	} else if !data.Publishes.Empty() {
 		metadata = bytes.Replace(metadata, data.Publishes.encoded, nil, 1)
 	}
 	own := copyContent(Own, c)
