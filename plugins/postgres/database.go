@@ -159,6 +159,7 @@ func (db *database) transactOnIndexes(ctx context.Context, queue func(*pgx.Batch
 	return db.transact(ctx, func(b *pgx.Batch) {
 		for _, setting := range []string{
 			"search_path = longshore_queue, pg_temp", "enable_seqscan = off", "enable_bitmapscan = off", "jit = off", "max_parallel_workers_per_gather = 0",
+			"enable_memoize = off", // the lookups by ID never repeat
 		} {
 			b.Queue("SET LOCAL " + setting)
 		}

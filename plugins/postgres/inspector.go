@@ -68,25 +68,39 @@ const withGroup = `WITH g AS MATERIALIZED (
 	SELECT NULL, $1, 0 WHERE $2 = '' AND NOT EXISTS (SELECT FROM groups WHERE topic = $1 AND slot = 0)
 )`
 
-// withQueued also defines queued as the group's messages with the IDs $3, in that order. It is the one
-// place that decides their state. Each OFFSET keeps the planner to a lookup by ID.
-const withQueued = withGroup + `, queued AS (
-	SELECT m.*, u.position, coalesce(d.attempt, 0) AS attempt, d.message_id IS NOT NULL AS admitted, wait.due, CASE
+// withIDs and withNewest also define listed as some of the group's messages, with their positions in
+// the list. The first has the messages with the IDs $3. The second has the $5 messages before the
+// ID $3, and needs no lookup for each. Each OFFSET keeps the planner to a lookup by ID.
+const (
+	withIDs = withGroup + `, listed AS (
+	SELECT m.*, g.id AS group_id, u.position FROM g, unnest($3::bigint[]) WITH ORDINALITY u (id, position),
+		LATERAL (SELECT ctid AS location, * FROM messages WHERE topic = g.topic AND slot = g.slot AND id = u.id OFFSET 0) m
+)`
+
+	withNewest = withGroup + `, listed AS (
+	SELECT m.*, g.id AS group_id, -m.id AS position FROM g,
+		LATERAL (SELECT * FROM messages WHERE topic = g.topic AND slot = g.slot AND id < $3 ORDER BY id DESC LIMIT $5) m
+)`
+)
+
+// andQueued defines queued as the listed messages. It is the one place that decides their state.
+const andQueued = `, queued AS (
+	SELECT m.*, coalesce(d.attempt, 0) AS attempt, d.message_id IS NOT NULL AS admitted, wait.due, CASE
 		WHEN wait.due > now() AND d.lease IS NOT NULL THEN 'leased'
 		WHEN wait.due > now() AND d.attempt > 0 THEN 'retrying'
 		WHEN wait.due > now() THEN 'delayed'
 		WHEN d.message_id IS NOT NULL AND d.due IS NULL THEN 'held'
 		WHEN d.attempt > 0 THEN 'retrying'
-		WHEN d.message_id IS NULL AND (SELECT message_id > 0 FROM deliveries WHERE group_id = g.id AND key = m.key ORDER BY place DESC LIMIT 1) THEN 'held'
+		WHEN d.message_id IS NULL
+			AND (SELECT message_id > 0 FROM deliveries WHERE group_id = m.group_id AND key = m.key ORDER BY place DESC LIMIT 1) THEN 'held'
 		ELSE 'ready'
 	END AS state
-	FROM g CROSS JOIN unnest($3::bigint[]) WITH ORDINALITY u (id, position)
-	CROSS JOIN LATERAL (SELECT ctid AS location, * FROM messages WHERE topic = g.topic AND slot = g.slot AND id = u.id OFFSET 0) m
-	LEFT JOIN LATERAL (SELECT * FROM deliveries WHERE message_id = m.id OFFSET 0) d ON true
+	FROM listed m
+	LEFT JOIN LATERAL (SELECT message_id, attempt, due, lease FROM deliveries WHERE message_id = m.id OFFSET 0) d ON true
 	CROSS JOIN LATERAL (SELECT CASE WHEN d.message_id IS NULL THEN m.not_before ELSE d.due END AS due) wait
 )`
 
-// stateNames has the names of withQueued, by pluginapi.QueuedState.
+// stateNames has the names of andQueued, by pluginapi.QueuedState.
 var stateNames = []string{
 	pluginapi.QueuedReady: "ready", pluginapi.QueuedDelayed: "delayed", pluginapi.QueuedRetrying: "retrying",
 	pluginapi.QueuedHeld: "held", pluginapi.QueuedLeased: "leased",
@@ -105,20 +119,40 @@ const (
 	FROM g, (SELECT * FROM deliveries WHERE message_id > 0 AND message_id < $3 ORDER BY message_id DESC LIMIT $4) d`
 )
 
-// pageQuery returns the first $5 messages in the state $4, until their size has reached $6.
-const pageQuery = withQueued + `
+// selectPage returns the first $5 listed messages in the state $4, until their size has reached $6.
+const selectPage = andQueued + `
 SELECT id, state, attempt, published_at, due, headers, payload, total >= $6 FROM (
-	SELECT *, sum(size) OVER (ORDER BY position) AS total
+	SELECT *, sum(size) OVER (ORDER BY position ROWS UNBOUNDED PRECEDING) AS total
 	FROM queued, LATERAL (SELECT octet_length(payload) + pg_column_size(headers) AS size) sized
 	WHERE $4 IN ('', state) ORDER BY position LIMIT $5
 ) page WHERE total - size < $6`
 
-// ListQueued finds the IDs of a page, and then reads their messages. It takes no lock.
-func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (pluginapi.QueuePage, error) {
+// ListQueued takes no lock.
+func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (page pluginapi.QueuePage, err error) {
 	if q.State < 0 || int(q.State) >= len(stateNames) {
-		return pluginapi.QueuePage{}, nil
+		return page, nil
 	}
-	ids, page, err := i.scan(ctx, q)
+	before := int64(math.MaxInt64)
+	if q.Before != "" {
+		before, err = strconv.ParseInt(q.Before, 10, 64)
+		if err != nil {
+			return page, invalid("before", "is not the ID of a message", "continue with the value from the previous page")
+		}
+	}
+	if q.State != 0 || q.Key != "" || len(q.IDs) > 0 {
+		return i.listMatching(ctx, q, before)
+	}
+	messages, isFull, err := i.readPage(ctx, q, withNewest, before)
+	page.Messages = messages
+	if isFull {
+		page.Next = messages[len(messages)-1].ID
+	}
+	return page, err
+}
+
+// listMatching finds the IDs of a page with a filter, and then reads their messages.
+func (i *inspector) listMatching(ctx context.Context, q pluginapi.QueueQuery, before int64) (pluginapi.QueuePage, error) {
+	ids, page, err := i.scan(ctx, q, before)
 	if err != nil || len(ids) == 0 {
 		return page, err
 	}
@@ -128,38 +162,20 @@ func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (plu
 		ids = ids[:q.Limit]
 		page.Next, page.Skipped = strconv.FormatInt(ids[q.Limit-1], 10), 0
 	}
-	var isFull bool
-	err = i.transact(ctx, func(b *pgx.Batch) {
-		b.Queue(pageQuery, q.Queue.Name, q.Queue.Group, slices.Compact(ids), stateNames[q.State], q.Limit, q.MaxBytes).Query(func(rows pgx.Rows) error {
-			page.Messages, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (pluginapi.QueuedMessage, error) {
-				return scanQueued(row, q.Queue.Name, &isFull)
-			})
-			return err
-		})
-	})
-	if n := len(page.Messages); n > 0 && n < len(ids) && (isFull || n == q.Limit) {
-		page.Next, page.Skipped = page.Messages[n-1].ID, 0
+	messages, isFull, err := i.readPage(ctx, q, withIDs, slices.Compact(ids))
+	page.Messages = messages
+	if n := len(messages); isFull && n < len(ids) {
+		page.Next, page.Skipped = messages[n-1].ID, 0
 	}
 	return page, err
 }
 
 // scan returns the IDs that may belong to a page, and the page without its messages.
-func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery) (ids []int64, page pluginapi.QueuePage, err error) {
-	before := int64(math.MaxInt64)
-	if q.Before != "" {
-		before, err = strconv.ParseInt(q.Before, 10, 64)
-		if err != nil {
-			return nil, page, invalid("before", "is not the ID of a message", "continue with the value from the previous page")
-		}
-	}
+func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery, before int64) (ids []int64, page pluginapi.QueuePage, err error) {
 	if len(q.IDs) > 0 {
 		return slices.DeleteFunc(parseIDs(q.IDs), func(id int64) bool { return id >= before }), page, nil
 	}
-	limit := q.Limit
-	if q.State != 0 || q.Key != "" {
-		limit = maxScanned
-	}
-	query, args := scanDeliveries, []any{q.Queue.Name, q.Queue.Group, before, limit}
+	query, args := scanDeliveries, []any{q.Queue.Name, q.Queue.Group, before, maxScanned}
 	if q.State != pluginapi.QueuedRetrying && q.State != pluginapi.QueuedLeased {
 		query, args = scanMessages, append(args, hex.EncodeToString([]byte(q.Key)), q.State == pluginapi.QueuedDelayed)
 	}
@@ -167,27 +183,49 @@ func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery) (ids []int
 	var last int64
 	err = i.transact(ctx, func(b *pgx.Batch) { queueRow(b, query, args, &ids, &scanned, &last) })
 	page.Skipped = scanned - len(ids)
-	if scanned == limit {
+	if scanned == maxScanned {
 		page.Next = strconv.FormatInt(last, 10)
 	}
 	return ids, page, err
 }
 
-// scanQueued reads a row of pageQuery.
-func scanQueued(row pgx.Row, topic string, isFull *bool) (pluginapi.QueuedMessage, error) {
+// readPage returns the messages that with lists, where selection is its $3. isFull means that they
+// have reached one of the query's limits.
+func (i *inspector) readPage(ctx context.Context, q pluginapi.QueueQuery, with string, selection any) (messages []pluginapi.QueuedMessage, isFull bool, err error) {
+	err = i.transact(ctx, func(b *pgx.Batch) {
+		// Without the cursor, the simple protocol would send payloads in hexadecimal, which is much slower.
+		b.Queue("DECLARE page BINARY NO SCROLL CURSOR FOR "+with+selectPage, q.Queue.Name, q.Queue.Group, selection, stateNames[q.State], q.Limit, q.MaxBytes)
+		b.Queue("FETCH ALL page").Query(func(rows pgx.Rows) (err error) {
+			messages, isFull, err = collectQueued(rows, q.Queue.Name)
+			return err
+		})
+	})
+	if err != nil || len(messages) == 0 {
+		return nil, false, err
+	}
+	return messages, isFull || len(messages) == q.Limit, nil
+}
+
+// collectQueued reads the rows of selectPage.
+func collectQueued(rows pgx.Rows, topic string) (messages []pluginapi.QueuedMessage, isFull bool, err error) {
 	var (
-		id      int64
-		state   string
-		due     pgtype.Timestamptz
-		headers pgtype.FlatArray[[]byte]
+		id               int64
+		state            string
+		attempts         uint32
+		publishedAt, due pgtype.Timestamptz
+		headers          pgtype.FlatArray[[]byte]
+		payload          []byte
 	)
-	m := pluginapi.QueuedMessage{Message: core.Message{Name: topic}}
-	err := row.Scan(&id, &state, &m.Attempts, &m.PublishedAt, &due, &headers, &m.Message.Payload, isFull)
-	m.State = pluginapi.QueuedState(slices.Index(stateNames, state)) //nolint:gosec // one of five
-	m.ID, m.Identity = strconv.FormatInt(id, 10), identity(id, m.PublishedAt)
-	m.Message.Headers, m.Due = pairHeaders(headers), due.Time
-	m.LastError = lastError(headers)
-	return m, err
+	_, err = pgx.ForEachRow(rows, []any{&id, &state, &attempts, &publishedAt, &due, &headers, &payload, &isFull}, func() error {
+		messages = append(messages, pluginapi.QueuedMessage{
+			ID: strconv.FormatInt(id, 10), Identity: identity(id, publishedAt.Time),
+			Message:  core.Message{Name: topic, Headers: pairHeaders(headers), Payload: payload},
+			State:    pluginapi.QueuedState(slices.Index(stateNames, state)), //nolint:gosec // one of five
+			Attempts: attempts, PublishedAt: publishedAt.Time, Due: due.Time, LastError: lastError(headers),
+		})
+		return nil
+	})
+	return messages, isFull, err
 }
 
 // parseIDs leaves out the strings that are not IDs.

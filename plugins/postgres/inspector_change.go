@@ -13,7 +13,7 @@ import (
 
 // deleteQuery makes the first remaining message of each key due, unless it has a due time. It cannot
 // use release_keys, which would let the successor of a message in the middle overtake the first.
-const deleteQuery = withQueued + `, deleted AS (
+const deleteQuery = withIDs + andQueued + `, deleted AS (
 	DELETE FROM messages WHERE ctid = ANY (ARRAY(SELECT location FROM queued WHERE state <> 'leased')) RETURNING id
 ), undelivered AS (
 	DELETE FROM deliveries WHERE message_id = ANY (ARRAY(SELECT id FROM deleted)) RETURNING key
@@ -31,7 +31,7 @@ SELECT array_agg(id::text) FROM deleted`
 
 // runQuery only ends delays, and leaves the order of keys to the next claim. It updates a message only
 // while that has no delivery, which would have its location.
-const runQuery = withQueued + `, chosen AS (
+const runQuery = withIDs + andQueued + `, chosen AS (
 	SELECT id, location, admitted FROM queued WHERE state IN ('delayed', 'retrying')
 ), unread AS (
 	UPDATE messages SET not_before = NULL WHERE ctid = ANY (ARRAY(SELECT location FROM chosen WHERE NOT admitted))
