@@ -11,11 +11,13 @@ import (
 	"strings"
 
 	"github.com/longshore-go/longshore/pluginapi"
+	"github.com/longshore-go/longshore/plugins/internal/gctune"
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
 func main() {
 	if len(os.Args) < 2 || os.Args[1] != "--migrations" {
+		defer gctune.AddBallast()()
 		pluginapi.Serve(postgres.New())
 		return
 	}
