@@ -46,7 +46,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	}
 	r := &reader{
 		db: s.db, sub: sub, group: g.id, lease: time.Duration(o.Lease),
-		pollInterval: s.poller.interval, wake: make(chan struct{}, 1), failed: s.failed.of(sub),
+		pollInterval: s.poller.interval, wake: make(chan struct{}, 1), failed: s.failed.of(sub), pacer: newSettlePacer(),
 	}
 	defer s.poller.watch(r)()
 	signal(s.listener.needed)

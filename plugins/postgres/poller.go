@@ -40,6 +40,18 @@ func (p *poller) watch(r *reader) (stop func()) {
 	}
 }
 
+// readerOf returns the reader of a group, or nil if it is not running.
+func (p *poller) readerOf(group int32) *reader {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for r := range p.readers {
+		if r.group == group {
+			return r
+		}
+	}
+	return nil
+}
+
 func (p *poller) wake(matches func(*reader) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -39,6 +39,7 @@ type reader struct {
 	wake         chan struct{} // signaled when messages may have become available
 	waiting      atomic.Bool   // for wake
 	failed       *failedClaim
+	pacer        *settlePacer
 
 	averageSize int64 // of the last messages; 0 before the first
 }
@@ -72,6 +73,7 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	for wait := minPollInterval; ctx.Err() == nil; {
 		// An interrupted claim could leave messages leased to nobody.
 		found, more, err := r.claim(context.WithoutCancel(ctx), room)
+		r.pacer.setAwaited(more || r.sub.KeepOrder)
 		switch {
 		case err != nil || found:
 			return err

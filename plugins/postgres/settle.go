@@ -48,6 +48,11 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		default:
 		}
 	}
+	group := changes[len(changes)-1].group
+	if r := s.poller.readerOf(group); r != nil {
+		done := r.pacer.await(ctx)
+		defer done()
+	}
 	s.lastErrors.save(ctx, verdicts)
 	results, err := s.db.settle(ctx, changes)
 	for i, c := range changes {
@@ -60,7 +65,6 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		}
 	}
 	// An ack can release a key, and a requeue can be due at once.
-	group := changes[len(changes)-1].group
 	isDue := slices.ContainsFunc(changes, func(c change) bool { return c.action != actionAck && c.after == 0 })
 	s.poller.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
 }
