@@ -146,7 +146,7 @@ func checkStoredError(t *testing.T, programs string) {
 	q.publish(order("order for round 1", "k"))
 	sub := q.join("orders", "shipping")
 	d := q.next(sub)
-	sub.StopIntake()
+	sub.(pluginapi.IntakeStopper).StopIntake()
 	q.settle(sub, pluginapi.Verdict{Handle: d.Handle, Kind: core.VerdictRequeue, LastError: "declined"})
 	check(t, sub.Close(t.Context()))
 	const withError = "SELECT topic FROM longshore_queue.messages WHERE 'declined' = ANY (headers)"
