@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-var errNoLockedPlugin = fmt.Errorf("found no locked plugin; give a release archive or a file named %sNAME", handshake.FilePrefix)
+var errNoLockedPlugin = fmt.Errorf("found no locked plugin; give a release archive or a file named %sNAME, or pass a checksum file as --checksums", handshake.FilePrefix)
 
 // releaseFile is a file of a release, on this machine or on a server.
 type releaseFile struct {
