@@ -161,8 +161,8 @@ func (s *Scanner) Step(ctx context.Context, visit func(*stored.Message) bool) er
 	}
 	s.Examined += page.Skipped
 	s.at.after, s.pause = page.Next, min(time.Since(start)/2, maxPause)
-	if s.stages[0].queued { // every message passes through the queue, so it gets more room than the journal
-		s.pause *= 2
+	if s.stages[0].queued { // the broker already rests while its page passes through the plugin and is searched
+		s.pause /= 4
 	}
 	if page.Next == "" {
 		s.endStage(queue.Place{Status: queue.Searched})
