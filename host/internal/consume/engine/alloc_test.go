@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// quickStream is a subscription's stream without a plugin: frames come from a
-// channel, verdicts are counted.
+// quickStream is a subscription stream without a plugin. It reads frames from a channel and counts verdicts.
 type quickStream struct {
 	ctx    context.Context
 	frames chan *frame.Deliveries
@@ -27,7 +26,7 @@ type quickStream struct {
 func (s *quickStream) Send(r *frame.SubscribeRequest) error {
 	var n uint64
 	for _, run := range r.Settle {
-		if run.First != 0 { // a verdict for delivery 0 is a barrier
+		if run.First != 0 { // ID 0 is a barrier request, not a real delivery
 			n += run.Count
 		}
 	}
@@ -48,8 +47,8 @@ func (s *quickStream) Recv(r *frame.SubscribeResponse) error {
 	}
 }
 
-// quick drives the consumer without a plugin.
-type quick struct {
+// quickFixture drives a consumer without a plugin.
+type quickFixture struct {
 	s        *quickStream
 	consumer *Consumer
 	waiting  *copies.Scheduler
@@ -57,11 +56,11 @@ type quick struct {
 	items    []frame.Delivery
 }
 
-func newQuick(tb testing.TB, caps core.Capabilities, size int, change ...func(*Options)) *quick {
+func newQuickFixture(tb testing.TB, caps core.Capabilities, size int, change ...func(*Options)) *quickFixture {
 	timers := clock.New()
 	log := slog.New(slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(context.Background())
-	q := &quick{
+	q := &quickFixture{
 		s:       &quickStream{ctx: ctx, frames: make(chan *frame.Deliveries, 8), acked: make(chan uint64, 1024)},
 		waiting: copies.New(copies.Options{Logger: log, Clock: timers}),
 	}
@@ -87,7 +86,7 @@ func newQuick(tb testing.TB, caps core.Capabilities, size int, change ...func(*O
 			Message:  core.Message{Name: "orders", Headers: headers, Payload: payload},
 			Identity: []byte("12345678"),
 		}
-		item.Attempt = counted([]core.Capabilities{caps}, &item)
+		item.Attempt = nativeAttempt([]core.Capabilities{caps}, &item)
 		q.items = append(q.items, item)
 	}
 	tb.Cleanup(func() {
@@ -99,8 +98,8 @@ func newQuick(tb testing.TB, caps core.Capabilities, size int, change ...func(*O
 	return q
 }
 
-// turn delivers one frame of n and waits for its verdicts.
-func (q *quick) turn(n int) {
+// roundTrip delivers a frame of n messages and waits for their verdicts.
+func (q *quickFixture) roundTrip(n int) {
 	d := frame.DeliveriesOf(n)
 	for i := range n {
 		q.next++
@@ -114,9 +113,8 @@ func (q *quick) turn(n int) {
 	}
 }
 
-// An ack costs no allocation from the frame to its verdict, with acks and
-// without. The frame's own are the wire's, and the goroutines that wake each
-// other may add one now and then.
+// Receiving and settling a message allocates nothing, whether or not the source has acks. The small
+// tolerance covers the frame itself and goroutine wake-ups.
 func TestAckDoesNotAllocate(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
@@ -124,11 +122,11 @@ func TestAckDoesNotAllocate(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"acks": kindA, "counts": kindC, "no acks": kindU} {
 		t.Run(name, func(t *testing.T) {
 			const n = 64
-			q := newQuick(t, caps, 512)
-			q.turn(n)
-			got := testing.AllocsPerRun(500, func() { q.turn(n) }) / n
+			q := newQuickFixture(t, caps, 512)
+			q.roundTrip(n)
+			got := testing.AllocsPerRun(500, func() { q.roundTrip(n) }) / n
 			if got > 0.02 {
-				t.Errorf("%.3f allocations a delivery, want none", got)
+				t.Errorf("%.3f allocations per delivery, want none", got)
 			}
 		})
 	}
@@ -137,17 +135,17 @@ func TestAckDoesNotAllocate(t *testing.T) {
 func BenchmarkAck(b *testing.B) {
 	for name, n := range map[string]int{"frame=1": 1, "frame=64": 64, "frame=256": 256} {
 		b.Run(name, func(b *testing.B) {
-			q := newQuick(b, kindA, 512)
+			q := newQuickFixture(b, kindA, 512)
 			b.ReportAllocs()
 			for b.Loop() {
-				q.turn(n)
+				q.roundTrip(n)
 			}
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*n), "ns/delivery")
 		})
 	}
 }
 
-// quickPublish confirms everything at once.
+// quickPublish is a publish stream that confirms every message at once.
 type quickPublish struct {
 	ctx      context.Context
 	receipts chan []frame.Receipt
@@ -179,7 +177,7 @@ func BenchmarkSend(b *testing.B) {
 	box := publish.New(publish.Options{Endpoint: "in"})
 	box.Attach(&quickPublish{ctx: ctx, receipts: make(chan []frame.Receipt, 64)}, 1, cancel)
 	b.Cleanup(box.Close)
-	q := newQuick(b, kindA, 512, func(o *Options) {
+	q := newQuickFixture(b, kindA, 512, func(o *Options) {
 		o.PublishWindows = func(string) *publish.Window { return box }
 		o.Handle = func(_ context.Context, d *settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{
@@ -190,7 +188,7 @@ func BenchmarkSend(b *testing.B) {
 	})
 	b.ReportAllocs()
 	for b.Loop() {
-		q.turn(64)
+		q.roundTrip(64)
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*64), "ns/delivery")
 }

@@ -16,9 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// User code that ends its goroutine in a batch: each delivery counts as one whose
-// handler has panicked, said once.
-func TestBatchEndsItsGoroutine(t *testing.T) {
+// runtime.Goexit in a batch handler counts as a panic for every message of the batch, and is logged once.
+func TestGoexitInABatchCountsAsAPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 2, time.Second), func(s *setup) {
@@ -44,7 +43,7 @@ func TestBatchEndsItsGoroutine(t *testing.T) {
 			t.Errorf("counters %+v", c)
 		}
 		if n := len(b.logs.lines("L-PAN")); n != 3 {
-			t.Errorf("%d lines, want one for each in open and one for the batch", n)
+			t.Errorf("got %d panic logs, want one for each Goexit in Open and one for the batch", n)
 		}
 		if left, _, _ := b.stop(t.Context()); !left.Empty() {
 			t.Errorf("left %+v", left)
@@ -52,8 +51,8 @@ func TestBatchEndsItsGoroutine(t *testing.T) {
 	})
 }
 
-// What a batch has gathered goes back at a stop, unless it would be lost.
-func TestStopWhileABatchGathers(t *testing.T) {
+// Shutdown returns an incomplete batch to the broker. If the source cannot redeliver, it runs the batch.
+func TestShutdownWithAnIncompleteBatch(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"goes back": kindA, "would be lost": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -82,8 +81,7 @@ func TestStopWhileABatchGathers(t *testing.T) {
 	}
 }
 
-// Every delivery of a batch that does not return is listed.
-func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
+func TestShutdownListsEveryMessageOfAHungBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindU, nil, inBatches(&batches{}, 3, time.Minute), func(s *setup) {
 			s.o.Workers = 2
@@ -94,7 +92,7 @@ func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
 		}, fixedWindow)
 		deliverAll(b.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
-		left := b.consumer.Drain(limited(t, time.Minute))
+		left := b.consumer.Drain(withTimeout(t, time.Minute))
 		if left.Handlers != 6 || len(left.Running) != 8 || left.Unhandled != 2 {
 			t.Errorf("left %+v", left)
 		}
@@ -102,9 +100,8 @@ func TestStopWithABatchThatDoesNotReturn(t *testing.T) {
 	})
 }
 
-// What is void and returns leaves the batch that gathers; what is void and gone
-// stays in it.
-func TestVoidWhileABatchGathers(t *testing.T) {
+// A voided message leaves the incomplete batch if the broker will redeliver it. Otherwise it stays.
+func TestVoidDuringAnIncompleteBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 10, time.Minute))
@@ -137,8 +134,7 @@ func TestVoidWhileABatchGathers(t *testing.T) {
 	})
 }
 
-// A pause holds a batch back that has gathered; it runs at once when it is over.
-func TestPauseWhileABatchGathers(t *testing.T) {
+func TestPausedBatchRunsAtOnceOnResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 3, time.Second))
@@ -157,8 +153,7 @@ func TestPauseWhileABatchGathers(t *testing.T) {
 	})
 }
 
-// The holds of what a batch has gathered are prolonged.
-func TestHoldsWhileABatchGathers(t *testing.T) {
+func TestAckTimeoutsAreExtendedWhileABatchFills(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caps := kinds["T"]
 		caps.Extend = true
@@ -173,7 +168,7 @@ func TestHoldsWhileABatchGathers(t *testing.T) {
 			}
 		}
 		if n < 2*8 {
-			t.Errorf("%d holds were prolonged in 4 minutes", n)
+			t.Errorf("got %d ack timeout extensions in 4 minutes, want at least 16", n)
 		}
 	})
 }

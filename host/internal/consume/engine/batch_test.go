@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// batches keeps what a batch handler was called with.
+// batches records the calls of a batch handler.
 type batches struct {
 	mu    sync.Mutex
 	calls []string // payloads, with the time since the start
@@ -44,8 +44,8 @@ func (c *batches) all() []string {
 	return slices.Clone(c.calls)
 }
 
-// payloadSays is what a test's handler says of a delivery: its payload names it.
-func payloadSays(d *settlement.Delivery) settlement.HandlerResult {
+// resultForPayload returns the handler result that the message's payload names.
+func resultForPayload(d *settlement.Delivery) settlement.HandlerResult {
 	switch string(d.Message.Payload) {
 	case "retry":
 		return settlement.HandlerResult{Outcome: retryNow()}
@@ -60,8 +60,7 @@ func payloadSays(d *settlement.Delivery) settlement.HandlerResult {
 	}
 }
 
-// inBatches makes a bench's consumer handle batches of at most most. Payload "bad" is
-// undecodable.
+// inBatches makes the fixture's consumer handle messages in batches. The payload "bad" is undecodable.
 func inBatches(c *batches, most int, wait time.Duration) func(*setup) {
 	return func(s *setup) {
 		c.start = time.Now()
@@ -83,7 +82,7 @@ func inBatches(c *batches, most int, wait time.Duration) func(*setup) {
 					if d.Value != string(d.Message.Payload) {
 						panic("another delivery's value")
 					}
-					result[i] = payloadSays(d)
+					result[i] = resultForPayload(d)
 				}
 				return len(ds)
 			},
@@ -119,8 +118,7 @@ func TestBatchRunsAtMaxAndAtWait(t *testing.T) {
 	})
 }
 
-// A batch that cannot become full does not wait.
-func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
+func TestBatchThatCannotFillRunsAtOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		window frame.Credit
 		then   func(p *plugin)
@@ -128,7 +126,7 @@ func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
 		"messages used up": {frame.Credit{Messages: 2, Bytes: 1 << 20}, func(*plugin) {}},
 		"bytes used up":    {frame.Credit{Messages: 100, Bytes: 2}, func(*plugin) {}},
 		"ended": {frame.Credit{}, func(p *plugin) {
-			p.say(frame.SubscribeResponse{Ended: ended()})
+			p.respond(frame.SubscribeResponse{Ended: ended()})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -146,7 +144,7 @@ func TestBatchRunsWhenNothingMoreCanCome(t *testing.T) {
 	}
 }
 
-func TestWindowOfBatches(t *testing.T) {
+func TestWindowHoldsTwoBatchesPerWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, nil, inBatches(&batches{}, 200, time.Second), func(s *setup) { s.o.Workers = 4 }, fixedWindow)
 		if got := creditOf(b.p).Messages; got != 1600 {
@@ -155,13 +153,11 @@ func TestWindowOfBatches(t *testing.T) {
 	})
 }
 
-// What each element comes to, and what is settled before the
-// handler runs.
 func TestBatchOutcomes(t *testing.T) {
 	for name, c := range map[string]struct {
 		change   func(*setup)
 		messages []string
-		want     []string // plans, in the order of their ends
+		want     []string // the executed plans, in any order
 		calls    []string
 		line     string
 		lines    int
@@ -171,9 +167,9 @@ func TestBatchOutcomes(t *testing.T) {
 			[]string{"ACK", "PUBLISH(own,1); ACK", "REJECT"}, []string{"0s ack retry drop"}, "L-LEN", 0,
 		},
 		"a missing result is a retry": {
-			func(s *setup) { // the host makes a retry of what is missing
+			func(s *setup) { // the handler returns two results for three messages
 				batchReturning(2)(s)
-				s.o.NoFloor = true // the source gives no identity
+				s.o.NoFloor = true // otherwise the requeue would wait for the minimum retry delay
 			}, []string{"ack", "drop", "retry"},
 			[]string{"ACK", "REJECT", "REQUEUE"}, nil, "L-LEN", 1,
 		},
@@ -232,7 +228,7 @@ func TestBatchOutcomes(t *testing.T) {
 	}
 }
 
-// batchReturning makes the handler claim another number of outcomes.
+// batchReturning makes the batch handler report that it returned n results.
 func batchReturning(n int) func(*setup) {
 	return func(s *setup) {
 		handle := s.o.Batch.Handle
@@ -243,8 +239,7 @@ func batchReturning(n int) func(*setup) {
 	}
 }
 
-// Over-cap deliveries of a counting source are no part of a batch.
-func TestBatchWithoutOverCap(t *testing.T) {
+func TestMessageOverTheAttemptLimitIsLeftOutOfItsBatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindC, nil, inBatches(calls, 2, time.Second), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
@@ -261,9 +256,8 @@ func TestBatchWithoutOverCap(t *testing.T) {
 	})
 }
 
-// Of several workers one gathers, so that what trickles in comes to one batch;
-// when it runs the next one gathers.
-func TestOneBatchGathersAtATime(t *testing.T) {
+// Only one worker fills a batch at a time, so slowly arriving messages are not spread over many batches.
+func TestOneBatchFillsAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 4, time.Second), func(s *setup) {
@@ -286,11 +280,10 @@ func TestOneBatchGathersAtATime(t *testing.T) {
 	})
 }
 
-// A batch may have several deliveries of a key, in order, and nobody else has
-// one meanwhile.
+// A batch may contain several messages of a key, in order. No other worker handles that key meanwhile.
 func TestBatchesByKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newTurns()
+		at := newKeyTracker()
 		calls := &batches{}
 		b := newFixture(t, kindA, nil, inBatches(calls, 4, 10*time.Millisecond), func(s *setup) {
 			s.o.Workers, s.o.Key = 3, byHeader
@@ -321,7 +314,7 @@ func TestBatchesByKey(t *testing.T) {
 			t.Error(at.wrong)
 		}
 		if n := len(calls.all()); n > 60 {
-			t.Errorf("%d calls for 120 deliveries, want the hot key's to go together", n)
+			t.Errorf("%d calls for 120 deliveries, want at most 60", n)
 		}
 	})
 }

@@ -22,8 +22,8 @@ func breaker(s *setup) {
 	s.o.Circuit = &dispatch.Circuit{Share: 0.5, Of: 4, Pause: 10 * time.Second, Longest: 30 * time.Second, Probes: 2}
 }
 
-// stage is a consumer whose handler fails while down is set.
-type stageOf struct {
+// circuitFixture is a consumer with a circuit breaker. Its handler fails while down is set.
+type circuitFixture struct {
 	*fixture
 	down  atomic.Bool
 	mu    sync.Mutex
@@ -31,8 +31,8 @@ type stageOf struct {
 	start time.Time
 }
 
-func newStage(t *testing.T, caps core.Capabilities, change ...func(*setup)) *stageOf {
-	x := &stageOf{start: time.Now()}
+func newCircuitFixture(t *testing.T, caps core.Capabilities, change ...func(*setup)) *circuitFixture {
+	x := &circuitFixture{start: time.Now()}
 	x.fixture = newFixture(t, caps, func(d *settlement.Delivery) settlement.HandlerResult {
 		x.mu.Lock()
 		x.runs = append(x.runs, fmt.Sprint(time.Since(x.start)))
@@ -40,12 +40,12 @@ func newStage(t *testing.T, caps core.Capabilities, change ...func(*setup)) *sta
 		if x.down.Load() {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}}
 		}
-		return payloadSays(d)
+		return resultForPayload(d)
 	}, append([]func(*setup){breaker, func(s *setup) { s.o.Policy.MaxAttempts = 100 }}, change...)...)
 	return x
 }
 
-func (x *stageOf) times() []string {
+func (x *circuitFixture) times() []string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return append([]string(nil), x.runs...)
@@ -53,7 +53,7 @@ func (x *stageOf) times() []string {
 
 func TestCircuitOpensProbesAndCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindA, fixedWindow)
+		x := newCircuitFixture(t, kindA, fixedWindow)
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4", "5", "6", "7", "8")
 		synctest.Wait()
@@ -79,12 +79,12 @@ func TestCircuitOpensProbesAndCloses(t *testing.T) {
 		if n := len(x.logs.lines("")); n == 0 {
 			t.Error("nothing was logged")
 		}
-		// A new failure begins with the first pause again.
+		// When the circuit opens again, its pause is back at the initial 10 s.
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4", "5")
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if n := len(x.times()); n != 8+2+3+1 { // the one before the three has passed
+		if n := len(x.times()); n != 8+2+3+1 { // after one success, three failures open the circuit; then one probe runs
 			t.Errorf("%d runs: %v", n, x.times())
 		}
 	})
@@ -92,7 +92,7 @@ func TestCircuitOpensProbesAndCloses(t *testing.T) {
 
 func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindA, func(s *setup) { s.o.Workers = 4 })
+		x := newCircuitFixture(t, kindA, func(s *setup) { s.o.Workers = 4 })
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4")
 		time.Sleep(10 * time.Second)
@@ -108,7 +108,8 @@ func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
 	})
 }
 
-// A broker needs time to use credit, and a probe that is already in the host can fail at once.
+// Credit is granted before the pause ends, because the broker needs time to deliver a new message.
+// Otherwise the retry that is already in the host would be the probe every time.
 func TestNewMessageIsFetchedInTimeToFollowARetryAsTheProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, runs := time.Now(), make(chan string, 10)
@@ -134,10 +135,9 @@ func TestNewMessageIsFetchedInTimeToFollowARetryAsTheProbe(t *testing.T) {
 	})
 }
 
-// What is no failure opens nothing: drops, and errors that no retry cures.
-func TestCircuitCountsFailuresAlone(t *testing.T) {
+func TestCircuitIgnoresDropsAndPermanentErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindA, fixedWindow)
+		x := newCircuitFixture(t, kindA, fixedWindow)
 		for range 5 {
 			deliverAll(x.p, "drop", "ack", "retry", "never")
 		}
@@ -153,8 +153,7 @@ func TestCircuitCountsFailuresAlone(t *testing.T) {
 	})
 }
 
-// A probe that comes to nothing lets another one through.
-func TestInconclusiveProbes(t *testing.T) {
+func TestInconclusiveProbeAdmitsAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leaves := atomic.Int32{}
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
@@ -162,7 +161,7 @@ func TestInconclusiveProbes(t *testing.T) {
 				leaves.Add(1)
 				return settlement.HandlerResult{}
 			}
-			return payloadSays(d)
+			return resultForPayload(d)
 		}, breaker, func(s *setup) { s.o.Policy.MaxAttempts = 100; s.o.Workers = 4 })
 		deliverAll(b.p, "retry", "retry", "retry", "retry")
 		synctest.Wait()
@@ -209,7 +208,7 @@ func TestLastRetryWaitsForANewMessageAfterAnInconclusiveProbe(t *testing.T) {
 	}
 }
 
-// Elements of a batch count alike, and a probe is a batch of one.
+// The circuit counts each message of a batch, and probes with batches of one message.
 func TestCircuitOfBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
@@ -225,10 +224,10 @@ func TestCircuitOfBatches(t *testing.T) {
 	})
 }
 
-// A stop does not wait for a breaker: what would be lost is handled.
-func TestStopWithAnOpenCircuit(t *testing.T) {
+// If the source cannot redeliver, shutdown handles the queued messages although the circuit is open.
+func TestShutdownIgnoresAnOpenCircuit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := newStage(t, kindU, fixedWindow)
+		x := newCircuitFixture(t, kindU, fixedWindow)
 		x.down.Store(true)
 		deliverAll(x.p, "1", "2", "3", "4", "5", "6")
 		synctest.Wait()
@@ -240,7 +239,7 @@ func TestStopWithAnOpenCircuit(t *testing.T) {
 	})
 }
 
-func TestPace(t *testing.T) {
+func TestRateLimitPacesHandlers(t *testing.T) {
 	for name, change := range map[string]func(*setup){
 		"one by one": func(*setup) {},
 		"batches":    inBatches(&batches{}, 3, time.Minute),

@@ -25,7 +25,7 @@ func TestSuccessIsAcked(t *testing.T) {
 		}
 		left, lost, missing := b.stop(t.Context())
 		if !left.Empty() || len(lost) > 0 || missing > 0 {
-			t.Errorf("stop left %+v, %v, %d", left, lost, missing)
+			t.Errorf("shutdown left %+v, %v, %d", left, lost, missing)
 		}
 		if got := b.consumer.Counters(); got.Acked != 3 || got.InWork != 0 {
 			t.Errorf("counters %+v", got)

@@ -25,9 +25,7 @@ func pairs(h core.Headers) []string {
 	return out
 }
 
-// A copy has the headers as received, the count, the carry and its purpose, and
-// none of the dead letter's headers.
-func TestCopy(t *testing.T) {
+func TestRetryCopyKeepsHeadersAndCarryAndIncrementsTheCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 })
 		m := message("payload", "X-Tenant", "a", "x-tenant", "b", "X-RustStream-Retry-Count", "+1", "x-longshore-journal", "row9")
@@ -51,8 +49,7 @@ func TestCopy(t *testing.T) {
 	})
 }
 
-// The handler sees the message without the journal's header, and its attempt.
-func TestDelivery(t *testing.T) {
+func TestHandlerSeesItsAttemptButNoJournalHeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []settlement.Delivery
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
@@ -84,7 +81,7 @@ func TestDelivery(t *testing.T) {
 	})
 }
 
-// The attempt is unknown where nothing counts and no copy can be made.
+// The attempt number is 0 if the broker does not count deliveries and there is no retry destination.
 func TestDeliveryUnknownAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		exclusive := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnDisconnect}
@@ -101,7 +98,7 @@ func TestDeliveryUnknownAttempt(t *testing.T) {
 	})
 }
 
-func TestDeadLetter(t *testing.T) {
+func TestDeadLetterHeaders(t *testing.T) {
 	native, text, enveloped := stored, stored, stored
 	text.Headers, text.Repeats = core.HeadersNativeText, false
 	enveloped.Headers = core.HeadersEnveloped
@@ -163,9 +160,8 @@ func TestDeadLetter(t *testing.T) {
 	}
 }
 
-// A destination computed for one delivery that nothing can carry: the delivery
-// is dropped with a warning that says why.
-func TestComputedDestination(t *testing.T) {
+// If RetryFunc fails for a message, the message is dropped with a warning that includes the error.
+func TestComputedRetryDestination(t *testing.T) {
 	tests := map[string]struct {
 		attempt string
 		fn      func(d *settlement.Delivery) (core.Route, error)
@@ -177,7 +173,7 @@ func TestComputedDestination(t *testing.T) {
 			"PUBLISH(own,1); ACK", []string{"own.again"}, 1},
 		"refused": {"0", func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("topic is empty") },
 			"WARN(L-REF); REJECT", nil, 1},
-		"not asked at the cap": {"1", func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("not asked") },
+		"not called at the attempt limit": {"1", func(*settlement.Delivery) (core.Route, error) { return core.Route{}, errors.New("not asked") },
 			"WARN(L-CAP-DL); PUBLISH(q,2); ACK", []string{"q"}, 0},
 	}
 	for name, tt := range tests {
@@ -203,7 +199,7 @@ func TestComputedDestination(t *testing.T) {
 					t.Error(diff)
 				}
 				if calls != tt.calls {
-					t.Errorf("asked %d times", calls)
+					t.Errorf("RetryFunc was called %d times", calls)
 				}
 				if lines := b.logs.lines("L-REF"); name == "refused" && (len(lines) != 1 || lines[0]["reason"] != "topic is empty") {
 					t.Errorf("lines %v", lines)
@@ -213,9 +209,9 @@ func TestComputedDestination(t *testing.T) {
 	}
 }
 
-// Every try of one copy has the same id where the destination knows copies
-// apart, and so has the copy of the same attempt after a redelivery.
-func TestDedupID(t *testing.T) {
+// A retry copy keeps its deduplication ID when its publish is repeated, and when the original is redelivered.
+// Other attempts, and messages without an identity, get different IDs.
+func TestRetryCopyHasAStableDedupID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
 			s.o.Policy.MaxAttempts = 5
@@ -269,9 +265,7 @@ func TestDedupIDDiffersBetweenServices(t *testing.T) {
 	}
 }
 
-// What a computed destination was refused for, and what a handler said, is the
-// reason of a reject, on one line.
-func TestRejectReason(t *testing.T) {
+func TestRejectReasonIsTheHandlersErrorOnOneLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop}, Err: errors.New("bad\nvalue")}

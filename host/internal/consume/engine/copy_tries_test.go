@@ -21,9 +21,9 @@ func transient(after time.Duration) frame.Receipt {
 	return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "busy", Transient: true, RetryAfter: after}}
 }
 
-// tried runs one delivery whose copy is answered by receipt, and returns when
-// each try came.
-func tried(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Receipt, bool), wait time.Duration) (*fixture, []time.Duration) {
+// publishDeadLetter dead-letters one message, answers each try of the publish with receipt, and waits.
+// It returns the time of each try.
+func publishDeadLetter(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Receipt, bool), wait time.Duration) (*fixture, []time.Duration) {
 	start := time.Now()
 	var at []time.Duration
 	b := newFixture(t, caps, returning(retryNow()), func(s *setup) {
@@ -46,10 +46,9 @@ func tried(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Rece
 	return b, slices.Clone(at)
 }
 
-// A transient fault is tried again with growing waits and heals unseen.
-func TestTriesHeal(t *testing.T) {
+func TestTransientPublishFailureIsRetriedWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, at := tried(t, kindA, func(n int) (frame.Receipt, bool) {
+		b, at := publishDeadLetter(t, kindA, func(n int) (frame.Receipt, bool) {
 			if n < 5 {
 				return transient(0), true
 			}
@@ -70,11 +69,9 @@ func TestTriesHeal(t *testing.T) {
 	})
 }
 
-// What is published where nobody reads is lost, and told so: one line at once,
-// then one a second.
-func TestUnroutedIsLost(t *testing.T) {
+func TestUnroutedDeadLetterIsLoggedAndCountedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, _ := tried(t, kindA, func(int) (frame.Receipt, bool) {
+		b, _ := publishDeadLetter(t, kindA, func(int) (frame.Receipt, bool) {
 			return frame.Receipt{Status: frame.ReceiptConfirmed, Unrouted: true}, true
 		}, time.Minute)
 		if diff := cmp.Diff([]string{"WARN(L-CAP-DL); PUBLISH(q,1); ACK"}, b.texts()); diff != "" {
@@ -89,10 +86,9 @@ func TestUnroutedIsLost(t *testing.T) {
 	})
 }
 
-// The destination may say when to come back.
-func TestTriesAfterWhatTheFaultSays(t *testing.T) {
+func TestPublishRetryHonoursRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, at := tried(t, kindA, func(n int) (frame.Receipt, bool) {
+		_, at := publishDeadLetter(t, kindA, func(n int) (frame.Receipt, bool) {
 			if n == 1 {
 				return transient(7 * time.Second), true
 			}
@@ -104,9 +100,8 @@ func TestTriesAfterWhatTheFaultSays(t *testing.T) {
 	})
 }
 
-// Tries end at the publish limit, and earlier where the source takes the
-// delivery back before.
-func TestTriesEnd(t *testing.T) {
+// A failing publish is given up at the publish timeout, or at the source's ack timeout if that comes first.
+func TestPublishRetriesEndAtATimeout(t *testing.T) {
 	lease := core.Capabilities{Ack: core.AckSingle, Address: "own", Unsettled: core.UnsettledOnTimeout, MaxHold: 30 * time.Second}
 	extended := lease
 	extended.Extend = true
@@ -126,11 +121,11 @@ func TestTriesEnd(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, _ := tried(t, tt.caps, tt.receipt, tt.within-5*time.Second)
+				b, _ := publishDeadLetter(t, tt.caps, tt.receipt, tt.within-5*time.Second)
 				if got := b.texts(); len(got) != 0 {
 					t.Errorf("ended 5 s early: %v", got)
 				}
-				time.Sleep(6500 * time.Millisecond) // past it, with a hold of a second after
+				time.Sleep(6500 * time.Millisecond) // past the timeout and the 1 s delay that follows it
 				synctest.Wait()
 				if got := b.texts(); len(got) != 1 {
 					t.Fatalf("plans %v", got)
@@ -152,9 +147,9 @@ func TestTriesEnd(t *testing.T) {
 	}
 }
 
-// A try that is out at the publish limit is waited for where what it came to would
-// else be taken for sent: a destination that has no peer says so after a while.
-func TestTriesWaitForTheLastAnswer(t *testing.T) {
+// At the publish timeout, the host briefly waits for the try in flight. Without acks, an unknown result
+// counts as sent, which would hide a late refusal such as "no connected peer".
+func TestPublishTimeoutWaitsForTheLastReceipt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer time.Duration
 		want   string
@@ -198,12 +193,10 @@ func TestTriesWaitForTheLastAnswer(t *testing.T) {
 	}
 }
 
-// A dead letter that cannot be written is kept where the source can hold it, and
-// written later.
-func TestKeptUntilItIsWritten(t *testing.T) {
+func TestMessageStaysUnackedUntilItsDeadLetterIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		healed := atomic.Bool{}
-		b, _ := tried(t, kindM, func(int) (frame.Receipt, bool) {
+		b, _ := publishDeadLetter(t, kindM, func(int) (frame.Receipt, bool) {
 			if healed.Load() {
 				return frame.Receipt{Status: frame.ReceiptConfirmed}, true
 			}
@@ -229,13 +222,13 @@ func TestKeptUntilItIsWritten(t *testing.T) {
 	})
 }
 
-// What is still kept at a stop comes back to the next process, unless its source has
-// forgotten it meanwhile: then it is lost, and that is told.
-func TestKeptUntilTheStop(t *testing.T) {
+// If a dead letter still cannot be published at shutdown, the broker redelivers the message later. If the
+// broker has dropped the message meanwhile, the host logs the loss.
+func TestShutdownWithAnUnpublishedDeadLetter(t *testing.T) {
 	for name, forgotten := range map[string]bool{"comes back": false, "forgotten": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b, _ := tried(t, kindM, func(int) (frame.Receipt, bool) {
+				b, _ := publishDeadLetter(t, kindM, func(int) (frame.Receipt, bool) {
 					return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "disk is full"}}, true
 				}, time.Hour)
 				want := 0
@@ -260,8 +253,7 @@ func TestKeptUntilTheStop(t *testing.T) {
 	}
 }
 
-// A hold is prolonged where the source can.
-func TestHoldIsExtended(t *testing.T) {
+func TestAckTimeoutIsExtendedDuringARetryDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caps := kindC
 		caps.MaxHold, caps.Extend = 30*time.Second, true
@@ -278,7 +270,7 @@ func TestHoldIsExtended(t *testing.T) {
 		for _, v := range b.p.verdicts {
 			if v.Kind == core.VerdictExtend {
 				extends++
-				if v.Hold != 27*time.Second { // MaxHold itself is refused
+				if v.Hold != 27*time.Second { // a little less than MaxHold, which the plugin would refuse
 					t.Errorf("extended by %v", v.Hold)
 				}
 			}
@@ -289,10 +281,9 @@ func TestHoldIsExtended(t *testing.T) {
 	})
 }
 
-// A plugin that dies with an ack unanswered: what nobody knows counts as
-// accepted while no copy is out, since the copy that follows is a double at
-// worst. A verdict that was never sent is stale.
-func TestCrashBeforeTheAnswer(t *testing.T) {
+// The plugin crashes before it answers an ack. If the ack was sent, the host assumes that it worked and
+// publishes the delayed copy, which is at worst a duplicate. An ack that was never sent is stale.
+func TestPluginCrashWithAnUnansweredAck(t *testing.T) {
 	confirmed := func(*frame.Outgoing, int) (frame.Receipt, bool) {
 		return frame.Receipt{Status: frame.ReceiptConfirmed}, true
 	}
@@ -323,8 +314,7 @@ func TestCrashBeforeTheAnswer(t *testing.T) {
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				if tt.deaf {
-					// The writer hands its runs to a stream that nobody reads; what
-					// comes after them is still queued.
+					// The plugin is not reading, so the stream fills up and the later acks stay queued in the host.
 					for range 20 {
 						b.p.deliver(message("y"))
 						synctest.Wait()
@@ -351,8 +341,8 @@ func TestCrashBeforeTheAnswer(t *testing.T) {
 	}
 }
 
-// Void says what the copy's own verdict could not.
-func TestVoidBeforeTheCrash(t *testing.T) {
+// The plugin voids the message before it crashes. The host then knows that the unanswered ack has failed.
+func TestVoidMakesAnUnansweredAckStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) {
 			s.plugin = func(p *plugin) { p.mute = true }
@@ -371,9 +361,7 @@ func TestVoidBeforeTheCrash(t *testing.T) {
 	})
 }
 
-// News of a Void that comes after the delivery is settled does not touch its
-// copy.
-func TestVoidAfterTheAck(t *testing.T) {
+func TestVoidAfterTheAckKeepsTheDelayedCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Second)), observe)
 		b.p.deliver(message("x"))

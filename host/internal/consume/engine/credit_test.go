@@ -11,9 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A plugin that does not read its stream and delivers on, as if it had been
-// given its credit back, is broken off before its verdicts fill the host.
-func TestVerdictsThatNobodyReads(t *testing.T) {
+// A plugin that keeps delivering without reading its verdicts is disconnected, so they cannot pile up.
+func TestPluginThatReadsNoVerdictsIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 16
 		deaf := make(chan struct{})
@@ -24,7 +23,7 @@ func TestVerdictsThatNobodyReads(t *testing.T) {
 		delivered := 0
 		for range 100 * window {
 			b.p.mu.Lock()
-			clear(b.p.owed) // it takes its credit by itself
+			clear(b.p.owed) // pretend that the messages were settled, to free their credit
 			b.p.mu.Unlock()
 			b.p.deliver(message("x"))
 			synctest.Wait()
@@ -38,10 +37,10 @@ func TestVerdictsThatNobodyReads(t *testing.T) {
 		}
 		close(deaf)
 		if most := 3 * stream.MaxBacklog * window; delivered > most {
-			t.Errorf("%d deliveries were taken whose verdicts nobody reads, want at most %d", delivered, most)
+			t.Errorf("the host accepted %d deliveries while no verdict was read, want at most %d", delivered, most)
 		}
 		if delivered < stream.MaxBacklog*window {
-			t.Errorf("broken off after %d deliveries, a plugin that is only slow would be too", delivered)
+			t.Errorf("disconnected after only %d deliveries, which would also hit a slow plugin", delivered)
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -51,8 +50,8 @@ func TestVerdictsThatNobodyReads(t *testing.T) {
 	})
 }
 
-// A plugin that reads late, while scopes of it come and go, is not broken off.
-func TestVerdictsThatAreReadLate(t *testing.T) {
+// Voids let a plugin deliver several windows before it reads a verdict. That is not a protocol violation.
+func TestPluginThatReadsVerdictsLateStaysConnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 16
 		deaf := make(chan struct{})

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The ack of a cumulative source that failed is made good by the next one, so a
-// copy that is to follow it leaves all the same: a possible double, and said.
+// The next cumulative ack covers one that failed, so the delayed copy is still published. The host logs a
+// possible duplicate.
 func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		acks := 0
@@ -39,15 +39,15 @@ func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		if n := len(b.p.outgoing()); n != 1 {
-			t.Errorf("%d copies left, want 1", n)
+			t.Errorf("%d copies were published, want 1", n)
 		}
 		if n := len(b.logs.lines("L-DBL")); n != 1 {
-			t.Errorf("%d lines about the double, want 1", n)
+			t.Errorf("%d logs of a possible duplicate, want 1", n)
 		}
 	})
 }
 
-// An ack would cover the message, so it stays unacked until its copy or dead letter is published.
+// A message stays unacked until its copy or dead letter is published, because an ack would lose it.
 func TestUnpublishableMessageStaysUnackedOnACumulativeSource(t *testing.T) {
 	for name, attempts := range map[string]uint32{"dead letter": 1, "copy": 3} {
 		for ending, want := range map[string]core.VerdictKind{"recovery": core.VerdictAck, "shutdown": core.VerdictRelease} {

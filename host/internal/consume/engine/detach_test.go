@@ -14,49 +14,47 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// slowly returns a cancel that gives everybody time to see what it did.
-func slowly(cancel context.CancelFunc) context.CancelFunc {
+// slowCancel wraps cancel to sleep afterwards, so that other goroutines see the cancellation first.
+func slowCancel(cancel context.CancelFunc) context.CancelFunc {
 	return func() {
 		cancel()
 		time.Sleep(time.Second)
 	}
 }
 
-// A generation that is let go ends its stream: that is no breach of the plugin's,
-// whoever sees it first.
-func TestDetachIsNoBreach(t *testing.T) {
+// Detach cancels the stream. Its reader must not report that as a plugin failure, even if it notices first.
+func TestDetachingAPublishWindowReportsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{}, nil)
+		b := newPublishFixture(t, publish.Options{}, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		s, err := b.now.link.Publish(ctx)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b.gen++
-		b.box.Attach(s, b.gen, slowly(cancel))
+		b.box.Attach(s, b.gen, slowCancel(cancel))
 		b.box.Detach(context.Canceled)
 		synctest.Wait()
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if len(b.broken) > 0 {
-			t.Errorf("told of %v", b.broken)
+			t.Errorf("got the failures %v, want none", b.broken)
 		}
 	})
 }
 
-// Likewise of a subscription.
-func TestDetachOfALaneIsNoBreach(t *testing.T) {
+func TestDetachingASubscriptionReportsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		})
-		b.now.cancel = slowly(b.now.cancel)
+		b.now.cancel = slowCancel(b.now.cancel)
 		b.consumer.Detach(&link.LostError{})
 		synctest.Wait()
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if len(b.broken) > 0 {
-			t.Errorf("told of %v", b.broken)
+			t.Errorf("got the failures %v, want none", b.broken)
 		}
 	})
 }

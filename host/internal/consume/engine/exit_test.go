@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// exits ends its goroutine for messages that say so.
+// exits is a handler that calls runtime.Goexit for the payload "exit".
 func exits(d *settlement.Delivery) settlement.HandlerResult {
 	if string(d.Message.Payload) == "exit" {
 		runtime.Goexit()
@@ -27,11 +27,10 @@ func exits(d *settlement.Delivery) settlement.HandlerResult {
 	return acks(d)
 }
 
-// A handler that ends its goroutine has panicked, and the consumer goes on.
-func TestHandlerEndsItsGoroutine(t *testing.T) {
+func TestGoexitInAHandlerCountsAsAPanic(t *testing.T) {
 	asDrop := func(_ context.Context, d *settlement.Delivery) settlement.HandlerResult {
 		if string(d.Message.Payload) != "exit" {
-			t.Errorf("asked about %q", d.Message.Payload)
+			t.Errorf("Exited was called for %q", d.Message.Payload)
 		}
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CausePanic}, Err: errors.New("left")}
 	}
@@ -40,8 +39,8 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 		plan   string
 		want   string
 	}{
-		"by default":       {nil, "ERROR(L-PAN); PUBLISH(own,1); ACK", dispatch.ErrExited.Error()},
-		"as the host says": {asDrop, "ERROR(L-PAN); REJECT", "left"},
+		"by default":          {nil, "ERROR(L-PAN); PUBLISH(own,1); ACK", dispatch.ErrExited.Error()},
+		"with an Exited hook": {asDrop, "ERROR(L-PAN); REJECT", "left"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -57,7 +56,7 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 				for _, o := range b.observed() {
 					plans = append(plans, o.String())
 				}
-				slices.Sort(plans) // they come to their ends as answers come in
+				slices.Sort(plans) // plans finish in the order of the plugin's answers
 				if d := cmp.Diff([]string{"ACK", "ACK", c.plan, c.plan}, plans); d != "" {
 					t.Errorf("plans (-want +got):\n%s", d)
 				}
@@ -70,15 +69,14 @@ func TestHandlerEndsItsGoroutine(t *testing.T) {
 					t.Errorf("line %v", lines[0])
 				}
 				if left, _, _ := b.stop(t.Context()); !left.Empty() {
-					t.Errorf("stop left %+v", left)
+					t.Errorf("shutdown left %+v", left)
 				}
 			})
 		})
 	}
 }
 
-// Of a handler that a stop has cancelled it is no verdict.
-func TestHandlerEndsItsGoroutineAtAStop(t *testing.T) {
+func TestGoexitAfterShutdownCancelsTheHandlerIsNoPanic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) {
 			s.o.Handle = func(ctx context.Context, _ *settlement.Delivery) settlement.HandlerResult {
@@ -89,9 +87,9 @@ func TestHandlerEndsItsGoroutineAtAStop(t *testing.T) {
 		})
 		b.p.deliver(message("x"))
 		synctest.Wait()
-		left, _, _ := b.stop(limited(t, 5*time.Second))
+		left, _, _ := b.stop(withTimeout(t, 5*time.Second))
 		if left.Cancelled != 1 || left.Handlers != 0 {
-			t.Errorf("left %+v, want the one that was cancelled", left)
+			t.Errorf("left %+v, want one cancelled handler", left)
 		}
 		if lines := b.logs.lines("L-PAN"); len(lines) != 0 {
 			t.Errorf("lines %v", lines)

@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// A subscription whose every delivery is tried later leaves a quarter of the room
-// of waiting copies to others; alone it may have all of it.
-func TestOneLaneLeavesRoomToOthers(t *testing.T) {
+// One subscription's delayed copies may fill three quarters of the shared limit, or all of it if there is no
+// other subscription.
+func TestSubscriptionLeavesRoomForOthersDelayedCopies(t *testing.T) {
 	for name, others := range map[string]int{"alone": 0, "two": 1} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -39,7 +39,7 @@ func TestOneLaneLeavesRoomToOthers(t *testing.T) {
 				}
 				for _, l := range second {
 					if !b.waiting.Reserve(l.executor.Sender, 1) {
-						t.Error("the other one has no room")
+						t.Error("the second subscription has no room")
 					}
 					b.waiting.Unreserve(l.executor.Sender, 1)
 					if err := l.Close(t.Context()); err != nil {
@@ -53,8 +53,7 @@ func TestOneLaneLeavesRoomToOthers(t *testing.T) {
 	}
 }
 
-// A subscription that is flooded does not hold up another one of the same
-// endpoint, even where each of its deliveries is published on.
+// A flooded subscription does not delay another one, although both publish their retries to one endpoint.
 func TestAFloodDoesNotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		flood := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
@@ -62,7 +61,7 @@ func TestAFloodDoesNotStarveOthers(t *testing.T) {
 			return settlement.HandlerResult{Outcome: retryNow()}
 		}, func(s *setup) { s.o.Policy.MaxAttempts = 3; s.o.Workers = 16 }, fixedWindow)
 		calm := newFixture(t, kindA, returning(retryNow()), func(s *setup) {
-			s.o.PublishWindows = func(string) *publish.Window { return flood.box } // of one endpoint
+			s.o.PublishWindows = func(string) *publish.Window { return flood.box } // share the endpoint
 			s.o.Policy.MaxAttempts = 3
 		}, fixedWindow)
 		for range 1000 {
@@ -71,10 +70,10 @@ func TestAFloodDoesNotStarveOthers(t *testing.T) {
 		calm.p.deliver(message("y"))
 		time.Sleep(100 * time.Millisecond)
 		if c := calm.consumer.Counters(); c.Retried != 1 {
-			t.Errorf("the other one has %+v after 100 ms", c)
+			t.Errorf("the calm subscription has %+v after 100 ms", c)
 		}
 		if c := flood.consumer.Counters(); c.InWork < 500 {
-			t.Errorf("the flood is over: %+v", c)
+			t.Errorf("the flood ended too early: %+v", c)
 		}
 		time.Sleep(time.Minute)
 		if c := flood.consumer.Counters(); c.Retried != 1000 {

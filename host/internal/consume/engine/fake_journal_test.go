@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// journal is one in memory whose calls can fail.
+// journal is an in-memory journal whose calls can be made to fail.
 type journal struct {
 	mu        sync.Mutex
 	failStore bool
@@ -75,14 +75,14 @@ func (j *journal) Due(_ context.Context, n int) ([]journaltype.Row, error) {
 	return out, nil
 }
 
-// kept counts rows and parked messages.
-func (j *journal) kept() (rows, parked int) {
+// counts returns the number of stored rows and of parked messages.
+func (j *journal) counts() (rows, parked int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.rows), len(j.parked)
 }
 
-// seed adds a row of an earlier run.
+// seed adds a row, as if an earlier run had stored it.
 func (j *journal) seed(id, payload string, delay time.Duration) {
 	m := message(payload, core.CountHeader, "2").Message
 	c := journaltype.Copy{To: core.Destination{Endpoint: "in", Name: m.Name}, Message: m, Endpoint: "in", Subscription: "former"}

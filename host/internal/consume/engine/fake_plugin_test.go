@@ -16,43 +16,42 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// plugin is a scripted server of one subscription and one publish stream that
-// keeps the protocol's books: which deliveries are owed a verdict, and which
-// have got one.
+// plugin is a scripted plugin with one subscription and one publish stream. It tracks which deliveries are
+// unsettled, and records the host's protocol violations.
 type plugin struct {
 	link.Server
 
-	// Scripts. They are set before the streams open.
-	answer  func(v frame.VerdictRun) (frame.SettleStatus, *core.Fault) // nil = DONE
-	receipt func(o *frame.Outgoing, n int) (frame.Receipt, bool)       // nil = CONFIRMED; false = none
-	looped  bool                                                       // what is published to "own" is delivered
-	sought  func(p *plugin, to *transportpb.Seek)                      // called with mu held; nil = move
+	// These fields script the plugin. Set them before the streams open.
+	answer  func(v frame.VerdictRun) (frame.SettleStatus, *core.Fault) // nil means success
+	receipt func(o *frame.Outgoing, n int) (frame.Receipt, bool)       // nil confirms; false sends no receipt
+	looped  bool                                                       // messages published to "own" are delivered again
+	onSeek  func(p *plugin, to *transportpb.Seek)                      // called with mu held; nil means applySeek
 	noEnd   bool                                                       // Stop is not answered
 	mute    bool                                                       // verdicts are carried out and not answered
 	deaf    chan struct{}                                              // requests are not read until it is closed
-	caps    []core.Capabilities                                        // profiles; where they count an attempt of 0 is sent as 1
+	caps    []core.Capabilities                                        // profiles; see nativeAttempt
 	paced   bool                                                       // the window is automatic, so deliver waits for credit
 	lag     func() time.Duration                                       // delays the answers to each request
 
-	mu        sync.Mutex
-	ownedFor  time.Duration    // the answer to ConfirmOwnership; if it is 0 at first, the plugin does not confirm
-	backlog   []frame.Delivery // waiting for credit
-	down      chan frame.SubscribeResponse
-	receipts  chan frame.Receipt
-	next      uint64
-	owed      map[uint64]uint64 // unsettled, by weight
-	settled   map[uint64]frame.VerdictRun
-	items     map[uint64]frame.Delivery
-	verdicts  []frame.VerdictRun
-	published []published
-	credit    frame.Credit
-	stops     int
-	halves    int
-	seeks     int
-	breaches  []string
+	mu         sync.Mutex
+	ownedFor   time.Duration    // the answer to ConfirmOwnership; 0 at attach turns ownership checks off
+	backlog    []frame.Delivery // waiting for credit
+	down       chan frame.SubscribeResponse
+	receipts   chan frame.Receipt
+	next       uint64
+	owed       map[uint64]uint64 // the size of each unsettled delivery, by ID
+	settled    map[uint64]frame.VerdictRun
+	items      map[uint64]frame.Delivery
+	verdicts   []frame.VerdictRun
+	published  []published
+	credit     frame.Credit
+	stops      int
+	halfCloses int
+	seeks      int
+	violations []string
 }
 
-// published is one message as it arrived.
+// published is a message that the host has published.
 type published struct {
 	core.Message
 	purpose transportpb.Purpose
@@ -71,7 +70,7 @@ func newPlugin() *plugin {
 	}
 }
 
-// Subscribe serves the one subscription.
+// Subscribe serves the subscription stream.
 func (p *plugin) Subscribe(s link.ServerSubscribeStream) error {
 	done := make(chan struct{})
 	var sending sync.WaitGroup
@@ -98,7 +97,7 @@ func (p *plugin) Subscribe(s link.ServerSubscribeStream) error {
 				return err
 			}
 			p.mu.Lock()
-			p.halves++
+			p.halfCloses++
 			p.mu.Unlock()
 			return nil
 		}
@@ -122,17 +121,17 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 	case r.Seek != nil:
 		p.seeks++
 		p.needNoBacklog("the seek")
-		if p.sought == nil {
-			p.move(r.Seek)
+		if p.onSeek == nil {
+			p.applySeek(r.Seek)
 			return
 		}
-		p.sought(p, r.Seek)
+		p.onSeek(p, r.Seek)
 	case r.ConfirmOwnership:
 		answer := &transportpb.Ownership{ValidFor: int64(p.ownedFor)}
 		if p.ownedFor == 0 {
 			answer.Fault = &transportpb.Fault{Message: "the broker does not answer"}
 		}
-		p.say(frame.SubscribeResponse{Ownership: answer})
+		p.respond(frame.SubscribeResponse{Ownership: answer})
 	case r.Stop:
 		p.stops++
 		p.needNoBacklog("shutdown")
@@ -154,15 +153,15 @@ func (p *plugin) take(r *frame.SubscribeRequest) {
 		switch {
 		case len(out) == 0 || p.mute:
 		case p.lag != nil:
-			time.AfterFunc(p.lag(), func() { p.say(answers) })
+			time.AfterFunc(p.lag(), func() { p.respond(answers) })
 		default:
-			p.say(answers)
+			p.respond(answers)
 		}
 	}
 }
 
-// move carries out a seek: what is owed is void. p.mu is held.
-func (p *plugin) move(to *transportpb.Seek) {
+// applySeek voids every unsettled delivery and confirms the seek. The caller holds p.mu.
+func (p *plugin) applySeek(to *transportpb.Seek) {
 	for id := range p.owed {
 		delete(p.owed, id)
 		back := to.GetKind() == transportpb.PositionKind_POSITION_KIND_BEGINNING
@@ -187,14 +186,14 @@ func (p *plugin) settle(v frame.VerdictRun) frame.SettleResult {
 	}
 	if _, owed := p.owed[v.First]; !owed {
 		if before, twice := p.settled[v.First]; twice {
-			p.breaches = append(p.breaches, fmt.Sprintf("delivery %d settled by %v after %v", v.First, v.Kind, before.Kind))
+			p.violations = append(p.violations, fmt.Sprintf("delivery %d settled by %v after %v", v.First, v.Kind, before.Kind))
 		}
 		res.Status = frame.SettleStale
 		return res
 	}
 	delete(p.owed, v.First)
 	if res.Status != frame.SettleDone {
-		v.Kind = core.VerdictUnspecified // it came to nothing
+		v.Kind = core.VerdictUnspecified // the verdict had no effect
 	}
 	p.settled[v.First] = v
 	return res
@@ -264,8 +263,8 @@ func (p *plugin) sent(o *frame.Outgoing) {
 	}
 }
 
-// deliver sends items as one frame, numbered. With an automatic window, items that
-// exceed the credit follow when there is room.
+// deliver assigns IDs to the items and sends them as one frame. With an automatic window, items beyond
+// the credit are sent later.
 func (p *plugin) deliver(items ...frame.Delivery) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -294,7 +293,7 @@ func (p *plugin) flush() {
 func (p *plugin) needNoBacklog(event string) {
 	if n := len(p.backlog); n > 0 {
 		p.backlog = nil
-		p.breaches = append(p.breaches, fmt.Sprintf("%d messages had no credit before %s; pass fixedWindow to newFixture", n, event))
+		p.violations = append(p.violations, fmt.Sprintf("%d messages had no credit before %s; pass fixedWindow to newFixture", n, event))
 	}
 }
 
@@ -303,28 +302,27 @@ func (p *plugin) push(items ...frame.Delivery) *frame.Deliveries {
 	for _, item := range items {
 		p.next++
 		item.ID = p.next
-		item.Attempt = counted(p.caps, &item)
+		item.Attempt = nativeAttempt(p.caps, &item)
 		p.items[item.ID] = item
 		p.owed[item.ID] = uint64(frame.Weight(&item.Message))
 		d.Items = append(d.Items, item)
 	}
 	if n := uint64(len(p.owed)); p.credit.Messages > 0 && n > p.credit.Messages {
-		p.breaches = append(p.breaches, fmt.Sprintf("%d deliveries are owed a verdict, the window is %d", n, p.credit.Messages))
+		p.violations = append(p.violations, fmt.Sprintf("%d deliveries are owed a verdict, the window is %d", n, p.credit.Messages))
 	}
 	p.down <- frame.SubscribeResponse{Deliveries: d}
 	return d
 }
 
-// counted is the item's attempt; the first where its profile counts and it says
-// nothing.
-func counted(caps []core.Capabilities, item *frame.Delivery) uint32 {
+// nativeAttempt returns the item's attempt number, which defaults to 1 if its source counts deliveries.
+func nativeAttempt(caps []core.Capabilities, item *frame.Delivery) uint32 {
 	if item.Attempt == 0 && int(item.Profile) < len(caps) && caps[item.Profile].Counts == core.CountNative {
 		return 1
 	}
 	return item.Attempt
 }
 
-// void ends deliveries without a verdict.
+// void tells the host that deliveries can no longer be settled.
 func (p *plugin) void(v *transportpb.Void) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -337,9 +335,9 @@ func (p *plugin) void(v *transportpb.Void) {
 	p.down <- frame.SubscribeResponse{Void: v}
 }
 
-func (p *plugin) say(r frame.SubscribeResponse) { p.down <- r }
+func (p *plugin) respond(r frame.SubscribeResponse) { p.down <- r }
 
-// state returns copies of the books.
+// kinds returns the kind of each verdict received so far.
 func (p *plugin) kinds() []core.VerdictKind {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -362,15 +360,15 @@ func (p *plugin) unsettled() int {
 	return len(p.owed)
 }
 
-// life is one generation of a plugin, attached.
-type life struct {
+// generation is one run of a plugin.
+type generation struct {
 	p      *plugin
 	link   *link.LocalLink
 	cancel context.CancelFunc // of the subscription stream
 }
 
-// end waits for the plugin's side.
-func (l *life) end() {
+// end breaks the link and waits for the plugin's goroutines.
+func (l *generation) end() {
 	l.link.Break(io.ErrUnexpectedEOF)
 	_ = l.link.Wait(context.Background())
 }

@@ -15,25 +15,24 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A consumer that makes no plan for a nil gives the same verdicts and counts as one
-// that makes and walks it.
-func TestDirectAcksEndAsPlans(t *testing.T) {
+// The fast path for acks must give the same verdicts and counters as running a plan.
+func TestFastAckMatchesThePlannedAck(t *testing.T) {
 	for name, kind := range kinds {
 		for what, after := range map[string]func(b *fixture, d *settlement.Delivery) settlement.HandlerResult{
 			"acks": func(*fixture, *settlement.Delivery) settlement.HandlerResult {
 				return settlement.HandlerResult{Outcome: acked}
 			},
-			"taken back while they run": func(b *fixture, d *settlement.Delivery) settlement.HandlerResult {
+			"voided during the handler": func(b *fixture, d *settlement.Delivery) settlement.HandlerResult {
 				if string(d.Message.Payload) == "2" {
-					time.Sleep(time.Second) // the verdict before has left
+					time.Sleep(time.Second) // let the previous ack reach the plugin
 					b.p.void(&transportpb.Void{First: 2, Count: 1})
 					time.Sleep(time.Second)
 				}
 				return settlement.HandlerResult{Outcome: acked}
 			},
-			"lost while they run": func(b *fixture, d *settlement.Delivery) settlement.HandlerResult {
+			"plugin crash during the handler": func(b *fixture, d *settlement.Delivery) settlement.HandlerResult {
 				if string(d.Message.Payload) == "2" {
-					time.Sleep(time.Second) // the verdict before has left
+					time.Sleep(time.Second) // let the previous ack reach the plugin
 					b.crash()
 					time.Sleep(time.Second)
 				}
@@ -52,7 +51,7 @@ func TestDirectAcksEndAsPlans(t *testing.T) {
 						var b *fixture
 						b = newFixture(t, kind, func(d *settlement.Delivery) settlement.HandlerResult { return after(b, d) }, func(s *setup) {
 							s.o.Policy.MaxAttempts = 3
-							if !direct { // it counts outcomes, and never opens
+							if !direct { // a circuit breaker turns off the fast path; this one never opens
 								s.o.Circuit = &dispatch.Circuit{Share: 1, Of: 1000, Pause: time.Second, Longest: time.Second, Probes: 1}
 							}
 						}, fixedWindow)

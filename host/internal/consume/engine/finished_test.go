@@ -18,11 +18,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// tally has every consumer of a bench told what it has finished, so that every test
-// checks the books of it.
+// tally records handler runs and Finished calls, so that checkTally can compare them when the test ends.
 func (b *fixture) tally(o *Options) {
 	handle, told := o.Handle, o.Finished
-	// A delivery that runs again after a snooze or a reassignment begins only once.
+	// A message counts as one run, even if it runs again after a snooze or a reassignment.
 	reassigned := make(map[string]bool) // by payload
 	begin := func(d *settlement.Delivery) {
 		b.mu.Lock()
@@ -62,7 +61,7 @@ func (b *fixture) tally(o *Options) {
 		}
 	}
 	o.Finished = func(f *settlement.Finished) {
-		_, _ = b.consumer.Counters(), b.waiting.Len() // a lock that is held would not let them
+		_, _ = b.consumer.Counters(), b.waiting.Len() // these would deadlock if the hook ran under an engine lock
 		b.mu.Lock()
 		b.finished = append(b.finished, *f)
 		b.mu.Unlock()
@@ -75,7 +74,7 @@ func (b *fixture) tally(o *Options) {
 	}
 }
 
-// checkTally compares what was told with what was begun and with the counters.
+// checkTally checks that the Finished calls match the handler runs and the consumer's counters.
 func (b *fixture) checkTally(c settlement.Counters) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -92,7 +91,7 @@ func (b *fixture) checkTally(c settlement.Counters) {
 		}
 	}
 	if n := len(b.finished) - over; n != b.ran {
-		b.t.Errorf("%d deliveries are finished, %d were begun", n, b.ran)
+		b.t.Errorf("got %d Finished calls, want one for each of %d handled messages", n, b.ran)
 	}
 	if told.Released > c.Released || told.Stale > c.Stale {
 		b.t.Errorf("finished %+v, the consumer has %+v", told, c)
@@ -103,7 +102,7 @@ func (b *fixture) checkTally(c settlement.Counters) {
 	}
 }
 
-// results are what was told so far.
+// results describes the Finished calls so far.
 func (b *fixture) results() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -122,9 +121,7 @@ func (b *fixture) results() []string {
 	return out
 }
 
-// A delivery is finished once, at the end of its settlement, with what became of
-// it and how long it took.
-func TestFinished(t *testing.T) {
+func TestFinishedReportsEachResultAndDurationOnce(t *testing.T) {
 	broken := errors.New("broken")
 	refuse := func(p *plugin) {
 		p.receipt = func(*frame.Outgoing, int) (frame.Receipt, bool) {
@@ -151,22 +148,22 @@ func TestFinished(t *testing.T) {
 			caps: kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken}, change: func(s *setup) { s.plugin = refuse },
 			want: []string{"x 2 in 1m0s, lost"},
 		},
-		"over the cap": {
+		"over the attempt limit": {
 			caps: kindC, change: func(s *setup) { s.o.Policy.MaxAttempts = 3 }, want: []string{"x 2 in 0s, over"},
 		},
 		"void": {
 			caps: kindA, result: settlement.HandlerResult{Outcome: retryNow(), Err: broken},
 			change: func(s *setup) {
 				s.o.Policy.MaxAttempts = 3
-				s.plugin = func(p *plugin) { p.receipt = none }
+				s.plugin = func(p *plugin) { p.receipt = noReceipt }
 			},
 			do:   func(b *fixture) { b.p.void(&transportpb.Void{All: true, Returns: true}) },
-			want: []string{"x 6 in 1m0s"}, // what is sent is waited for
+			want: []string{"x 6 in 1m0s"}, // the publish in flight is awaited until its timeout
 		},
 		"stopped while it waits": {
 			change: func(s *setup) { s.o.RetryTo.Caps.Retains = core.RetainNothing },
 			caps:   kindA, result: settlement.HandlerResult{Outcome: later(time.Minute), Err: broken},
-			do:   func(b *fixture) { b.stop(limited(b.t, time.Second)) },
+			do:   func(b *fixture) { b.stop(withTimeout(b.t, time.Second)) },
 			want: []string{"x 2 in 1s, lost"},
 		},
 		"publishes cut": {
@@ -174,8 +171,8 @@ func TestFinished(t *testing.T) {
 				Outcome:   core.Outcome{Kind: core.OutcomeAck},
 				Publishes: []settlement.Publish{{To: core.Destination{Endpoint: "in", Name: "next"}}},
 			},
-			change: func(s *setup) { s.plugin = func(p *plugin) { p.receipt = none } },
-			do:     func(b *fixture) { b.stop(limited(b.t, time.Second)) },
+			change: func(s *setup) { s.plugin = func(p *plugin) { p.receipt = noReceipt } },
+			do:     func(b *fixture) { b.stop(withTimeout(b.t, time.Second)) },
 			want:   []string{" 5 in 1s"},
 		},
 	}
@@ -204,9 +201,7 @@ func TestFinished(t *testing.T) {
 	}
 }
 
-// The message is kept where the plan is asked about, and nothing of it where it
-// is not.
-func TestFinishedKeepsTheMessage(t *testing.T) {
+func TestFinishedIncludesTheMessageOnlyIfKeepReturnsTrue(t *testing.T) {
 	for name, kept := range map[string]bool{"kept": true, "not kept": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -25,7 +25,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// Some kinds of the settlement tables, and what a destination can do there.
+// The kinds of source, named as in the settlement table, and the capabilities of a durable destination.
+//   - A acks, requeues and rejects single messages.
+//   - C is like A, and also counts deliveries.
+//   - M can only ack, and redelivers when its session resumes.
+//   - U has no acks, and never redelivers.
 var (
 	kinds  = outcometable.Kinds()
 	kindA  = outcometable.Kinds()["A"]
@@ -39,7 +43,7 @@ func open(name string, caps core.Publishing) core.Route {
 	return core.Route{To: core.Destination{Endpoint: "in", Name: name}, Caps: caps, State: core.RouteOpen, Own: true}
 }
 
-// observed is one plan as it was carried out.
+// observed is a plan with the steps that were executed.
 type observed struct {
 	c     core.Case
 	plan  core.Plan
@@ -50,11 +54,11 @@ func (o observed) String() string {
 	return core.Path(o.trace).Text(core.Names{Retry: "own", Dead: "q"})
 }
 
-// fixture is a consumer with its endpoint "in", which is also where copies go.
+// fixture is a consumer on a scripted plugin. Its endpoint "in" also receives the retry copies.
 type fixture struct {
 	t        *testing.T
 	p        *plugin
-	now      *life
+	now      *generation
 	gen      uint64
 	consumer *Consumer
 	box      *publish.Window
@@ -64,7 +68,7 @@ type fixture struct {
 	caps     []core.Capabilities
 
 	mu       sync.Mutex
-	ran      int // handlers
+	ran      int // the number of messages whose handler was called
 	finished []settlement.Finished
 
 	plans  []observed
@@ -72,7 +76,7 @@ type fixture struct {
 	failed []error
 }
 
-// setup is what a test changes before the consumer is made.
+// setup holds the options that a test can change before the consumer is created.
 type setup struct {
 	o        Options
 	waiting  copies.Options
@@ -155,13 +159,13 @@ func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.De
 	return b
 }
 
-// attach attaches a generation that p serves.
+// attach connects p as the next plugin generation.
 func (b *fixture) attach(p *plugin) {
 	b.p = p
 	p.caps, p.paced = b.caps, b.consumer.o.Window.Messages == 0
 	b.gen++
 	l := link.Local(p)
-	b.now = &life{p: p, link: l}
+	b.now = &generation{p: p, link: l}
 	ctx, cancel := context.WithCancel(context.Background())
 	sub, err := l.Subscribe(ctx)
 	if err != nil {
@@ -176,15 +180,15 @@ func (b *fixture) attach(p *plugin) {
 	now.cancel = cancel
 	b.box.Attach(pub, b.gen, pcancel)
 	b.consumer.Attach(stream.Attachment{
-		Stream: coded{sub}, Cancel: func() { now.cancel() }, Profiles: b.caps, Plugin: "fake", Number: b.gen, ConfirmsOwnership: p.ownedFor > 0,
+		Stream: reencoded{sub}, Cancel: func() { now.cancel() }, Profiles: b.caps, Plugin: "fake", Number: b.gen, ConfirmsOwnership: p.ownedFor > 0,
 	})
 }
 
-// coded is a stream whose deliveries go over the wire: they are decoded into a
-// slab, which builds with the race detector overwrite when it is released.
-type coded struct{ link.SubscribeStream }
+// reencoded encodes and decodes deliveries, as the real protocol does. Race builds overwrite the decoded
+// buffer on release, which exposes any later use of it.
+type reencoded struct{ link.SubscribeStream }
 
-func (s coded) Recv(r *frame.SubscribeResponse) error {
+func (s reencoded) Recv(r *frame.SubscribeResponse) error {
 	if err := s.SubscribeStream.Recv(r); err != nil || r.Deliveries == nil {
 		return err
 	}
@@ -202,7 +206,7 @@ func (s coded) Recv(r *frame.SubscribeResponse) error {
 	return frame.DecodeSubscribeResponse(slab, r)
 }
 
-// crash ends the generation as the death of its process does.
+// crash simulates the death of the plugin's process.
 func (b *fixture) crash() {
 	b.p.mu.Lock()
 	if n := len(b.p.backlog); n > 0 {
@@ -225,19 +229,20 @@ func (b *fixture) close() {
 	b.p.mu.Lock()
 	defer b.p.mu.Unlock()
 	b.p.needNoBacklog("the end of the test")
-	for _, text := range b.p.breaches {
+	for _, text := range b.p.violations {
 		b.t.Error(text)
 	}
 	c := b.consumer.Counters()
 	if c.InWork != 0 {
-		b.t.Errorf("%d deliveries are in work after the end: %+v", c.InWork, c)
+		b.t.Errorf("%d deliveries are still in flight after Close: %+v", c.InWork, c)
 	}
 	if b.consumer.o.Finished != nil {
 		b.checkTally(c)
 	}
 }
 
-// stop is the host's stop of one consumer.
+// stop shuts the consumer down as the host does. It returns the abandoned work, the lost copies and the
+// number of missing receipts.
 func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []copies.Count, int) {
 	b.waiting.Stop(ctx)
 	b.consumer.StopIntake()
@@ -256,7 +261,7 @@ func (b *fixture) observed() []observed {
 	return append([]observed(nil), b.plans...)
 }
 
-// message is a delivery with a payload and pairs of headers.
+// message returns a delivery. headers alternates names and values.
 func message(payload string, headers ...string) frame.Delivery {
 	d := frame.Delivery{Message: core.Message{Name: "own", Payload: []byte(payload)}}
 	for i := 0; i+1 < len(headers); i += 2 {
@@ -277,7 +282,7 @@ func later(d time.Duration) core.Outcome {
 
 var acks = returning(core.Outcome{Kind: core.OutcomeAck})
 
-// logs keeps what is logged.
+// logs collects JSON log records.
 type logs struct {
 	mu    sync.Mutex
 	buf   bytes.Buffer
@@ -290,7 +295,7 @@ func (l *logs) Write(b []byte) (int, error) {
 	return l.buf.Write(b)
 }
 
-// lines returns the records with the given code, "" = all.
+// lines returns the records with the given code, or all records if code is empty.
 func (l *logs) lines(code string) []map[string]any {
 	l.mu.Lock()
 	defer l.mu.Unlock()

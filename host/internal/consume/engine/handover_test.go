@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// group is a consumer of a partitioned log, whose handler does what each message says.
+// group is a consumer of a partitioned log. Each payload scripts its own handler run; see send.
 type group struct {
 	*fixture
 	began time.Time
@@ -42,10 +42,9 @@ func newGroup(t *testing.T, change ...func(*setup)) *group {
 	return g
 }
 
-// send delivers messages such as "a1 5s" to a partition. The letter is the key, and the handler
-// takes that long. It then does "snooze", "fail" or "forward", if that follows.
-// With "deaf" it ignores its context, and
-// with "exit" it calls runtime.Goexit when it is cancelled.
+// send delivers messages such as "a1 5s" to a partition: key "a", with a handler that takes 5 s.
+// A third word makes the handler "snooze", "fail" or "forward". "deaf" makes it ignore its context, and
+// "exit" makes it call runtime.Goexit when cancelled.
 func (g *group) send(partition string, texts ...string) {
 	for _, text := range texts {
 		d := message(text, "key", text[:1])
@@ -96,11 +95,10 @@ func (g *group) record(event string) {
 }
 
 func (g *group) handOver(partition string, timeout time.Duration) {
-	g.p.say(frame.SubscribeResponse{Handover: &transportpb.Handover{Scopes: []string{partition}, Timeout: int64(timeout)}})
+	g.p.respond(frame.SubscribeResponse{Handover: &transportpb.Handover{Scopes: []string{partition}, Timeout: int64(timeout)}})
 }
 
-// expectAfter lets time pass. It then checks the handlers that have ended and the verdicts that
-// the plugin has got, since the previous call.
+// expectAfter sleeps for d, and then checks the finished handlers and the verdicts since the previous call.
 func (g *group) expectAfter(d time.Duration, wantEvents, wantVerdicts string) {
 	g.t.Helper()
 	time.Sleep(d)

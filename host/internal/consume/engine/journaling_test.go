@@ -17,9 +17,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A copy that only this process reads is stored, carries its row, and the row
-// goes when the copy's own delivery is settled by an outcome other than none.
-func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) {
+// A copy sent to an in-process queue would be lost in a crash. Its journal row therefore stays until the
+// copy has been received and settled.
+func TestInProcessCopyIsJournaledUntilItIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJournal()
 		outcomes := []core.Outcome{
@@ -48,7 +48,7 @@ func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) {
 		if diff := cmp.Diff(want, j.calls); diff != "" {
 			t.Error(diff)
 		}
-		if rows, _ := j.kept(); rows != 0 {
+		if rows, _ := j.counts(); rows != 0 {
 			t.Errorf("%d rows are left", rows)
 		}
 		if n != 3 || b.p.unsettled() != 0 {
@@ -57,7 +57,7 @@ func TestJournalOfCopiesThatOnlyThisProcessReads(t *testing.T) {
 	})
 }
 
-func TestJournalKeepsTheRowOfWhatIsLeft(t *testing.T) {
+func TestJournalKeepsTheRowOfAnUnsettledCopy(t *testing.T) {
 	for name, o := range map[string]core.Outcome{"leave": {}, "fail fast": {Kind: core.OutcomeFailFast}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestJournalKeepsTheRowOfWhatIsLeft(t *testing.T) {
 					t.Fatal(err)
 				}
 				synctest.Wait()
-				if rows, _ := j.kept(); rows != 1 || b.consumer.Counters().Released != 1 {
+				if rows, _ := j.counts(); rows != 1 || b.consumer.Counters().Released != 1 {
 					t.Errorf("the row is gone: %v", j.calls)
 				}
 			})
@@ -79,9 +79,9 @@ func TestJournalKeepsTheRowOfWhatIsLeft(t *testing.T) {
 	}
 }
 
-// Stored copies of former runs are published when they are due; a row goes at
-// the receipt, or stays until the copy's own delivery is settled.
-func TestRestore(t *testing.T) {
+// Copies from an earlier run are published when they are due. The row is deleted once the publish is
+// confirmed, unless the destination is an in-process queue.
+func TestStoredCopiesArePublishedAfterARestart(t *testing.T) {
 	process := stored
 	process.Retains = core.RetainProcess
 	tests := map[string]struct {
@@ -93,7 +93,7 @@ func TestRestore(t *testing.T) {
 	}{
 		"kept by its transport":   {stored, core.RouteOpen, false, []string{"forget row1", "forget row2", "forget row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
 		"read by this process":    {process, core.RouteOpen, false, nil, []string{"0s one", "1m0s two", "2m0s three"}},
-		"refused for good":        {stored, core.RouteOpen, true, []string{"park row1", "park row2", "park row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
+		"refused permanently":     {stored, core.RouteOpen, true, []string{"park row1", "park row2", "park row3"}, []string{"0s one", "1m0s two", "2m0s three"}},
 		"no destination any more": {stored, core.RouteRefused, false, []string{"park row1", "park row2", "park row3"}, nil},
 	}
 	for name, tt := range tests {
@@ -107,7 +107,7 @@ func TestRestore(t *testing.T) {
 				var sent []string
 				b := newFixture(t, kindA, acks, func(s *setup) {
 					s.journal, s.o.RetryTo.Caps, s.o.RetryTo.State = j, tt.to, tt.state
-					s.waiting.Messages = 2 // so that the last one has to wait for room
+					s.waiting.Messages = 2 // so that the third copy has to wait for room
 					s.plugin = func(p *plugin) {
 						p.receipt = func(o *frame.Outgoing, _ int) (frame.Receipt, bool) {
 							sent = append(sent, fmt.Sprint(time.Since(start).Truncate(time.Second), " ", string(o.Message.Payload)))
@@ -142,8 +142,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// A stop leaves stored copies of former runs to the journal.
-func TestRestoreThenStop(t *testing.T) {
+func TestShutdownLeavesRestoredCopiesInTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJournal()
 		j.seed("row1", "x", time.Hour)
@@ -160,7 +159,7 @@ func TestRestoreThenStop(t *testing.T) {
 		if len(lost) != 0 || time.Since(start) != 0 {
 			t.Errorf("lost %v after %v", lost, time.Since(start))
 		}
-		if rows, _ := j.kept(); rows != 1 {
+		if rows, _ := j.counts(); rows != 1 {
 			t.Errorf("the row is gone: %v", j.calls)
 		}
 	})

@@ -27,9 +27,8 @@ import (
 // byHeader is a key function.
 func byHeader(m *core.Message) (string, error) { return m.Headers.Value("key"), nil }
 
-// turns sees to it that one key is never handled twice at once, and keeps the
-// order in which deliveries were begun.
-type turns struct {
+// keyTracker records the order in which each key's messages start, and any key that runs twice at once.
+type keyTracker struct {
 	mu      sync.Mutex
 	at      map[string]int
 	running int
@@ -38,12 +37,12 @@ type turns struct {
 	wrong   []string
 }
 
-func newTurns() *turns {
-	return &turns{at: make(map[string]int), order: make(map[string][]string)}
+func newKeyTracker() *keyTracker {
+	return &keyTracker{at: make(map[string]int), order: make(map[string][]string)}
 }
 
-// begin notes that d is handled; what it returns ends that.
-func (t *turns) begin(ds ...*settlement.Delivery) (end func()) {
+// begin records the start of a handler call. The returned function records its end.
+func (t *keyTracker) begin(ds ...*settlement.Delivery) (end func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	keys := make(map[string]bool)
@@ -74,7 +73,7 @@ func TestWorkersHandleAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var began []string
-		at := newTurns()
+		at := newKeyTracker()
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			mu.Lock()
 			began = append(began, string(d.Message.Payload))
@@ -100,9 +99,9 @@ func TestWorkersHandleAtOnce(t *testing.T) {
 		if at.most != 4 {
 			t.Errorf("%d at a time, want 4", at.most)
 		}
-		for i := range began { // in order, but for who is first of four
+		for i := range began { // each group of four may start in any order
 			if n := slices.Index(began, fmt.Sprint(i)); n/4 != i/4 && i > 3 {
-				t.Errorf("%d was begun as number %d", i, n)
+				t.Errorf("message %d started at position %d", i, n)
 			}
 		}
 	})
@@ -110,7 +109,7 @@ func TestWorkersHandleAtOnce(t *testing.T) {
 
 func TestByKeyKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newTurns()
+		at := newKeyTracker()
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			defer at.begin(d)()
 			if d.Message.Headers.Value("key") == "slow" {
@@ -140,9 +139,8 @@ func TestByKeyKeepsOrder(t *testing.T) {
 	})
 }
 
-// Whatever comes in between, two deliveries of one key are never handled at
-// once, and first deliveries of a key are begun in their order.
-func TestKeysInAStorm(t *testing.T) {
+// Despite random voids, pauses and crashes, the messages of a key start in order and never overlap.
+func TestKeyOrderSurvivesRandomFailures(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		workers := rapid.IntRange(1, 8).Draw(rt, "workers")
 		batch := rapid.SampledFrom([]int{0, 1, 4}).Draw(rt, "batch")
@@ -159,7 +157,7 @@ func TestKeysInAStorm(t *testing.T) {
 
 func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed uint64) string {
 	d := newDice(seed)
-	at := newTurns()
+	at := newKeyTracker()
 	b := newFixture(t, kinds[kind], nil, func(s *setup) {
 		s.o.Workers, s.o.Key = workers, byHeader
 		if header {
@@ -232,7 +230,7 @@ func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed u
 	defer at.mu.Unlock()
 	for _, key := range []string{"a", "b", "c"} {
 		if !slices.IsSorted(at.order[key]) {
-			return fmt.Sprintf("key %q begun in the order %v", key, at.order[key])
+			return fmt.Sprintf("key %q started in the order %v", key, at.order[key])
 		}
 	}
 	if len(at.wrong) > 0 {
@@ -244,9 +242,8 @@ func keyStorm(t *testing.T, kind string, workers, batch int, header bool, seed u
 	return ""
 }
 
-// What Key cannot name is handed to the handler with the reason, and a key
-// function that ends its goroutine stops nothing.
-func TestKeyFails(t *testing.T) {
+// If the key function fails or calls runtime.Goexit, the handler still runs and finds the error in KeyErr.
+func TestKeyFunctionFailureReachesTheHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		no := errors.New("no")
 		var mu sync.Mutex
@@ -265,7 +262,7 @@ func TestKeyFails(t *testing.T) {
 				case "fail":
 					return "", no
 				}
-				return m.Name, nil // lies in the frame
+				return m.Name, nil // this string points into the frame's buffer
 			}
 		})
 		b.p.deliver(message("exit"), message("1"), message("fail"))
@@ -285,10 +282,9 @@ func TestKeyFails(t *testing.T) {
 	})
 }
 
-// A handler that ends its goroutine keeps neither its worker nor its key.
-func TestHandlersEndTheirGoroutines(t *testing.T) {
+func TestGoexitFreesTheWorkerAndTheKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newTurns()
+		at := newKeyTracker()
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			defer at.begin(d)()
 			time.Sleep(time.Second)
@@ -312,9 +308,7 @@ func TestHandlersEndTheirGoroutines(t *testing.T) {
 	})
 }
 
-// A stop lists every handler that does not return, and hands back at once what
-// waits for a worker or a key.
-func TestStopWithWorkers(t *testing.T) {
+func TestShutdownReleasesQueuedMessagesAndListsHungHandlers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Hour)
@@ -327,9 +321,9 @@ func TestStopWithWorkers(t *testing.T) {
 		b.consumer.StopIntake()
 		synctest.Wait()
 		if c := b.consumer.Counters(); c.Released != 9 || c.InWork != 3 {
-			t.Errorf("counters %+v, want what waits to be released at once", c)
+			t.Errorf("counters %+v, want the 9 queued messages released at once", c)
 		}
-		left := b.consumer.Drain(limited(t, time.Minute))
+		left := b.consumer.Drain(withTimeout(t, time.Minute))
 		if left.Handlers != 3 || len(left.Running) != 3 {
 			t.Errorf("left %+v", left)
 		}
@@ -337,10 +331,10 @@ func TestStopWithWorkers(t *testing.T) {
 	})
 }
 
-// What nobody would deliver again is handled by all workers, also after a stop.
-func TestStopWithWorkersOfALossySource(t *testing.T) {
+// The source cannot redeliver, so shutdown uses all workers to handle the queued messages.
+func TestShutdownHandlesQueuedMessagesOfASourceWithoutAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newTurns()
+		at := newKeyTracker()
 		b := newFixture(t, kindU, func(d *settlement.Delivery) settlement.HandlerResult {
 			defer at.begin(d)()
 			time.Sleep(time.Second)
@@ -354,7 +348,7 @@ func TestStopWithWorkersOfALossySource(t *testing.T) {
 		}
 		synctest.Wait()
 		start := time.Now()
-		left, _, _ := b.stop(limited(t, time.Minute))
+		left, _, _ := b.stop(withTimeout(t, time.Minute))
 		synctest.Wait()
 		if took := time.Since(start); took != 4*time.Second || !left.Empty() {
 			t.Errorf("took %v, left %+v", took, left)

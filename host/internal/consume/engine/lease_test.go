@@ -17,8 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// leased is a source whose deliveries return when nobody settles or prolongs
-// them in time.
+// leased describes a source that redelivers a message after an ack timeout of hold.
 func leased(hold time.Duration, extend bool) core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative,
@@ -26,15 +25,15 @@ func leased(hold time.Duration, extend bool) core.Capabilities {
 	}
 }
 
-// leases keeps the books of leases: when each delivery's ends.
+// leases tracks when the ack timeout of each delivery expires.
 type leases struct {
 	from  time.Time
 	ends  map[uint64]time.Duration // after from
-	lapse []uint64                 // those that had ended before they were settled or prolonged
+	lapse []uint64                 // the deliveries that expired before their ack or extension
 }
 
-// lease has p keep n leases of the given hold from now on.
-func lease(p *plugin, hold time.Duration, n uint64) *leases {
+// trackLeases starts an ack timeout of hold for deliveries 1 to n.
+func trackLeases(p *plugin, hold time.Duration, n uint64) *leases {
 	l := &leases{from: time.Now(), ends: make(map[uint64]time.Duration)}
 	for id := range n {
 		l.ends[id+1] = hold
@@ -55,7 +54,7 @@ func lease(p *plugin, hold time.Duration, n uint64) *leases {
 	return l
 }
 
-// extends counts the EXTENDs by delivery.
+// extends counts the ack timeout extensions of each delivery.
 func (p *plugin) extends() map[uint64]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,21 +67,20 @@ func (p *plugin) extends() map[uint64]int {
 	return n
 }
 
-// Where the source can, the lease of a delivery is prolonged while its handler
-// runs, and while it waits for the handler of another one.
+// If the source allows it, ack timeouts are extended both for running and for queued messages.
 func TestLongHandlerKeepsItsLease(t *testing.T) {
 	const hold = 30 * time.Second
 	tests := map[string]struct {
 		caps core.Capabilities
 		each time.Duration
-		want map[uint64]int // EXTENDs
+		want map[uint64]int // extensions by delivery ID
 	}{
-		"long":             {leased(hold, true), 50 * time.Second, map[uint64]int{1: 3, 2: 7, 3: 11}},
-		"short":            {leased(hold, true), time.Second, map[uint64]int{}},
-		"queued for long":  {leased(hold, true), 10 * time.Second, map[uint64]int{2: 1, 3: 2}},
-		"no extend":        {leased(hold, false), 50 * time.Second, map[uint64]int{}},
-		"nothing to hold":  {kindA, 50 * time.Second, map[uint64]int{}},
-		"no time for that": {leased(time.Millisecond, true), 50 * time.Second, map[uint64]int{}},
+		"long":                        {leased(hold, true), 50 * time.Second, map[uint64]int{1: 3, 2: 7, 3: 11}},
+		"short":                       {leased(hold, true), time.Second, map[uint64]int{}},
+		"queued for long":             {leased(hold, true), 10 * time.Second, map[uint64]int{2: 1, 3: 2}},
+		"no extend":                   {leased(hold, false), 50 * time.Second, map[uint64]int{}},
+		"no ack timeout":              {kindA, 50 * time.Second, map[uint64]int{}},
+		"timeout too short to extend": {leased(time.Millisecond, true), 50 * time.Second, map[uint64]int{}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +89,7 @@ func TestLongHandlerKeepsItsLease(t *testing.T) {
 					time.Sleep(tt.each)
 					return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 				}, fixedWindow)
-				l := lease(b.p, hold, 3)
+				l := trackLeases(b.p, hold, 3)
 				b.p.deliver(message("1"), message("2"), message("3"))
 				time.Sleep(10 * time.Minute)
 				synctest.Wait()
@@ -109,9 +107,7 @@ func TestLongHandlerKeepsItsLease(t *testing.T) {
 	}
 }
 
-// Nothing is prolonged any more once the delivery is void, its generation gone
-// or its handler cancelled.
-func TestLeaseIsLetGo(t *testing.T) {
+func TestLeaseExtensionEndsAfterAVoidCrashOrShutdown(t *testing.T) {
 	tests := map[string]func(b *fixture){
 		"void":  func(b *fixture) { b.p.void(&transportpb.Void{First: 1, Count: 1, Returns: true}) },
 		"crash": func(b *fixture) { b.crash() },
@@ -147,9 +143,8 @@ func TestLeaseIsLetGo(t *testing.T) {
 	}
 }
 
-// The answer to an EXTEND whose delivery has got its verdict meanwhile is the
-// answer to nothing else.
-func TestAnswerOfAStrayExtend(t *testing.T) {
+// The answer to a lease extension can arrive after the ack was sent. It must not be taken for the ack's answer.
+func TestLateAnswerToAnExtensionIsIgnored(t *testing.T) {
 	for _, status := range []frame.SettleStatus{frame.SettleDone, frame.SettleFailed, frame.SettleStale} {
 		t.Run(fmt.Sprint(status), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -164,13 +159,13 @@ func TestAnswerOfAStrayExtend(t *testing.T) {
 				if diff := cmp.Diff(map[uint64]int{1: 1}, b.p.extends()); diff != "" {
 					t.Error(diff)
 				}
-				b.p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 1, Count: 1, Status: status}}})
+				b.p.respond(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 1, Count: 1, Status: status}}})
 				synctest.Wait()
 				if c := b.consumer.Counters(); c.Failed != 0 || c.Acked != 1 || len(b.logs.lines("")) > 0 {
 					t.Errorf("counters %+v, lines %v", c, b.logs.lines(""))
 				}
-				// The next one is about the ack.
-				b.p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 1, Count: 1, Status: frame.SettleStale}}})
+				// The second answer belongs to the ack.
+				b.p.respond(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 1, Count: 1, Status: frame.SettleStale}}})
 				synctest.Wait()
 				if c := b.consumer.Counters(); c.Failed != 1 {
 					t.Errorf("counters %+v", c)

@@ -27,9 +27,8 @@ func report(code core.FaultCode, position string) frame.SubscribeResponse {
 	}}
 }
 
-// Acks and drops on a source without acks are said once each, counted, and
-// summed up.
-func TestAcksAreSaidOnce(t *testing.T) {
+// A source without acks cannot ack or drop. The host logs each case once, and then only a summary.
+func TestUnsupportedAcksAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
 		b := newFixture(t, kindU, func(*settlement.Delivery) settlement.HandlerResult {
@@ -74,9 +73,8 @@ func TestAcksAreSaidOnce(t *testing.T) {
 	})
 }
 
-// A plain retry that the source cannot carry out is always said: at most one
-// line a second, the later ones with the number since.
-func TestRetriesAreAlwaysSaid(t *testing.T) {
+// Retries that the source cannot perform are logged at most once a second, with a count of those in between.
+func TestUnsupportedRetriesAreLoggedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindU, returning(retryNow()), observe)
 		for range 20 {
@@ -102,9 +100,9 @@ func TestRetriesAreAlwaysSaid(t *testing.T) {
 	})
 }
 
-// An ack that fails after its plan has ended is said and counted; one that
-// comes too late is counted.
-func TestLateAnswers(t *testing.T) {
+// The plugin answers acks after their plans have ended. Failed acks are logged and counted, and stale acks
+// are only counted.
+func TestFailedAcksAreCounted(t *testing.T) {
 	tests := map[string]struct {
 		status frame.SettleStatus
 		lines  int
@@ -137,8 +135,7 @@ func TestLateAnswers(t *testing.T) {
 	}
 }
 
-// Lines about a cause carry it, and the code.
-func TestLinesOfCauses(t *testing.T) {
+func TestHandlerFailureIsLoggedWithItsCause(t *testing.T) {
 	tests := map[string]struct {
 		result settlement.HandlerResult
 		code   string
@@ -152,7 +149,7 @@ func TestLinesOfCauses(t *testing.T) {
 			settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic}, Err: errors.New("nil map"), Stack: "goroutine 1"}, "L-PAN",
 			map[string]any{"level": "ERROR", "panic": "nil map", "stack": "goroutine 1", "attempt": 1.0},
 		},
-		"panic, what was thrown": {
+		"panic with its value": {
 			settlement.HandlerResult{
 				Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CausePanic},
 				Err:     errors.New("handler panicked: nil map"), Thrown: "nil map", Stack: "goroutine 1",
@@ -187,8 +184,7 @@ func TestLinesOfCauses(t *testing.T) {
 	}
 }
 
-// Fail fast stops the host with the first failure.
-func TestFailFast(t *testing.T) {
+func TestFailFastReportsOnlyTheFirstFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
@@ -209,9 +205,8 @@ func TestFailFast(t *testing.T) {
 	})
 }
 
-// A plain retry without a cap comes back at once, then behind a floor that
-// grows to a second.
-func TestFloor(t *testing.T) {
+// Without an attempt limit, the first retry is immediate. Later ones wait for a delay that doubles up to 1 s.
+func TestMinimumRetryDelayGrows(t *testing.T) {
 	returns := func(n uint32) frame.Delivery {
 		m := message("x")
 		m.Identity, m.Attempt = []byte("id"), n
@@ -228,14 +223,14 @@ func TestFloor(t *testing.T) {
 		item   func(n uint32) frame.Delivery
 		want   []string
 	}{
-		"by identity":      {kindA, nil, returns, growing},
-		"by its own count": {kindC, nil, returns, growing},
-		"by its own delay": {delayed, nil, returns, []string{"REQUEUE", "REQUEUE(50ms)", "REQUEUE(100ms)"}},
+		"by identity":             {kindA, nil, returns, growing},
+		"by the broker's count":   {kindC, nil, returns, growing},
+		"with the broker's delay": {delayed, nil, returns, []string{"REQUEUE", "REQUEUE(50ms)", "REQUEUE(100ms)"}},
 		"no identity": {kindA, nil, func(uint32) frame.Delivery { return message("x") },
 			[]string{"HOLD(50ms); REQUEUE", "HOLD(50ms); REQUEUE"}},
-		"off":         {kindA, func(s *setup) { s.o.NoFloor = true }, returns, []string{"REQUEUE", "REQUEUE", "REQUEUE"}},
-		"lower":       {kindA, func(s *setup) { s.o.Floor = 80 * time.Millisecond }, returns, []string{"REQUEUE", "HOLD(50ms); REQUEUE", "HOLD(80ms); REQUEUE"}},
-		"under a cap": {kindC, func(s *setup) { s.o.Policy.MaxAttempts = 9 }, returns, []string{"REQUEUE", "REQUEUE", "REQUEUE"}},
+		"off":                   {kindA, func(s *setup) { s.o.NoFloor = true }, returns, []string{"REQUEUE", "REQUEUE", "REQUEUE"}},
+		"lower":                 {kindA, func(s *setup) { s.o.Floor = 80 * time.Millisecond }, returns, []string{"REQUEUE", "HOLD(50ms); REQUEUE", "HOLD(80ms); REQUEUE"}},
+		"with an attempt limit": {kindC, func(s *setup) { s.o.Policy.MaxAttempts = 9 }, returns, []string{"REQUEUE", "REQUEUE", "REQUEUE"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -258,8 +253,7 @@ func TestFloor(t *testing.T) {
 	}
 }
 
-// After an ack a message is told apart no more.
-func TestFloorForgets(t *testing.T) {
+func TestAckResetsTheMinimumRetryDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
@@ -283,9 +277,8 @@ func TestFloorForgets(t *testing.T) {
 	})
 }
 
-// A line names its message where that has another name than the subscription, which
-// is then a filter.
-func TestLinesNameTheMessage(t *testing.T) {
+// A log record includes the message's name only if it differs from the subscription's, as with a wildcard.
+func TestLogsNameTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 1 })
 		for _, name := range []string{b.consumer.o.Subscription, "cranes/4/load"} {

@@ -15,13 +15,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// within declares a budget.
-func within(d time.Duration) func(*setup) {
+func maxElapsed(d time.Duration) func(*setup) {
 	return func(s *setup) { s.o.MaxElapsed, s.o.Policy.Elapsed = d, true }
 }
 
-// first is the first failure that a message carries.
-func first(t *testing.T, m core.Message) time.Time {
+// firstFailure returns the time in the first-failure header, or the zero time.
+func firstFailure(t *testing.T, m core.Message) time.Time {
 	t.Helper()
 	v, ok := m.Headers.Get(core.FirstFailureHeader)
 	if !ok {
@@ -34,11 +33,11 @@ func first(t *testing.T, m core.Message) time.Time {
 	return at
 }
 
-// Copies carry the time of the first failure from one to the next. A failure at
-// the end of the budget is the last one, and the dead letter says it as well.
-func TestBudgetTravelsWithCopies(t *testing.T) {
+// Each retry copy, and the dead letter, carries the time of the first failure. The first failure after
+// MaxElapsed is final.
+func TestFirstFailureTimeTravelsWithCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(later(400*time.Millisecond)), within(time.Second), func(s *setup) {
+		b := newFixture(t, kindA, returning(later(400*time.Millisecond)), maxElapsed(time.Second), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
 			s.plugin = func(p *plugin) { p.looped = true }
 		}, observe)
@@ -54,7 +53,7 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 		}
 		out := b.p.outgoing()
 		for i, m := range out {
-			at := first(t, m.Message)
+			at := firstFailure(t, m.Message)
 			if dead := i == len(out)-1; !dead && !at.Equal(start) || dead && !at.Equal(start.Truncate(time.Second)) {
 				t.Errorf("publish %d: first failure %v, want %v", i, at, start)
 			}
@@ -66,9 +65,7 @@ func TestBudgetTravelsWithCopies(t *testing.T) {
 	})
 }
 
-// Where no budget is declared no copy says when it failed, and what a message
-// brings along is not read.
-func TestNoBudget(t *testing.T) {
+func TestFirstFailureHeaderIsUnusedWithoutMaxElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(retryNow()), func(s *setup) { s.o.Policy.MaxAttempts = 3 }, observe)
 		b.p.deliver(message("x"), message("y", "x-longshore-first-failure", "2001-01-01T00:00:00Z"))
@@ -76,16 +73,16 @@ func TestNoBudget(t *testing.T) {
 		if diff := cmp.Diff([]string{"PUBLISH(own,1); ACK", "PUBLISH(own,1); ACK"}, b.texts()); diff != "" {
 			t.Error(diff)
 		}
-		if at := first(t, b.p.outgoing()[0].Message); !at.IsZero() {
+		if at := firstFailure(t, b.p.outgoing()[0].Message); !at.IsZero() {
 			t.Errorf("first failure %v", at)
 		}
 	})
 }
 
-// A dead letter's attempts, and their time, begin anew where it is read.
-func TestBudgetOfADeadLetterBeginsAnew(t *testing.T) {
+// When a dead letter is consumed, a first failure from before it was dead-lettered no longer counts.
+func TestMaxElapsedRestartsForAConsumedDeadLetter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour), observe)
+		b := newFixture(t, kindA, returning(retryNow()), maxElapsed(time.Hour), observe)
 		for _, failed := range []string{"1999-12-01T00:00:00Z", "1999-12-31T00:30:00.5Z"} {
 			b.p.deliver(message("x", core.TimeHeader, "1999-12-31T00:00:00Z", core.FirstFailureHeader, failed))
 			synctest.Wait()
@@ -94,19 +91,19 @@ func TestBudgetOfADeadLetterBeginsAnew(t *testing.T) {
 		if diff := cmp.Diff(want, b.texts()); diff != "" {
 			t.Error(diff)
 		}
-		if at := first(t, b.p.outgoing()[0].Message); !at.Equal(time.Now()) {
+		if at := firstFailure(t, b.p.outgoing()[0].Message); !at.Equal(time.Now()) {
 			t.Errorf("first failure %v, want %v", at, time.Now())
 		}
 	})
 }
 
-// A dead letter without causes does not say when it failed first: nothing on it
-// would tell that this was before.
-func TestBudgetWithoutCauses(t *testing.T) {
+// A dead letter without cause headers has no timestamp, so its consumer could not tell that the first
+// failure is an old one. The first-failure header is therefore removed.
+func TestDeadLetterWithoutCausesOmitsTheFirstFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		enveloped := stored
 		enveloped.Headers = core.HeadersEnveloped
-		b := newFixture(t, kindA, returning(retryNow()), within(time.Hour), func(s *setup) {
+		b := newFixture(t, kindA, returning(retryNow()), maxElapsed(time.Hour), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", enveloped)
 		})
 		b.p.deliver(message("x", core.FirstFailureHeader, "1999-12-31T00:00:00Z"))
@@ -117,12 +114,12 @@ func TestBudgetWithoutCauses(t *testing.T) {
 	})
 }
 
-// A source that counts brings the delivery back itself: the consumer remembers it,
-// until it is settled otherwise.
-func TestBudgetByIdentity(t *testing.T) {
+// A requeued message has no first-failure header. The consumer remembers that time by the message's
+// identity, until the message is acked.
+func TestMaxElapsedTracksRequeuedMessagesByIdentity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		result := retryNow()
-		b := newFixture(t, kindC, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: result} }, within(time.Minute), func(s *setup) {
+		b := newFixture(t, kindC, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: result} }, maxElapsed(time.Minute), func(s *setup) {
 			s.o.Policy.DeadLetter, s.o.Dead = true, open("q", stored)
 		}, observe)
 		returns := func(n uint32) {
@@ -137,7 +134,7 @@ func TestBudgetByIdentity(t *testing.T) {
 		returns(2)
 		time.Sleep(time.Second)
 		result.Kind = core.OutcomeLeave
-		returns(3) // nobody has settled it
+		returns(3) // released, not settled
 		result.Kind = core.OutcomeAck
 		returns(4)
 		result.Kind = core.OutcomeRetry
@@ -152,17 +149,16 @@ func TestBudgetByIdentity(t *testing.T) {
 			t.Error(diff)
 		}
 		out := b.p.outgoing()
-		if at := first(t, out[0].Message); !at.Equal(again.Truncate(time.Second)) {
+		if at := firstFailure(t, out[0].Message); !at.Equal(again.Truncate(time.Second)) {
 			t.Errorf("first failure %v, want %v and not %v", at, again, start)
 		}
 	})
 }
 
-// A source that counts and gives no identity: the budget cannot be kept, and
-// that is said once.
-func TestBudgetWithoutIdentity(t *testing.T) {
+// MaxElapsed cannot track requeued messages that have no identity. The host warns about that once.
+func TestMaxElapsedWithoutIdentityWarnsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindC, returning(retryNow()), within(time.Second), observe)
+		b := newFixture(t, kindC, returning(retryNow()), maxElapsed(time.Second), observe)
 		for range 3 {
 			b.p.deliver(message("x"))
 			time.Sleep(time.Minute)
@@ -177,20 +173,20 @@ func TestBudgetWithoutIdentity(t *testing.T) {
 	})
 }
 
-// The clock of who made the copy may be ahead: the budget begins now.
-func TestBudgetOfAClockThatIsAhead(t *testing.T) {
+// The host that published the copy may have a fast clock.
+func TestFirstFailureInTheFutureCountsAsNow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newFixture(t, kindA, returning(retryNow()), within(time.Second))
+		b := newFixture(t, kindA, returning(retryNow()), maxElapsed(time.Second))
 		b.p.deliver(message("x", core.FirstFailureHeader, "2999-01-01T00:00:00Z"))
 		synctest.Wait()
-		if at := first(t, b.p.outgoing()[0].Message); !at.Equal(time.Now()) {
+		if at := firstFailure(t, b.p.outgoing()[0].Message); !at.Equal(time.Now()) {
 			t.Errorf("first failure %v, want %v", at, time.Now())
 		}
 	})
 }
 
-// What is never retried goes the way of the cap, without one and at once.
-func TestSpent(t *testing.T) {
+// A permanent error is treated like reaching the attempt limit, even if there is no limit.
+func TestPermanentErrorGivesUpAtOnce(t *testing.T) {
 	tests := map[string]struct {
 		caps   core.Capabilities
 		change func(*setup)
@@ -202,8 +198,8 @@ func TestSpent(t *testing.T) {
 		}, []string{"WARN(L-ERR); WARN(L-CAP-DL); PUBLISH(q,1); ACK"}, "never retried, going to the dead letter"},
 		"none":                          {kindA, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); REJECT"}, "never retried, no dead letter is declared"},
 		"on a source that counts":       {kindC, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); REJECT"}, "never retried, no dead letter is declared"},
-		"on a source that cannot":       {kindU, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); RELEASE"}, "never retried, no dead letter is declared"},
-		"on one that comes back itself": {kindM, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); ACK"}, "never retried, no dead letter is declared"},
+		"on a source without acks":      {kindU, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); RELEASE"}, "never retried, no dead letter is declared"},
+		"on a source that can only ack": {kindM, func(*setup) {}, []string{"WARN(L-ERR); WARN(L-CAP-RJ); ACK"}, "never retried, no dead letter is declared"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A copy that leaves at once is in its publish window before the consumer's next delivery
-// starts, and its receipt holds nobody up.
-func TestCopyHandedOverBeforeTheNext(t *testing.T) {
+// An immediate retry copy is queued for publishing before the next handler starts. That handler does not
+// wait for the copy's receipt.
+func TestCopyIsQueuedBeforeTheNextHandlerStarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *fixture
 		var missing []int
@@ -27,7 +27,7 @@ func TestCopyHandedOverBeforeTheNext(t *testing.T) {
 			return settlement.HandlerResult{Outcome: retryNow()}
 		}, func(s *setup) {
 			s.o.Policy.MaxAttempts = 3
-			s.plugin = func(p *plugin) { p.receipt = none }
+			s.plugin = func(p *plugin) { p.receipt = noReceipt }
 		}, fixedWindow)
 		var items []frame.Delivery
 		for i := range 5 {
@@ -52,8 +52,7 @@ func TestCopyHandedOverBeforeTheNext(t *testing.T) {
 	})
 }
 
-// One message that fails and is retried later holds up nobody.
-func TestOneFailingMessageBlocksNone(t *testing.T) {
+func TestDelayedRetryDoesNotBlockOtherMessages(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"A": kindA, "C": kindC, "U": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -86,8 +85,8 @@ func TestOneFailingMessageBlocksNone(t *testing.T) {
 	}
 }
 
-// A plugin that breaks the protocol loses its generation, not the consumer.
-func TestBreaches(t *testing.T) {
+// A plugin that violates the protocol is detached. The consumer works again with the next plugin.
+func TestProtocolViolationDetachesThePlugin(t *testing.T) {
 	over := make([]frame.Delivery, creditMessages+1)
 	for i := range over {
 		over[i] = message("x")
@@ -101,7 +100,7 @@ func TestBreaches(t *testing.T) {
 			p.deliver(m)
 		},
 		"an answer to nothing": func(p *plugin) {
-			p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 9, Status: frame.SettleFailed}}})
+			p.respond(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 9, Status: frame.SettleFailed}}})
 		},
 	}
 	for name, do := range tests {
@@ -117,10 +116,10 @@ func TestBreaches(t *testing.T) {
 				broken := len(b.broken)
 				b.mu.Unlock()
 				if broken != 1 || b.consumer.State().Attached {
-					t.Fatalf("told %d times, attached %v", broken, b.consumer.State().Attached)
+					t.Fatalf("got %d failure reports, attached %v", broken, b.consumer.State().Attached)
 				}
 				b.p.mu.Lock()
-				b.p.breaches = nil
+				b.p.violations = nil
 				b.p.mu.Unlock()
 				b.now.end()
 				b.attach(newPlugin())
@@ -135,8 +134,7 @@ func TestBreaches(t *testing.T) {
 	}
 }
 
-// Order: verdicts of one consumer are decided one delivery at a time, in order.
-func TestOneAtATime(t *testing.T) {
+func TestOneWorkerHandlesMessagesInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		running, most := 0, 0
 		var order []string
@@ -170,9 +168,8 @@ func TestOneAtATime(t *testing.T) {
 	})
 }
 
-// A plugin that takes verdicts and answers none of them is let go before what
-// waits for it outgrows the window.
-func TestUnansweredVerdicts(t *testing.T) {
+// A plugin that never answers verdicts is detached after about four windows, so that they cannot pile up.
+func TestPluginThatAnswersNoVerdictsIsDetached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) {
 			s.o.Window = frame.Credit{Messages: 16, Bytes: 1 << 20}
@@ -191,18 +188,18 @@ func TestUnansweredVerdicts(t *testing.T) {
 	})
 }
 
-// A stop that cuts the publishes of a handler has no plan to show for it.
-func TestStopCutsASend(t *testing.T) {
+// Shutdown abandons a handler's unconfirmed publish without running a plan for its message.
+func TestShutdownAbandonsAnUnconfirmedPublish(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"A": kindA, "U": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var failures []error
 				b := newFixture(t, caps, sending(&failures), func(s *setup) {
-					s.plugin = func(p *plugin) { p.receipt = none }
+					s.plugin = func(p *plugin) { p.receipt = noReceipt }
 				}, observe)
 				b.p.deliver(message("x"))
 				synctest.Wait()
-				left, _, missing := b.stop(limited(t, time.Second))
+				left, _, missing := b.stop(withTimeout(t, time.Second))
 				lost := 0
 				if caps.Ack == core.AckNone {
 					lost = 1

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// creditOf is the credit that the plugin has.
+// creditOf returns the latest credit that the host has granted.
 func creditOf(p *plugin) frame.Credit {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,12 +48,12 @@ func TestPause(t *testing.T) {
 		b.consumer.Pause()
 		synctest.Wait()
 		if changed.Load() != before+1 || !b.consumer.State().Since.After(since) {
-			t.Errorf("told %d times of one pause", changed.Load()-before)
+			t.Errorf("got %d Changed calls for one pause, want 1", changed.Load()-before)
 		}
 		if c := creditOf(b.p); c != (frame.Credit{}) {
 			t.Errorf("credit %+v of a paused consumer", c)
 		}
-		b.p.deliver(message("under way")) // sent before the plugin has read it
+		b.p.deliver(message("under way")) // sent before the plugin saw the pause
 		time.Sleep(time.Hour)
 		synctest.Wait()
 		if n := handled.Load(); n != 1 {
@@ -73,9 +73,8 @@ func TestPause(t *testing.T) {
 	})
 }
 
-// A pause outlasts the plugin's generations, and deliveries that came before it
-// end with theirs.
-func TestPauseOverACrash(t *testing.T) {
+// A pause survives a plugin restart. The queued messages of the crashed plugin become stale.
+func TestPauseSurvivesAPluginCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, fixedWindow)
 		b.consumer.Pause()
@@ -101,8 +100,8 @@ func TestPauseOverACrash(t *testing.T) {
 	})
 }
 
-// A stop ends a pause: what would be lost is handled, the rest goes back.
-func TestStopWhilePaused(t *testing.T) {
+// Shutdown returns a paused consumer's queued messages. If the source cannot redeliver, it handles them.
+func TestShutdownWhilePaused(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"goes back": kindA, "would be lost": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

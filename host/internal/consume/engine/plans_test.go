@@ -18,13 +18,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// leastTrials is a number of plans that the table asks for at least: a reader
-// that loses rows must not go unseen.
-const leastTrials = 500
+// minTrials guards against a table parser that silently skips rows.
+const minTrials = 500
 
-// Every row is carried out from the delivery to the last receipt, with the
-// results that it names. What was carried out is what the row says, and what
-// the plan prints for the same results.
+// Each row of the table runs on a real consumer, with the step results that the row names. The executed
+// steps must match both the row and the plan's own description.
 func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 	all, err := outcometable.Read("../../../../core/testdata/rows.tsv")
 	if err != nil {
@@ -48,15 +46,15 @@ func TestExecutorFollowsTheSettlementTable(t *testing.T) {
 			})
 		}
 	}
-	if ran < leastTrials {
-		t.Errorf("%d plans were carried out, want at least %d", ran, leastTrials)
+	if ran < minTrials {
+		t.Errorf("%d plans were carried out, want at least %d", ran, minTrials)
 	}
 }
 
-// runTrial carries out one plan.
+// runTrial delivers one message and checks the plan that it triggers.
 func runTrial(t *testing.T, x outcometable.Trial) {
 	c := x.Case
-	want := strings.ReplaceAll(x.Want, "REQUEUE(7s)=CUT", "REQUEUE(7s)") // the plugin's wait is cut, not the verdict
+	want := strings.ReplaceAll(x.Want, "REQUEUE(7s)=CUT", "REQUEUE(7s)") // shutdown interrupts only the delay; the requeue is still sent
 	steps := parse(x)
 	j := newJournal()
 	j.failStore, j.failPark = steps.fails(core.ActStore), steps.fails(core.ActPark)
@@ -96,7 +94,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 		m.Message.Headers = core.Headers{}.ForCopy(nil, c.Attempt.Copies)
 	}
 	synctest.Wait()
-	earlier := 0 // returns that the minimum delay has grown by
+	earlier := 0 // earlier redeliveries, which raise the minimum retry delay to the row's
 	for ; c.Attempt.Native == 0 && core.Floor(uint32(earlier)+1) < c.Floor; earlier++ {
 		b.p.deliver(m)
 		time.Sleep(2 * time.Second)
@@ -129,19 +127,19 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 		t.Error(diff)
 	}
 	checkPrinted(t, got[0])
-	checkBooks(t, b, j, got[0])
+	checkEffects(t, b, j, got[0])
 	if c := b.consumer.Counters(); c.Received != uint64(earlier)+1 || c.InWork != 0 {
 		t.Errorf("counters %+v", c)
 	}
 }
 
-// scripted are the results that a row names, by action.
+// scripted holds the results that a row gives to each action.
 type scripted struct {
 	results map[core.Action][]core.Result
 	returns bool
 }
 
-// parse finds the results that the plugin and the journal are to give.
+// parse extracts the results that the plugin and the journal must return in a trial.
 func parse(x outcometable.Trial) scripted {
 	s := scripted{results: make(map[core.Action][]core.Result), returns: strings.HasPrefix(x.Name, "returns")}
 	results := x.Results()
@@ -163,7 +161,7 @@ func (s scripted) fails(a core.Action) bool {
 	return len(s.results[a]) > 0 && s.results[a][0] == core.ResultFailed
 }
 
-// script makes the plugin answer as the row says.
+// script makes the plugin return the row's results.
 func (s scripted) script(p *plugin) {
 	p.receipt = func(_ *frame.Outgoing, n int) (frame.Receipt, bool) {
 		r := core.ResultDone
@@ -197,8 +195,7 @@ func (s scripted) script(p *plugin) {
 	}
 }
 
-// checkPrinted compares the trace with what the plan prints for the same
-// results.
+// checkPrinted checks that the executed steps match the path that the plan predicts for the same results.
 func checkPrinted(t *testing.T, o observed) {
 	t.Helper()
 	i := 0
@@ -210,12 +207,12 @@ func checkPrinted(t *testing.T, o observed) {
 		return o.trace[i-1].Result
 	}, nil)
 	if diff := cmp.Diff(printed.Text(core.Names{}), core.Path(o.trace).Text(core.Names{})); diff != "" {
-		t.Errorf("printed and carried out differ: %s", diff)
+		t.Errorf("predicted and executed steps differ: %s", diff)
 	}
 }
 
-// checkBooks compares what left with the steps that say so.
-func checkBooks(t *testing.T, b *fixture, j *journal, o observed) {
+// checkEffects checks that the verdicts, publishes, logs and journal rows match the executed steps.
+func checkEffects(t *testing.T, b *fixture, j *journal, o observed) {
 	t.Helper()
 	var verdicts, published, lines int
 	for _, d := range o.trace {
@@ -232,7 +229,7 @@ func checkBooks(t *testing.T, b *fixture, j *journal, o observed) {
 		}
 	}
 	if n := len(o.trace); n > 0 && o.trace[n-1].Step.Do == core.ActKeep && o.c.Source.Unsettled == core.UnsettledLost {
-		lines++ // the stop says that it is lost
+		lines++ // shutdown logs the loss
 	}
 	if got := len(b.p.kinds()); got != verdicts {
 		t.Errorf("%d verdicts %v, the trace has %d", got, b.p.kinds(), verdicts)
@@ -242,7 +239,7 @@ func checkBooks(t *testing.T, b *fixture, j *journal, o observed) {
 	}
 	for _, s := range b.p.outgoing() {
 		if !s.Headers.Has(core.CountHeader) {
-			t.Errorf("a copy left without a count: %+v", s)
+			t.Errorf("a copy was published without a count: %+v", s)
 		}
 	}
 	besides := 0
@@ -253,7 +250,7 @@ func checkBooks(t *testing.T, b *fixture, j *journal, o observed) {
 		t.Errorf("%d lines, the trace has %d: %v", got, lines, b.logs.lines(""))
 	}
 	text := core.Path(o.trace).Text(core.Names{})
-	if kept, _ := j.kept(); kept > 0 && !strings.Contains(text, "FORGET") && !strings.Contains(text, "=CUT") {
+	if kept, _ := j.counts(); kept > 0 && !strings.Contains(text, "FORGET") && !strings.Contains(text, "=CUT") {
 		t.Errorf("%d rows are left: %v", kept, j.calls)
 	}
 }

@@ -16,19 +16,18 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// enormous is a text that no log line and no error may carry whole.
+// enormous is too long to appear in full in a log record or an error.
 var enormous = strings.Repeat("two\nlines é ", 1<<16)
 
-// shown fails for a text that is longer than most or on several lines.
-func shown(t *testing.T, what, text string, most int) {
+// checkOneLine checks that text is one non-empty line of valid UTF-8, with no more than most bytes.
+func checkOneLine(t *testing.T, what, text string, most int) {
 	t.Helper()
 	if text == "" || len(text) > most || strings.ContainsAny(text, "\n\r") || !utf8.ValidString(text) {
 		t.Errorf("%s has %d bytes on %d lines, want one line of at most %d", what, len(text), 1+strings.Count(text, "\n"), most)
 	}
 }
 
-// What a plugin says is cut before it gets into a line or an error.
-func TestForeignTexts(t *testing.T) {
+func TestPluginTextIsTruncatedInLogs(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: enormous}
 	wire := &transportpb.Fault{Code: transportpb.FaultCode(core.FaultInvalid), Message: enormous}
 	refused := func(*frame.Outgoing, int) (frame.Receipt, bool) {
@@ -43,7 +42,7 @@ func TestForeignTexts(t *testing.T) {
 		code   string
 	}{
 		"report": {kindA, retryNow(), nil, func(b *fixture) {
-			b.p.say(frame.SubscribeResponse{Report: &transportpb.Report{Fault: wire, Position: enormous}})
+			b.p.respond(frame.SubscribeResponse{Report: &transportpb.Report{Fault: wire, Position: enormous}})
 		}, "L-STREAM"},
 		"receipt":       {kindM, retryNow(), func(p *plugin) { p.receipt = refused }, one, "L-COPY"},
 		"receipt, lost": {kindU, later(1), func(p *plugin) { p.receipt = refused }, one, "L-LOST"},
@@ -68,18 +67,16 @@ func TestForeignTexts(t *testing.T) {
 				if len(lines) == 0 {
 					t.Fatalf("no such line: %d others", len(b.logs.lines("")))
 				}
-				shown(t, "error", lines[0]["error"].(string), errtext.Long)
+				checkOneLine(t, "error", lines[0]["error"].(string), errtext.Long)
 				if p, ok := lines[0]["position"].(string); ok {
-					shown(t, "position", p, errtext.Long)
+					checkOneLine(t, "position", p, errtext.Long)
 				}
 			})
 		})
 	}
 }
 
-// A subscription's last words, the position of a delivery and a receipt go to
-// the host's errors.
-func TestForeignTextsOfErrors(t *testing.T) {
+func TestPluginTextIsTruncatedInStateAndReceipts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) {
 			s.plugin = func(p *plugin) {
@@ -91,21 +88,20 @@ func TestForeignTextsOfErrors(t *testing.T) {
 		m := message("x")
 		m.Position = []byte(strings.Repeat("p", 1<<16))
 		b.p.deliver(m)
-		b.p.say(frame.SubscribeResponse{Ended: &transportpb.Ended{Fault: &transportpb.Fault{Message: enormous}}})
+		b.p.respond(frame.SubscribeResponse{Ended: &transportpb.Ended{Fault: &transportpb.Fault{Message: enormous}}})
 		synctest.Wait()
 		s := b.consumer.State()
-		shown(t, "position", s.Position, errtext.Long)
-		shown(t, "end", s.Fault.Error(), errtext.Long)
+		checkOneLine(t, "position", s.Position, errtext.Long)
+		checkOneLine(t, "end", s.Fault.Error(), errtext.Long)
 		r, err := send(t.Context(), b.box, outgoing("x"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		shown(t, "receipt", r.Fault.Error(), errtext.Long)
+		checkOneLine(t, "receipt", r.Fault.Error(), errtext.Long)
 	})
 }
 
-// A transport's word on a message that it could not read is a handler's error.
-func TestForeignTextsOfDeliveries(t *testing.T) {
+func TestPluginsDecodeErrorIsTruncatedInLogs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseUndecodable}, Err: d.Undecodable}
@@ -118,6 +114,6 @@ func TestForeignTextsOfDeliveries(t *testing.T) {
 		if len(lines) != 1 {
 			t.Fatalf("lines %v", lines)
 		}
-		shown(t, "error", lines[0]["error"].(string), errtext.Long)
+		checkOneLine(t, "error", lines[0]["error"].(string), errtext.Long)
 	})
 }

@@ -25,31 +25,30 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// storm is one consumer under random failures.
+// storm configures one run of a consumer under random failures.
 type storm struct {
 	kind     string
 	policy   core.Policy
 	journal  bool
 	process  bool
 	observed bool
-	fixed    bool // the window
-	failures int  // of 10: how often something fails
+	fixed    bool // use a fixed window
+	failures int  // the chance of each failure, in tenths
 	crashes  int
 	room     int
 	limit    time.Duration
 	seed     uint64
 	workers  int
 	keys     bool
-	batch    int // 0 = none
+	batch    int // the batch size, or 0 for no batches
 	snoozes  bool
 	circuit  bool
 	pace     bool
 	unique   int
-	sends    int // publishes of a handler that acks
+	sends    int // how many messages a successful handler publishes
 }
 
-// Whatever fails, every delivery ends in exactly one way: it is settled,
-// released, requeued or kept once, or it was void.
+// Whatever fails, every delivery ends exactly once: it is settled, released, left unacked or voided.
 func TestEveryDeliveryEndsOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		s := storm{
@@ -83,7 +82,7 @@ func TestEveryDeliveryEndsOnce(t *testing.T) {
 	})
 }
 
-// run is one storm; it returns what went wrong.
+// run returns a description of the first problem that it finds, or "".
 func (s storm) run(t *testing.T) string {
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -98,7 +97,7 @@ func (s storm) run(t *testing.T) string {
 			if s.snoozes && d.n(6) == 0 {
 				return settlement.HandlerResult{Outcome: later(time.Duration(d.n(3)) * time.Second), Snooze: true}
 			}
-			return saying(d2, sends)
+			return resultWithPublishes(d2, sends)
 		}
 		x.o.SnoozeLimit, x.o.SnoozeTotal = 20, time.Minute
 		if s.circuit {
@@ -142,13 +141,13 @@ func (s storm) run(t *testing.T) string {
 			time.Sleep(time.Duration(d.n(100)) * time.Millisecond)
 		}
 		if crash < s.crashes {
-			// The last verdicts are carried out, and their answers die with it.
+			// The plugin applies the last verdicts, but crashes before it answers them.
 			b.p.mu.Lock()
 			b.p.mute = true
 			b.p.mu.Unlock()
 			s.deliver(b, d, frames)
 			time.Sleep(time.Duration(d.n(50)) * time.Millisecond)
-			synctest.Wait() // what the stream held is read, so that it can be counted
+			synctest.Wait() // let the host read every delivery, so that the counts match
 			b.crash()
 			time.Sleep(time.Duration(d.n(3000)) * time.Millisecond)
 			p := newPlugin()
@@ -174,14 +173,14 @@ func (s storm) run(t *testing.T) string {
 	synctest.Wait()
 	c = b.consumer.Counters()
 	if c.InWork != 0 {
-		return fmt.Sprintf("in work after the stop: %+v", c)
+		return fmt.Sprintf("in flight after shutdown: %+v", c)
 	}
 	received := uint64(0)
 	for _, p := range all {
 		p.mu.Lock()
 		received += p.next
-		if len(p.breaches) > 0 {
-			return fmt.Sprint(p.breaches)
+		if len(p.violations) > 0 {
+			return fmt.Sprint(p.violations)
 		}
 		p.mu.Unlock()
 	}
@@ -189,10 +188,10 @@ func (s storm) run(t *testing.T) string {
 		return fmt.Sprintf("%d delivered, %+v", received, c)
 	}
 	if lost := s.lost(all, j.journal); uint64(lost) > c.Lost {
-		return fmt.Sprintf("%d messages are nowhere, %+v", lost, c)
+		return fmt.Sprintf("%d messages are lost, %+v", lost, c)
 	}
-	if early := s.early(all); early > 0 {
-		return fmt.Sprintf("%d deliveries were acked before their publishes had left", early)
+	if early := s.earlyAcks(all); early > 0 {
+		return fmt.Sprintf("%d deliveries were acked before their publishes were sent", early)
 	}
 	for _, o := range b.plans {
 		checkPrinted(t, o)
@@ -202,18 +201,17 @@ func (s storm) run(t *testing.T) string {
 	b.mu.Unlock()
 	for _, err := range broken {
 		var lost *link.LostError
-		if !errors.As(err, &lost) { // a crash
+		if !errors.As(err, &lost) { // the test's own crashes are expected
 			return fmt.Sprintf("broken: %v", err)
 		}
 	}
 	if s.sends > 0 {
-		return "" // a frame that a lost publish may still read is left to the garbage collector
+		return "" // frames of abandoned publishes are never released, so skip the leak check
 	}
 	return leaks(frames)
 }
 
-// batches handles deliveries together, and refuses to open some; now and then it
-// ends its goroutine.
+// batches returns a batch handler that randomly rejects messages in Open, and calls runtime.Goexit.
 func (s storm) batches(d *dice, handle dispatch.Handler) *dispatch.Batch {
 	return &dispatch.Batch{
 		Max: s.batch, Wait: time.Duration(d.n(100)) * time.Millisecond,
@@ -240,7 +238,7 @@ func (s storm) batches(d *dice, handle dispatch.Handler) *dispatch.Batch {
 	}
 }
 
-// outcomeOf is what the handler says of a message, by its payload.
+// outcomeOf picks a handler outcome by the number in the payload.
 func outcomeOf(payload []byte) core.Outcome {
 	outcomes := []core.Outcome{
 		{Kind: core.OutcomeAck}, retryNow(), later(time.Second), later(time.Hour), {Kind: core.OutcomeDrop},
@@ -251,8 +249,8 @@ func outcomeOf(payload []byte) core.Outcome {
 	return outcomes[n%len(outcomes)]
 }
 
-// saying is what the handler says. What it publishes borrows from the delivery.
-func saying(d *settlement.Delivery, sends int) settlement.HandlerResult {
+// resultWithPublishes returns the payload's outcome. An ack also publishes the message, without copying it.
+func resultWithPublishes(d *settlement.Delivery, sends int) settlement.HandlerResult {
 	result := settlement.HandlerResult{Outcome: outcomeOf(d.Message.Payload)}
 	if result.Outcome.Kind == core.OutcomeAck {
 		for i := range sends {
@@ -265,11 +263,11 @@ func saying(d *settlement.Delivery, sends int) settlement.HandlerResult {
 	return result
 }
 
-// early counts deliveries that were acked before all that their handler publishes
-// had left, where neither a copy nor a dead letter stands for them.
-func (s storm) early(all []*plugin) (early int) {
+// earlyAcks counts the messages that were acked before all their handler's publishes were sent. A retry
+// copy or a dead letter makes up for those publishes.
+func (s storm) earlyAcks(all []*plugin) (early int) {
 	if s.policy.MaxAttempts > 0 && !s.policy.DeadLetter || outcometable.Kinds()[s.kind].Reject == core.RejectNone {
-		return 0 // the last retry is an ack then
+		return 0 // giving up also acks the message here
 	}
 	left := make(map[string]int)
 	for _, p := range all {
@@ -294,8 +292,7 @@ func (s storm) early(all []*plugin) (early int) {
 	return early
 }
 
-// lost counts messages that the source was told to forget although the outcome
-// wanted more of them, and that are nowhere else.
+// lost counts the acked messages whose retry copy or dead letter was neither published nor journaled.
 func (s storm) lost(all []*plugin, j *journal) (lost int) {
 	elsewhere := make(map[string]bool)
 	for _, p := range all {
@@ -303,7 +300,7 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 			elsewhere[string(o.Payload)] = true
 			var n int
 			if _, err := fmt.Sscan(string(o.Payload), &n); err != nil || o.Headers.Value("own") != string(o.Payload) {
-				lost += 1 << 20 // not what was delivered
+				lost += 1 << 20 // the message is corrupted, so force a failure
 			}
 		}
 	}
@@ -317,7 +314,7 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 	for _, p := range all {
 		for id, v := range p.settled {
 			item := p.items[id]
-			if v.Kind == core.VerdictAck && s.wantsMore(&item) && !elsewhere[string(item.Message.Payload)] {
+			if v.Kind == core.VerdictAck && s.needsCopy(&item) && !elsewhere[string(item.Message.Payload)] {
 				lost++
 			}
 		}
@@ -325,9 +322,8 @@ func (s storm) lost(all []*plugin, j *journal) (lost int) {
 	return lost
 }
 
-// wantsMore reports whether the outcome of a delivery leads to a copy or a dead
-// letter.
-func (s storm) wantsMore(item *frame.Delivery) bool {
+// needsCopy reports whether the outcome of a delivery calls for a retry copy or a dead letter.
+func (s storm) needsCopy(item *frame.Delivery) bool {
 	number := uint64(item.Attempt)
 	if outcometable.Kinds()[s.kind].Counts == core.CountNone {
 		copies, _ := item.Message.Headers.Count()
@@ -344,7 +340,7 @@ func (s storm) wantsMore(item *frame.Delivery) bool {
 	}
 }
 
-// deliver sends a frame that the window has room for.
+// deliver sends a random frame within the credit, and sometimes voids deliveries.
 func (s *storm) deliver(b *fixture, d *dice, frames map[*frame.Deliveries]bool) {
 	p := b.p
 	p.mu.Lock()

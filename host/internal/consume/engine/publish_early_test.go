@@ -17,15 +17,15 @@ import (
 
 var errRefused = errors.New("too large")
 
-// slow is a stream whose Send takes until it is told its end, while receipts
-// come in.
-type slow struct {
+// blockingStream is a publish stream whose Send blocks until the test supplies its result. Receipts can
+// arrive meanwhile.
+type blockingStream struct {
 	ended    chan struct{}
 	sent     chan error
 	receipts chan frame.Receipt
 }
 
-func (s *slow) Send(p *frame.Publishes) error {
+func (s *blockingStream) Send(p *frame.Publishes) error {
 	defer p.Release()
 	select {
 	case err := <-s.sent:
@@ -35,9 +35,9 @@ func (s *slow) Send(p *frame.Publishes) error {
 	}
 }
 
-func (s *slow) CloseSend() error { return nil }
+func (s *blockingStream) CloseSend() error { return nil }
 
-func (s *slow) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
+func (s *blockingStream) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	select {
 	case r := <-s.receipts:
 		return append(rs, r), nil
@@ -46,34 +46,33 @@ func (s *slow) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	}
 }
 
-// A receipt that comes while the message is still being sent, forged or because
-// the plugin is quick, is told when Send has returned: until then the message's
-// memory is read.
-func TestReceiptBeforeTheEndOfSend(t *testing.T) {
+// A receipt that arrives during Send is reported only after Send returns, because Send is still reading the
+// message's buffer.
+func TestEarlyReceiptWaitsForSendToReturn(t *testing.T) {
 	confirmed, unknown := frame.ReceiptConfirmed, frame.ReceiptUnknown
 	tests := map[string]struct {
 		receipts []uint64
-		end      func(s *slow)
-		want     map[uint64]frame.ReceiptStatus // after the end
+		end      func(s *blockingStream)
+		want     map[uint64]frame.ReceiptStatus // after end has run
 		broken   int
 	}{
-		"sent": {[]uint64{1}, func(s *slow) { s.sent <- nil },
+		"sent": {[]uint64{1}, func(s *blockingStream) { s.sent <- nil },
 			map[uint64]frame.ReceiptStatus{1: confirmed}, 0},
-		"sent, both": {[]uint64{2, 1}, func(s *slow) { s.sent <- nil },
+		"sent, both": {[]uint64{2, 1}, func(s *blockingStream) { s.sent <- nil },
 			map[uint64]frame.ReceiptStatus{1: confirmed, 2: confirmed}, 0},
-		"failed": {[]uint64{1}, func(s *slow) { s.sent <- errRefused },
+		"failed": {[]uint64{1}, func(s *blockingStream) { s.sent <- errRefused },
 			map[uint64]frame.ReceiptStatus{1: confirmed, 2: unknown}, 1},
-		"lost": {[]uint64{1}, func(s *slow) { close(s.ended) },
+		"lost": {[]uint64{1}, func(s *blockingStream) { close(s.ended) },
 			map[uint64]frame.ReceiptStatus{1: confirmed, 2: unknown}, 1},
-		"twice": {[]uint64{1, 1}, func(*slow) {},
+		"twice": {[]uint64{1, 1}, func(*blockingStream) {},
 			map[uint64]frame.ReceiptStatus{1: confirmed, 2: unknown}, 1},
-		"not sent yet": {[]uint64{3}, func(*slow) {},
+		"not sent yet": {[]uint64{3}, func(*blockingStream) {},
 			map[uint64]frame.ReceiptStatus{1: unknown, 2: unknown}, 1},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &slow{ended: make(chan struct{}), sent: make(chan error), receipts: make(chan frame.Receipt)}
+				s := &blockingStream{ended: make(chan struct{}), sent: make(chan error), receipts: make(chan frame.Receipt)}
 				cancel := sync.OnceFunc(func() {
 					select {
 					case <-s.ended:
@@ -109,7 +108,7 @@ func TestReceiptBeforeTheEndOfSend(t *testing.T) {
 					t.Errorf("two receipts for %v", c.twice)
 				}
 				if got := len(broken); got != tt.broken {
-					t.Errorf("told %d times as broken, want %d", got, tt.broken)
+					t.Errorf("got %d failure reports, want %d", got, tt.broken)
 				}
 				if got, want := b.Missing(), 2-len(tt.want); got != want {
 					t.Errorf("%d missing, want %d", got, want)
@@ -119,10 +118,9 @@ func TestReceiptBeforeTheEndOfSend(t *testing.T) {
 	}
 }
 
-// The message of an early receipt gives its room back once.
-func TestRoomOfAnEarlyReceipt(t *testing.T) {
+func TestEarlyReceiptFreesOneSlotOfTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &slow{ended: make(chan struct{}), sent: make(chan error, 2), receipts: make(chan frame.Receipt)}
+		s := &blockingStream{ended: make(chan struct{}), sent: make(chan error, 2), receipts: make(chan frame.Receipt)}
 		b := publish.New(publish.Options{Endpoint: "out", Messages: 1})
 		defer b.Close()
 		var c collector

@@ -14,10 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A frame holds at most MaxItems messages and MaxBytes, one larger message
-// alone.
+// A frame holds at most MaxItems messages and MaxBytes bytes. A larger message gets a frame of its own.
 func TestPublishFrames(t *testing.T) {
-	s := &framing{ended: make(chan struct{}), sizes: make(chan int, 100)}
+	s := &frameCounter{ended: make(chan struct{}), sizes: make(chan int, 100)}
 	b := publish.New(publish.Options{Endpoint: "out"})
 	defer b.Close()
 	var c collector
@@ -39,21 +38,21 @@ func TestPublishFrames(t *testing.T) {
 	}
 }
 
-// framing notes the sizes of frames.
-type framing struct {
+// frameCounter is a publish stream that reports the number of messages in each frame.
+type frameCounter struct {
 	ended chan struct{}
 	sizes chan int
 }
 
-func (s *framing) Send(p *frame.Publishes) error {
+func (s *frameCounter) Send(p *frame.Publishes) error {
 	s.sizes <- len(p.Items)
 	p.Release()
 	return nil
 }
 
-func (s *framing) CloseSend() error { return nil }
+func (s *frameCounter) CloseSend() error { return nil }
 
-func (s *framing) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
+func (s *frameCounter) Recv(rs []frame.Receipt) ([]frame.Receipt, error) {
 	<-s.ended
 	return rs, io.EOF
 }

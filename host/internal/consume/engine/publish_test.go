@@ -19,20 +19,20 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// post is a publish window with a scripted plugin.
-type post struct {
+// publishFixture is a publish window with a scripted plugin.
+type publishFixture struct {
 	t   *testing.T
 	box *publish.Window
 	p   *plugin
-	now *life
+	now *generation
 	gen uint64
 
 	mu     sync.Mutex
 	broken []error
 }
 
-func newPost(t *testing.T, o publish.Options, receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) *post {
-	b := &post{t: t}
+func newPublishFixture(t *testing.T, o publish.Options, receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) *publishFixture {
+	b := &publishFixture{t: t}
 	o.Endpoint = "out"
 	o.Broken = func(_ uint64, cause error) {
 		b.mu.Lock()
@@ -48,12 +48,12 @@ func newPost(t *testing.T, o publish.Options, receipt func(*frame.Outgoing, int)
 	return b
 }
 
-func (b *post) attach(receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) {
+func (b *publishFixture) attach(receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) {
 	b.p = newPlugin()
 	b.p.receipt = receipt
 	b.gen++
 	l := link.Local(b.p)
-	b.now = &life{p: b.p, link: l}
+	b.now = &generation{p: b.p, link: l}
 	ctx, cancel := context.WithCancel(context.Background())
 	s, err := l.Publish(ctx)
 	if err != nil {
@@ -62,14 +62,13 @@ func (b *post) attach(receipt func(*frame.Outgoing, int) (frame.Receipt, bool)) 
 	b.box.Attach(s, b.gen, cancel)
 }
 
-// crash ends the generation.
-func (b *post) crash() {
+// crash simulates the death of the plugin's process.
+func (b *publishFixture) crash() {
 	b.now.end()
 	b.box.Detach(&link.LostError{})
 }
 
-// collector keeps the receipts of copies, by token, and sees that there is one
-// for each.
+// collector records receipts by token, and notes duplicates.
 type collector struct {
 	mu       sync.Mutex
 	receipts map[uint64]frame.Receipt
@@ -102,8 +101,8 @@ func outgoing(payload string) frame.Outgoing {
 	return frame.Outgoing{Message: core.Message{Name: "q", Payload: []byte(payload)}}
 }
 
-// none withholds receipts.
-func none(*frame.Outgoing, int) (frame.Receipt, bool) { return frame.Receipt{}, false }
+// noReceipt makes the plugin withhold every receipt.
+func noReceipt(*frame.Outgoing, int) (frame.Receipt, bool) { return frame.Receipt{}, false }
 
 func TestPublish(t *testing.T) {
 	refused := &core.Fault{Code: core.FaultDenied, Message: "no"}
@@ -122,7 +121,7 @@ func TestPublish(t *testing.T) {
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newPost(t, publish.Options{}, tt.receipt)
+				b := newPublishFixture(t, publish.Options{}, tt.receipt)
 				got, err := send(t.Context(), b.box, outgoing("x"))
 				if err != nil || got.Status != tt.want {
 					t.Errorf("receipt %+v, %v", got, err)
@@ -137,13 +136,13 @@ func TestPublish(t *testing.T) {
 
 func TestPublishWhileDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{}, nil)
+		b := newPublishFixture(t, publish.Options{}, nil)
 		b.crash()
 		r, err := send(t.Context(), b.box, outgoing("x"))
 		if !errors.Is(err, publish.ErrDown) || r.Status != frame.ReceiptRefused {
 			t.Errorf("receipt %+v, %v; want ErrDown at once", r, err)
 		}
-		// A copy waits for the next generation.
+		// A retry copy waits for the plugin to restart.
 		var c collector
 		b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: 1})
 		synctest.Wait()
@@ -160,22 +159,22 @@ func TestPublishWhileDown(t *testing.T) {
 
 func TestPublishTooLarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{}, nil)
+		b := newPublishFixture(t, publish.Options{}, nil)
 		o := frame.Outgoing{Message: core.Message{Name: "q", Payload: make([]byte, frame.MaxPayload+1)}}
 		r, err := send(t.Context(), b.box, o)
 		if err != nil || r.Status != frame.ReceiptRefused || r.Fault.Code != core.FaultTooLarge || r.Fault.Transient {
 			t.Errorf("receipt %+v, %v", r, err)
 		}
 		if got := b.p.outgoing(); len(got) != 0 {
-			t.Error("it was sent")
+			t.Error("the oversized message reached the plugin")
 		}
 	})
 }
 
-// The window bounds missing receipts; a quarter of it is for copies.
+// The window limits unconfirmed publishes. A quarter of it is reserved for retry copies.
 func TestPublishWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{Messages: 8}, none)
+		b := newPublishFixture(t, publish.Options{Messages: 8}, noReceipt)
 		errs := make(chan error, 20)
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range 20 {
@@ -186,7 +185,7 @@ func TestPublishWindow(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := len(b.p.outgoing()); got != 6 {
-			t.Errorf("%d of the application's are out, want three quarters of 8", got)
+			t.Errorf("%d application publishes are in flight, want three quarters of 8", got)
 		}
 		var c collector
 		for i := range uint64(5) {
@@ -194,7 +193,7 @@ func TestPublishWindow(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := len(b.p.outgoing()); got != 8 {
-			t.Errorf("%d are out, want the window of 8", got)
+			t.Errorf("%d are in flight, want the window of 8", got)
 		}
 		cancel()
 		for range 20 {
@@ -202,7 +201,7 @@ func TestPublishWindow(t *testing.T) {
 				t.Errorf("publish ended with %v", err)
 			}
 		}
-		// The six that were sent still owe a receipt.
+		// The six publishes that were sent, and the five copies, still await their receipts.
 		if got := b.box.Missing(); got != 6+5 {
 			t.Errorf("%d missing, want 11", got)
 		}
@@ -211,31 +210,31 @@ func TestPublishWindow(t *testing.T) {
 		}
 		synctest.Wait()
 		if got := len(b.p.outgoing()); got != 11 {
-			t.Errorf("%d are out, want all 11", got)
+			t.Errorf("%d were sent, want all 11", got)
 		}
 	})
 }
 
 func TestPublishWindowOfBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{Bytes: 1000}, none)
+		b := newPublishFixture(t, publish.Options{Bytes: 1000}, noReceipt)
 		var c collector
 		for i := range uint64(10) {
 			o := frame.Outgoing{Message: core.Message{Name: "q", Payload: make([]byte, 300)}}
 			b.box.Send(&publish.Item{Out: o, Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
 		synctest.Wait()
-		if got := len(b.p.outgoing()); got != 4 { // overdrawn by one at most
-			t.Errorf("%d are out, want 4", got)
+		if got := len(b.p.outgoing()); got != 4 { // the last message may exceed the limit
+			t.Errorf("%d are in flight, want 4", got)
 		}
 	})
 }
 
-// When the stream breaks every missing receipt is unknown, and what was not
-// sent is refused; copies that were not sent go with the next generation.
+// When the stream breaks, publishes in flight get an unknown result and queued ones are refused. Queued
+// retry copies wait for the plugin to restart.
 func TestPublishStreamBreaks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{Messages: 4}, none)
+		b := newPublishFixture(t, publish.Options{Messages: 4}, noReceipt)
 		got := make(chan frame.Receipt, 10)
 		for i := range 5 {
 			go func() {
@@ -243,12 +242,12 @@ func TestPublishStreamBreaks(t *testing.T) {
 				got <- r
 			}()
 		}
-		synctest.Wait() // three are out
+		synctest.Wait() // three are in flight
 		var c collector
 		for i := range uint64(3) {
 			b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: i})
 		}
-		synctest.Wait() // one copy is out
+		synctest.Wait() // one copy is in flight
 		b.crash()
 		count := map[frame.ReceiptStatus]int{}
 		for range 5 {
@@ -274,9 +273,9 @@ func TestPublishStreamBreaks(t *testing.T) {
 	})
 }
 
-func TestPublishBreach(t *testing.T) {
+func TestUnexpectedReceiptIsAProtocolViolation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{}, nil)
+		b := newPublishFixture(t, publish.Options{}, nil)
 		b.p.receipts <- frame.Receipt{ID: 77, Status: frame.ReceiptConfirmed}
 		synctest.Wait()
 		b.mu.Lock()
@@ -288,9 +287,9 @@ func TestPublishBreach(t *testing.T) {
 	})
 }
 
-func TestPublishTakenBack(t *testing.T) {
+func TestOnlyUnsentPublishesCanBeCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{Messages: 1}, none)
+		b := newPublishFixture(t, publish.Options{Messages: 1}, noReceipt)
 		var c collector
 		first := &publish.Item{Out: outgoing("1"), Kind: publish.KindCopy, Receiver: &c, Token: 1}
 		second := &publish.Item{Out: outgoing("2"), Kind: publish.KindCopy, Receiver: &c, Token: 2}
@@ -298,17 +297,17 @@ func TestPublishTakenBack(t *testing.T) {
 		b.box.Send(second)
 		synctest.Wait()
 		if b.box.Cancel(first) {
-			t.Error("what was sent was taken back")
+			t.Error("Cancel succeeded for a publish in flight")
 		}
 		if !b.box.Cancel(second) || b.box.Cancel(second) {
-			t.Error("what was not sent is taken back once")
+			t.Error("Cancel of a queued publish must succeed exactly once")
 		}
 		if n := b.box.Missing(); n != 1 {
 			t.Errorf("%d missing, want 1", n)
 		}
 		early := &publish.Item{Out: outgoing("3"), Kind: publish.KindCopy, Receiver: &c, Token: 3}
 		if !b.box.Cancel(early) {
-			t.Error("what was not handed over was not taken back")
+			t.Error("Cancel failed before Send")
 		}
 		b.box.Send(early)
 		b.box.Close()
@@ -320,14 +319,14 @@ func TestPublishTakenBack(t *testing.T) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if f := c.receipts[4].Fault; f == nil || f.Code != core.FaultClosed || f.Transient {
-			t.Errorf("after Close: %+v, want a refusal for good", f)
+			t.Errorf("after Close: %+v, want a permanent refusal", f)
 		}
 	})
 }
 
 func TestPublishWindowDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newPost(t, publish.Options{}, none)
+		b := newPublishFixture(t, publish.Options{}, noReceipt)
 		var c collector
 		for i := range uint64(3) {
 			b.box.Send(&publish.Item{Out: outgoing("copy"), Kind: publish.KindCopy, Receiver: &c, Token: i})
@@ -350,7 +349,7 @@ func TestPublishWindowDrain(t *testing.T) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if len(b.broken) > 0 {
-			t.Errorf("an orderly end is told as broken: %v", b.broken)
+			t.Errorf("a clean shutdown was reported as a failure: %v", b.broken)
 		}
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 )
 
-// A flood of reports is 64 lines, then one a second that says how many it stands
-// for; no error is hidden behind warnings, and the sum is what was reported.
+// The first 64 plugin reports are logged, and then one record a second with a count. Warnings never hide an
+// error, and the counts add up to the number of reports.
 func TestReportsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
@@ -25,7 +25,7 @@ func TestReportsAreLimited(t *testing.T) {
 				if n == 700 {
 					code = core.FaultUnavailable
 				}
-				b.p.say(report(code, fmt.Sprint("line ", n)))
+				b.p.respond(report(code, fmt.Sprint("line ", n)))
 			}
 			synctest.Wait()
 			time.Sleep(99 * time.Millisecond)
@@ -59,7 +59,7 @@ func TestReportsAreLimited(t *testing.T) {
 		if c := b.consumer.Counters(); c.Reports != uint64(n) {
 			t.Errorf("counters %+v", c)
 		}
-		b.p.say(report(core.FaultInvalid, "line 9"))
+		b.p.respond(report(core.FaultInvalid, "line 9"))
 		synctest.Wait()
 		if got := b.logs.lines("L-STREAM"); len(got) != len(lines)+1 || got[len(lines)]["position"] != "line 9" {
 			t.Errorf("after a quiet second %v", got[len(lines):])

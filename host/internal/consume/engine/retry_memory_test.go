@@ -50,20 +50,20 @@ func (s *answering) Recv(r *frame.SubscribeResponse) error {
 	}
 }
 
-// filled is a consumer that has nothing but waiting copies.
-type filled struct {
+// memoryFixture is a consumer for measuring the memory of delayed copies.
+type memoryFixture struct {
 	stream   *answering
 	consumer *Consumer
 	waiting  *copies.Scheduler
 	sent     int
-	empty    int64 // heap
+	empty    int64 // heap bytes before any copy was added
 }
 
-func newFilled(o Options) *filled {
+func newMemoryFixture(o Options) *memoryFixture {
 	log := slog.New(slog.DiscardHandler)
 	ctx, cancel := context.WithCancel(context.Background())
 	o.Clock = clock.New()
-	f := &filled{
+	f := &memoryFixture{
 		stream: &answering{
 			quickStream: quickStream{ctx: ctx, frames: make(chan *frame.Deliveries)},
 			answers:     make(chan []frame.SettleResult, 1024),
@@ -81,7 +81,7 @@ func newFilled(o Options) *filled {
 }
 
 // fill adds n copies with payloads of the given size and one header.
-func (f *filled) fill(tb testing.TB, n, size int) {
+func (f *memoryFixture) fill(tb testing.TB, n, size int) {
 	payload := make([]byte, size)
 	for end := f.sent + n; f.sent < end; {
 		n := max(min(end-f.sent, frame.MaxItems, 4<<20/max(size, 1)), 1)
@@ -97,14 +97,14 @@ func (f *filled) fill(tb testing.TB, n, size int) {
 	}
 }
 
-// each is what a copy takes and what it is counted as.
-func (f *filled) each() (heap, counted float64) {
+// perCopy returns the real heap use of one copy, and the size that the scheduler counts for it.
+func (f *memoryFixture) perCopy() (heap, counted float64) {
 	n := float64(f.sent)
 	counted = float64(f.waiting.Bytes()) / n
 	return float64(heapInUse()-f.empty) / n, counted
 }
 
-func (f *filled) close(tb testing.TB) {
+func (f *memoryFixture) close(tb testing.TB) {
 	if err := f.consumer.Close(context.Background()); err != nil {
 		tb.Error(err)
 	}
@@ -112,24 +112,24 @@ func (f *filled) close(tb testing.TB) {
 	f.consumer.o.Clock.Close()
 }
 
-// What a waiting copy of 100 B with one header takes in memory:
+// BenchmarkWaitingCopies measures the memory of a delayed copy with a 100-byte payload and one header:
 //
 //	go test -run xxx -bench WaitingCopies -benchtime 1000000x ./host/internal/consume/engine
 func BenchmarkWaitingCopies(b *testing.B) {
-	f := newFilled(Options{Config: dispatch.Config{Handle: func(context.Context, *settlement.Delivery) settlement.HandlerResult {
+	f := newMemoryFixture(Options{Config: dispatch.Config{Handle: func(context.Context, *settlement.Delivery) settlement.HandlerResult {
 		return settlement.HandlerResult{Outcome: later(time.Hour)}
 	}}})
 	b.ResetTimer()
 	f.fill(b, b.N, 100)
 	b.StopTimer()
-	heap, counted := f.each()
+	heap, counted := f.perCopy()
 	b.ReportMetric(heap, "heap-B/copy")
 	b.ReportMetric(counted, "counted-B/copy")
 	f.close(b)
 }
 
-// What a waiting copy is counted as is what it takes, or somewhat more.
-func TestWaitingIsCountedHonestly(t *testing.T) {
+// The scheduler's estimate of a delayed copy's memory is between one and two times its real heap use.
+func TestDelayedCopyMemoryEstimate(t *testing.T) {
 	if raceEnabled {
 		t.Skip("it measures memory")
 	}
@@ -142,7 +142,7 @@ func TestWaitingIsCountedHonestly(t *testing.T) {
 		sizes  []int
 	}{
 		"plain":       {result: settlement.HandlerResult{}, sizes: []int{0, 100, 1000, 4000, 5000, 100_000}},
-		"told":        {o: settlement.Options{Finished: told}, result: settlement.HandlerResult{Err: context.Canceled, Stack: strings.Repeat("s", 2000)}, sizes: []int{100}},
+		"with a hook": {o: settlement.Options{Finished: told}, result: settlement.HandlerResult{Err: context.Canceled, Stack: strings.Repeat("s", 2000)}, sizes: []int{100}},
 		"kept":        {o: settlement.Options{Finished: told, Keep: keep}, sizes: []int{100, 1000, 100_000}},
 		"own targets": {o: settlement.Options{Policy: core.Policy{RetryTo: true}}, sizes: []int{100}},
 	}
@@ -162,9 +162,9 @@ func TestWaitingIsCountedHonestly(t *testing.T) {
 						return open(fmt.Sprint("topic", n), stored), nil
 					}
 				}
-				f := newFilled(o)
+				f := newMemoryFixture(o)
 				f.fill(t, min(10_000, 32<<20/max(size, 1)), size)
-				heap, counted := f.each()
+				heap, counted := f.perCopy()
 				t.Logf("heap %.0f, counted %.0f", heap, counted)
 				if heap > counted {
 					t.Errorf("a copy takes %.0f bytes and is counted as %.0f", heap, counted)

@@ -13,9 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// What is due at the same time goes in the order in which it came, as in a test
-// whose clock stands still.
-func TestSameTimesKeepTheOrder(t *testing.T) {
+// Ties are common under a fake clock, as in users' tests.
+func TestRetriesDueAtTheSameTimeKeepTheirOrder(t *testing.T) {
 	for name, snooze := range map[string]bool{"snoozes": true, "copies": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

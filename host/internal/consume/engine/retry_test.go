@@ -20,11 +20,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Waiting copies leave in the order of their times, whatever their number, and
-// cost what is stated at most.
+// 100,000 delayed copies are published in order of due time, and use no more memory than the scheduler counts.
 func TestManyWaitingCopies(t *testing.T) {
 	if raceEnabled {
-		t.Skip("100,000 copies take their time")
+		t.Skip("100,000 copies are too slow with the race detector")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		const all = 100_000
@@ -55,12 +54,12 @@ func TestManyWaitingCopies(t *testing.T) {
 			t.Errorf("counters %+v", c)
 		}
 		if each, stated := (heapInUse()-before)/all, b.waiting.Bytes()/all; each > stated {
-			t.Errorf("a waiting copy takes %d bytes, %d are stated", each, stated)
+			t.Errorf("a waiting copy takes %d bytes, %d are counted", each, stated)
 		}
 		if n := runtime.NumGoroutine(); n > 100 {
 			t.Errorf("%d goroutines", n)
 		}
-		// The next one has no room.
+		// The scheduler is full, so it does not accept another copy.
 		b.p.deliver(message("0"))
 		synctest.Wait()
 		if n := b.waiting.Len(); n != all {
@@ -80,17 +79,16 @@ func TestManyWaitingCopies(t *testing.T) {
 	})
 }
 
-// heapInUse is what is in use.
+// heapInUse returns the size of the live heap.
 func heapInUse() int64 {
 	runtime.GC()
-	runtime.GC() // what pools have let go in the first one
+	runtime.GC() // sync.Pool frees its items only in the second collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-// The bound of bytes counts payload and headers.
-func TestWaitingBytes(t *testing.T) {
+func TestDelayedCopiesHaveAByteLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Minute)), func(s *setup) {
 			s.waiting.Bytes = 100_000
@@ -100,11 +98,11 @@ func TestWaitingBytes(t *testing.T) {
 			b.p.deliver(message(strings.Repeat("x", 60_000)))
 			synctest.Wait()
 		}
-		if n := b.waiting.Len(); n != 2 { // exceeded by one at most
+		if n := b.waiting.Len(); n != 2 { // the last copy may exceed the limit
 			t.Errorf("%d copies wait", n)
 		}
 		if n := b.p.unsettled(); n != 1 {
-			t.Errorf("%d keep their credit", n)
+			t.Errorf("got %d unacked messages, want 1", n)
 		}
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
@@ -118,9 +116,8 @@ func TestWaitingBytes(t *testing.T) {
 	})
 }
 
-// A copy that is due while its endpoint is down leaves with the next
-// generation, within the publish limit.
-func TestWaitingWhileDown(t *testing.T) {
+// A copy that is due while the plugin is down is published if the plugin restarts within the publish timeout.
+func TestDueCopyWaitsForAPluginRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Second)))
 		b.p.deliver(message("x"), message("y"))
@@ -131,7 +128,7 @@ func TestWaitingWhileDown(t *testing.T) {
 		b.attach(p)
 		synctest.Wait()
 		if got := len(p.outgoing()); got != 2 {
-			t.Errorf("%d left", got)
+			t.Errorf("got %d published copies, want 2", got)
 		}
 		if c := b.consumer.Counters(); c.Retried != 2 || c.Lost != 0 {
 			t.Errorf("counters %+v", c)
@@ -139,8 +136,7 @@ func TestWaitingWhileDown(t *testing.T) {
 	})
 }
 
-// The counts add up at every moment.
-func TestCountersAddUp(t *testing.T) {
+func TestCountersAddUpAtEveryMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		outcomes := []core.Outcome{{Kind: core.OutcomeAck}, retryNow(), later(time.Second), {Kind: core.OutcomeDrop}, {}}
 		n := 0
@@ -167,8 +163,7 @@ func TestCountersAddUp(t *testing.T) {
 	})
 }
 
-// However many copies are due at once, no more are taken up than there is room
-// for, and all of them leave, in the order of their times.
+// When many copies are due at once, only 256 are in flight at a time. All are published, in order of due time.
 func TestDueCopiesWaitForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const all = 2000
@@ -178,7 +173,7 @@ func TestDueCopiesWaitForRoom(t *testing.T) {
 			return settlement.HandlerResult{Outcome: later(time.Hour - time.Duration(n)*time.Millisecond)}
 		}, func(s *setup) {
 			s.waiting.Bytes = all * 600
-			s.plugin = func(p *plugin) { p.receipt = none }
+			s.plugin = func(p *plugin) { p.receipt = noReceipt }
 		})
 		for i := range all {
 			b.p.deliver(message(fmt.Sprint(i)))
@@ -205,8 +200,7 @@ func TestDueCopiesWaitForRoom(t *testing.T) {
 	})
 }
 
-// A delay that nobody lives to see is no overflow.
-func TestLongestDelay(t *testing.T) {
+func TestMaximumDelayDoesNotOverflow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(1<<63-1)))
 		time.Sleep(time.Second)
@@ -214,14 +208,12 @@ func TestLongestDelay(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if n := len(b.p.outgoing()); n != 0 || b.waiting.Len() != 1 {
-			t.Errorf("%d left, %d wait", n, b.waiting.Len())
+			t.Errorf("got %d published and %d waiting copies, want 0 and 1", n, b.waiting.Len())
 		}
 	})
 }
 
-// A stop that cuts waiting copies counts them alike, whether or not somebody is
-// told of each.
-func TestStopCutsWaitingCopies(t *testing.T) {
+func TestShutdownCountsAbandonedCopiesAsLost(t *testing.T) {
 	for name, observed := range map[string]bool{"with a hook": true, "without a hook": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -231,7 +223,7 @@ func TestStopCutsWaitingCopies(t *testing.T) {
 				}
 				b.p.deliver(message(strings.Repeat("x", 8<<10)))
 				synctest.Wait()
-				left, lost, missing := b.stop(limited(t, time.Second))
+				left, lost, missing := b.stop(withTimeout(t, time.Second))
 				if !left.Empty() || missing != 0 {
 					t.Errorf("left %+v, %d missing", left, missing)
 				}

@@ -22,13 +22,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// beginning and end are the two positions that need no value.
+// The seek targets that need no offset or time.
 var (
 	beginning = transportpb.PositionKind_POSITION_KIND_BEGINNING
 	end       = transportpb.PositionKind_POSITION_KIND_END
 )
 
-// seen keeps the payloads that handlers were given.
+// seen records the payloads that reached the handler.
 type seen struct {
 	mu       sync.Mutex
 	payloads []string
@@ -46,7 +46,7 @@ func (s *seen) all() []string {
 	return slices.Clone(s.payloads)
 }
 
-// slow takes a second for each delivery and says what it is given.
+// slow returns a handler that records the payload, takes a second and returns o.
 func (s *seen) slow(o core.Outcome) func(*settlement.Delivery) settlement.HandlerResult {
 	return func(d *settlement.Delivery) settlement.HandlerResult {
 		s.add(d)
@@ -68,10 +68,9 @@ func (b *fixture) seek(ctx context.Context, kind transportpb.PositionKind) chan 
 }
 
 // answerSeek sends an answer to a seek.
-func (p *plugin) answerSeek(a *transportpb.Sought) { p.say(frame.SubscribeResponse{Sought: a}) }
+func (p *plugin) answerSeek(a *transportpb.Sought) { p.respond(frame.SubscribeResponse{Sought: a}) }
 
-// What no handler has begun is not begun any more, wherever to and whatever the
-// source; what one has begun ends as a void delivery does.
+// Every seek discards the queued messages. A message whose handler is running is treated as voided.
 func TestSeekDropsWhatIsQueued(t *testing.T) {
 	for name, tt := range map[string]struct {
 		caps   core.Capabilities
@@ -113,7 +112,7 @@ func TestSeekDropsWhatIsQueued(t *testing.T) {
 					t.Errorf("handled (-want +got):\n%s", d)
 				}
 				if texts := b.texts(); tt.plan != "" && texts[0] != tt.plan {
-					t.Errorf("the one that ran came to %s, want %s", texts[0], tt.plan)
+					t.Errorf("the running message got the plan %s, want %s", texts[0], tt.plan)
 				}
 				c := b.consumer.Counters()
 				if sum := c.Acked + c.Retried + c.Stale + c.Released; c.InWork != 0 || sum != c.Received {
@@ -124,24 +123,23 @@ func TestSeekDropsWhatIsQueued(t *testing.T) {
 	}
 }
 
-// While a seek is under way nothing is begun, and a consumer that had caught up does
-// not say so. A refusal changes nothing.
-func TestSeekUnderWay(t *testing.T) {
+// No handler starts during a seek. A refused seek changes nothing, and a successful one resets CaughtUp.
+func TestSeekInFlightHoldsBackHandlers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen
-		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } })
-		b.p.say(frame.SubscribeResponse{CaughtUp: true})
+		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.onSeek = func(*plugin, *transportpb.Seek) {} } })
+		b.p.respond(frame.SubscribeResponse{CaughtUp: true})
 		synctest.Wait()
 		done := b.seek(t.Context(), beginning)
 		synctest.Wait()
 		if s := b.consumer.State(); !s.Seeking || !s.Withheld() {
-			t.Errorf("state %+v while a seek is under way", s)
+			t.Errorf("state %+v during a seek", s)
 		}
 		b.p.deliver(message("1"))
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if n := len(got.all()); n != 0 {
-			t.Errorf("%d begun while a seek is under way", n)
+			t.Errorf("%d handlers started during a seek", n)
 		}
 		b.p.answerSeek(&transportpb.Sought{Fault: convert.FromFault(&core.Fault{Code: core.FaultInvalid, Message: "no such place"})})
 		var f *core.Fault
@@ -153,7 +151,7 @@ func TestSeekUnderWay(t *testing.T) {
 		if d := cmp.Diff([]string{"1"}, got.all()); d != "" {
 			t.Errorf("after a refusal (-want +got):\n%s", d)
 		}
-		b.p.say(frame.SubscribeResponse{CaughtUp: true})
+		b.p.respond(frame.SubscribeResponse{CaughtUp: true})
 		done = b.seek(t.Context(), beginning)
 		synctest.Wait()
 		b.p.answerSeek(&transportpb.Sought{Next: 2})
@@ -163,22 +161,22 @@ func TestSeekUnderWay(t *testing.T) {
 	})
 }
 
-// Seeks come one after the other, also behind one whose caller has given up.
+// A seek waits for the plugin to answer the previous one, even if that one's caller has timed out.
 func TestSeeksAreOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen
-		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } }, fixedWindow)
+		b := newFixture(t, kindA, got.slow(ack), func(s *setup) { s.plugin = func(p *plugin) { p.onSeek = func(*plugin, *transportpb.Seek) {} } }, fixedWindow)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		first := b.seek(ctx, end)
 		synctest.Wait()
 		b.p.deliver(message("1"), message("2"))
 		if err := <-first; !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the first one: %v", err)
+			t.Errorf("first seek: got %v, want a timeout", err)
 		}
 		synctest.Wait()
 		if d := cmp.Diff([]string{"1"}, got.all()); d != "" {
-			t.Errorf("when nobody waits any more (-want +got):\n%s", d)
+			t.Errorf("handled after the timeout (-want +got):\n%s", d)
 		}
 		second, third := b.seek(t.Context(), beginning), b.seek(t.Context(), beginning)
 		synctest.Wait()
@@ -204,17 +202,17 @@ func TestSeeksAreOneAtATime(t *testing.T) {
 	})
 }
 
-// seekCount is how many seeks have come.
+// seekCount returns the number of seeks that the plugin has received.
 func (p *plugin) seekCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.seeks
 }
 
-// A consumer that nothing is read from cannot be moved, and says why; what was sent
-// may have been done.
-func TestSeekWhereNothingIsRead(t *testing.T) {
-	mute := func(s *setup) { s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} } }
+// Seek fails after a plugin crash, a shutdown or the end of the source. It also reports whether the request
+// was already sent, and so may have taken effect.
+func TestSeekFailsWithoutAnActiveSubscription(t *testing.T) {
+	mute := func(s *setup) { s.plugin = func(p *plugin) { p.onSeek = func(*plugin, *transportpb.Seek) {} } }
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, mute)
 		type result struct {
@@ -238,20 +236,20 @@ func TestSeekWhereNothingIsRead(t *testing.T) {
 			t.Errorf("without a plugin: %t %v", maybe, err)
 		}
 		p := newPlugin()
-		p.sought = func(*plugin, *transportpb.Seek) {}
+		p.onSeek = func(*plugin, *transportpb.Seek) {}
 		b.attach(p)
 		under()
 		b.consumer.StopIntake()
 		if r := <-done; !errors.Is(r.err, stream.ErrDetached) || !r.maybe {
-			t.Errorf("a stop: %+v", r)
+			t.Errorf("during shutdown: %+v", r)
 		}
 		if _, err := b.consumer.Seek(t.Context(), &transportpb.Seek{Kind: end}); !errors.Is(err, stream.ErrDetached) {
-			t.Errorf("after a stop: %v", err)
+			t.Errorf("after shutdown: %v", err)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, mute)
-		b.p.say(frame.SubscribeResponse{Ended: &transportpb.Ended{}})
+		b.p.respond(frame.SubscribeResponse{Ended: &transportpb.Ended{}})
 		synctest.Wait()
 		if _, err := b.consumer.Seek(t.Context(), &transportpb.Seek{Kind: end}); !errors.Is(err, stream.ErrEnded) {
 			t.Errorf("after the end: %v", err)
@@ -259,9 +257,8 @@ func TestSeekWhereNothingIsRead(t *testing.T) {
 	})
 }
 
-// A plugin that answers what nobody asked, or with a delivery that there cannot
-// be, has broken the protocol.
-func TestSoughtThatBreaksTheProtocol(t *testing.T) {
+// An unrequested answer to a seek, or one with an impossible delivery ID, violates the protocol.
+func TestInvalidSeekAnswerIsAProtocolViolation(t *testing.T) {
 	for name, tt := range map[string]struct {
 		ask  bool
 		next uint64
@@ -274,7 +271,7 @@ func TestSoughtThatBreaksTheProtocol(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult { return settlement.HandlerResult{Outcome: ack} }, func(s *setup) {
-					s.plugin = func(p *plugin) { p.sought = func(*plugin, *transportpb.Seek) {} }
+					s.plugin = func(p *plugin) { p.onSeek = func(*plugin, *transportpb.Seek) {} }
 				})
 				b.p.deliver(message("1"))
 				synctest.Wait()
@@ -294,7 +291,7 @@ func TestSoughtThatBreaksTheProtocol(t *testing.T) {
 				}
 				if tt.ask {
 					if err := <-done; !errors.Is(err, stream.ErrDetached) {
-						t.Errorf("the caller is told %v", err)
+						t.Errorf("Seek returned %v, want ErrDetached", err)
 					}
 				}
 			})

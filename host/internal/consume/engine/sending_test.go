@@ -11,10 +11,10 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// answers takes the one receipt of a publish that somebody waits for.
-type answers chan frame.Receipt
+// receiptChan receives the receipt of one publish.
+type receiptChan chan frame.Receipt
 
-func (a answers) Receive(_ uint64, r frame.Receipt) { a <- r }
+func (a receiptChan) Receive(_ uint64, r frame.Receipt) { a <- r }
 
 // send sends o and waits for its receipt, as the host does.
 func send(ctx context.Context, b *publish.Window, o frame.Outgoing) (frame.Receipt, error) {
@@ -22,7 +22,7 @@ func send(ctx context.Context, b *publish.Window, o frame.Outgoing) (frame.Recei
 	if err := ctx.Err(); err != nil {
 		return frame.Receipt{Status: frame.ReceiptRefused, Fault: canceled}, err
 	}
-	to := make(answers, 1)
+	to := make(receiptChan, 1)
 	s := &publish.Item{Out: o, Receiver: to}
 	b.Send(s)
 	select {

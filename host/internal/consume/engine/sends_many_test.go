@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// sendsAll publishes to each destination and acks with it.
+// sendsAll returns a handler that publishes to each destination and acks.
 func sendsAll(failed func(error), to ...string) func(*settlement.Delivery) settlement.HandlerResult {
 	return func(d *settlement.Delivery) settlement.HandlerResult {
 		result := settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
@@ -42,7 +42,7 @@ func sendsAll(failed func(error), to ...string) func(*settlement.Delivery) settl
 	}
 }
 
-// names are what was published so far, copies left out.
+// names returns the destinations of the handlers' publishes, without retry copies.
 func (p *plugin) names() []string {
 	var out []string
 	for _, o := range p.outgoing() {
@@ -53,21 +53,21 @@ func (p *plugin) names() []string {
 	return out
 }
 
-// Several publishes of one handler are all confirmed before its ack, or the
-// first that was not decides; the others stay sent.
-func TestSendMany(t *testing.T) {
+// A message is acked once all its handler's publishes are confirmed. Otherwise the first failed publish
+// supplies the error, and the others are not undone.
+func TestAckWaitsForAllOfAHandlersPublishes(t *testing.T) {
 	gone := frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no rights"}}
 	confirmed := frame.Receipt{Status: frame.ReceiptConfirmed}
 	tests := map[string]struct {
 		caps     core.Capabilities
 		receipts map[string]frame.Receipt
 		want     string
-		failed   string // the destination that decides
+		failed   string // the destination in the error
 		maybe    bool
 	}{
-		"all confirmed":     {kindA, nil, "ACK", "", false},
-		"the second is not": {kindA, map[string]frame.Receipt{"b": gone}, "WARN(L-ERR); PUBLISH(own,1); ACK", "b@in", false},
-		"two are not": {
+		"all confirmed":    {kindA, nil, "ACK", "", false},
+		"the second fails": {kindA, map[string]frame.Receipt{"b": gone}, "WARN(L-ERR); PUBLISH(own,1); ACK", "b@in", false},
+		"two fail": {
 			kindA, map[string]frame.Receipt{"b": {Status: frame.ReceiptUnknown}, "c": gone},
 			"WARN(L-ERR); PUBLISH(own,1); ACK", "b@in", true,
 		},
@@ -115,8 +115,7 @@ func TestSendMany(t *testing.T) {
 	}
 }
 
-// Where one of several publishes cannot leave, none does.
-func TestSendNothingWhereOneCannotLeave(t *testing.T) {
+func TestNoPublishIsSentIfOneCannotBe(t *testing.T) {
 	huge := strings.Repeat("x", 100)
 	tests := map[string]struct {
 		to     []string
@@ -143,7 +142,7 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 				b.p.deliver(message(huge))
 				synctest.Wait()
 				if names := b.p.names(); len(names) != 0 {
-					t.Errorf("%q left", names)
+					t.Errorf("published to %q, want nothing", names)
 				}
 				if diff := cmp.Diff([]string{"WARN(L-ERR); PUBLISH(own,1); ACK"}, b.texts()); diff != "" {
 					t.Error(diff)
@@ -160,11 +159,11 @@ func TestSendNothingWhereOneCannotLeave(t *testing.T) {
 	}
 }
 
-// All of a delivery's publishes are handed over before the next delivery's.
+// All publishes of one message are sent before those of the next.
 func TestSendManyInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, sendsAll(func(err error) { t.Error(err) }, "a", "b"), func(s *setup) {
-			s.plugin = func(p *plugin) { p.receipt = none }
+			s.plugin = func(p *plugin) { p.receipt = noReceipt }
 		})
 		var want, got []string
 		for i := range 100 {
@@ -178,7 +177,7 @@ func TestSendManyInOrder(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Error(diff)
 		}
-		for id := range uint64(200) { // the last receipts first
+		for id := range uint64(200) { // confirm in reverse order
 			if id == 199 && len(b.p.kinds()) != 99 {
 				t.Errorf("%d verdicts before the last receipt", len(b.p.kinds()))
 			}
@@ -191,7 +190,7 @@ func TestSendManyInOrder(t *testing.T) {
 	})
 }
 
-// Receipts that are missing at the publish limit decide, late ones do nothing.
+// A publish without a receipt fails at the publish timeout. Its late receipt is ignored.
 func TestSendManyWithoutAReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
@@ -218,9 +217,8 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 	})
 }
 
-// Without Failed a reply that fails is a retry with L-REPLY, which names it,
-// and the delivery's carry goes with the reply.
-func TestSendReply(t *testing.T) {
+// A reply includes the request's carry data. If it fails and Failed is nil, the host logs L-REPLY and retries.
+func TestFailedReplyIsLoggedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
 			return settlement.HandlerResult{

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// sending publishes each message and acks with it; a failure is a retry.
+// sending returns a handler that forwards each message and acks it. A failed publish causes a retry.
 func sending(failures *[]error) func(*settlement.Delivery) settlement.HandlerResult {
 	return func(d *settlement.Delivery) settlement.HandlerResult {
 		return settlement.HandlerResult{
@@ -35,9 +35,7 @@ func sending(failures *[]error) func(*settlement.Delivery) settlement.HandlerRes
 	}
 }
 
-// A publish of a handler is handed over before the next delivery starts, awaited off the
-// worker, and the outcome holds once it is confirmed.
-func TestSend(t *testing.T) {
+func TestReceiptOfAHandlersPublishDecidesTheOutcome(t *testing.T) {
 	gone := frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Code: core.FaultDenied, Message: "no rights"}}
 	tests := map[string]struct {
 		caps    core.Capabilities
@@ -91,7 +89,7 @@ func TestSendInOrderAndPipelined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
 		b := newFixture(t, kindA, sending(&failures), func(s *setup) {
-			s.plugin = func(p *plugin) { p.receipt = none }
+			s.plugin = func(p *plugin) { p.receipt = noReceipt }
 		})
 		var want, got []string
 		for i := range 300 {
@@ -121,7 +119,7 @@ func TestSendInOrderAndPipelined(t *testing.T) {
 	})
 }
 
-// Nothing redelivers its message, so shutdown waits for the endpoint until the publish timeout.
+// The source cannot redeliver, so shutdown waits for the destination until the publish timeout.
 func TestSendFromASourceWithoutAcksWaitsAtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
@@ -157,7 +155,7 @@ func TestSendStopsWaitingWhenTheBrokerTakesItsMessageBack(t *testing.T) {
 	})
 }
 
-// A fan-out without peers reports that it is disconnected, and confirms all the same.
+// A fan-out socket without peers reports that it is disconnected, but still confirms publishes.
 func TestSendReachesADisconnectedPluginThatTakesIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
@@ -171,12 +169,11 @@ func TestSendReachesADisconnectedPluginThatTakesIt(t *testing.T) {
 	})
 }
 
-// A publish without a receipt is given up at the publish limit.
-func TestSendWithoutAReceipt(t *testing.T) {
+func TestSendWithoutAReceiptFailsAtThePublishTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var failures []error
 		b := newFixture(t, kindC, sending(&failures), func(s *setup) {
-			s.plugin = func(p *plugin) { p.receipt = none }
+			s.plugin = func(p *plugin) { p.receipt = noReceipt }
 		}, observe)
 		m := message("x")
 		m.Attempt = 1
@@ -189,7 +186,6 @@ func TestSendWithoutAReceipt(t *testing.T) {
 	})
 }
 
-// The destination is named once, whatever the plugin says of it.
 func TestPublishErrorNamesItsDestinationOnce(t *testing.T) {
 	for result, want := range map[string]string{
 		`publish to "next": no connected peer`: "publish to next@in: not sent: no connected peer",

@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// said are the verdicts that a plugin was given, as "delivery verdict".
-func (p *plugin) result() []string {
+// verdictSummary lists the verdicts that the plugin received, as "ID release" or "ID verdict".
+func (p *plugin) verdictSummary() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var out []string
@@ -33,10 +33,9 @@ func (p *plugin) result() []string {
 	return out
 }
 
-// A stop releases what a handler was given and has not settled, and says nothing
-// of what none has begun, or one has put off: a source that counts can tell them
-// apart.
-func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
+// Shutdown releases the unsettled messages that reached a handler. Unstarted and snoozed messages get no
+// verdict, so that a source that counts deliveries need not charge them an attempt.
+func TestShutdownReleasesOnlyMessagesThatReachedAHandler(t *testing.T) {
 	const limit = 10 * time.Second
 	refused := func(s *setup) {
 		s.o.Policy.MaxAttempts = 3
@@ -62,7 +61,7 @@ func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
 		caps   core.Capabilities
 		handle func(*settlement.Delivery) settlement.HandlerResult
 		change func(*setup)
-		want   []string // of three deliveries
+		want   []string // the verdicts for three deliveries
 	}{
 		"handled": {
 			caps: kindA, handle: slow(settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}),
@@ -83,9 +82,9 @@ func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
 		},
 		"not returned":                     {caps: kindA, change: deaf, want: []string{"1 release"}},
 		"not returned, and would be lost":  {caps: kindU, change: deaf, want: []string{"2 release", "3 release"}},
-		"put off":                          {caps: kindA, handle: snoozes(1, time.Minute), change: snoozable},
-		"put off meanwhile":                {caps: kindA, handle: slow(snoozes(1, time.Minute)(&settlement.Delivery{})), change: snoozable},
-		"put off, and would be lost":       {caps: kindU, handle: snoozes(1, time.Minute), change: snoozable, want: []string{"1 release", "2 release", "3 release"}},
+		"snoozed":                          {caps: kindA, handle: snoozes(1, time.Minute), change: snoozable},
+		"snoozed during shutdown":          {caps: kindA, handle: slow(snoozes(1, time.Minute)(&settlement.Delivery{})), change: snoozable},
+		"snoozed, and would be lost":       {caps: kindU, handle: snoozes(1, time.Minute), change: snoozable, want: []string{"1 release", "2 release", "3 release"}},
 		"held":                             {caps: kindC, handle: returning(later(time.Minute)), want: []string{"1 release", "2 release", "3 release"}},
 		"its copy is refused":              {caps: kindA, handle: returning(retryNow()), change: refused, want: []string{"1 release", "2 release", "3 release"}},
 		"gathered for a batch":             {caps: kindA, change: inBatches(&batches{}, 10, time.Minute)},
@@ -104,9 +103,9 @@ func TestStopReleasesWhatHandlersWereGiven(t *testing.T) {
 					b.p.deliver(m)
 				}
 				synctest.Wait()
-				b.stop(limited(t, limit))
+				b.stop(withTimeout(t, limit))
 				synctest.Wait()
-				if diff := cmp.Diff(tt.want, b.p.result()); diff != "" {
+				if diff := cmp.Diff(tt.want, b.p.verdictSummary()); diff != "" {
 					t.Error(diff)
 				}
 			})

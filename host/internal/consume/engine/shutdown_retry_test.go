@@ -26,7 +26,7 @@ func TestShutdownWithAHeldRetryThatWouldBeLost(t *testing.T) {
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				start := time.Now()
-				b.stop(limited(t, 10*time.Second))
+				b.stop(withTimeout(t, 10*time.Second))
 				if got := b.consumer.Counters(); got.Retried != c.retried || got.Lost != c.lost || time.Since(start) != c.took {
 					t.Errorf("%+v after %v", got, time.Since(start))
 				}
@@ -38,11 +38,11 @@ func TestShutdownWithAHeldRetryThatWouldBeLost(t *testing.T) {
 func TestShutdownReportsTheRetryBehindAnUnansweredAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, returning(later(time.Hour)), func(s *setup) {
-			s.plugin = func(p *plugin) { p.mute, p.receipt = true, none }
+			s.plugin = func(p *plugin) { p.mute, p.receipt = true, noReceipt }
 		})
 		b.p.deliver(message("x"))
 		synctest.Wait()
-		if _, lost, _ := b.stop(limited(t, time.Second)); len(lost) != 1 || b.consumer.Counters().Lost != 1 {
+		if _, lost, _ := b.stop(withTimeout(t, time.Second)); len(lost) != 1 || b.consumer.Counters().Lost != 1 {
 			t.Errorf("lost %v, counters %+v", lost, b.consumer.Counters())
 		}
 	})

@@ -19,14 +19,14 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// limited is a stop's limit.
-func limited(t *testing.T, d time.Duration) context.Context {
+// withTimeout returns a context that ends after d.
+func withTimeout(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func TestStopWaitsForWaitingCopies(t *testing.T) {
+func TestShutdownWaitsForDelayedCopies(t *testing.T) {
 	process := stored
 	process.Retains = core.RetainProcess
 	fleeting := stored
@@ -69,11 +69,11 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 				start := time.Now()
 				ctx := t.Context()
 				if tt.limit > 0 {
-					ctx = limited(t, tt.limit)
+					ctx = withTimeout(t, tt.limit)
 				}
 				left, lost, missing := b.stop(ctx)
 				if took := time.Since(start); took != tt.took {
-					t.Errorf("the stop took %v, want %v", took, tt.took)
+					t.Errorf("shutdown took %v, want %v", took, tt.took)
 				}
 				if !left.Empty() || missing != 0 {
 					t.Errorf("left %+v, %d receipts", left, missing)
@@ -94,7 +94,7 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 				if got := len(b.p.outgoing()); got != tt.sent {
 					t.Errorf("%d were published", got)
 				}
-				if rows, _ := j.kept(); rows != tt.rows {
+				if rows, _ := j.counts(); rows != tt.rows {
 					t.Errorf("%d rows are kept: %v", rows, j.calls)
 				}
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
@@ -105,9 +105,8 @@ func TestStopWaitsForWaitingCopies(t *testing.T) {
 	}
 }
 
-// A copy to a destination that only this process reads does not leave while the
-// process stops: nobody would read it.
-func TestStopDoesNotPublishWhatNobodyReads(t *testing.T) {
+// Shutdown does not publish a retry copy to an in-process queue, because nothing would consume it.
+func TestShutdownPublishesNoCopyToAnInProcessQueue(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"kept by the source": kindA, "lost": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -129,16 +128,14 @@ func TestStopDoesNotPublishWhatNobodyReads(t *testing.T) {
 					t.Errorf("left %+v, %d lines", left, len(b.logs.lines("L-ABND")))
 				}
 				if len(b.p.outgoing()) != 0 {
-					t.Error("it was published")
+					t.Error("the copy was published")
 				}
 			})
 		})
 	}
 }
 
-// A stop returns at its limit, whatever handlers do, and says which did not
-// return. Handlers are cancelled shortly before.
-func TestStopWithHandlers(t *testing.T) {
+func TestShutdownEndsAtItsTimeoutAndListsRunningHandlers(t *testing.T) {
 	for name, limit := range map[string]time.Duration{"grace 2s": 2 * time.Second, "grace 5s": 5 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -146,7 +143,7 @@ func TestStopWithHandlers(t *testing.T) {
 				var benches []*fixture
 				for _, d := range takes {
 					b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
-						time.Sleep(d) // deaf to its context
+						time.Sleep(d) // ignore the context
 						return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 					}, fixedWindow)
 					benches = append(benches, b)
@@ -186,8 +183,8 @@ func TestStopWithHandlers(t *testing.T) {
 	}
 }
 
-// What a handler says that a stop has cancelled is no verdict.
-func TestStopIsNoFailure(t *testing.T) {
+// If shutdown cancels a handler, its error causes neither a retry nor a dead letter.
+func TestErrorOfACancelledHandlerIsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *fixture
 		cancelledAt := atomic.Int64{}
@@ -205,7 +202,7 @@ func TestStopIsNoFailure(t *testing.T) {
 			b.p.deliver(message("x"))
 		}
 		synctest.Wait()
-		left, _, _ := b.stop(limited(t, 5*time.Second))
+		left, _, _ := b.stop(withTimeout(t, 5*time.Second))
 		if left.Cancelled != 1 || left.Handlers+left.Unhandled+left.Settlements+left.Lost != 0 || len(left.Running) != 1 {
 			t.Errorf("left %+v, want the one handler that was cancelled", left)
 		}
@@ -226,9 +223,8 @@ func TestStopIsNoFailure(t *testing.T) {
 	})
 }
 
-// Holds of deliveries that come back by themselves are not waited for; those
-// of deliveries that would be lost are.
-func TestStopWithHolds(t *testing.T) {
+// Shutdown waits for an unacked message's retry delay only if the broker would not redeliver the message.
+func TestShutdownDuringARetryDelay(t *testing.T) {
 	lost := kindC
 	lost.Unsettled = core.UnsettledLost
 	for name, tt := range map[string]struct {
@@ -249,7 +245,7 @@ func TestStopWithHolds(t *testing.T) {
 				start := time.Now()
 				b.stop(t.Context())
 				if took := time.Since(start); took != tt.took {
-					t.Errorf("the stop took %v, want %v", took, tt.took)
+					t.Errorf("shutdown took %v, want %v", took, tt.took)
 				}
 				if diff := cmp.Diff([]string{tt.want}, b.texts()); diff != "" {
 					t.Error(diff)
@@ -259,8 +255,7 @@ func TestStopWithHolds(t *testing.T) {
 	}
 }
 
-// Tries go on while the host stops, up to its limit.
-func TestStopCutsTries(t *testing.T) {
+func TestShutdownRetriesAFailingPublishUntilItsTimeout(t *testing.T) {
 	for name, caps := range map[string]core.Capabilities{"A": kindA, "U": kindU} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -274,7 +269,7 @@ func TestStopCutsTries(t *testing.T) {
 				}, observe)
 				b.p.deliver(message("x"))
 				synctest.Wait()
-				left, _, _ := b.stop(limited(t, 3*time.Second))
+				left, _, _ := b.stop(withTimeout(t, 3*time.Second))
 				lost := 0
 				if caps.Ack == core.AckNone {
 					lost = 1
@@ -290,8 +285,7 @@ func TestStopCutsTries(t *testing.T) {
 	}
 }
 
-// A plugin that does not answer Stop, nor ends its stream, holds up nobody.
-func TestStopWithADeafPlugin(t *testing.T) {
+func TestShutdownGivesUpOnAPluginThatIgnoresStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) { s.plugin = func(p *plugin) { p.noEnd = true } })
 		b.p.deliver(message("x"))
@@ -304,9 +298,8 @@ func TestStopWithADeafPlugin(t *testing.T) {
 	})
 }
 
-// A source that ends by itself: its last verdicts are given, the stream is
-// half-closed, and its end is orderly.
-func TestEnd(t *testing.T) {
+// When a source ends by itself, the host settles the remaining messages and closes its side of the stream.
+func TestSourceEndsCleanly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		changed := atomic.Int32{}
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {
@@ -314,7 +307,7 @@ func TestEnd(t *testing.T) {
 			return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeAck}}
 		}, func(s *setup) { s.o.Changed = func() { changed.Add(1) } }, fixedWindow)
 		b.p.deliver(message("1"), message("2"))
-		b.p.say(frame.SubscribeResponse{Ended: ended()})
+		b.p.respond(frame.SubscribeResponse{Ended: ended()})
 		synctest.Wait()
 		if s := b.consumer.State(); !s.Ended || s.InWork != 2 || !s.Attached {
 			t.Errorf("state %+v", s)
@@ -326,12 +319,12 @@ func TestEnd(t *testing.T) {
 			t.Errorf("state %+v", s)
 		}
 		if changed.Load() == before {
-			t.Error("the end was not told")
+			t.Error("Changed was not called at the end")
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if len(b.broken) > 0 || b.p.halves != 1 {
-			t.Errorf("broken %v, half-closed %d times", b.broken, b.p.halves)
+		if len(b.broken) > 0 || b.p.halfCloses != 1 {
+			t.Errorf("broken %v, half-closed %d times", b.broken, b.p.halfCloses)
 		}
 	})
 }
@@ -340,7 +333,7 @@ func TestCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
 		b.p.deliver(message("1"))
-		b.p.say(frame.SubscribeResponse{CaughtUp: true})
+		b.p.respond(frame.SubscribeResponse{CaughtUp: true})
 		synctest.Wait()
 		if s := b.consumer.State(); !s.CaughtUp || s.InWork != 0 {
 			t.Errorf("state %+v", s)
@@ -360,13 +353,11 @@ func TestCaughtUp(t *testing.T) {
 	})
 }
 
-// A receive error that is bound to no delivery is said, and the next delivery
-// is read.
-func TestReport(t *testing.T) {
+func TestPluginReportIsLoggedAndReadingContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks)
-		b.p.say(report(core.FaultUnavailable, ""))
-		b.p.say(report(core.FaultInvalid, "line 3"))
+		b.p.respond(report(core.FaultUnavailable, ""))
+		b.p.respond(report(core.FaultInvalid, "line 3"))
 		b.p.deliver(message("1"))
 		synctest.Wait()
 		lines := b.logs.lines("L-STREAM")

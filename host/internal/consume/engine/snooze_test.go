@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// snoozes puts deliveries off by d until they have been put off so often.
+// snoozes returns a handler that snoozes each message for d, the given number of times, and then acks it.
 func snoozes(times int, d time.Duration) func(*settlement.Delivery) settlement.HandlerResult {
 	return func(x *settlement.Delivery) settlement.HandlerResult {
 		if x.Snoozes < times {
@@ -64,9 +64,8 @@ func TestSnooze(t *testing.T) {
 	})
 }
 
-// Where its bounds or the source's hold do not allow it, a snooze is a retry
-// later.
-func TestSnoozeBeyondItsBounds(t *testing.T) {
+// A snooze becomes a delayed retry if it would exceed the snooze limits or the source's ack timeout.
+func TestSnoozeBeyondItsLimitsBecomesARetry(t *testing.T) {
 	lease := kinds["T"]
 	prolonged := lease
 	prolonged.Extend = true
@@ -104,9 +103,9 @@ func TestSnoozeBeyondItsBounds(t *testing.T) {
 	}
 }
 
-// A stop lets go of what is put off and comes back by itself, and waits for what
-// would be lost; the end of its limit cuts that off.
-func TestStopWithSnoozes(t *testing.T) {
+// Shutdown leaves snoozed messages to the broker. If the source cannot redeliver, shutdown waits for them
+// until its timeout.
+func TestShutdownWithSnoozedMessages(t *testing.T) {
 	for name, c := range map[string]struct {
 		caps      core.Capabilities
 		limit     time.Duration
@@ -130,7 +129,7 @@ func TestStopWithSnoozes(t *testing.T) {
 				start := time.Now()
 				ctx := t.Context()
 				if c.limit > 0 {
-					ctx = limited(t, c.limit)
+					ctx = withTimeout(t, c.limit)
 				}
 				left, _, _ := b.stop(ctx)
 				if took := time.Since(start); took != c.took {
@@ -147,8 +146,7 @@ func TestStopWithSnoozes(t *testing.T) {
 	}
 }
 
-// A handler that puts a delivery off while its consumer stops says nothing of it.
-func TestSnoozeDuringAStop(t *testing.T) {
+func TestSnoozeDuringShutdownReleasesTheMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			time.Sleep(time.Second)
@@ -163,8 +161,7 @@ func TestSnoozeDuringAStop(t *testing.T) {
 	})
 }
 
-// What is put off and void comes to an end at once when it returns, and is
-// handled again when it does not.
+// A snoozed message that is voided is dropped if the broker will redeliver it. Otherwise it runs again.
 func TestVoidSnoozes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, snoozes(1, time.Minute), snoozable)
@@ -188,10 +185,10 @@ func TestVoidSnoozes(t *testing.T) {
 	})
 }
 
-// What is put off keeps neither its key nor its place before what came later.
+// A snoozed message frees its key, and later messages of that key overtake it.
 func TestSnoozesByKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newTurns()
+		at := newKeyTracker()
 		b := newFixture(t, kindA, func(d *settlement.Delivery) settlement.HandlerResult {
 			defer at.begin(d)()
 			time.Sleep(time.Second)
@@ -212,7 +209,7 @@ func TestSnoozesByKey(t *testing.T) {
 	})
 }
 
-// Elements of a batch are put off one by one, and come back in a later batch.
+// A single message of a batch can snooze, and then runs in a later batch.
 func TestSnoozesInBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := &batches{}
@@ -228,7 +225,7 @@ func TestSnoozesInBatches(t *testing.T) {
 	})
 }
 
-// The memory of a frame is not kept for one delivery of it that is put off.
+// A snoozed message is copied out of its frame, so that it does not keep the whole frame in memory.
 func TestSnoozesLetGoOfTheirFrames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var inFrame *byte
@@ -260,7 +257,7 @@ func TestSnoozesLetGoOfTheirFrames(t *testing.T) {
 	})
 }
 
-// handleSnoozing puts off what is called snooze, once.
+// handleSnoozing wraps a batch handler so that the payload "snooze" is snoozed once.
 func handleSnoozing(handle func(context.Context, []*settlement.Delivery, []settlement.HandlerResult) int) func(context.Context, []*settlement.Delivery, []settlement.HandlerResult) int {
 	return func(ctx context.Context, ds []*settlement.Delivery, result []settlement.HandlerResult) int {
 		n := handle(ctx, ds, result)

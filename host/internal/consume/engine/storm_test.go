@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// dice is a source of chance for several goroutines.
+// dice is a random number generator that is safe for concurrent use.
 type dice struct {
 	mu sync.Mutex
 	r  *rand.Rand
@@ -29,7 +29,7 @@ func (d *dice) n(n int) int {
 	return d.r.IntN(n)
 }
 
-// shake makes a plugin answer at random.
+// shake makes the plugin fail publishes and verdicts at random.
 func (s storm) shake(p *plugin, d *dice) {
 	p.receipt = func(o *frame.Outgoing, _ int) (frame.Receipt, bool) {
 		if d.n(10) >= s.failures {
@@ -58,8 +58,8 @@ func (s storm) shake(p *plugin, d *dice) {
 	}
 }
 
-// leaks says how many frames still have holders: one without panics when it is
-// released once more, and again when it is retained, which makes it as before.
+// leaks reports the frames that were never fully released. It detects a released frame by the panic of an
+// extra Release, and then restores the reference count with Retain.
 func leaks(frames map[*frame.Deliveries]bool) string {
 	held := 0
 	for f := range frames {

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// texts are the plans as they were carried out.
+// texts returns the executed steps of each plan, as strings.
 func (b *fixture) texts() []string {
 	var out []string
 	for _, o := range b.observed() {
@@ -24,8 +24,8 @@ func (b *fixture) texts() []string {
 	return out
 }
 
-// A handler whose delivery ended behind its back is not answered with a
-// verdict. What returns is not copied as well.
+// A message that is voided during its handler gets no verdict. Its retry copy is published only if the
+// broker will not redeliver it.
 func TestVoidWhileTheHandlerRuns(t *testing.T) {
 	lostM := kindM
 	lostM.Unsettled = core.UnsettledLost
@@ -43,7 +43,7 @@ func TestVoidWhileTheHandlerRuns(t *testing.T) {
 		"all of the scope": {kindA, func(b *fixture) { b.p.void(&transportpb.Void{Scope: "", Returns: true}) }, "NONE", 0,
 			func(c settlement.Counters) uint64 { return c.Stale }},
 		"another scope": {kindA, func(b *fixture) {
-			b.p.say(frame.SubscribeResponse{Void: &transportpb.Void{Scope: "p1", Returns: true}})
+			b.p.respond(frame.SubscribeResponse{Void: &transportpb.Void{Scope: "p1", Returns: true}})
 		},
 			"PUBLISH(own,1); ACK", 1, func(c settlement.Counters) uint64 { return c.Retried }},
 		"its plugin dies": {kindA, func(b *fixture) { b.crash(); b.attach(newPlugin()) }, "NONE", 0,
@@ -79,8 +79,7 @@ func TestVoidWhileTheHandlerRuns(t *testing.T) {
 	}
 }
 
-// What a dead plugin had delivered and no handler has begun: it is not begun
-// where it comes back, and begun where it would be lost.
+// After a plugin crash, queued messages are handled only if the broker will not redeliver them.
 func TestVoidBeforeTheHandlerRuns(t *testing.T) {
 	for name, tt := range map[string]struct {
 		caps core.Capabilities
@@ -111,8 +110,7 @@ func TestVoidBeforeTheHandlerRuns(t *testing.T) {
 	}
 }
 
-// A void that comes between two steps is looked at before the copy leaves and
-// when the verdict is given.
+// A void can arrive in the middle of a plan. The host checks for it before each publish and each verdict.
 func TestVoidBetweenSteps(t *testing.T) {
 	returns := &transportpb.Void{First: 1, Count: 1, Returns: true}
 	gone := &transportpb.Void{First: 1, Count: 1}
@@ -171,9 +169,8 @@ func TestVoidBetweenSteps(t *testing.T) {
 	}
 }
 
-// What a former generation said and is read late changes nothing of the consumer,
-// to which the next one is attached by now.
-func TestWordsOfAFormerGeneration(t *testing.T) {
+// Late frames from a replaced plugin do not affect the consumer.
+func TestFramesOfAReplacedPluginAreIgnored(t *testing.T) {
 	tests := map[string]frame.SubscribeResponse{
 		"caught up":   {CaughtUp: true},
 		"ended":       {Ended: ended()},
@@ -194,14 +191,14 @@ func TestWordsOfAFormerGeneration(t *testing.T) {
 				b.p.deliver(message("x"))
 				synctest.Wait()
 				former := b.now
-				former.cancel = func() {} // its reader is still to see the response
+				former.cancel = func() {} // keep the old stream open, so that the host reads the late frame
 				defer former.end()
 				b.attach(newPlugin())
 				synctest.Wait()
 				b.p.deliver(message("y"))
 				synctest.Wait()
 				state, counters := b.consumer.State(), b.consumer.Counters()
-				former.p.say(result)
+				former.p.respond(result)
 				synctest.Wait()
 				if diff := cmp.Diff(state, b.consumer.State()); diff != "" {
 					t.Error(diff)

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// flood delivers n messages as fast as the credit allows, looking again after each step.
+// flood delivers n messages as fast as the credit allows. Without credit, it sleeps for step.
 func (b *fixture) flood(n int, step time.Duration, payload string, headers ...string) {
 	b.t.Helper()
 	for stalled := 0; n > 0; stalled++ {
@@ -34,7 +34,7 @@ func (b *fixture) flood(n int, step time.Duration, payload string, headers ...st
 	synctest.Wait()
 }
 
-// sleeps takes as long as the payload says.
+// sleeps is a handler that sleeps for the duration in the payload, and then acks.
 func sleeps(d *settlement.Delivery) settlement.HandlerResult {
 	took, _ := time.ParseDuration(string(d.Message.Payload))
 	time.Sleep(took)
@@ -45,7 +45,7 @@ func TestWindowFollowsThePaceOfHandlers(t *testing.T) {
 	for name, tt := range map[string]struct {
 		workers int
 		fixed   uint64
-		takes   []time.Duration // one after the other
+		takes   []time.Duration // the handler's duration in each phase
 		want    uint64
 	}{
 		"before any message": {workers: 4, want: 4},
@@ -81,7 +81,7 @@ func TestWindowCoversTheRoundTripOfAcks(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {
 		source     core.Capabilities
-		roundTrips []time.Duration // in turn
+		roundTrips []time.Duration // used in rotation
 		want       uint64
 	}{
 		"near":         {kindA, []time.Duration{ms}, 6},
@@ -127,7 +127,7 @@ func TestWindowGrowsFurtherOnlyForFastHandlersOnADistantSource(t *testing.T) {
 				b := newFixture(t, tt.source, sleeps, func(s *setup) {
 					s.plugin = func(p *plugin) { p.lag = func() time.Duration { return tt.roundTrip } }
 				})
-				for _, burst := range []int{1, 1, 1, 1, 1, 6000} { // the first ones measure the round trip
+				for _, burst := range []int{1, 1, 1, 1, 1, 6000} { // the single messages let the host measure the round trip
 					b.flood(burst, time.Millisecond, tt.handler)
 					time.Sleep(time.Second)
 				}
@@ -173,7 +173,7 @@ func TestAnswerMergedWithAProbeIsNotLost(t *testing.T) {
 		b := newFixture(t, kindA, acks)
 		b.p.deliver(message("1"))
 		synctest.Wait()
-		b.p.say(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 0, Count: 2, Status: frame.SettleStale}}})
+		b.p.respond(frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 0, Count: 2, Status: frame.SettleStale}}})
 		synctest.Wait()
 		if b.consumer.Counters().Failed != 1 {
 			t.Errorf("counters %+v, want the stale ack of delivery 1 as failed", b.consumer.Counters())
