@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// cableWrites is how many writes can be on their way in each direction.
+// cableWrites is how many writes can be in transit in each direction.
 const cableWrites = 256
 
 // cable is a plugin's connection to the broker. It delays the data, and holds it while the
@@ -53,10 +53,10 @@ func (p *process) dial(ctx context.Context, address string) (net.Conn, error) {
 	return c, nil
 }
 
-// cut breaks the cable at the broker's end. The plugin notices once it has read what was on the way.
+// cut breaks the cable at the broker's end. The plugin notices once it has read the data in transit.
 func (c *cable) cut() { c.Conn.Close() }
 
-// awaitArrival returns false if ctx ends first.
+// awaitArrival waits until at, and for any freeze or cut to end. It returns false if ctx ends first.
 func (c *cable) awaitArrival(ctx context.Context, at time.Duration) bool {
 	return c.p.awaitTime(ctx, func() time.Duration { return max(at, c.p.frozenUntil, c.p.cutUntil) })
 }

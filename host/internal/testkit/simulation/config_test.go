@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// The names on the broker.
+// The names of the endpoint and its queues.
 const (
 	endpointName = "broker"
 	inputQueue   = "orders"
@@ -20,14 +20,14 @@ const (
 	outputQueue  = "shipped" // forwards and a handler's publishes
 	sideQueue    = "billed"  // a handler's publishes for sideKey
 	eventQueue   = "events"  // from an application's transactions
-	otherEvents  = "changes" // likewise; never broken
+	otherEvents  = "changes" // also from transactions; no fault breaks this queue
 	effectQueue  = "effects" // from inbox handlers
 
 	timerQueue    = "timers"    // scheduled outside a handler
-	reminderQueue = "reminders" // scheduled by a handler; never broken
+	reminderQueue = "reminders" // scheduled by a handler; no fault breaks this queue
 )
 
-// sideKey is the key whose handler publishes to another destination than the others.
+// sideKey is the only key whose handler publishes to sideQueue instead of outputQueue.
 const sideKey = "a"
 
 const (
@@ -36,9 +36,9 @@ const (
 	batchWait      = 20 * time.Millisecond
 )
 
-// config is what a user would choose. Its fields are printed after a failure.
+// config holds the settings that a user would choose. Its fields are printed after a failure.
 type config struct {
-	Defaults bool // the durations are those of package service and of the real brokers
+	Defaults bool // use the default durations of package service and of the real brokers
 
 	Source     string // a key of sourceKinds
 	Identities bool   // the source identifies redeliveries
@@ -46,7 +46,7 @@ type config struct {
 	Handover   time.Duration
 	Journal    string // shared, alone or none
 	Replicas   int
-	Moves      int // how often an operator begins a move
+	Moves      int // how many moves between brokers the operator begins
 
 	Route       string // default, local, copies or func
 	Backoff     time.Duration
@@ -58,8 +58,8 @@ type config struct {
 	Batch       int
 	Window      int
 	WindowBytes int64 // if set, the messages have mixed sizes
-	Budget      int64 // of memory; if set, the messages have mixed sizes too
-	NoKeyHeader bool  // only ByKeyFunc knows the keys
+	Budget      int64 // the memory budget; if set, the messages have mixed sizes
+	NoKeyHeader bool  // messages have no key header, so only ByKeyFunc can find their keys
 
 	Output       string // none, forward, publish, template or reply
 	Inbox        bool
@@ -103,33 +103,33 @@ var sourceKinds = map[string]source{
 	"stream":         {Capabilities: hosttest.Stream(), single: true},
 }
 
-// keyedQueue is a queue with single acks whose partitions move like Kafka's.
+// keyedQueue is a queue with single acks whose partitions are rebalanced like Kafka's.
 func keyedQueue() core.Capabilities {
 	c := hosttest.Queue()
 	c.Unsettled, c.Order = core.UnsettledOnRebalance, core.OrderPerScope
 	return c
 }
 
-// uncountedLease allows retries by copies, which the host refuses if a source counts deliveries.
+// uncountedLease is a leasing source without a delivery count. The host refuses retry copies on one that counts.
 func uncountedLease() core.Capabilities {
 	c := leasetest.Limited(0)
 	c.Counts, c.Overcounts, c.OrdersKeys = core.CountNone, false, false
 	return c
 }
 
-// shortLease lets a freeze outlast the ack timeout.
+// shortLease shortens the ack timeout, so that a frozen process can miss it.
 func shortLease(c core.Capabilities) core.Capabilities {
 	c.MaxHold = 8 * time.Second
 	return c
 }
 
-// tightLimits lets one outage outlast a fixed ack timeout, and use up the delivery limit.
+// tightLimits lowers the ack timeout and the delivery limit, so that one outage can exceed both.
 func tightLimits(c core.Capabilities) core.Capabilities {
 	c.MaxHold, c.MaxDelay, c.MaxDeliveries = 40*time.Second, 40*time.Second, 4
 	return c
 }
 
-// drawConfig returns a configuration, which the host may refuse.
+// drawConfig returns a random configuration, which the host may refuse.
 func drawConfig(d dice) (c config) {
 	if d.of("defaults").chance(defaultsShare) {
 		c = drawDefaults(d)
@@ -152,7 +152,7 @@ func drawBudget(d dice) int64 {
 	return pick[int64](d.of("budget"), 1, 4*largePayload, 128*largePayload)
 }
 
-// drawShortDurations favours the configurations that promise the most.
+// drawShortDurations returns a random configuration with short timeouts. It favours strong guarantees.
 func drawShortDurations(d dice) config {
 	c := config{
 		Source:       pick(d.of("source"), "kafka", "kafka", "keyed-queue", pick(d.of("other"), otherSources...), pick(d.of("other"), otherSources...)),
@@ -240,7 +240,8 @@ func (c config) source() source {
 	return s
 }
 
-// hasFixedAckTimeout reports whether the source takes a message back after a time that a run can reach.
+// hasFixedAckTimeout reports whether the source has an ack timeout that cannot be extended, and that is short
+// enough to expire during a run.
 func (s source) hasFixedAckTimeout() bool {
 	return s.MaxHold > 0 && s.MaxHold < settleLimit && !s.Extend
 }

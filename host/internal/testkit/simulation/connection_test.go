@@ -22,7 +22,7 @@ var errNoAnswer = errors.New("the broker does not answer")
 // connection carries the calls of a source that is read through package driver.
 type connection struct {
 	p     *process
-	cable net.Conn        // carries nothing, but breaks with the process's other connections
+	cable net.Conn        // carries no data; it is cut together with the process's other connections
 	open  context.Context // done once the connection is broken
 	fail  context.CancelFunc
 }

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// repeatsPerFault is how often one fault may make a message run again, and as often again for each
-	// lease that the fault outlasts.
+	// repeatsPerFault is how many extra runs of a message one fault may cause. Each ack timeout that expires
+	// during the fault allows as many again.
 	repeatsPerFault = 2
-	// resumeTime is how long all handlers may idle while a message waits, once nothing explains it.
+	// resumeTime is how long all handlers may idle while a message waits, without a fault or delay as the cause.
 	resumeTime = 5 * time.Second
-	// takeoverTime is how long the journal takes to pass on the claims of a replica that has failed.
+	// takeoverTime is how long the journal takes to reassign the entries that a failed replica had claimed.
 	takeoverTime = 15 * time.Second
 	// pluginRestartTime is the longest time between two starts of a plugin that cannot connect.
 	pluginRestartTime = 30 * time.Second
 	// republishTime is the longest time between two tries of a publish.
 	republishTime = time.Minute
-	// callsPerSkip counts the journal calls for a stored duplicate: its claim, the inbox and its removal.
+	// callsPerSkip is the number of journal calls that skip a stored duplicate: claim, inbox lookup and removal.
 	callsPerSkip = 3
 )
 
-// checkRepeats checks the runs that no failure of their own message explains.
+// checkRepeats checks that no message ran more often than its own failures and the faults explain.
 func (w *world) checkRepeats(x *excuses) {
-	if w.Inbox && w.Batch > 0 { // one message's failure repeats the others
+	if w.Inbox && w.Batch > 0 { // one message's failure reruns the rest of its batch
 		return
 	}
-	copies := make(map[string]int) // a fault can repeat each of them
+	copies := make(map[string]int) // by message; a fault can duplicate every copy
 	for _, m := range w.published(inputQueue) {
 		copies[nameIn(m.Payload)]++
 	}
@@ -64,7 +64,7 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 			}
 		}
 	}
-	for _, at := range w.failedWrites { // each can undo an inbox transaction, or store every delivery again
+	for _, at := range w.failedWrites { // a failed write can undo an inbox transaction, or store each delivery again
 		if inFlight.overlaps(span{at, at}) {
 			n += int(max(w.deliveries[name], 1))
 		}
@@ -91,7 +91,7 @@ func (p *process) checkProbe(name string, last bool) {
 		return
 	}
 	p.probes = append(p.probes, name)
-	// Other messages may be out of reach: behind their keys or a full window, or in another replica.
+	// The host may have no other message to probe with: blocked by its key or a full window, or on another replica.
 	behindKeys := w.Order == "keep" || w.source().OrdersKeys || w.Order == "by-key" && len(p.calls) > 1
 	reachable := !behindKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
 	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at+m.delay < p.openedAt })
@@ -107,7 +107,7 @@ func (p *process) checkProbe(name string, last bool) {
 		}
 	}
 	switch {
-	case last && w.runs[name] > 1 && w.MaxAttempts != 1: // with one attempt it has only snoozed, and any probe is a last one
+	case last && w.runs[name] > 1 && w.MaxAttempts != 1: // with one attempt, every probe is a last attempt
 		w.fail(name, "a probe uses the last attempt of "+name+", while other messages have not run")
 	case times > 1+bits.Len(uint(len(p.probes))):
 		w.fail(name, fmt.Sprintf("%s is %d of %d probes, while other messages have not run", name, times, len(p.probes)))
@@ -121,7 +121,7 @@ func (w *world) checkResumed(name string) {
 	}
 	since := max(w.byName[name].at+w.byName[name].delay, w.activeUntil, w.delayedUntil)
 	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
-		since += s.MaxHold // it has missed that timeout, and its redelivery may wait for the next
+		since += s.MaxHold // the ack timeout has expired once, and the redelivery may take another
 	}
 	for _, s := range w.strikes {
 		since = max(since, s.ended+w.recoveryTime(s))

@@ -10,11 +10,11 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// defaultsShare is the share of seeds that have the durations of package service. They take several
-// times as much CPU time as the others.
+// defaultsShare is the share of seeds that use the default durations of package service. Such seeds take
+// several times as much CPU time.
 const defaultsShare = 0.08
 
-// The defaults that the checks need to know. The hosts take theirs from package host.
+// The checks need these copies of package host's unexported defaults.
 const (
 	defaultAttempts     = 10
 	defaultFirstDelay   = time.Second
@@ -76,7 +76,7 @@ func (c config) longestDelay(attempt int) time.Duration {
 	return longestBackoff
 }
 
-// drawEverydayPlan returns a fast backlog, and faults that outlast the default durations.
+// drawEverydayPlan returns a plan with a backlog of quick messages, and faults longer than the default timeouts.
 func drawEverydayPlan(d dice, c config) plan {
 	p := plan{messages: c.drawMessages(d.of("messages")), joins: make([]time.Duration, c.Replicas)}
 	p.load = load{

@@ -12,8 +12,8 @@ import (
 
 var destinationFaults = []faultKind{missing, full, slow, leaderless}
 
-// destinations returns the queues that messages wait for. That leaves out the hosts' own, and the
-// destination of a reply or a template, whose failure costs an attempt.
+// destinations returns the queues whose outage makes messages wait. It omits the input queue, and the
+// destinations of replies and templates, where a failure costs an attempt.
 func (c config) destinations() (queues []string) {
 	add := func(applies bool, queue string) {
 		if applies {
@@ -28,14 +28,14 @@ func (c config) destinations() (queues []string) {
 	return queues
 }
 
-// outputTimesOut reports whether an overdue receipt costs an attempt. It does for a reply, and for a
-// chosen topic without a journal.
+// outputTimesOut reports whether a publish timeout costs an attempt. It does for a reply, and for a topic
+// template without a journal.
 func (c config) outputTimesOut() bool {
 	return c.Output == "reply" || c.Output == "template" && c.Journal == "none"
 }
 
-// cannotWait reports whether a broken destination costs attempts, because the source drops its
-// overflow and there is no journal to wait in.
+// cannotWait reports whether a broken destination costs attempts. That happens if the source drops messages
+// when its queue is full, and there is no journal to wait in.
 func (c config) cannotWait() bool { return c.source().drops && c.Journal == "none" }
 
 // outputOf returns the queue that a message's handler publishes or forwards to, or "".
@@ -49,7 +49,7 @@ func (c config) outputOf(name string) string {
 	return outputQueue
 }
 
-// breakDestination causes a destination's fault, and returns the function that ends it.
+// breakDestination makes publishes to f.queue fail or stall, and returns the function that ends the fault.
 func (w *world) breakDestination(f fault) (repair func()) {
 	if f.kind == slow {
 		return w.delayReceipts(f.queue)
@@ -57,7 +57,7 @@ func (w *world) breakDestination(f fault) (repair func()) {
 	d := w.dice.of("destination").at(int(f.at))
 	answer := memory.PublishFault{
 		Status: memory.PublishRefused,
-		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // transports differ
+		Fault:  &core.Fault{Message: string(f.kind), Transient: d.of("transient").chance(0.5)}, // real transports differ in this
 	}
 	answer.Only = func(m memory.Message) bool { return d.of(string(m.Payload)).at(int(w.now())).chance(f.share) }
 	switch {
@@ -100,15 +100,15 @@ type slowQueue struct {
 	release func()
 }
 
-// checkDeliveryLimit checks that no wait has used up the source's delivery limit. A real broker
-// would have discarded the message. Other faults cause redeliveries that no host can prevent.
+// checkDeliveryLimit checks that waiting never used up a message's delivery limit, at which a real broker
+// would discard it. It skips messages that were redelivered because of a crash or a lost connection.
 func (w *world) checkDeliveryLimit(x *excuses) {
 	limit := w.source().MaxDeliveries
 	if limit > 0 && w.source().leased {
 		w.checkGivenUp(x)
 		return
 	}
-	if limit == 0 || w.endless.Handler == hangs { // the messages that wait for its worker time out too
+	if limit == 0 || w.endless.Handler == hangs { // messages queued behind a hung handler also time out
 		return
 	}
 	for _, m := range w.inputs() {
@@ -123,9 +123,9 @@ func (w *world) checkDeliveryLimit(x *excuses) {
 	}
 }
 
-// timeInQueue returns when a message could be redelivered. The broker's last verdict ends that period
-// where the events cannot. A message that the host discards for lack of a handler has none, and one
-// that commits in a part of an inbox batch is acked only with the rest.
+// timeInQueue returns the period in which a message could be redelivered. It normally ends with the message's
+// last event. In two cases it ends with the broker's last verdict: a message without a handler has no events,
+// and a message of an inbox batch is acked only with the whole batch.
 func (w *world) timeInQueue(x *excuses, m memory.Message) span {
 	name := nameIn(m.Payload)
 	during := x.lives[name].whole()
@@ -142,8 +142,8 @@ func (w *world) timeInQueue(x *excuses, m memory.Message) span {
 	return during
 }
 
-// republishes returns an event for each time that a message went back to its queue under KeepOrder.
-// A message that waits behind its key does so without a run, and is in flight meanwhile.
+// republishes returns an event for each time that a message was republished to its queue under KeepOrder.
+// A message that is blocked by its key is republished without a handler run, so it has no other events.
 func (w *world) republishes() (events []history.Event) {
 	if w.Order != "keep" || w.Journal != "none" {
 		return nil

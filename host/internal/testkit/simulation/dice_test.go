@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// dice is a random value that depends only on the seed and on the names that led to it.
+// dice is a random value that depends only on the seed and on the names passed to of and at.
 type dice uint64
 
-// of returns the dice for a part or a property of d's subject.
+// of derives an independent random value for the given name.
 func (d dice) of(name string) dice {
 	const prime = 0x100000001b3
 	for i := range len(name) {

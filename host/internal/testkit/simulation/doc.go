@@ -14,15 +14,14 @@
 //
 // # Excuses
 //
-// A fault may duplicate or lose only the messages that were in flight when it struck. The other
-// messages of the run are still checked. The test prints the share of seeds and messages to which
-// each check has applied.
+// A fault may duplicate or lose only the messages that were in flight when it happened. It "excuses"
+// those, and the run's other messages are still checked. The test prints the share of seeds and
+// messages to which each check has applied.
 //
 // # Costs
 //
-// An excuse is bounded. The runs that a fault repeats are counted, and so are the probes of an open
-// circuit. Each time that all handlers have idled while a message waited, a fault or a delay must
-// explain it.
+// Excuses have limits. The test counts the handler runs that a fault repeats, and the probes of an open
+// circuit. Whenever all handlers idle while a message waits, a fault or a delay must explain it.
 //
 // # Endless faults
 //
@@ -42,8 +41,8 @@
 // For each name, the calls and the sends must have an order that fits their times and explains
 // every answer. A call that has failed may have had either effect, at any later time.
 //
-// A handler is not told when its messages are stored, so the journal supplies that time. Apart from
-// that, the check uses only the callers' answers and the messages in the broker.
+// A handler cannot see when its messages are stored, so the journal supplies that time. Apart from
+// that, the check uses only the results of the calls and the messages in the broker.
 //
 // # Gateways
 //

@@ -14,14 +14,14 @@ import (
 
 const (
 	endlessShare = 0.15
-	// endlessInterval is the time between looks at a run whose endless fault lasts.
+	// endlessInterval is the time between checks while an endless fault lasts.
 	endlessInterval = 30 * time.Second
-	// endlessRun is the length of a run that always fails, and of its snooze. Shorter ones would
-	// only cost CPU time.
+	// endlessRun is the duration of a handler that always fails or snoozes, and of its snooze. A shorter one
+	// would only cost CPU time.
 	endlessRun = time.Second
 )
 
-// What the handler of one message does in every run.
+// The values of endless.Handler: what one message's handler does on every run.
 const (
 	fails   = "fails"
 	snoozes = "snoozes"
@@ -46,13 +46,13 @@ func (p *plan) drawEndless(d dice, c config) endless {
 		return endless{Queue: pick(d.of("queue"), c.destinations()...), Kind: pick(d.of("kind"), destinationFaults...), At: at}
 	}
 	e := endless{Message: pick(d.of("message"), p.messages...).name(), Handler: pick(d.of("handler"), fails, snoozes, hangs)}
-	if e.Handler == hangs && c.Batch > 0 { // it would take its whole batch with it
+	if e.Handler == hangs && c.Batch > 0 { // a hung handler would block its whole batch
 		e.Handler = fails
 	}
 	return e
 }
 
-// run returns a run of the endless fault's message.
+// run returns the handler run of the message that always fails, snoozes or hangs.
 func (e endless) run() handlerRun {
 	switch e.Handler {
 	case hangs:
@@ -103,8 +103,8 @@ func (w *world) runEndless(othersEnded <-chan struct{}) {
 	}
 }
 
-// endlessProblem returns what the hosts have yet to do while the endless fault lasts, and the
-// message that it concerns.
+// endlessProblem returns the first expectation that the hosts have not yet met during the endless fault,
+// and the message that it concerns.
 func (w *world) endlessProblem() (name, problem string) {
 	events, x, violations := w.checkHistory()
 	remains := w.remains()
@@ -115,7 +115,7 @@ func (w *world) endlessProblem() (name, problem string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	waiting := x.waitingForEndless(events)
-	if w.othersCanMove() {
+	if w.othersCanProceed() {
 		for _, v := range violations {
 			if v.Rule == history.Lost && !waiting[v.Message] {
 				return v.Message, v.Message + " does not depend on the endless fault, but has not finished"
@@ -179,7 +179,7 @@ func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
 			waiting[m.name()] = true
 		}
 	}
-	if w.AcrossNames && w.Inbox && (w.Output == "forward" || w.Output == "template") { // a key's forwards and events share a lane
+	if w.AcrossNames && w.Inbox && (w.Output == "forward" || w.Output == "template") { // a key's forwards and events are published in one order
 		blocked := make(map[string]bool)
 		for _, m := range w.messages {
 			blocked[m.key] = blocked[m.key] || x.needsBrokenQueue(m.name()) || x.needsBrokenQueue("event-"+m.name())
@@ -219,10 +219,10 @@ func (w *world) mustGiveUp() bool {
 	return attempts
 }
 
-// othersCanMove reports whether the endless fault leaves room for unrelated messages. Hung handlers
+// othersCanProceed reports whether the endless fault leaves room for unrelated messages. Hung handlers
 // can take all workers, or the only probe of a circuit breaker. Messages that wait unacked can
 // fill a small window.
-func (w *world) othersCanMove() bool {
+func (w *world) othersCanProceed() bool {
 	for _, r := range w.replicas {
 		if p := r.current; p != nil && w.Timeout == 0 && p.hanging > 0 && (p.hanging >= w.Workers || w.Breaker) {
 			return false

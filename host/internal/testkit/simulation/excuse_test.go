@@ -18,7 +18,7 @@ const (
 	aftermath = 4 * time.Second
 	// destinationAftermath also covers the delay before a failed publish is repeated.
 	destinationAftermath = aftermath + 5*time.Second
-	// suspectAfter is how many lost connections cost a publish in flight an attempt.
+	// suspectAfter is the number of lost connections after which the host blames the publish that was in flight.
 	suspectAfter = 4
 )
 
@@ -27,14 +27,14 @@ type span struct{ from, to time.Duration }
 
 func (s span) overlaps(other span) bool { return s.from <= other.to && other.from <= s.to }
 
-// strike is a fault as it has happened, with its aftermath.
+// strike is one occurrence of a fault. Its span includes the recovery time.
 type strike struct {
 	fault
 	span
-	ended time.Duration // without the aftermath
+	ended time.Duration // when the fault itself ended
 }
 
-// beginFault notes that a fault strikes now. The returned function notes its end.
+// beginFault records that a fault begins now. The returned function records its end.
 func (w *world) beginFault(f fault) (end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -51,24 +51,24 @@ func (w *world) beginFault(f fault) (end func()) {
 	}
 }
 
-// life is the times of one message.
+// life holds the key times in one message's history.
 type life struct {
 	published time.Duration
-	began     time.Duration // its first run, unless a host acted on it before; otherwise when it was published
+	began     time.Duration // its first handler run; or published, if it never ran or a host acted on it earlier
 	safe      time.Duration // when it could first be acked, or forever
 	last      time.Duration // its last event
 }
 
 func (l *life) whole() span { return span{l.published, l.last} }
 
-// excuses decides which guarantees the faults of a run have lifted, for each message. A fault
-// excuses only the messages that were in flight when it struck.
+// excuses decides for each message which guarantees may be broken because of a fault. A fault affects only
+// the messages that were in flight when it happened.
 type excuses struct {
 	w     *world
 	lives map[string]*life
 }
 
-// newExcuses reads a history. The caller holds w.mu while it uses the result.
+// newExcuses derives the excuses from a history. The caller holds w.mu while it uses the result.
 func (w *world) newExcuses(events []history.Event) *excuses {
 	x := &excuses{w: w, lives: make(map[string]*life)}
 	for _, m := range w.messages {
@@ -83,7 +83,7 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		switch {
 		case e.Kind == history.Started:
 			l.began = min(l.began, e.At)
-		case e.At < l.began: // the host has acted on it without a run, and may have decided to long before
+		case e.At < l.began: // the host acted on it without a run, and may have held it since it was published
 			l.began = l.published
 		}
 		if w.makesSafe(e) {
@@ -91,7 +91,7 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		}
 	}
 	for _, l := range x.lives {
-		// After its restart, a refunding source refuses the acks of prefetched messages too.
+		// A restarted PostgreSQL-like source also refuses the acks of messages that were only prefetched.
 		restarted := w.source().Refunds && x.struck(span{l.published, l.began}, func(f fault) bool { return f.kind == outage })
 		if l.began == forever || restarted {
 			l.began = l.published
@@ -116,7 +116,8 @@ func (x *excuses) isDisrupted(during span) bool {
 	return x.struck(during, fault.disrupts)
 }
 
-// disrupts reports whether a fault does more than make messages wait or move.
+// disrupts reports whether a fault breaks a process, a connection or the journal, rather than only delaying
+// or reassigning messages.
 func (f fault) disrupts() bool {
 	return f.queue == "" && !f.hidden && !slices.Contains([]faultKind{pause, rebalance, hang, dependency, moving}, f.kind)
 }
@@ -132,8 +133,8 @@ func (x *excuses) isBroken(queue string, during span) bool {
 	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
 }
 
-// mayDuplicate reports whether a message may end twice. A dead letter without a receipt is
-// published again.
+// mayDuplicate reports whether a fault allows a message to be completed twice. That includes a dead letter
+// that is published again because its receipt was lost.
 func (x *excuses) mayDuplicate(name string) bool {
 	l := x.lives[name]
 	inFlight := span{l.began, l.last}
@@ -144,8 +145,8 @@ func (x *excuses) mayDuplicate(name string) bool {
 		x.publishMayCostAttempts(name) || x.mayHaveTimedOut(name) || x.mayHaveBeenRepublished(name)
 }
 
-// mayLeaveGap reports whether a handover may have left a message unacked. A cumulative ack then has
-// to stop there, and the next owner repeats what follows.
+// mayLeaveGap reports whether a handover may have left a message unacked. Cumulative acks stop at that
+// message, so the next owner repeats the later ones.
 func (x *excuses) mayLeaveGap(h *tenure) bool {
 	w, during := x.w, h.handover()
 	waits := func(f fault) bool { return f.kind != rebalance }
@@ -160,8 +161,8 @@ func (x *excuses) mayLeaveGap(h *tenure) bool {
 	})
 }
 
-// isSafeBy reports whether the owner that hands a message over has finished it. A message that has
-// failed may have been finished by an earlier owner too.
+// isSafeBy reports whether the partition's old owner finished a message before the handover ended. After a
+// failure, the first recorded finish may be an earlier owner's, so the later events count too.
 func (x *excuses) isSafeBy(name string, handover span) bool {
 	l, f := x.lives[name], x.w.failures[name]
 	return l.safe <= handover.to && (f == nil || l.last <= handover.to || x.w.stored[name] && !f.snoozed)
@@ -174,7 +175,7 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	switch s := w.source(); {
 	case !s.hasFixedAckTimeout(), w.deliveries[name] < 2:
 		return false
-	case s.Unsettled == core.UnsettledOnTimeout && x.isDisrupted(l.whole()): // only the timeout ends a lost connection's deliveries
+	case s.Unsettled == core.UnsettledOnTimeout && x.isDisrupted(l.whole()): // after a lost connection, this source redelivers only at the ack timeout
 		return true
 	case l.last-l.published < s.MaxHold/2:
 		return false
@@ -183,15 +184,15 @@ func (x *excuses) mayHaveTimedOut(name string) bool {
 	return w.Journal == "none" || !quick || !w.hasOnly(destinationFaults...)
 }
 
-// mayHaveBeenRepublished reports whether a message may have gone back to its queue, to run again.
-// Without a journal, that keeps a broken destination from using up its last two deliveries.
+// mayHaveBeenRepublished reports whether the host may have republished a message to its queue. Without a
+// journal it does so when a broken destination has left the message only two deliveries.
 func (x *excuses) mayHaveBeenRepublished(name string) bool {
 	w, l := x.w, x.lives[name]
 	limit := w.source().MaxDeliveries
 	return w.Journal == "none" && limit > 0 && w.deliveries[name]+2 >= limit && x.isBroken(w.outputOf(name), span{l.began, l.last})
 }
 
-// publishMayCostAttempts reports whether a message's output may have failed its attempts.
+// publishMayCostAttempts reports whether failed publishes may have used up some of a message's attempts.
 func (x *excuses) publishMayCostAttempts(name string) bool {
 	w, l := x.w, x.lives[name]
 	inFlight := (span{l.began, l.last})
@@ -204,8 +205,8 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 	return (w.cannotWait() || x.mayHaveBrokenConnections(l)) && x.isBroken(w.outputOf(name), span{l.began, forever})
 }
 
-// mayHaveBrokenConnections reports whether a publish may have been in flight for so many lost
-// connections that the host takes it for their cause.
+// mayHaveBrokenConnections reports whether a publish may have been in flight during so many disconnects
+// that the host blames it for them.
 func (x *excuses) mayHaveBrokenConnections(l *life) bool {
 	lost := 0
 	for _, s := range x.w.strikes {

@@ -17,15 +17,15 @@ import (
 type failures struct {
 	first            time.Duration
 	count            int
-	latest           int // the history's position of the last run that counted as an attempt, or 0
+	latest           int // the history index of the last run that counted as an attempt, or 0
 	dropped, snoozed bool
-	// mayBeFinal has the history's positions of the runs after which the rules allow a dead letter.
-	// A handler cannot always know whether they call for one, because a restart resets some limits.
+	// mayBeFinal has the history indexes of the runs that may lead to a dead letter. The test cannot always be
+	// sure, because a restart resets some limits.
 	mayBeFinal []int
 }
 
-// followPolicy adapts the handlers to a policy that cannot retry. It either drops a failed message,
-// or leaves it unacked until a reconnect. The second would stall the run, so no attempt fails then.
+// followPolicy adapts the handlers to a policy that cannot retry. Such a policy drops a failed message, or
+// leaves it unacked until a reconnect. The latter would stall the run, so handlers never fail in that case.
 func (w *world) followPolicy(table *core.Table) {
 	w.discards = slices.ContainsFunc(table.Profiles[0].Rows, func(r core.Row) bool { return r.Outcome == "error" && r.Ends == core.EndingLost })
 	neverRetries := slices.ContainsFunc(table.Findings, func(f core.Finding) bool { return strings.HasPrefix(f.Message, "failed messages are not retried") })
@@ -98,13 +98,13 @@ func (w *world) mayHaveElapsed(f *failures) bool {
 	return w.MaxElapsed > 0 && (w.now()-f.first >= w.MaxElapsed || delayed && f.count > 1)
 }
 
-// noteGiveUp takes a host's log line for a dead letter. It trusts the line's time, not its reason.
-// The caller holds w.mu.
+// noteGiveUp records that a host has logged a dead letter. The log supplies only the time; the test checks
+// the reason itself. The caller holds w.mu.
 func (w *world) noteGiveUp(process, name string, attempt int) {
 	if w.MaxAttempts > 0 && attempt > w.MaxAttempts {
 		w.record(history.Event{Kind: history.Exhausted, Process: process, Message: name})
 	}
-	// A replica writes crash marks after a rebalance too, which delays its decision without any fault.
+	// Even without a fault, writing crash marks after a rebalance can delay the decision past MaxElapsed.
 	if f := w.failures[name]; f != nil && f.latest > 0 && w.MaxElapsed > 0 && w.now()-f.first >= w.MaxElapsed {
 		f.mayBeFinal = append(f.mayBeFinal, f.latest)
 	}
@@ -115,8 +115,7 @@ func (w *world) mayHaveGivenUp(name string) bool {
 	return w.failures[name] != nil && len(w.failures[name].mayBeFinal) > 0
 }
 
-// markFinalFailures changes the failures that may be final to give-ups, if their message has a
-// dead letter.
+// markFinalFailures marks the possibly final failures of each dead-lettered message as GaveUp.
 func (w *world) markFinalFailures(events []history.Event) {
 	for _, letter := range events {
 		if f := w.failures[letter.Message]; f != nil && letter.Kind == history.DeadLettered {

@@ -19,7 +19,7 @@ const triggerWait = 2 * time.Second
 
 var errJournal = errors.New("injected journal failure")
 
-// polls are the calls that take no time without a fault.
+// polls are the periodic journal calls. They have no latency unless a fault affects them.
 var polls = []memjournal.Call{memjournal.CallStats, memjournal.CallReadOutbox, memjournal.CallReadNamed, memjournal.CallOther}
 
 // inject waits for a fault's time, causes the fault, and returns when it is over.
@@ -44,7 +44,7 @@ func (w *world) inject(f fault) {
 			s.broker.Void(inputQueue, true, nil)
 		}
 	case f.kind == dependency:
-		time.Sleep(f.length) // the handlers read the strikes
+		time.Sleep(f.length) // handlers find the fault in w.strikes
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.kind == lostAcks:
@@ -59,7 +59,7 @@ func (w *world) inject(f fault) {
 		time.Sleep(f.length)
 		repair()
 	case slices.Contains(journalFaults, f.kind):
-		time.Sleep(f.length) // callJournal reads the plan
+		time.Sleep(f.length) // callJournal finds the fault in the plan
 	default:
 		w.mu.Lock()
 		p := w.replicas[f.replica].current
@@ -70,7 +70,7 @@ func (w *world) inject(f fault) {
 	}
 }
 
-// awaitTrigger waits for the call that triggers f, and aims f at the caller.
+// awaitTrigger waits for the call that triggers f, and directs f at the replica that made the call.
 func (w *world) awaitTrigger(f *fault) {
 	timer := time.NewTimer(triggerWait)
 	defer timer.Stop()
@@ -149,7 +149,7 @@ func (p *process) inject(f fault) {
 			plugin.Kill()
 		}
 	default:
-		time.Sleep(f.length) // the sessions and handlers read the strikes
+		time.Sleep(f.length) // sessions and handlers find the fault in w.strikes
 	}
 }
 

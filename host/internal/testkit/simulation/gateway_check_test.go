@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// drainDelay is the longest time for which a working uplink may carry none of the stored publishes.
+	// drainDelay is how long a working uplink may go without sending a publish that waits in the journal.
 	drainDelay = 2 * time.Second
 	// probeInterval is the shortest time between two probes of an uplink that is down.
 	probeInterval = 5 * time.Second
@@ -23,7 +23,7 @@ const (
 	returnTime = holdTime + probeInterval
 	// recordTime is how long the host may take to ack a confirmed message, or to remove its entry.
 	recordTime = time.Second
-	// accessesPerTry counts the claim of an entry and the write that ends the claim.
+	// accessesPerTry is the number of journal accesses per try: one claims the entry, and one ends the claim.
 	accessesPerTry = 2
 )
 
@@ -46,8 +46,8 @@ type problem struct {
 	events int // the length of the history at the time
 }
 
-// fail reports that a check has failed. r may be nil. The caller holds g.mu, as for all of this
-// file's methods that do not lock it.
+// fail reports that a check has failed. r may be nil. The caller holds g.mu, as it does for every method in
+// this file that does not lock it.
 func (g *gateway) fail(c check, r *reading, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	if r != nil {
@@ -109,7 +109,7 @@ func (g *gateway) countAccess(r *reading) {
 	}
 }
 
-// excuseRetry allows one claim of a failed message, and of the messages that are held behind it.
+// excuseRetry allows one extra journal claim of a failed message, and of the later messages of its key.
 func (g *gateway) excuseRetry(failed *reading) {
 	for _, r := range g.readings[failed.number:] {
 		if r == failed || g.KeepOrder && r.topic == failed.topic {
@@ -137,7 +137,7 @@ func (g *gateway) goOffline() {
 	}
 }
 
-// goOnline checks the use of the journal during the outage that has ended.
+// goOnline ends an outage, and checks that the host accessed the journal only for probes during it.
 func (g *gateway) goOnline() {
 	if g.offline == nil {
 		return
@@ -209,7 +209,7 @@ func (g *gateway) checkEnding(r *reading) {
 	}
 }
 
-// checkTopicOrder checks that each topic's messages first arrive in order, and that it ends on its newest.
+// checkTopicOrder checks that each topic's messages first arrive in order, and that the newest arrives last.
 func (g *gateway) checkTopicOrder(firsts []arrival) {
 	newest := make(map[string]int)
 	for _, a := range firsts {

@@ -15,7 +15,7 @@ const gatewayShare = 0.08
 type gatewayPlan struct {
 	Messages int
 	Interval time.Duration // between two messages, on average
-	Burst    int           // how many come at once; bursts need fewer journal calls, and so less CPU time
+	Burst    int           // how many are published at once; bursts need fewer journal calls, and so less CPU time
 	Size     int           // of a payload, in bytes
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
@@ -24,21 +24,21 @@ type gatewayPlan struct {
 	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
 
-	Output    string // forward has a fixed topic; template and with-name choose one for each message
+	Output    string // forward has a fixed topic; template and with-name compute one for each message
 	KeepOrder bool
 	Workers   int
 
-	// Holds selects a plugin that keeps its publishes without a connection, as the MQTT plugin does.
-	// The other kind fails them at once.
+	// Holds selects a plugin that queues publishes while it is disconnected, as the MQTT plugin does.
+	// Otherwise the plugin fails them at once.
 	Holds     bool
 	Window    int           // the limit on unconfirmed publishes on a connection
 	Latency   time.Duration // one way
 	Bandwidth int           // in bytes a second
 
 	Cuts  []cut  // in order, without overlaps
-	Stops []stop // likewise
+	Stops []stop // in order
 
-	// These list messages by number.
+	// The numbers of the messages that have each kind of fault.
 	FailOnce  []int // the handler's first run fails
 	Forbidden []int // the remote broker refuses the topic
 	Breaking  []int // the remote broker closes the connection
@@ -52,13 +52,13 @@ type cut struct {
 
 func (c cut) end() time.Duration { return c.At + c.Length }
 
-// stop ends the gateway's process. Another starts after restartDelay.
+// stop is a shutdown or kill of the gateway's process. A new one starts after restartDelay.
 type stop struct {
 	At   time.Duration
 	Kill bool
 }
 
-// flaps returns n cuts like first. Between them, the link works for the duration up.
+// flaps returns n cuts of the same length as first. Between them, the link works for the duration up.
 func flaps(first cut, n int, up time.Duration) (cuts []cut) {
 	for next := first; len(cuts) < n; next.At = next.end() + up {
 		cuts = append(cuts, next)

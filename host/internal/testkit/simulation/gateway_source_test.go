@@ -42,7 +42,7 @@ func (t gatewayPlugin) Connect(context.Context, []byte) (pluginapi.Conn, error) 
 type localBroker struct {
 	queued  []*reading
 	unacked []*reading
-	unread  int           // how many at the end of unacked wait in the plugin
+	unread  int           // how many of the newest unacked messages the host has not fetched yet
 	wake    chan struct{} // nil without a subscriber
 }
 
@@ -143,7 +143,7 @@ func (s localSubscription) take(room pluginapi.Room) (taken []pluginapi.Delivery
 	return taken
 }
 
-// Settle takes every verdict for an ack, because the profile allows no other.
+// Settle treats every verdict as an ack, because the profile allows no other.
 func (s localSubscription) Settle(_ context.Context, verdicts []pluginapi.Verdict) []pluginapi.Result {
 	g, b := s.p.g, &s.p.g.source
 	g.mu.Lock()

@@ -42,7 +42,7 @@ type gateway struct {
 	problems map[check][]problem
 }
 
-// reading is one message, and what has happened to it.
+// reading is one sensor message, and what has happened to it.
 type reading struct {
 	number                         int
 	topic                          string
@@ -52,16 +52,16 @@ type reading struct {
 	attemptsUsed   int
 	dropped        bool
 	deadLettered   bool
-	entries        int // how many the journal has now
-	storedAs       int // its place among all that were stored, from 1
+	entries        int // the number of journal entries that it has now
+	storedAs       int // its position in the order of storing, from 1
 	wasClaimed     bool
-	awaits         bool // its entry has Awaits, which that of a new message in flight on a slow link lacks
+	awaits         bool // its entry has Awaits set, unlike one that was stored while in flight on a slow link
 	confirmedAt    time.Duration
 
-	// What the faults excuse.
+	// Counts of the faults that allow duplicates or extra work.
 	resends     int // it arrived, but a fault lost the receipt
 	twins       int // a kill left it in both the journal and the source
-	suspicions  int // lost connections that had it in flight, and confirmed nothing
+	suspicions  int // connections that broke with it in flight, before confirming any publish
 	retryAccess int // reads and writes of its entry that an ordinary retry explains
 }
 
@@ -113,7 +113,7 @@ func runGateway(p gatewayPlan) *gateway {
 	}
 	g.awaitIdle()
 	running.stop(false)
-	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
+	time.Sleep(time.Hour) // let the timers of killed hosts expire, so that any remaining goroutine is a leak
 	g.checkResult()
 	return g
 }
@@ -252,7 +252,7 @@ func (p *gatewayProcess) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// stop ends the process. What remains of a killed host can reach nothing, and ends by itself.
+// stop ends the process. The goroutines of a killed host are cut off from everything, and exit by themselves.
 func (p *gatewayProcess) stop(kill bool) {
 	g := p.g
 	if !kill {

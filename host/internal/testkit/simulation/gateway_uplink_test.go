@@ -16,9 +16,9 @@ const (
 	reconnectDelay   = 500 * time.Millisecond
 )
 
-// The limits of a plugin that holds publishes. They follow plugins/mqtt/internal/outbox.
+// The limits of a plugin that queues publishes while disconnected. They follow plugins/mqtt/internal/outbox.
 const (
-	holdTime = 20 * time.Second // for an unsent publish without a connection
+	holdTime = 20 * time.Second // how long an unsent publish waits for a connection
 	// After a message has broken maxBreaks connections, the plugin refuses it for blockTime.
 	maxBreaks = 8
 	blockTime = time.Minute
@@ -40,7 +40,7 @@ type uplink struct {
 	close context.CancelFunc
 
 	report    func(pluginapi.LinkState)
-	callbacks []func() // to the host, once g.mu is released
+	callbacks []func() // calls to the host, made after g.mu is released
 
 	socket       *socket // nil without a connection
 	lostAt       time.Duration
@@ -51,11 +51,11 @@ type uplink struct {
 // socket is one connection to the remote broker.
 type socket struct {
 	inFlight  []*post
-	busyUntil time.Duration // when the link has carried all that was sent
+	busyUntil time.Duration // when the link will have transferred everything sent so far
 	cutAt     time.Duration // from then on, nothing passes in either direction
-	closed    bool          // by the broker, which reads no more
-	confirmed bool          // it has carried a confirmation
-	drained   bool          // a stored message got its receipt since the last check of the drain
+	closed    bool          // the broker has closed it
+	confirmed bool          // the broker has confirmed a publish on it
+	drained   bool          // a journaled message got its receipt since the last watchDrain
 }
 
 // post is one publish in the plugin.
@@ -63,8 +63,8 @@ type post struct {
 	*reading
 	done        func(pluginapi.Receipt)
 	fromJournal bool
-	sent        bool // on any connection
-	arrived     bool // on the current one
+	sent        bool // it was sent on some connection
+	arrived     bool // it reached the broker on the current connection
 	breaks      int
 }
 
@@ -179,14 +179,14 @@ func (u *uplink) answer(p *post, r pluginapi.Receipt) {
 	} else {
 		u.g.note(p.reading, "is confirmed")
 		p.confirmedAt = u.g.now()
-		if u.p.running.Err() != nil { // it was in flight at a shutdown, which may have given up on it
+		if u.p.running.Err() != nil { // the host is shutting down, and may already have given up on this receipt
 			p.resends++
 		}
 	}
 	u.callbacks = append(u.callbacks, func() { p.done(r) })
 }
 
-// holdOrFail deals with a publish while there is no connection.
+// holdOrFail queues or fails a publish while there is no connection.
 func (u *uplink) holdOrFail(p *post) {
 	switch {
 	case !u.g.Holds && p.sent:
@@ -223,7 +223,7 @@ func (u *uplink) send() {
 	}
 }
 
-// arrive is the remote broker's reaction to a publish.
+// arrive simulates the remote broker receiving a publish.
 func (u *uplink) arrive(p *post) {
 	g, s := u.g, u.socket
 	switch {
@@ -243,7 +243,7 @@ func (u *uplink) arrive(p *post) {
 	}
 }
 
-// receive takes the broker's answer to the oldest publish in flight.
+// receive passes the broker's answer to the oldest publish in flight.
 func (u *uplink) receive(r pluginapi.Receipt) {
 	s := u.socket
 	p := s.inFlight[0]
@@ -291,7 +291,7 @@ func (u *uplink) disconnect() {
 	u.after(reconnectDelay, u.connect)
 }
 
-// dropSocket ends the connection, and records what that excuses.
+// dropSocket ends the connection, and records which publishes in flight may now be repeated or blamed.
 func (u *uplink) dropSocket() {
 	if u.socket == nil {
 		return

@@ -15,10 +15,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// troubledRuns is how many runs of a message can be slow or fail, so that each message ends.
+// troubledRuns is how many runs of a message can be slow or fail. Later runs succeed, so every message ends.
 const troubledRuns = 4
 
-// longWait is the length of a long handler run or retry delay. A false stall would show in it.
+// longWait is a handler run or retry delay that is long enough to expose a falsely reported stall.
 const longWait = stallAfter + stallSlack
 
 var (
@@ -30,7 +30,7 @@ var (
 
 type delivery = *host.Message[[]byte]
 
-// handlerRun is one message in a handler.
+// handlerRun is one run of the handler for one message.
 type handlerRun struct {
 	name   string
 	began  time.Duration
@@ -41,7 +41,7 @@ type handlerRun struct {
 	hangs  bool          // it lasts as long as the endless fault
 
 	script   script
-	buffered *change // the message that the script has left in the buffer, without the inbox
+	buffered *change // without the inbox: the scheduled message that the host should store after this run
 }
 
 func (p *process) handle(ctx context.Context, m delivery) error {
@@ -84,8 +84,8 @@ func (p *process) writeEffect(ctx context.Context, m delivery, result error) err
 	return cmp.Or(result, effects.PublishWith(m, []byte("effect-"+name)))
 }
 
-// handleBatch honours its context. If the process is frozen, it starts at the thaw, unless the
-// clock of its Timeout is already running.
+// handleBatch runs the simulated handler, and stops when ctx ends. In a frozen process it starts only after
+// the freeze, unless a Timeout is already running.
 func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 	if p.w.Timeout == 0 {
 		p.awaitThaw()
@@ -138,7 +138,7 @@ func (p *process) handleBatch(ctx context.Context, batch []delivery) []error {
 }
 
 // failsAsAWhole reports whether an inbox batch returns an error for every message, as after a
-// failed bulk statement. That must cost none of them an attempt.
+// failed bulk statement. That must not cost any message an attempt.
 func (w *world) failsAsAWhole(runs []handlerRun) bool {
 	failed := slices.DeleteFunc(slices.Clone(runs), func(r handlerRun) bool {
 		return r.err != errHandler //nolint:errorlint // a wrapped one is an explicit outcome
@@ -161,7 +161,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
-	if !p.uncounted || !w.Inbox { // an inbox call is in flight before its handler starts
+	if !p.uncounted || !w.Inbox { // with the inbox, this run may have begun with a journal call before the drain
 		p.checkNotHalted("starts", r.name)
 	}
 	w.checkSharedRate(r.name)
@@ -193,10 +193,10 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	return r
 }
 
-// drawRun returns a message's latest run. The caller holds w.mu.
+// drawRun picks the duration and result of a message's current run. The caller holds w.mu.
 func (w *world) drawRun(name string) handlerRun {
 	r, d := handlerRun{name: name}, w.dice.of("run").of(name).at(w.runs[name])
-	if w.load.LongRun == "" { // under the inbox, that run would keep a name locked for as long as a stall
+	if w.load.LongRun == "" { // with the inbox, a long run would lock a schedule name long enough to cause a stall
 		r.script = w.handlerScript(name)
 	}
 	if d.of("takes time").chance(0.8) {

@@ -27,14 +27,14 @@ func newLeaseSession(conn *connection) leaseSession {
 	s := leaseSession{conn.p.site.leases.NewSession(), conn}
 	s.Call = s.call
 	s.Has = func(f leasetest.Fault) bool {
-		// Some replies get through, so that a resend can meet the effect of its first try.
+		// Some replies get through, so that a repeated call can find that its first try succeeded.
 		spared := f == leasetest.LosesReplies && conn.p.dice.of("reply").at(int(conn.p.w.now())).chance(0.4)
 		return !spared && conn.p.suffers(faultKind(f))
 	}
 	return s
 }
 
-// call makes a round trip. A clean restart and lost requests do not lose the answer to a call that has arrived.
+// call makes a round trip. If the call reached the broker, an outage or lostRequests does not lose its answer.
 func (s leaseSession) call(atBroker func()) error {
 	done := false
 	err := s.conn.call(func() {
@@ -55,7 +55,7 @@ func (s leaseSession) Read(ctx context.Context, sub *driver.Subscription) error 
 
 func (s leaseSession) Close(ctx context.Context) error { return s.conn.Close(ctx) }
 
-// drawDeploy restarts all replicas twice, which uses deliveries of their prefetched messages.
+// drawDeploy restarts all replicas twice. Each restart can use up a delivery of their prefetched messages.
 func (p *plan) drawDeploy(d dice, c config) (faults []fault) {
 	at := p.busyMoment(d.of("at"))
 	for i := range 2 * c.Replicas {
@@ -65,7 +65,7 @@ func (p *plan) drawDeploy(d dice, c config) (faults []fault) {
 	return faults
 }
 
-// drawBriefFault returns one failure that all leases outlast. It strikes as a handler starts, or as a
+// drawBriefFault returns one failure that is shorter than any lease. It begins as a handler starts, or as a
 // paused or hanging replica returns its unstarted messages.
 func (p *plan) drawBriefFault(d dice, c config) []fault {
 	const longest = 4 * time.Second
@@ -77,12 +77,12 @@ func (p *plan) drawBriefFault(d dice, c config) []fault {
 	losesReplies := faultKind(leasetest.LosesReplies)
 	f := p.drawFault(d, pick(d.of("kind"), faultKind(leasetest.LosesAcks), losesReplies, losesReplies, lostRequests, outage, outage), c)
 	f.trigger, f.length = handlerCall, d.of("length").duration(100*time.Millisecond, longest)
-	f.hidden = f.kind != outage // a restart refuses acks
+	f.hidden = f.kind != outage // a restarted broker refuses acks, which the driver cannot hide
 	return []fault{f}
 }
 
-// checkRefunds checks that a refunding source has counted only the deliveries that led to a run, and
-// the one that went to the journal or had no handler.
+// checkRefunds checks a source that does not count returned messages as delivered. Its delivery count must
+// not exceed the handler runs, or 1 for a message that never ran.
 func (w *world) checkRefunds(x *excuses) {
 	for _, m := range w.messages {
 		name, later := m.name(), span{m.at, forever}
@@ -118,8 +118,8 @@ func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 	return counts, givenUp
 }
 
-// checkGivenUp checks that only a failure has used up the deliveries of a leased message. With a
-// journal and local retries, a graceful restart must not, unless it meets the fetch and the plugin logs that.
+// checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal
+// and local retries, a graceful restart is no such fault, unless it interrupts a fetch and the plugin logs that.
 func (w *world) checkGivenUp(x *excuses) {
 	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Defaults)
 	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }

@@ -20,13 +20,13 @@ const (
 )
 
 const (
-	// backlogTime is when a service with the defaults gets its backlog.
+	// backlogTime is when the backlog is published, in runs with the default durations.
 	backlogTime = time.Second
 	// largePayload is the padding of some messages, if the window has a byte limit.
 	largePayload = 2 << 10
 )
 
-// The types of message. No handler takes the last two.
+// The types of message. The last two have no handler.
 const (
 	placed     = "placed"
 	paid       = "paid"
@@ -34,7 +34,7 @@ const (
 	unreadable = "unreadable" // the transport cannot parse it
 )
 
-// message is a message of the subscription.
+// message is an input message of the simulated service.
 type message struct {
 	at        time.Duration
 	offset    int // its index in plan.messages
@@ -43,17 +43,17 @@ type message struct {
 	partition string
 	kind      string
 	padding   int
-	delay     time.Duration // the broker holds it for that long, so it has no place in its key's order
+	delay     time.Duration // the broker delays it by this long, so order checks skip it
 }
 
 func (m message) name() string { return fmt.Sprintf("%s%d", m.key, m.version) }
 
 func (m message) hasHandler() bool { return m.kind == placed || m.kind == paid }
 
-// keyOf returns the key of the message with a name.
+// keyOf returns the key of the named message.
 func keyOf(name string) string { return name[:1] }
 
-// nameIn returns the name in a payload. That of an outbox message is its whole payload.
+// nameIn returns the message name in a payload. For an outbox message, that is the whole payload.
 func nameIn(payload []byte) string {
 	if rest, ok := bytes.CutPrefix(payload, []byte(`{"name":"`)); ok {
 		payload, _, _ = bytes.Cut(rest, []byte(`"`))

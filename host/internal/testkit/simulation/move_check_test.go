@@ -19,11 +19,11 @@ const haltTime = 4 * time.Second
 type attempt struct {
 	number int
 	span
-	failed bool          // in a way that counts
+	failed bool          // the failure counts as an attempt
 	delay  time.Duration // the long retry delay that it asked for
 }
 
-// checkNotHalted checks that a process may run or publish a message now. The caller holds w.mu.
+// checkNotHalted checks that no move forbids the process to run or publish a message now. The caller holds w.mu.
 func (p *process) checkNotHalted(verb, name string) {
 	w := p.w
 	if w.Moves == 0 || p.life.Err() != nil || p.isOutOfTouch() {
@@ -38,13 +38,14 @@ func (p *process) checkNotHalted(verb, name string) {
 	}
 }
 
-// isOutOfTouch reports whether the process has lost its lease without having heard of a move.
+// isOutOfTouch reports whether the process lost its journal lease before it learned of a move.
 func (p *process) isOutOfTouch() bool {
 	view := p.journal.View()
 	return time.Now().After(view.Lease.Until) && !view.Sources.Moving(endpointName)
 }
 
-// checkNothingLeft checks the old site of a move that has just finished. A later move back would hide its messages.
+// checkNothingLeft checks that the old broker is empty. It runs right after the move, because a later move
+// back would consume any leftovers.
 func (w *world) checkNothingLeft(old *site) {
 	w.locked(func() { w.tally.add(checkLeftovers, "") })
 	for _, m := range old.unfinished() {
@@ -53,8 +54,8 @@ func (w *world) checkNothingLeft(old *site) {
 	}
 }
 
-// checkLateReplica checks an old replica that has missed the end of a move. It must say so, and must
-// not keep the others from their work.
+// checkLateReplica checks an old replica that has missed the end of a move. It must report that, and must
+// not block the other replicas.
 func (w *world) checkLateReplica(p *process) {
 	w.locked(func() { w.tally.add(checkLate, "") })
 	reported := func() bool { return len(p.problems("move_missed")) > 0 }
@@ -88,7 +89,7 @@ func (w *world) checkMoveReports() {
 	}
 }
 
-// checkMovedRuns checks when each message ran, and as which attempt.
+// checkMovedRuns checks that a move preserved each message's due time and attempt number.
 func (w *world) checkMovedRuns(x *excuses) {
 	for _, m := range w.messages {
 		name := m.name()
@@ -121,7 +122,7 @@ func (w *world) checkNextAttempt(name string, previous, next attempt) {
 	}
 }
 
-// isDuringMove reports whether every replica must have known of a move at some time.
+// isDuringMove reports whether every replica must have known at the given time that a move was in progress.
 func (x *excuses) isDuringMove(at time.Duration) bool {
 	return slices.ContainsFunc(x.w.strikes, func(s *strike) bool {
 		return s.kind == moving && s.from+haltTime < at && at < s.ended && !x.isDisrupted(span{s.from, at})

@@ -43,16 +43,16 @@ const (
 	resuming  stage = "end"
 )
 
-// move is what the operator intends. Its fields are printed after a failure.
+// move is a planned move between brokers. Its fields are printed after a failure.
 type move struct {
-	At     time.Duration // or when the previous one has ended
+	At     time.Duration // when it begins, unless the previous move is still running
 	To     int           // an index of world.sites
 	Ending ending
-	Limit  int   // of the stored messages, until the operator raises it
-	Late   stage // if set, an old replica is cut off from the journal from then until after the end
+	Limit  int   // the limit on stored messages, until the operator raises it
+	Late   stage // if set, an old replica is cut off from the journal from this stage until after the move
 }
 
-// cue is a stage of one move.
+// cue identifies a stage of one move, for faults that wait for it.
 type cue struct {
 	move  int
 	stage stage
@@ -82,19 +82,19 @@ func (c config) delaysMessages() bool {
 	return c.Moves > 0 && c.source().Requeue == core.RequeueDelayed && !c.source().group
 }
 
-// isMoveNear reports whether a move is planned for about now. It should find retries that wait.
+// isMoveNear reports whether a move is planned for about now, so that handlers can leave it some delayed retries.
 func (w *world) isMoveNear() bool {
 	return slices.ContainsFunc(w.moves, func(m move) bool { return (m.At - w.now()).Abs() < 4*time.Second })
 }
 
 // addMoves adds the moves to a plan, and faults that strike at their stages.
 func (p *plan) addMoves(d dice, c config) {
-	p.endless = endless{} // a drain may have to wait for it
+	p.endless = endless{} // an endless fault could block the drain
 	p.load.Failures = max(p.load.Failures, 0.1)
 	for i := range p.errands {
 		p.errands[i].inTx = true // a move cannot hold back a direct publish
 	}
-	calm := d.of("calm").chance(0.3) // nothing excuses a duplicate then
+	calm := d.of("calm").chance(0.3) // without faults, any duplicate is a failure
 	if calm {
 		p.faults = nil
 	}
@@ -107,7 +107,7 @@ func (p *plan) addMoves(d dice, c config) {
 			Ending: pick(d.of("ending"), finished, finished, finished, finished, aborted, abortedEarly, rolledBack),
 			Limit:  pick(d.of("limit"), 0, 0, 3),
 		}
-		// A finish needs a second replica. Without one, the work shows whether a late replica resumes after an abort.
+		// To finish, a move needs a replica that is not cut off. An aborted move also works with a single late one.
 		if (c.Replicas > 1 || m.Ending != finished) && d.of("has late").chance(0.4) {
 			m.Late = pick(d.of("late"), beginning, draining, deploying, deploying)
 		}

@@ -14,12 +14,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// This file adds what a move needs to the plugin and the journal. Other runs do without it.
+// This file adds support for moves between brokers to the plugin and the journal. Other runs do not use it.
 
 // sourcesCall reads or writes the journal's record of sources.
 const sourcesCall memjournal.Call = "sources"
 
-// movableEndpoint reports its site's group.
+// movableEndpoint reports the consumer group of its site.
 type movableEndpoint struct {
 	pluginapi.Endpoint
 	p *process
@@ -49,7 +49,8 @@ type memoryConn interface {
 	pluginapi.PublishAborter
 }
 
-// movableConn checks each publish. It also shows and deletes waiting messages, as the PostgreSQL queue does.
+// movableConn checks that no publish happens while a move forbids it. It also lists and deletes waiting
+// messages, as the PostgreSQL queue does.
 type movableConn struct {
 	memoryConn
 	p *process
@@ -97,7 +98,7 @@ func (c movableConn) call(ctx context.Context, atBroker func()) error {
 	return conn.call(atBroker)
 }
 
-// countBacklog returns the broker's count, if the process can reach it.
+// countBacklog returns the broker's backlog, if the process can reach the broker.
 func (p *process) countBacklog() pluginapi.Stats {
 	if slices.ContainsFunc([]faultKind{freeze, cutOff, outage, lostRequests, lostAnswers}, p.suffers) {
 		return pluginapi.Stats{}
@@ -117,7 +118,7 @@ func (p *process) countBacklog() pluginapi.Stats {
 	return stats
 }
 
-// reportBacklog makes a driver's subscription report the broker's count.
+// reportBacklog makes a driver's subscription report the broker's backlog.
 func (p *process) reportBacklog(sub *driver.Subscription) {
 	if p.w.Moves == 0 {
 		return
@@ -130,7 +131,7 @@ func (p *process) reportBacklog(sub *driver.Subscription) {
 	})
 }
 
-// movableJournal exposes the record of sources to the journal's faults.
+// movableJournal applies the journal's faults to reads and writes of the record of sources.
 type movableJournal struct {
 	*memjournal.Journal
 	p *process

@@ -16,11 +16,11 @@ import (
 const (
 	// deployPatience is how long the operator waits after a deploy, before going back to the old settings.
 	deployPatience = 30 * time.Second
-	// longestCut ends a late replica's cut, because a drain has to wait for the messages that it holds.
+	// longestCut limits how long a replica is cut off, because a drain has to wait for that replica's messages.
 	longestCut = 90 * time.Second
 )
 
-// mover is the operator of one move. It takes the steps of the guide, and never forces one.
+// mover acts as the operator of one move. It follows the guide for changing brokers, and never forces a step.
 type mover struct {
 	move
 	w        *world
@@ -29,8 +29,8 @@ type mover struct {
 	ctx      context.Context // done once the move has taken too long
 	from, to *site
 
-	progress *sources.Progress // at the latest look
-	refusal  error             // of the latest command
+	progress *sources.Progress // as last read
+	refusal  error             // the error of the latest command
 	late     *process          // nil unless a replica was cut off
 	endCut   func()
 }
@@ -76,7 +76,7 @@ func (m *mover) finish() {
 	m.reach(deploying)
 	m.deploy(m.to)
 	for m.ctx.Err() == nil && !m.tryFinish() {
-		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the status then asks for a replica with the old settings
+		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the status command would ask for a replica with the old settings
 			m.deploy(m.from)
 			m.awaitDrain()
 		}
@@ -148,7 +148,7 @@ func (m *mover) insist(command func(*sources.State) error) {
 	}
 }
 
-// await reports whether the progress meets a condition before ctx ends. It raises a limit that was reached.
+// await reports whether done becomes true before ctx ends. It doubles the limit on stored messages when it is hit.
 func (m *mover) await(ctx context.Context, done func(*sources.Progress) bool) bool {
 	for sleep(ctx, pollInterval) {
 		read := m.try(func(s *sources.State) (err error) {
@@ -165,7 +165,7 @@ func (m *mover) await(ctx context.Context, done func(*sources.Progress) bool) bo
 	return false
 }
 
-// awaitDrain needs a new count, because an earlier one can lack the producers' last messages.
+// awaitDrain waits until a fresh count shows the old broker as drained. An older count can miss the last messages.
 func (m *mover) awaitDrain() {
 	since := time.Now()
 	if !m.await(m.ctx, func(p *sources.Progress) bool { return p.Drained && p.Subscriptions[0].Count.At.After(since) }) {
@@ -181,8 +181,8 @@ func (m *mover) awaitDrain() {
 	})
 }
 
-// deploy restarts the replicas that have other settings. It cannot reach one that is cut off.
-// These restarts are no faults, so they excuse nothing.
+// deploy restarts the replicas that still use another site, except one that is cut off. These restarts do
+// not count as faults, so they must not cause duplicates.
 func (m *mover) deploy(to *site) {
 	w := m.w
 	for i := range w.replicas {
@@ -219,7 +219,7 @@ func (m *mover) cutOff() {
 	time.AfterFunc(longestCut, m.endCut)
 }
 
-// returnLate ends the cut. After an abort the replica stays, and so has to resume.
+// returnLate reconnects the replica that was cut off. After an abort it keeps running, and so must resume work.
 func (m *mover) returnLate() {
 	time.Sleep(m.dice.of("lateness").duration(10*time.Millisecond, 20*time.Second))
 	m.endCut()

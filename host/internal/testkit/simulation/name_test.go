@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// nameEvent is a change to a name, or the start of a timer's publish, which frees the name.
+// nameEvent is a call that changes a schedule name, or the publish of a scheduled message, which frees its name.
 type nameEvent struct {
 	*change
 	sends *timer
@@ -32,8 +32,8 @@ func eventsOf(changes []*change) (events []nameEvent) {
 	return events
 }
 
-// apply returns the timer that waits after e, and whether e can happen while the given one waits.
-// Either timer may be nil.
+// apply takes the timer that is scheduled under the name before e, and returns the one after it. Either may
+// be nil. ok is false if e cannot happen in that state.
 func (e nameEvent) apply(before *timer) (waiting *timer, ok bool) {
 	if e.sends != nil {
 		return nil, before == e.sends

@@ -36,8 +36,8 @@ func (p *process) checkConcurrency(batch []delivery) (end func()) {
 	}
 }
 
-// lineOf names the messages that must first start in order with m, and the row that promises it. The
-// row is empty if none does.
+// lineOf returns the group of messages (a key, partition or queue) within which m must start in order, and
+// the check that requires it. Both are empty if no order is promised.
 func (w *world) lineOf(m message) (line string, row check) {
 	s := w.source()
 	switch {
@@ -56,7 +56,7 @@ func (w *world) lineOf(m message) (line string, row check) {
 // locksKeys reports whether the source itself keeps the order of the handler's keys.
 func (c config) locksKeys() bool { return c.source().OrdersKeys && !c.NoKeyHeader }
 
-// checkStartOrder looks at the first run of each message, because later messages may overtake a retry.
+// checkStartOrder checks the order of first runs only, because later messages may overtake a retry.
 func (w *world) checkStartOrder(events []history.Event, x *excuses) {
 	started, newest := make(map[string]bool), make(map[string]message)
 	for _, e := range events {
@@ -80,18 +80,18 @@ func (w *world) checkStartOrder(events []history.Event, x *excuses) {
 	}
 }
 
-// mayStartLate reports whether a message may have lost its place while it waited for its first run.
-// A slow handler, a pause and an open circuit are no excuse.
+// mayStartLate reports whether a fault allows later messages to start before m. A slow handler, a pause and
+// an open circuit do not.
 func (x *excuses) mayStartLate(m message, waiting span) bool {
 	w, s := x.w, x.w.source()
 	switch {
 	case x.mayHaveTimedOut(m.name()):
 		return true
-	case w.Order != "keep" && x.struck(waiting, func(f fault) bool { return f.kind == moving }): // stored messages run beside newer ones
+	case w.Order != "keep" && x.struck(waiting, func(f fault) bool { return f.kind == moving }): // messages stored during a move run concurrently with newer ones
 		return true
 	case w.Inbox: // a transaction that cannot begin is retried without a run
 		return x.isDisrupted(waiting)
-	case w.Order != "keep" && w.stored[m.name()] && s.MaxDeliveries > 0: // a shutdown near that limit makes it a retry
+	case w.Order != "keep" && w.stored[m.name()] && s.MaxDeliveries > 0: // near the delivery limit, shutdown stores it as a retry
 		return x.isDisrupted(waiting)
 	case s.Order != core.OrderNone, w.locksKeys():
 		return false

@@ -14,13 +14,12 @@ import (
 // maxLatency is the longest time that a frame takes between a plugin and the broker.
 const maxLatency = 5 * time.Millisecond
 
-// ownership follows the partitions of a group, and checks handler starts and journal writes
-// against them.
+// ownership tracks who owns each partition, and checks that only the owner runs or stores its messages.
 // world.mu guards its fields.
 type ownership struct {
 	w         *world
 	handovers []*tenure // the tenures that the broker has asked to end
-	reruns    []start   // of messages that had run before
+	reruns    []start   // the starts of messages that had run before
 	cancelled []cancelledCall
 }
 
@@ -31,7 +30,7 @@ type cancelledCall struct {
 	messages []message
 }
 
-// start is when a process has called a handler. The messages of a batch share one.
+// start identifies a handler call by process and time. The messages of a batch share one.
 type start struct {
 	process string
 	at      time.Duration
@@ -53,8 +52,8 @@ type tenure struct {
 
 func (t *tenure) handover() span { return span{t.revokedAt, t.endedAt} }
 
-// mayHave reports whether the partition may have a message, or a copy of it. The partition of a
-// copy is named after its key.
+// mayHave reports whether the partition may contain m or a retry copy of it. Copies go to a partition that is
+// named after their key.
 func (t *tenure) mayHave(m message) bool { return t.partition == m.partition || t.partition == m.key }
 
 func (o *ownership) noteCancelled(p *process, runs []handlerRun) {
@@ -67,8 +66,8 @@ func (o *ownership) noteCancelled(p *process, runs []handlerRun) {
 	o.cancelled = append(o.cancelled, call)
 }
 
-// cancelsBatchOf reports whether a handover has cancelled a call that had m beside one of the partition's
-// messages. A batch has one context, so all of it then runs again.
+// cancelsBatchOf reports whether the handover cancelled a batch that contained both m and a message of the
+// partition. A batch has one context, so all of it then runs again.
 func (o *ownership) cancelsBatchOf(t *tenure, m message) bool {
 	return slices.ContainsFunc(o.cancelled, func(c cancelledCall) bool {
 		during := c.process == t.owner && t.handover().overlaps(span{c.at, c.at})
@@ -92,8 +91,8 @@ func (o *ownership) change(s *site, c memory.GroupChange) {
 	}
 }
 
-// checkStart checks the start of a handler. A message from the journal can run anywhere, and a
-// copy has a partition of its own.
+// checkStart checks that the process owns the partition of the message that it starts. Retries are exempt:
+// journal entries can run on any replica, and copies have their own partition.
 func (o *ownership) checkStart(p *process, name string) {
 	w, m := o.w, o.w.byName[name]
 	fromPartition := w.source().group && !w.stored[name] && (w.runs[name] == 1 || w.Order == "keep")
@@ -129,15 +128,14 @@ func (o *ownership) checkStore(p *process, name string) {
 	}
 }
 
-// knownAt returns when the owner must know of a handover, and every message that it had begun by
-// then must have reached a handler. A batch, and journal calls for a crash mark or the inbox, can
-// lie between.
+// knownAt returns the time by which the owner must know of a handover, and must have called the handler for
+// every message that it had begun. It allows for a batch's wait, and for crash mark and inbox calls.
 func (o *ownership) knownAt(t *tenure) time.Duration {
 	return t.revokedAt + 2*maxLatency + batchWait + 3*o.w.load.JournalLatency
 }
 
-// checkHandovers checks that an owner starts no new message during a handover, except to fill the
-// gaps before one that it has begun.
+// checkHandovers checks that an owner starts no new message during a handover, except those with a lower
+// offset than one that it has already begun.
 func (o *ownership) checkHandovers(x *excuses) {
 	w := o.w
 	for _, t := range o.handovers {
@@ -168,9 +166,8 @@ func (o *ownership) checkHandovers(x *excuses) {
 	}
 }
 
-// mayHaveWaited reports whether a handler's call may have waited for another replica since before a
-// handover. If a message had run before, its crash mark may be that replica's. An inbox batch also
-// waits for that replica's commit of one of its messages, which it then skips.
+// mayHaveWaited reports whether a handler call may have begun before the handover, and then waited for
+// another replica. A repeated message can wait for that replica's crash mark, and an inbox batch for its commit.
 func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
 	w := o.w
 	if w.Journal != "shared" {
@@ -184,9 +181,9 @@ func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
 	return slices.Contains(o.reruns, s) || w.Batch > 0 && slices.ContainsFunc(w.events, awaited)
 }
 
-// mayHaveBegunUnseen reports whether a host may have begun a message by some time, without a run.
-// It may have no handler, or the inbox may know it. After a disruption, it may also wait for
-// another replica's inbox transaction, or for the search for a message that crashes the host.
+// mayHaveBegunUnseen reports whether a host may have begun a message by the given time without calling its
+// handler. The message may have no handler, or be a duplicate in the inbox. After a disruption, it may also
+// wait for another replica's inbox transaction, or for crash detection.
 func (x *excuses) mayHaveBegunUnseen(m message, by time.Duration) bool {
 	w := x.w
 	known := w.Inbox && x.lives[m.name()].began <= by

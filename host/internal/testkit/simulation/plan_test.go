@@ -18,14 +18,14 @@ const loadTime = 14 * time.Second
 
 const maxFaults = 8
 
-// A long fault, handler run or retry delay lasts long enough for a stall. Few seeds have one.
+// A few seeds have a fault, handler run or retry delay that is long enough to count as a stall.
 const (
 	longShare    = 0.1
 	shortestLong = 65 * time.Second
 	longestLong  = 4 * time.Minute
 )
 
-// plan is what happens to the hosts.
+// plan is the workload and the faults of one run.
 type plan struct {
 	load     load
 	messages []message
@@ -38,11 +38,11 @@ type plan struct {
 
 // load describes the handlers and the database. Its fields are printed after a failure.
 type load struct {
-	Longest        time.Duration // of an ordinary run
+	Longest        time.Duration // the longest ordinary handler run
 	Slow           float64       // the share of runs that take seconds
 	Failures       float64       // the share of runs that fail
 	Snoozes        float64
-	JournalLatency time.Duration // the longest without a fault
+	JournalLatency time.Duration // the longest latency without a fault
 
 	// The first run of one message may take long, or ask for a long delay.
 	LongRun, LongDelay string
@@ -54,7 +54,7 @@ const (
 	kill       faultKind = "kill"
 	restart    faultKind = "graceful restart"
 	freeze     faultKind = "freeze"
-	cutOff     faultKind = "cut off from the broker" // so voids come late
+	cutOff     faultKind = "cut off from the broker" // the host learns late of revoked messages
 	disconnect faultKind = "disconnect"
 	killPlugin faultKind = "plugin kill"
 	outage     faultKind = "broker outage"
@@ -93,18 +93,18 @@ type fault struct {
 	kind       faultKind
 	at, length time.Duration
 	replica    int
-	queue      string // of a destination's fault
-	hidden     bool   // package driver must hide it, so it excuses nothing
+	queue      string // the destination that the fault breaks, if any
+	hidden     bool   // package driver must hide this fault, so it allows no duplicates
 
-	// With a cue, at counts from that stage of a move.
+	// If cue is set, at is relative to that stage of a move.
 	cue cue
 
-	// With a trigger, the fault waits for a replica to make that call, and strikes that replica.
+	// If trigger is set, the fault waits for a replica to make that call, and then hits that replica.
 	trigger memjournal.Call
-	skips   int // how many such calls it lets pass first
+	skips   int // how many such calls to skip first
 
-	// A journal fault affects a share of these calls, or of all calls if there are none. A
-	// destination's fault affects a share of the publishes.
+	// A journal fault affects this share of the listed calls, or of all calls if the list is nil. A
+	// destination's fault affects this share of the publishes.
 	calls []memjournal.Call
 	share float64
 }
@@ -203,14 +203,14 @@ func drawPlan(d dice, c config) plan {
 }
 
 // drawIsolation cuts a replica off from the broker, and then from the journal until another has taken
-// over the outbox. The publishes in its cable arrive late, unless it aborts them.
+// over the outbox. Its publishes in transit arrive late, unless it aborts them.
 func (p *plan) drawIsolation(d dice, c config) []fault {
 	cut := fault{kind: cutOff, at: p.busyMoment(d.of("at")), length: 18 * time.Second, replica: d.of("replica").between(0, c.Replicas-1)}
 	delay := d.of("delay").duration(100*time.Millisecond, 4*time.Second)
 	return []fault{cut, {kind: journalFails, at: cut.at + delay, length: cut.length - delay, replica: cut.replica, share: 1}}
 }
 
-// prolong makes a fault last long. If none can, it picks a handler run or a retry delay.
+// prolong makes one fault long enough for a stall. If no fault suits, it prolongs a handler run or a retry delay.
 func (p *plan) prolong(d dice, c config) {
 	for i := range p.faults {
 		f := &p.faults[i]
@@ -247,13 +247,13 @@ func (p *plan) breaks(queue string) bool {
 	return queue != "" && (p.endless.Queue == queue || slices.ContainsFunc(p.faults, func(f fault) bool { return f.queue == queue }))
 }
 
-// busyMoment returns a time soon after a message, when it is probably in flight.
+// busyMoment returns a time soon after a random message is published, when it is probably in flight.
 func (p *plan) busyMoment(d dice) time.Duration {
 	return pick(d.of("message"), p.messages...).at + d.of("delay").duration(200*time.Microsecond, time.Second)
 }
 
-// drawFaultKinds returns only a few kinds, so that faults of one kind often meet. Some seeds have
-// no faults, or only rebalances, pauses or broken destinations, because more is promised then.
+// drawFaultKinds returns only a few kinds, so that faults of one kind often overlap. Some seeds have no
+// faults, or only rebalances, pauses or broken destinations, because stronger guarantees apply then.
 func (c config) drawFaultKinds(d dice) (kinds []faultKind) {
 	switch {
 	case d.of("faultless").chance(0.02):

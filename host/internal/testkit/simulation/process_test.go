@@ -47,13 +47,13 @@ type process struct {
 	handlers              int  // the number of running handlers
 	hanging               int  // how many of them never return by themselves
 	pauses                int
-	uncounted             bool // the latest drain took it for dead, so it may still end its calls in flight
+	uncounted             bool // a move's drain counted it as dead, so its calls in flight may still finish
 	loggedStall           bool
 	calls                 []*[]string // the keys of each running handler call
 	cables                []*cable
 	plugin                plugins.Generation
 
-	// While the circuit is not closed: its latest pause, and its probes. Guarded by w.mu.
+	// When the circuit last opened, when it may probe, and its probes since it was last closed. Guarded by w.mu.
 	openedAt, probeAt time.Duration
 	probes            []string
 }
@@ -173,7 +173,7 @@ func (p *process) run(ctx context.Context) {
 	p.kill(fmt.Sprintf("(exit with error %v)", err))
 }
 
-// kill ends the process. What remains of its host can reach nothing, and ends by itself.
+// kill ends the process. The goroutines of its host are cut off from everything, and exit by themselves.
 func (p *process) kill(how string) {
 	if p.life.Err() != nil {
 		return
@@ -224,8 +224,8 @@ func (p *process) awaitTime(ctx context.Context, until func() time.Duration) boo
 	}
 }
 
-// historyLog is a log handler that adds a host's warnings to the history, or all its logs but debug
-// logs with -history or a circuit breaker.
+// historyLog is a log handler that adds a host's warnings and errors to the history. With -history or a
+// circuit breaker, it adds info records too.
 type historyLog struct{ p *process }
 
 func (l *historyLog) Enabled(_ context.Context, level slog.Level) bool {
@@ -277,7 +277,7 @@ func (l *historyLog) Handle(_ context.Context, r slog.Record) error {
 	case strings.HasPrefix(r.Message, "broker is unreachable"):
 		w.pluginCouldNotConnect = true
 	case w.Order != "keep" && len(w.failures) > 0 && (code == "L-NACK" || code == "L-UNS"):
-		// A retry whose nack has failed waits for its lease.
+		// If a nack fails, the message is redelivered only when its lease expires.
 		w.delayedUntil = max(w.delayedUntil, w.now()+w.source().MaxHold)
 	case code == "L-STALL":
 		p.loggedStall = true

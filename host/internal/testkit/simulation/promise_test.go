@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// promises applies the guarantees that Host.Explain gives to the faults of a run.
+// promises returns the guarantees of Host.Explain, weakened for the messages that faults have affected.
 func (x *excuses) promises() history.Promises {
 	w := x.w
 	known := func(may func(string) bool) func(string) bool {
@@ -50,8 +50,8 @@ func (x *excuses) mayLose(name string) bool {
 	return discarded || slices.Contains(w.givenUp, name) || x.mayLoseToCrash(name) || x.mayLoseToDestination(name)
 }
 
-// mayLoseToCrash applies the guarantees. The broker never loses what it has stored, so each
-// disruption counts as a crash of the host or its plugin.
+// mayLoseToCrash reports whether the guarantees allow a crash to lose the message. The simulated broker never
+// loses data, so each disruption counts as a crash of the host or its plugin.
 func (x *excuses) mayLoseToCrash(name string) bool {
 	w := x.w
 	atRisk := slices.ContainsFunc(w.guarantees, func(g core.Guarantee) bool {
@@ -61,9 +61,8 @@ func (x *excuses) mayLoseToCrash(name string) bool {
 	return atRisk && x.isDisrupted(span{x.lives[name].published, forever})
 }
 
-// mayLoseToDestination reports whether a broken destination may lose a message that has neither a
-// journal nor its source to wait in. A refused dead letter is lost then, and a publish with an
-// inconclusive receipt counts as sent.
+// mayLoseToDestination reports whether a broken destination may lose a message. That needs a source without
+// acks and no journal. A refused dead letter is then lost, and a publish with an unknown result counts as sent.
 func (x *excuses) mayLoseToDestination(name string) bool {
 	w, later := x.w, span{x.lives[name].began, forever}
 	if w.Journal != "none" || w.source().Ack != core.AckNone {
@@ -73,7 +72,7 @@ func (x *excuses) mayLoseToDestination(name string) bool {
 	return inconclusive && w.runs[name] > 0 || !x.isHealthy(name) && x.isBroken(deadQueue, later)
 }
 
-// isHealthy reports whether a message has done nothing to earn a dead letter.
+// isHealthy reports whether there is no valid reason to dead-letter a message.
 func (x *excuses) isHealthy(name string) bool {
 	w := x.w
 	undecodable := !w.byName[name].hasHandler() && w.deadLettersUndecodable()
@@ -89,7 +88,7 @@ func (w *world) remembersDrop(name string) bool {
 	return dropped && (marked || w.source().Counts == core.CountNative && int(w.deliveries[name]) > w.MaxAttempts)
 }
 
-// seemsToCrash reports whether a host has blamed a message for its crashes, after enough of them.
+// seemsToCrash reports whether a host has blamed a message for its crashes, and there were enough to justify that.
 func (x *excuses) seemsToCrash(name string) bool {
 	const crashes = 4
 	w, disruptions := x.w, 0
@@ -101,9 +100,8 @@ func (x *excuses) seemsToCrash(name string) bool {
 	return w.crashSuspects[name] && disruptions >= crashes && x.isDisrupted(x.lives[name].whole())
 }
 
-// isOvercounted reports whether ack timeouts or interrupted deliveries have taken the source's count
-// over the attempt limit. A journal corrects the count for the second, except in the source's last
-// delivery.
+// isOvercounted reports whether ack timeouts or interruptions have pushed the source's delivery count over the
+// attempt limit. A journal corrects for interruptions, except on the last delivery that the source allows.
 func (x *excuses) isOvercounted(name string) bool {
 	w := x.w
 	over := w.source().Counts == core.CountNative && w.MaxAttempts > 0 && int(w.deliveries[name]) > w.MaxAttempts
@@ -116,10 +114,10 @@ func (x *excuses) isOvercounted(name string) bool {
 	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(life))
 }
 
-// excuseOrder removes the keys of the messages that may be overtaken.
+// excuseOrder clears the key of each event whose message may be overtaken, so that the order check skips it.
 func (x *excuses) excuseOrder(events []history.Event) {
 	w := x.w
-	// Without identities, the inbox cannot recognise the redelivery of a message that gave up.
+	// Without identities, the inbox cannot recognise the redelivery of a message that the host has given up on.
 	gaveUp, repeated := make(map[string]bool), make(map[string]bool)
 	for _, e := range events {
 		if e.Outcome == history.GaveUp || e.Outcome == history.Dropped {

@@ -43,7 +43,7 @@ type rareRules struct {
 	Rate        float64
 	SharedRate  float64
 
-	// Some of a handler's failures are special. They have their own reaction.
+	// Handlers sometimes fail with errSpecial, for which an OnError or OnPanic rule sets Reaction.
 	Special  string // none, error or panic
 	Reaction host.Reaction
 
@@ -79,7 +79,7 @@ func (c config) drawRareRules(d dice) rareRules {
 	if d.of("shares rate").chance(0.1) {
 		r.SharedRate = pick(d.of("shared rate"), 5.0, 50)
 	}
-	// In a batch, a panic fails every message, and under the inbox an error may cost none an attempt.
+	// Batches get no special failures: a panic fails the whole batch, and with the inbox an error may cost no attempt.
 	if c.Batch == 0 && d.of("has special").chance(0.3) {
 		reactions := []host.Reaction{host.AsRetry, host.AsDrop, host.AsAck}
 		if c.Backoff > 0 { // otherwise the source may have no way to delay a retry
@@ -161,7 +161,8 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 
 // checkSharedRate checks the handler runs of all replicas in the last ten seconds. The caller holds w.mu.
 func (w *world) checkSharedRate(name string) {
-	// A batch, an inbox transaction or a freeze can delay a run after its turn. A shutdown may do without the journal.
+	// A batch, an inbox transaction or a freeze can delay a run after the limiter has admitted it. During a
+	// shutdown, the limiter may skip the journal.
 	excused := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == freeze || s.kind == restart })
 	if w.SharedRate == 0 || w.Journal != "shared" || w.Batch > 0 || w.Inbox || excused {
 		return
@@ -177,7 +178,7 @@ func (w *world) checkSharedRate(name string) {
 	}
 }
 
-// checkSettled checks that a hook hears of a success only if the message has been handled.
+// checkSettled checks that AfterSettle reports a success only if the message has been handled.
 func (p *process) checkSettled(_ context.Context, s host.Settled) {
 	w, name := p.w, nameIn(s.Message.Payload)
 	w.mu.Lock()
@@ -187,7 +188,7 @@ func (p *process) checkSettled(_ context.Context, s host.Settled) {
 	}
 }
 
-// checkFinalFailure checks that a hook gets the error of the message that it is told about.
+// checkFinalFailure checks that OnFinalFailure reports a handler error only for a message that has failed.
 func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
 	w, name := p.w, nameIn(f.Message.Payload)
 	w.mu.Lock()
@@ -197,9 +198,9 @@ func (p *process) checkFinalFailure(_ context.Context, f host.Failure) {
 	}
 }
 
-// Only the seeds with a leasing source count, so each rule also meets package driver.
+// Only seeds with a leasing source count here, so that each rule is also tested with package driver.
 func TestEveryRuleIsDrawn(t *testing.T) {
-	const seeds = 400 // those of TestSimulation
+	const seeds = 400 // as many as TestSimulation runs
 	drawn := make(map[string]bool)
 	synctest.Test(t, func(t *testing.T) {
 		for seed := 1; seed <= seeds; seed++ {

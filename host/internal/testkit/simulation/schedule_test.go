@@ -17,14 +17,14 @@ import (
 
 var errRollBack = errors.New("the application rolls back")
 
-// caller is one of the three ways to schedule and cancel.
+// caller schedules and cancels messages in one of three ways: directly, in a transaction or in a handler.
 type caller struct {
 	name     string
 	schedule func(payload []byte, opts ...host.SendOption) error
 	cancel   func(name string) (bool, error)
 }
 
-// call makes one of a script's calls. It returns a change with that one step, which has had no effect.
+// call makes call i of a script. It returns a change with that one step, not yet marked as applied.
 func (w *world) call(by caller, s script, i int) (c *change, err error) {
 	c = &change{name: s.name, by: by.name, span: span{from: w.now()}}
 	var made step
@@ -71,7 +71,7 @@ func (w *world) runErrand(e errand) {
 	}
 }
 
-// runAlone makes each call on its own. Some callers give up before the journal answers.
+// runAlone makes the script's calls outside any transaction. Some time out before the journal answers.
 func (p *process) runAlone(s script) {
 	ctx, stop := context.WithTimeout(p.life, pick(s.dice.of("timeout"), 10*time.Millisecond, time.Minute, time.Minute, time.Minute))
 	defer stop()
@@ -128,8 +128,8 @@ func (w *world) runInTx(e errand, p *process) {
 	}
 }
 
-// handlerCaller returns the calls of m's handler. It ignores their errors, so that they do not
-// change the result that was drawn for its run.
+// handlerCaller returns the caller for m's handler. The handler ignores the calls' errors, so that they do
+// not change the result that was drawn for its run.
 func (p *process) handlerCaller(m delivery) caller {
 	return caller{
 		name:   p.name + " handling " + nameIn(m.Value),
@@ -140,7 +140,7 @@ func (p *process) handlerCaller(m delivery) caller {
 	}
 }
 
-// runInInbox follows the scripts of a batch, whose calls count if the inbox transaction commits.
+// runInInbox runs the scripts of a batch. Their calls take effect only if the inbox transaction commits.
 func (p *process) runInInbox(ctx context.Context, batch []delivery, runs []handlerRun) {
 	w, byName := p.w, make(map[string]*change)
 	for member, r := range runs {
@@ -165,8 +165,8 @@ func (p *process) runInInbox(ctx context.Context, batch []delivery, runs []handl
 	}
 }
 
-// runWithoutInbox follows the scripts of a batch. A cancel counts at once. A message stays in its
-// run's buffer, unless it is replaced or cancelled there.
+// runWithoutInbox runs the scripts of a batch. A cancel takes effect at once. A scheduled message is buffered
+// until the handler returns, and can be replaced or cancelled meanwhile.
 func (p *process) runWithoutInbox(batch []delivery, runs []handlerRun) {
 	w := p.w
 	for member := range runs {
@@ -190,7 +190,7 @@ func (p *process) runWithoutInbox(batch []delivery, runs []handlerRun) {
 	}
 }
 
-// noteSuccess records what a successful run without the inbox has left for its host to store.
+// noteSuccess records a successful run without the inbox, and the scheduled message that its host must now store.
 func (w *world) noteSuccess(r handlerRun) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -203,8 +203,8 @@ func (w *world) noteSuccess(r handlerRun) {
 	w.successes[r.name] = append(w.successes[r.name], t)
 }
 
-// noteNamed records that the journal has stored a named message. Only that of a handler without the
-// inbox needs this, because the handler is not told. The caller holds w.mu.
+// noteNamed records that the journal has stored a named message. That matters only for handlers without the
+// inbox, which cannot see the result. The caller holds w.mu.
 func (w *world) noteNamed(id string) {
 	if c := w.timers[id].buffered; c != nil && c.effect == unsure {
 		c.effect, c.span = applied, span{w.now(), w.now()}

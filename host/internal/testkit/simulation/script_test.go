@@ -16,22 +16,22 @@ const (
 	longHold = 32 * time.Second
 )
 
-// scheduling says who schedules messages. Its fields are printed after a failure.
+// scheduling configures the scheduled messages of a run. Its fields are printed after a failure.
 type scheduling struct {
-	Names       int // few, so that they collide; zero if nothing is scheduled
+	Names       int // the number of schedule names, kept small so that calls collide; 0 if nothing is scheduled
 	InHandlers  bool
 	BrokerDelay time.Duration // the broker itself delays an unnamed message by less than this
 }
 
-// script is the calls that one caller makes, one after another. They have the same name, so two
-// transactions never deadlock.
+// script is a sequence of schedule and cancel calls. They all use one schedule name, so two transactions
+// never deadlock.
 type script struct {
 	dice  dice
 	name  string          // empty for unnamed messages
 	calls []time.Duration // the delay of each message, or cancel
 }
 
-// cancel stands for a cancel among a script's delays.
+// cancel is the value in script.calls that means a cancel instead of a delay.
 const cancel = forever
 
 // errand is a script that runs outside a handler.
@@ -86,7 +86,7 @@ func (w *world) handlerScript(message string) script {
 	return c.drawScript(d)
 }
 
-// drawErrands follows many a named message with a cancel or a replacement at about its due time.
+// drawErrands returns random errands. Most named messages get a cancel or a replacement near their due time.
 func (p *plan) drawErrands(d dice, c config) (errands []errand) {
 	for i := range d.of("number").between(6, 12) {
 		first := c.drawErrand(d.at(i))

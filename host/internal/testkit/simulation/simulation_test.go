@@ -33,7 +33,7 @@ const (
 	maxReports = 2
 )
 
-// economize tunes the runtime for a test. On one thread a run repeats more often, and takes less CPU time.
+// economize tunes the runtime for a test. On one thread, runs are more reproducible and take less CPU time.
 func economize(t *testing.T) {
 	threads := runtime.GOMAXPROCS(1)
 	percent := debug.SetGCPercent(800) // the live heap is a few megabytes
@@ -88,7 +88,7 @@ func simulateWorld(t *testing.T, seed int, d dice, draw func(dice) config) (mess
 	w.guarantees = table.Profiles[0].Guarantees
 	w.followPolicy(&table)
 	w.run()
-	time.Sleep(time.Hour) // lets the timers of killed hosts expire, so that only a leak remains
+	time.Sleep(time.Hour) // let the timers of killed hosts expire, so that any remaining goroutine is a leak
 
 	events, excuses, violations := w.checkHistory()
 	w.checkStartOrder(events, excuses)

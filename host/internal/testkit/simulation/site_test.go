@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
-// site is a broker with the service's group. Only a run with moves has more than one.
+// site is a broker and the service's consumer group on it. Only a run with moves has more than one.
 type site struct {
 	transport, group string
 	broker           *memory.Broker
@@ -17,7 +17,7 @@ type site struct {
 
 	// Guarded by world.mu.
 	partitions map[string]*tenure
-	abandoned  []span // when nobody reads its queues, because the service has moved away
+	abandoned  []span // the periods in which the service had moved to another site
 }
 
 func (w *world) addSite(transport, group string) {
@@ -40,8 +40,8 @@ func (s *site) unfinished() []memory.Settlement {
 	})
 }
 
-// published returns a queue's messages at all sites, oldest first. It leaves out those that reached an
-// abandoned site, which thus count as lost. The caller does not hold w.mu.
+// published returns a queue's messages at all sites, oldest first. It omits output that was sent to a site
+// after the service had left it, which thus counts as lost. The caller does not hold w.mu.
 func (w *world) published(queue string) (all []memory.Message) {
 	for _, s := range w.sites {
 		messages := s.broker.Published(queue)

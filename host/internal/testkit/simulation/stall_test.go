@@ -15,7 +15,7 @@ import (
 
 const (
 	watchInterval = 5 * time.Second
-	// stallAfter is how long nothing must move before a host may report a stall.
+	// stallAfter is how long there must be no progress before a host may report a stall.
 	stallAfter = time.Minute
 	// stallSlack is how late a report may begin or end. It covers the hosts' sampling and the
 	// timeout of a journal call.
@@ -26,13 +26,13 @@ const (
 
 // watcher compares what the hosts report with the progress that the broker and the journal show.
 type watcher struct {
-	w       *world
-	remains []history.Event // at the latest look
-	outputs int             // the result of countOutputs at the latest look
-	movedAt time.Duration   // when something last moved, or had a reason not to
-	failed  bool
+	w          *world
+	remains    []history.Event // at the latest check
+	outputs    int             // the result of countOutputs at the latest check
+	progressAt time.Duration   // the last time that messages made progress, or had a reason to wait
+	failed     bool
 
-	faultsEnded time.Duration // world.faultsEnded at the latest look
+	faultsEnded time.Duration // world.faultsEnded at the latest check
 }
 
 // watch runs until the hosts stop, or until it finds a problem.
@@ -47,7 +47,7 @@ func (v *watcher) look() {
 	w := v.w
 	remains, outputs := w.remains(), w.countOutputs()
 	if !slices.Equal(remains, v.remains) || outputs != v.outputs {
-		v.remains, v.outputs, v.movedAt = remains, outputs, w.now()
+		v.remains, v.outputs, v.progressAt = remains, outputs, w.now()
 	}
 	processes, delayed := w.processes(), w.hasDelayedEntry()
 	w.mu.Lock()
@@ -55,34 +55,34 @@ func (v *watcher) look() {
 	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < w.recoveredAt(s) && s.to < forever })
 	patience := w.stallPatience()
 	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
-		v.movedAt = w.now()
+		v.progressAt = w.now()
 	}
-	// These break only the driver's connection, whose state the memory transport does not report.
+	// These faults break only the driver's connection, and the memory transport does not report its state.
 	if slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers) }) {
-		v.movedAt = w.now()
+		v.progressAt = w.now()
 	}
 	for _, s := range w.strikes {
 		if s.kind == moving {
-			v.movedAt = max(v.movedAt, min(s.ended, w.now()))
+			v.progressAt = max(v.progressAt, min(s.ended, w.now()))
 		}
 	}
-	if w.Defaults { // its backoff outlasts a stall
-		v.movedAt = max(v.movedAt, w.delayedUntil)
+	if w.Defaults { // the default backoff can be longer than stallAfter
+		v.progressAt = max(v.progressAt, w.delayedUntil)
 	}
-	v.movedAt = max(v.movedAt, w.activeUntil, w.silenceExplainedUntil(), w.previousOutageEnd())
+	v.progressAt = max(v.progressAt, w.activeUntil, w.silenceExplainedUntil(), w.previousOutageEnd())
 	if slices.ContainsFunc(processes, func(p *process) bool { return p.handlers > 0 || p.pauses > 0 || p.probeAt > 0 }) {
-		v.movedAt = w.now()
+		v.progressAt = w.now()
 	}
 	w.mu.Unlock()
 
 	var stalls []host.Stall
-	var observer *process // a process that has been serving for as long as a report may take
+	var observer *process // a process that has been serving long enough to report a stall
 	for _, p := range processes {
 		health := p.host.Health()
 		stalls = append(stalls, health.Stalls...)
 		v.checkReports(p, health.Stalls)
 		if health.State != host.StateServing || time.Since(health.Since) < stallAfter+stallSlack {
-			v.movedAt = max(v.movedAt, health.Since.Sub(w.began))
+			v.progressAt = max(v.progressAt, health.Since.Sub(w.began))
 		} else {
 			observer = p
 		}
@@ -90,7 +90,7 @@ func (v *watcher) look() {
 	if len(remains) == 0 {
 		return
 	}
-	still := w.now() - v.movedAt
+	still := w.now() - v.progressAt
 	if observer != nil && !recovering && still > patience {
 		v.checkStall(stalls, still)
 	}
@@ -108,8 +108,8 @@ func (w *world) recoveredAt(s *strike) time.Duration {
 	return s.to
 }
 
-// silenceExplainedUntil returns the end of the last lost connection, if a destination gives no
-// answers now. A host times such a silence from the reconnect. The caller holds w.mu.
+// silenceExplainedUntil returns the end of the last disconnect, if a destination is withholding receipts now.
+// A host measures such a stall from the reconnect. The caller holds w.mu.
 func (w *world) silenceExplainedUntil() (until time.Duration) {
 	if !slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == slow && s.to == forever }) {
 		return 0
@@ -122,8 +122,8 @@ func (w *world) silenceExplainedUntil() (until time.Duration) {
 	return until
 }
 
-// previousOutageEnd returns when the broker last came back, if it is down again now. A host times each
-// outage by itself, however short the connection between them was. The caller holds w.mu.
+// previousOutageEnd returns when the broker last came back, if it is down again now. A host measures each
+// outage separately, however short the gap between them. The caller holds w.mu.
 func (w *world) previousOutageEnd() time.Duration {
 	if w.outages == 0 {
 		return 0
@@ -131,9 +131,9 @@ func (w *world) previousOutageEnd() time.Duration {
 	return w.brokerUpAt
 }
 
-// stallPatience returns how long messages may stand still before a stall must be reported. A message
-// whose dead letter was refused can go back to its broker for a minute. If that process then ends,
-// no other knows of the failure. The caller holds w.mu.
+// stallPatience returns how long messages may make no progress before a stall must be reported. It is longer
+// after a restart: a message whose dead letter was refused can be requeued for a minute, and the next process
+// does not know of the failure. The caller holds w.mu.
 func (w *world) stallPatience() time.Duration {
 	restarted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == kill || s.kind == restart })
 	if restarted && w.breaks(deadQueue) && w.source().Requeue == core.RequeueDelayed {
@@ -155,7 +155,7 @@ func (w *world) countOutputs() (n int) {
 	return n
 }
 
-// isBrokenNow reports whether a fault lasts that a repeated publish would meet. The caller holds w.mu.
+// isBrokenNow reports whether a destination or the broker is down now. The caller holds w.mu.
 func (w *world) isBrokenNow() bool {
 	return slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.queue != "" || s.kind == outage) })
 }
@@ -202,7 +202,7 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	switch {
 	case !caused:
 		v.fail("", "%s reports a stall that no fault explains: %+v", p.name, stalls)
-	case len(v.remains) == 0 && w.now() > max(v.movedAt, v.faultsEnded)+stallAfter:
+	case len(v.remains) == 0 && w.now() > max(v.progressAt, v.faultsEnded)+stallAfter:
 		v.fail("", "%s still reports a stall after the faults and the work have ended: %+v", p.name, stalls)
 	case !logged && p.life.Err() == nil && p.reportedStall:
 		v.fail("", "%s has not logged its stall: %+v", p.name, stalls)

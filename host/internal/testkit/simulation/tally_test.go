@@ -54,8 +54,8 @@ var checks = []check{
 	checkHalts, checkLeftovers, checkKept, checkLate,
 }
 
-// tally has the messages to which each check has applied in one run. A check of the whole run has
-// the empty name.
+// tally records the messages to which each check has applied in one run. A check of the whole run uses the
+// empty name.
 type tally map[check]map[string]bool
 
 func (t tally) add(c check, name string) {
@@ -65,7 +65,7 @@ func (t tally) add(c check, name string) {
 	t[c][name] = true
 }
 
-// tallyHistory adds the checks of a complete history.
+// tallyHistory records which of history.Check's rules applied to each message.
 func (w *world) tallyHistory(events []history.Event, x *excuses) {
 	for _, e := range events {
 		name := e.Message

@@ -21,7 +21,7 @@ type timer struct {
 	// Set by checkTimers.
 	sent    bool
 	sentAt  time.Duration // when the broker first received it
-	visible time.Duration // the same, plus the broker's own delay
+	visible time.Duration // sentAt plus the broker's own delay
 }
 
 // step is a call that schedules a timer, or a cancel, with its result.
@@ -31,7 +31,7 @@ type step struct {
 	failed bool
 }
 
-// change is the steps that take effect together, at one moment of a span.
+// change is a group of steps that take effect atomically, at some moment within span.
 type change struct {
 	span
 	name   string
@@ -43,7 +43,7 @@ type change struct {
 type effect int
 
 const (
-	discarded effect = iota // its cancels must still have given the right answers
+	discarded effect = iota // no effect, but its cancels must still have returned the right results
 	applied
 	unsure // the caller got an error, or no answer
 )
@@ -66,8 +66,8 @@ func (c *change) String() string {
 // extend adds a later call of the same transaction.
 func (c *change) extend(later *change) { c.steps, c.to = append(c.steps, later.steps...), later.to }
 
-// takeEffect sets the effect of a call that is not in a transaction. One that has failed may still
-// reach the journal at any later time, unless its error says that nothing was sent.
+// takeEffect sets the effect of a call that is not in a transaction. A failed call may still reach the
+// journal at any later time, unless its error shows that nothing was sent.
 func (c *change) takeEffect(err error) {
 	switch failed, ok := errors.AsType[*host.PublishError](err); {
 	case err == nil:
@@ -77,7 +77,7 @@ func (c *change) takeEffect(err error) {
 	}
 }
 
-// checkTimers compares what the callers were told with what the broker has received.
+// checkTimers compares the results of the schedule and cancel calls with what the broker has received.
 func (w *world) checkTimers(x *excuses) {
 	w.readArrivals()
 	byName, scheduled := make(map[string][]*change), make(map[*timer]bool)
@@ -121,8 +121,8 @@ func (w *world) readArrivals() {
 	}
 }
 
-// checkBuffered checks that a message that was handled without the inbox has not lost its timer.
-// If it has run several times, one of its runs' timers is enough.
+// checkBuffered checks that a message scheduled by a successful handler without the inbox is not lost.
+// If the handler ran several times, the timer of any one run is enough.
 func (w *world) checkBuffered(x *excuses) {
 	for name, timers := range w.successes {
 		kept := slices.ContainsFunc(timers, func(t *timer) bool { return t == nil || t.sent || t.buffered.effect == applied })

@@ -24,7 +24,7 @@ const (
 	pollInterval = 500 * time.Millisecond
 	// restartDelay is how long a replica stays down after its host has stopped by itself.
 	restartDelay = time.Second
-	// longestHold is how long the operator lets a dead letter hold its key.
+	// longestHold is how long a dead letter may block its key before the operator deletes it.
 	longestHold = 2 * time.Second
 	// maxSimultaneous is how many events at one instant count as an endless loop.
 	maxSimultaneous = 5000
@@ -42,7 +42,7 @@ type world struct {
 	owners *ownership
 	byName map[string]message
 	calls  map[memjournal.Call]chan *process // for the faults that wait for a call
-	cues   map[cue]chan struct{}             // for those that wait for a move
+	cues   map[cue]chan struct{}             // for the faults that wait for a stage of a move
 	lifted chan struct{}                     // closed once there is no endless fault
 	ending context.Context                   // done once the hosts should stop for the last time
 
@@ -54,8 +54,8 @@ type world struct {
 
 	mu            sync.Mutex // never held during a call to the broker or the database
 	events        []history.Event
-	simultaneous  int      // the number of events at the time of the last
-	problems      []string // what went wrong, apart from the history
+	simultaneous  int      // the number of events with the same time as the latest
+	problems      []string // the failures that history.Check cannot find
 	tally         tally
 	replicas      []replica
 	outages       int
@@ -63,23 +63,23 @@ type world struct {
 	strikes       []*strike
 	faultsEnded   time.Duration        // forever until the last fault has ended
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
-	quietUntil    time.Duration        // the end of the latest snooze, which may have become a retry in a host's memory
+	quietUntil    time.Duration        // the end of the latest snooze, which may have become an in-memory retry
 	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
 	failedWrites  []time.Duration      // when a write to the journal has returned an error
 	runs          map[string]int       // handler runs by message
 	failures      map[string]*failures // of the messages whose handler has failed or snoozed
 	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
-	givenUp       []string             // likewise, the messages that the source has discarded at its delivery limit
-	unseenGiveUps int                  // how many of those a plugin has logged, because its host never got them
+	givenUp       []string             // the messages that the source has discarded at its delivery limit
+	unseenGiveUps int                  // how many of givenUp never reached a host, according to the plugins' logs
 	stored        map[string]bool      // the messages that have been in the journal
 	overtaken     map[string]bool      // the outbox messages that have lost their place in the order
 	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
 	commits       int
 	timers        map[string]*timer   // by ID
-	changes       []*change           // the calls that schedule and cancel them
+	changes       []*change           // the calls that schedule and cancel timers
 	successes     map[string][]*timer // by message, for each successful run without the inbox: its timer, or nil
 
-	home        *site                // where the service works; it changes when a move finishes
+	home        *site                // the site that the service uses; it changes when a move finishes
 	producersAt *site                // where new messages are published
 	halted      bool                 // a move is drained, and has not ended
 	attempts    map[string][]attempt // by message
@@ -87,11 +87,11 @@ type world struct {
 	pluginCouldNotConnect bool // a host has started a plugin while the broker was out of reach
 }
 
-// replica is a place that runs one process after another.
+// replica is a slot in the deployment. It runs one process at a time.
 type replica struct {
 	current  *process // nil while it is down
 	downtime time.Duration
-	site     *site // of its next process
+	site     *site // the site that its next process will use
 }
 
 func newWorld(d dice, c config) *world {
@@ -305,7 +305,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 		w.stored[e.Message] = true
 	}
 	if p := w.process(c.Replica); p != nil && c.Action == memjournal.Claimed {
-		p.uncounted = false // that is new work
+		p.uncounted = false // claiming is new work, which a move forbids
 	}
 	if c.Action == memjournal.Stored {
 		w.owners.checkStore(w.process(c.Replica), e.Message)
@@ -335,9 +335,8 @@ func (w *world) processes() (running []*process) {
 	return running
 }
 
-// awaitIdle waits until nothing is left to do. A retry that waits in a host's memory is
-// invisible, so the system must stay idle for longer than any backoff. So is a message without
-// acks that waits in the plugin for a circuit breaker.
+// awaitIdle waits until nothing is left to do. The test cannot see retries in a host's memory, or unacked
+// messages that wait in the plugin for a circuit breaker. So the system must stay idle for longer than both.
 func (w *world) awaitIdle() {
 	deadline, busyAt, quiet := w.now()+settleLimit, w.now(), w.Backoff+pollInterval
 	if w.Breaker && w.source().Ack == core.AckNone {
@@ -354,7 +353,7 @@ func (w *world) awaitIdle() {
 	}
 }
 
-// isBusy reports whether a handler is running, a long retry delay lasts, or the history has grown beyond a length.
+// isBusy reports whether a handler is running, a long retry delay lasts, or there are more than recorded events.
 func (w *world) isBusy(recorded int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -362,8 +361,7 @@ func (w *world) isBusy(recorded int) bool {
 		slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current == nil || r.current.handlers > 0 })
 }
 
-// remains returns an event for each message in the broker or the journal, and for those that only a
-// host has.
+// remains returns an event for each unfinished message in the broker, the journal or a host's memory.
 func (w *world) remains() (events []history.Event) {
 	add := func(payload []byte, where string) {
 		events = append(events, history.Event{Kind: history.Remaining, Message: nameIn(payload), Text: where})
