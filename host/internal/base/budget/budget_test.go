@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestDivision(t *testing.T) {
+func TestBudgetIsDividedByUse(t *testing.T) {
 	const unit, most, full = usualFloor, 16, -1
 	for name, c := range map[string]struct {
 		bytes      int64

@@ -27,7 +27,7 @@ func TestAlarmsFireInOrder(t *testing.T) {
 		c.Set(alarms["d"], start.Add(-time.Second))
 		c.Unset(alarms["c"])
 		c.Unset(alarms["c"])
-		c.Set(alarms["b"], start.Add(4*time.Second)) // moved
+		c.Set(alarms["b"], start.Add(4*time.Second)) // rescheduled
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		c.Set(alarms["a"], time.Now().Add(time.Second))
@@ -39,7 +39,7 @@ func TestAlarmsFireInOrder(t *testing.T) {
 	})
 }
 
-// An alarm set by an alarm rings, and none rings after the end.
+// An alarm can set itself again from Fire. No alarm fires after Close.
 func TestAlarmCanSetItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New()
@@ -55,7 +55,7 @@ func TestAlarmCanSetItself(t *testing.T) {
 		c.Close()
 		time.Sleep(time.Minute)
 		if n != 10 {
-			t.Errorf("rang %d times", n)
+			t.Errorf("fired %d times, want 10", n)
 		}
 	})
 }

@@ -15,13 +15,13 @@ var enormous = strings.Repeat("two\nlines é ", 1<<16)
 
 func TestOneLine(t *testing.T) {
 	tests := map[string]struct{ text, want string }{
-		"short":             {"no connection", "no connection"},
-		"several lines":     {"a\r\nb\u2028c\u0085", "a  b c "},
-		"terminal":          {"\x1b[2Jx", " [2Jx"},
-		"long":              {strings.Repeat("a", 20), strings.Repeat("a", 13)},
-		"between two bytes": {"aaaaaaaaaaaaé", "aaaaaaaaaaaa"},
-		"no UTF-8":          {"a\xff\xff\xff\xff\xff", "a\ufffd\ufffd\ufffd\ufffd"},
-		"bytes that go on":  {strings.Repeat("\x80", 20), ""},
+		"short":                   {"no connection", "no connection"},
+		"several lines":           {"a\r\nb\u2028c\u0085", "a  b c "},
+		"terminal":                {"\x1b[2Jx", " [2Jx"},
+		"long":                    {strings.Repeat("a", 20), strings.Repeat("a", 13)},
+		"cut inside a character":  {"aaaaaaaaaaaaé", "aaaaaaaaaaaa"},
+		"no UTF-8":                {"a\xff\xff\xff\xff\xff", "a\ufffd\ufffd\ufffd\ufffd"},
+		"only continuation bytes": {strings.Repeat("\x80", 20), ""},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -43,13 +43,13 @@ func TestSanitizeBoundsEveryString(t *testing.T) {
 	}
 	got := SanitizeFault(large)
 	if got.Code != large.Code || !got.Transient || got.RetryAfter != 3 || len(got.Diagnostics) != MaxDiagnostics {
-		t.Errorf("the fault became another one: code %v, %d diagnostics", got.Code, len(got.Diagnostics))
+		t.Errorf("the fault's fields changed: code %v, %d diagnostics", got.Code, len(got.Diagnostics))
 	}
-	shown(t, "message", got.Message, Long)
+	checkTruncated(t, "message", got.Message, Long)
 	for _, d := range got.Diagnostics {
-		shown(t, "path", d.Path, Short)
-		shown(t, "diagnostic", d.Message, Long)
-		shown(t, "fix", d.Fix, Long)
+		checkTruncated(t, "path", d.Path, Short)
+		checkTruncated(t, "diagnostic", d.Message, Long)
+		checkTruncated(t, "fix", d.Fix, Long)
 	}
 	if large.Message != enormous || large.Diagnostics[0].Path != enormous {
 		t.Error("the plugin's fault was changed")
@@ -60,7 +60,7 @@ func TestSanitizeBoundsEveryString(t *testing.T) {
 	}
 }
 
-func shown(t *testing.T, what, got string, limit int) {
+func checkTruncated(t *testing.T, what, got string, limit int) {
 	t.Helper()
 	if want := OneLine(enormous, limit); got != want {
 		t.Errorf("%s = %.40q (%d bytes), want %d bytes on one line", what, got, len(got), len(want))

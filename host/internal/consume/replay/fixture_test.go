@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// outcome is the result of one attempt. The zero value leaves it queued.
+// outcome is the result of one attempt. The zero value leaves the letter queued.
 type outcome struct {
 	verdict core.VerdictKind
 	delay   time.Duration
@@ -33,7 +33,7 @@ var (
 
 func always(o outcome) func(letter, attempt int) outcome { return func(int, int) outcome { return o } }
 
-// fixture is a store with one replay, and the subscription that takes it. Letters are
+// fixture is both a dead-letter store with one replay and the subscription that receives it. Letters are
 // numbered from 1. Use it in a synctest bubble.
 type fixture struct {
 	mu      monitor.Monitor
@@ -164,7 +164,7 @@ func (f *fixture) RecordReplay(_ context.Context, _ string, p dlq.Progress) erro
 	return nil
 }
 
-// ExpireDeadLetters deletes one letter at every other call.
+// ExpireDeadLetters records its calls, and reports one deleted letter on every second call.
 func (f *fixture) ExpireDeadLetters(_ context.Context, before time.Time) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

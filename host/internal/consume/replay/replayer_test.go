@@ -43,7 +43,7 @@ func TestReplayProgress(t *testing.T) {
 		"holds at most 16 MiB":                   {1 << 20, keepGoing, waits, counts{16, 1000, 0, running}},
 		"frees the bytes of finished letters":    {1 << 20, keepGoing, always(succeeds), counts{1000, 0, 0, done}},
 		"keeps to its rate":                      {0, options{Rate: 1}, always(succeeds), counts{11, 989, 0, running}},
-		// It reads 20 at a time, so 260 is the first total that reaches the limit of 256.
+		// The replayer reads 20 letters at a time, so it stops at 260.
 		"reads no more while 256 wait for a retry": {0, keepGoing, waits, counts{260, 1000, 0, running}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestReplayWaitsForAFailingStoreAndResumesAfterShutdown(t *testing.T) {
 		f.broken = true
 		_, stop := f.start(t, 0)
 		time.Sleep(1500 * time.Millisecond)
-		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // a crash could not be counted
+		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // nothing runs until the start is recorded, or a crash would go uncounted
 		f.do(func() { f.broken = false })
 		time.Sleep(1501 * time.Millisecond)
 		stop()
@@ -127,7 +127,7 @@ func TestStartIsRecordedUntilACleanShutdown(t *testing.T) {
 
 func TestStartIsNotCountedWhileLettersOnlyWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var starts []int // as stored when each attempt begins
+		var starts []int // the stored count of starts when each attempt begins
 		var f *fixture
 		f = newFixture(1, 0, dlq.ReplayOptions{}, func(int, int) outcome {
 			starts = append(starts, f.replay.Starts)

@@ -126,7 +126,7 @@ func TestEveryPairOfCauses(t *testing.T) {
 			if other.critical() && !cause.critical() {
 				t.Errorf("the warning %+v hides the critical %+v", cause, other)
 			}
-			// None of these findings has HoldsUp, so only the journal reaches beyond its own place.
+			// None of these findings has HoldsUp, so only a journal problem may hide one at another place.
 			isJournal := cause.place() == core.Destination{} && other.Subscription == "" || cause.Kind == Journal && kindOf(other.Kind).serviceWide
 			if cause.place() != other.place() && !isJournal {
 				t.Errorf("%+v hides %+v, which it does not hold up", cause, other)
@@ -139,7 +139,7 @@ func TestPluginThatIsUpAgainHidesNothing(t *testing.T) {
 	restarted := Finding{Kind: Plugin, Endpoint: "a", Cause: PluginCrashing, Count: 2}
 	for _, other := range eachFinding(core.Destination{Endpoint: "a"}) {
 		if restarted.explains(&other) {
-			t.Errorf("it hides %+v", other)
+			t.Errorf("the restarted plugin hides %+v", other)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func logOf(t *testing.T, samples ...[]Facts) string {
 	return out.String()
 }
 
-// during returns the samples of a period with the same findings.
+// during returns the samples for a period of length d in which the findings do not change.
 func during(d time.Duration, findings ...Finding) []Facts {
 	return slices.Repeat([]Facts{{Findings: findings}}, int(d/stall.Interval))
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Verdicts are sent as runs where they are ready, in the order of the
-// decisions.
+// Verdicts of the same kind for consecutive IDs are merged into one run. They are never reordered.
 func TestConsecutiveVerdictsFormRuns(t *testing.T) {
 	var q requests
 	run := func(id uint64, k core.VerdictKind) {

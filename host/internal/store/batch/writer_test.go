@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
-// rig is a running writer whose journal answers each commit when the test tells it to.
+// rig is a running writer whose commits block until the test calls answer.
 type rig struct {
 	*Writer[string]
 	t       *testing.T

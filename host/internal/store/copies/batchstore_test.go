@@ -71,7 +71,7 @@ func TestEachEndpointHasItsOwnClaimWindow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withProcess(t, func(t *testing.T, p *process) {
 				payload := make([]byte, tt.size)
-				// In two parts, so that the second claim has to count the first.
+				// The records have different due times, so that a later claim must allow for those already claimed.
 				for i := range 2 * tt.window {
 					r := record(fmt.Sprint(i), time.Duration(1+i/(tt.window-1))*time.Second)
 					r.Endpoint, r.Out.Message.Payload = "down", payload
@@ -201,8 +201,8 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 			t.Fatal("a stale or misdirected token was accepted")
 		}
 		ticket := p.Redeem(second, loop, "")
-		p.Restarted("up")           // the host already has this copy
-		time.Sleep(5 * time.Minute) // and renews its lease
+		p.Restarted("up")           // the host has received this copy, so the restart does not lose it
+		time.Sleep(5 * time.Minute) // the host renews the row's lease meanwhile
 		p.expect(t, 1, 2)
 		p.Return(ticket, false)
 		time.Sleep(5 * time.Second)

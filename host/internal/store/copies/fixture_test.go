@@ -61,7 +61,7 @@ func (r *row) claimable() time.Time {
 	return r.due
 }
 
-// world is what outlives a host: a journal and a broker. Use it in a synctest bubble.
+// world is the journal and the broker, which outlive a host. Use it in a synctest bubble.
 type world struct {
 	mu        sync.Mutex
 	disk      diskState
@@ -100,9 +100,9 @@ func (w *world) expect(t *testing.T, stored, published int) {
 	}
 }
 
-// process is one run of a host. Endpoint "up" reaches the broker, and "down" has no
-// plugin. The destination "loop" is a loopback queue, and "gone" is no longer valid. The broker can
-// drop what goes to "elsewhere" and "back", which this process reads.
+// process is one run of a host. Endpoint "up" reaches the broker, and "down" has no plugin.
+// Destination "loop" is an in-process queue, and "gone" is no longer valid. The broker can drop messages
+// for "elsewhere" and "back". This process subscribes to "back".
 type process struct {
 	*world
 	*Scheduler
@@ -167,7 +167,7 @@ func record(key string, delay time.Duration) *Record {
 	return &Record{Sender: &Sender{Subscription: "orders"}, Key: key, Endpoint: "up", Due: time.Now().Add(delay), Out: frame.Outgoing{Message: core.Message{Name: key}}}
 }
 
-// save returns a channel for the result, after which the original would be acked.
+// save stores r, and returns a channel for the result. A host would ack the original message on success.
 func (p *process) save(r *Record) <-chan error {
 	result := make(chan error, 1)
 	p.Store().Save(r, func(_ string, err error) { result <- err })
@@ -293,7 +293,7 @@ func withProcess(t *testing.T, test func(t *testing.T, p *process)) {
 	synctest.Test(t, func(t *testing.T) { test(t, new(world).start(t)) })
 }
 
-// sameCounts compares all but the statistics of each endpoint.
+// sameCounts compares two statuses, ignoring Endpoints.
 func sameCounts(got, want Status) bool {
 	got.Endpoints = nil
 	return reflect.DeepEqual(got, want)

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// retried is what the model knows of one failed message.
+// retried is the model's state of one failed message.
 type retried struct {
 	key        string
 	due        time.Time
 	result     <-chan error
-	acked      bool // the journal confirmed it, so nothing else has the message
-	duplicates int  // restarts between its publish and the removal of its row
+	acked      bool // the journal has stored it, so the original was acked
+	duplicates int  // the number of restarts between its publish and the removal of its row
 }
 
 type model struct {
@@ -57,7 +57,7 @@ func (m *model) restart(crash bool) {
 	published := m.check()
 	var redelivered []*retried
 	m.do(func() {
-		m.disk = diskWorks // or the host does not start
+		m.disk = diskWorks // otherwise the host cannot start
 		for _, r := range m.messages {
 			stored := m.find(r.key) != nil
 			if published[r.key] > 0 && (stored || !r.acked) {
@@ -69,7 +69,7 @@ func (m *model) restart(crash bool) {
 		}
 	})
 	m.process = m.start(m.t)
-	m.check() // due records go out before the broker redelivers
+	m.check() // due records are published before the broker redelivers
 	for _, r := range redelivered {
 		r.result = m.save(record(r.key, time.Until(r.due)))
 	}

@@ -30,7 +30,7 @@ func (r *reader) RedeemQueued() {
 	}
 }
 
-// backlog stores n retries for a destination, and returns when they are due.
+// backlog stores n retries for a destination, and sleeps until they are due.
 func (p *process) backlog(to string, n int) {
 	for i := range n {
 		r := record(fmt.Sprint(to, i), time.Second)
@@ -63,7 +63,7 @@ func TestWindowFollowsTheHandler(t *testing.T) {
 	for name, tt := range map[string]struct {
 		to          string
 		each        time.Duration
-		least, most int // the longest queue at the broker
+		least, most int // bounds on the peak queue length at the broker
 	}{
 		"fast":           {"back", 0, maxWindow, maxWindow},
 		"20 ms":          {"back", 20 * time.Millisecond, minWindow, 24},
@@ -132,7 +132,7 @@ func TestMissingCopyIsPublishedAgain(t *testing.T) {
 				synctest.Wait()
 				tt.meanwhile(p)
 				p.expect(t, 1, tt.published)
-				p.handle(0) // even the first copy counts, however late
+				p.handle(0) // handling the first copy removes the row, even after a republish
 				p.expect(t, 0, tt.published)
 			})
 		})

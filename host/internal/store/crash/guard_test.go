@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 )
 
-// replica is the guard of one host, with one subscription.
+// replica is the crash guard of one host, with one subscription.
 type replica struct {
 	*crash.Watch
 	guard   *crash.Guard
@@ -51,7 +51,7 @@ func (r *replica) shutDown() {
 	r.journal.Leave(context.Background())
 }
 
-// wantSuspects checks how many of 2,000 such deliveries are suspects.
+// wantSuspects checks how many of 2,000 deliveries like d are suspected of causing a crash.
 func (r *replica) wantSuspects(t *testing.T, d crash.Delivery, want int) {
 	t.Helper()
 	got := 0

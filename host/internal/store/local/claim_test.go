@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// The removal of a later entry could be committed ahead of a failed dead letter. After a crash,
-// the entry that the letter should have replaced would then be its key's last.
+// A key's next entry must not run after a dead letter or a drop. Its removal could commit while the dead
+// letter's write fails, and after a crash the older entry would then run last.
 func TestLineContinuesOnlyAfterASuccess(t *testing.T) {
 	for name, tt := range map[string]struct {
 		verdict core.VerdictKind

@@ -8,7 +8,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// Another replica has run the first entry. If only that were stored again, it would run last.
+// A write is repeated after another replica has run its entries. Storing only the first entry again would
+// make it run after the second.
 func TestRepeatedWriteKeepsAFinishedEntryBehindAnEarlierOneOfItsKey(t *testing.T) {
 	writes := []write{
 		{op: opAdd, repeated: true, entry: localretry.Entry{Key: "first", OrderKey: "a"}},

@@ -30,7 +30,7 @@ func startReplica(t *testing.T, store shared.Buckets, b shared.Bucket) *ratelimi
 	return pacer
 }
 
-// consume acts as one worker with an endless backlog, and returns the start of each delivery.
+// consume acts as one worker with an endless backlog, and returns the start time of each handler run.
 func consume(p *ratelimit.Pacer, handler, total time.Duration) (starts []time.Time) {
 	end := time.Now().Add(total)
 	for time.Now().Before(end) {

@@ -35,7 +35,7 @@ func TestSuite(t *testing.T) {
 	}
 }
 
-// The suite accepts a store without groups.
+// journaltest also accepts a journal that does not group by Awaits, so this needs a test of its own.
 func TestEntriesAreGroupedByAwaits(t *testing.T) {
 	r := join(t, memjournal.New())
 	e := localretry.Entry{Endpoint: "e", Subscription: "s", Awaits: core.Destination{Endpoint: "up"}}
