@@ -15,47 +15,45 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// A peer that wants to be authenticated gets nowhere, whatever its credentials.
-func TestNoCredentialsAreTaken(t *testing.T) {
+func TestPeerThatAsksForAuthenticationIsDisconnected(t *testing.T) {
 	for _, mechanism := range []string{"PLAIN", "CURVE"} {
 		t.Run(mechanism, func(t *testing.T) {
 			b := newBystander(t, binds(settings.PatternQueue, anyPort))
-			p := reach(t, b.reader.address())
+			p := dialRaw(t, b.reader.address())
 			greeting := "\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f\x03\x00" + mechanism + strings.Repeat("\x00", 15+1+31)
-			p.raw(greeting + "\x04\x12\x05HELLO\x05admin\x06secret" + "\x01\x04jobs\x00\x05smile")
-			p.dropped(mechanism)
-			waittest.Until(t, "it is told of", func() bool {
+			p.writeRaw(greeting + "\x04\x12\x05HELLO\x05admin\x06secret" + "\x01\x04jobs\x00\x05smile")
+			p.expectDisconnect(mechanism)
+			waittest.Until(t, "the peer is logged", func() bool {
 				return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), mechanism)) == 1
 			})
-			b.goesOn(t)
+			b.expectDelivery(t)
 		})
 	}
-	t.Run("as libzmq goes", func(t *testing.T) {
+	t.Run("peer hangs up after the greeting", func(t *testing.T) {
 		b := newBystander(t, binds(settings.PatternQueue, anyPort))
-		p := reach(t, b.reader.address())
-		p.raw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // it hangs up at a greeting with another mechanism than its own
+		p := dialRaw(t, b.reader.address())
+		p.writeRaw("\xff\x00\x00\x00\x00\x00\x00\x00\x01\x7f") // libzmq hangs up if our greeting names a different mechanism
 		p.nc.Close()
-		waittest.Until(t, "it is told of", func() bool {
+		waittest.Until(t, "the peer is logged", func() bool {
 			return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "PLAIN, CURVE")) == 1
 		})
-		b.goesOn(t)
+		b.expectDelivery(t)
 	})
 }
 
-// A bound queue all of whose messages fail for ever publishes a copy of each to
-// itself, and gives its window back when the copy is confirmed: it never stands
-// still, however much its senders push.
-func TestCopiesToItselfNeverWaitForARead(t *testing.T) {
+// Every message of a bound queue fails, and the host publishes a copy to the same queue. Credit is freed
+// only when the copy is confirmed, so this would deadlock if copies had to wait behind the senders.
+func TestCopiesToOwnQueueDoNotDeadlockUnderLoad(t *testing.T) {
 	const total, window, producers = 30_000, 64, 4
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	s := b.subscribe("jobs")
 	for range producers {
-		p := meet(t, b.address(), zmq4.Push, "")
+		p := dialPeer(t, b.address(), zmq4.Push, "")
 		go func() {
 			flood := []byte(strings.Repeat("\x01\x04jobs\x01\x00\x00\x04work", 1000))
 			for {
 				if _, err := p.nc.Write(flood); err != nil {
-					return // the endpoint is closed, or its time is over
+					return // the endpoint closed, or the write timed out
 				}
 			}
 		}()
@@ -64,7 +62,7 @@ func TestCopiesToItselfNeverWaitForARead(t *testing.T) {
 	for handled := 0; handled < total; {
 		batch, err := s.Receive(b.ctx, room)
 		if err != nil {
-			t.Fatalf("it stands still at %d: %v", handled, err)
+			t.Fatalf("stalled after %d messages: %v", handled, err)
 		}
 		handled += len(batch.Deliveries)
 		copies := make([]pluginapi.Outgoing, 0, len(batch.Deliveries))

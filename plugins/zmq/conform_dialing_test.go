@@ -25,13 +25,12 @@ var (
 	sendingCases   = plugintest.Only(regexp.MustCompile(`^(setup|inspect|process/link|honesty|publish|stop)`))
 )
 
-// A queue that dials reads what a sender pushes. All cases share that sender, so
-// they run one after the other. What it writes to a plugin that has just ended is
-// refused at once by a local socket, and lost by TCP.
+// The plugin connects to one PUSH sender that all cases share. The sender uses ipc, where a write to a
+// plugin that has just exited fails at once. Over TCP, that message would be lost.
 func TestConformanceDialing(t *testing.T) {
 	t.Parallel()
 	sender := connect(t, binds(settings.PatternQueue, "ipc://"+filepath.Join(tempdir.Short(t), "s.sock")), pluginapi.Usage{})
-	var turn sync.Mutex // a connection's messages are published by one goroutine at a time
+	var turn sync.Mutex // only one goroutine at a time may publish on a connection
 	plugintest.Run(t, plugintest.Subject{
 		Path:         pluginPath(t),
 		Settings:     dials(settings.PatternQueue, sender.address()),
@@ -49,8 +48,8 @@ func TestConformanceDialing(t *testing.T) {
 	}, receivingCases)
 }
 
-// publishAll publishes and waits for receipts, for a while: where the reader has
-// stopped meanwhile, the sender keeps what is left until there is one again.
+// publishAll publishes and waits up to a second for receipts. A timeout is not an error: if the reader
+// has stopped, the sender keeps the messages until the next reader connects.
 func publishAll(ctx context.Context, c pluginapi.Conn, out []pluginapi.Outgoing) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -69,7 +68,7 @@ func publishAll(ctx context.Context, c pluginapi.Conn, out []pluginapi.Outgoing)
 	return nil
 }
 
-// collectors hand what one reader gets to those that collect it by name.
+// collectors routes received messages to callbacks by message name.
 type collectors struct {
 	mu sync.Mutex
 	by map[string]func(core.Message)
@@ -93,15 +92,14 @@ func (c *collectors) take(m core.Message) {
 	}
 }
 
-// A queue and a fan-out that dial to send are read by one reader, each case by
-// names of its own.
+// The plugin connects and sends to one reader that all cases share. Each case uses its own message names.
 func TestConformanceSending(t *testing.T) {
 	t.Parallel()
 	for pattern, all := range map[string]string{settings.PatternQueue: "all", settings.PatternFanOut: "conform-"} {
 		t.Run(pattern, func(t *testing.T) {
 			reader := connect(t, binds(pattern, anyPort), reading(all))
 			c := &collectors{by: make(map[string]func(core.Message))}
-			reader.responder(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
+			reader.respond(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
 			set := dials(pattern, reader.address())
 			if pattern == settings.PatternFanOut {
 				set.SendQueueBytes = 256 << 20 // a fan-out drops messages when its queue is full, and the largest one fills the default queue

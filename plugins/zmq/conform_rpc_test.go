@@ -22,22 +22,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// askers are DEALERs, one for each responder's socket, that ask and want no
-// reply.
+// askers holds one DEALER connection per responder socket. They send requests and discard the replies.
 type askers struct {
 	mu   sync.Mutex
 	by   map[string]*asker
 	done sync.WaitGroup
 }
 
-// asker is a connection; gone is closed when it has ended.
+// asker is one DEALER connection. Its gone channel is closed on disconnect.
 type asker struct {
 	nc   net.Conn
 	gone chan struct{}
 }
 
-// ask sends messages to the responder that listens in a case's folder, when there
-// is one.
+// ask waits for a responder to listen in the test case's directory, then sends it the messages.
 func (a *askers) ask(ctx context.Context, at plugintest.Place, messages []core.Message) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -47,7 +45,7 @@ func (a *askers) ask(ctx context.Context, at plugintest.Place, messages []core.M
 	}
 	path := filepath.Join(at.Dir, socketFile)
 	for {
-		c, err := a.at(ctx, path)
+		c, err := a.connTo(ctx, path)
 		if err != nil {
 			return err
 		}
@@ -55,12 +53,12 @@ func (a *askers) ask(ctx context.Context, at plugintest.Place, messages []core.M
 		if err == nil || n > 0 || ctx.Err() != nil {
 			return err
 		}
-		<-c.gone // its end had come and was not seen yet
+		<-c.gone // the connection was already closed; reconnect once its reader has noticed
 	}
 }
 
-// at returns the connection to a socket; a.mu is held.
-func (a *askers) at(ctx context.Context, path string) (*asker, error) {
+// connTo returns the connection to path, and dials if necessary. The caller holds a.mu.
+func (a *askers) connTo(ctx context.Context, path string) (*asker, error) {
 	if c := a.by[path]; c != nil {
 		select {
 		case <-c.gone:
@@ -80,13 +78,13 @@ func (a *askers) at(ctx context.Context, path string) (*asker, error) {
 	a.by[path] = c
 	a.done.Go(func() {
 		defer close(c.gone)
-		untilEnd(conn)
+		discardUntilClosed(conn)
 	})
 	return c, nil
 }
 
-// untilEnd reads a connection to its end and closes it.
-func untilEnd(c *zmtp.Conn) {
+// discardUntilClosed discards incoming messages until the connection ends, then closes it.
+func discardUntilClosed(c *zmtp.Conn) {
 	defer func() { _ = c.NetConn().Close() }()
 	r := c.Reader()
 	defer r.Close()
@@ -99,7 +97,7 @@ func untilEnd(c *zmtp.Conn) {
 	}
 }
 
-// dialSocket waits until somebody listens.
+// dialSocket retries until the Unix socket accepts a connection.
 func dialSocket(ctx context.Context, path string) (nc net.Conn, err error) {
 	waittest.Within(waittest.Timeout, func() bool {
 		nc, err = (&net.Dialer{}).DialContext(ctx, "unix", path)
@@ -120,7 +118,7 @@ func (a *askers) close() {
 
 const socketFile = "s.sock"
 
-// A responder is asked by DEALERs.
+// The plugin is the responder, and raw DEALER peers send it requests.
 func TestConformanceResponder(t *testing.T) {
 	t.Parallel()
 	a := &askers{by: make(map[string]*asker)}
@@ -137,10 +135,10 @@ func TestConformanceResponder(t *testing.T) {
 	}, receivingCases)
 }
 
-// An endpoint that asks gets the replies of a responder that echoes.
+// The plugin is the requester, and its peer echoes each request.
 func TestConformanceRequests(t *testing.T) {
 	responder := connect(t, binds(settings.PatternRPC, anyPort), reading("echo"))
-	responder.responder("echo", func(m core.Message) []pluginapi.Outgoing {
+	responder.respond("echo", func(m core.Message) []pluginapi.Outgoing {
 		if m.Name != "echo" {
 			return nil
 		}
@@ -153,7 +151,7 @@ func TestConformanceRequests(t *testing.T) {
 		Echo:     "echo",
 		Collect: func(ctx context.Context, _ plugintest.Place, ready func(), _ func(core.Message)) error {
 			ready()
-			<-ctx.Done() // nothing but requests is sent
+			<-ctx.Done() // these cases send only requests, so there is nothing to collect
 			return nil
 		},
 	}, plugintest.Only(regexp.MustCompile(`^(inspect|request|process/link)`)))

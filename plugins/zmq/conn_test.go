@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// pair connects a reader and a sender. The one that binds comes first.
+// pair connects a reader and a sender. The side that binds is started first.
 func pair(t *testing.T, pattern, name string, readerBinds bool, address string) (reader, sender *fixture) {
 	t.Helper()
 	var u pluginapi.Usage
@@ -34,13 +34,12 @@ func pair(t *testing.T, pattern, name string, readerBinds bool, address string) 
 	return connect(t, dials(pattern, sender.address()), reading(name)), sender
 }
 
-// addresses are one of each network.
+// addresses returns one tcp and one ipc address to bind.
 func addresses(t *testing.T) map[string]string {
 	return map[string]string{"tcp": anyPort, "ipc": "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")}
 }
 
-// Messages go from a sender to a reader, whoever of them binds, as they were.
-func TestQueue(t *testing.T) {
+func TestQueueDeliversMessagesUnchanged(t *testing.T) {
 	for network, address := range addresses(t) {
 		for _, readerBinds := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, reader binds %v", network, readerBinds), func(t *testing.T) {
@@ -54,16 +53,16 @@ func TestQueue(t *testing.T) {
 	}
 }
 
-// A message reaches those that subscribed to a prefix of its name; the first one
-// too, where the publisher dials.
+// A message reaches the subscribers of any prefix of its name. A publisher that dials waits for the
+// subscription, so even its first message arrives.
 func TestFanOut(t *testing.T) {
 	for network, address := range addresses(t) {
 		for _, readerBinds := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, reader binds %v", network, readerBinds), func(t *testing.T) {
 				reader, sender := pair(t, settings.PatternFanOut, "events", readerBinds, address)
 				s := reader.subscribe("events")
-				if !readerBinds { // nobody waits for its subscription
-					waittest.Until(t, "it has subscribed", func() bool { return !sender.publish(servicetest.Message("events", "0"))[0].Unrouted })
+				if !readerBinds { // a publisher that binds does not wait for subscribers
+					waittest.Until(t, "the subscription arrives", func() bool { return !sender.publish(servicetest.Message("events", "0"))[0].Unrouted })
 					reader.take(s, 1)
 				}
 				if r := sender.publish(servicetest.Message("event", "nobody's")); !r[0].Unrouted || r[0].Status != pluginapi.ReceiptConfirmed {
@@ -81,12 +80,12 @@ func TestFanOutStartupCanBeCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := configure(t, dials(settings.PatternFanOut, heldPort(t)), nil).Connect(ctx, nil)
-	fails(t, err, core.FaultCanceled)
+	expectFault(t, err, core.FaultCanceled)
 }
 
-// What may not be published is refused again at each publish, naming both.
+// Publish refuses the same destinations as Inspect, and the error names the subscription and the destination.
 func TestPublishRefuses(t *testing.T) {
-	for _, w := range publishers() {
+	for _, w := range publishCases() {
 		if w.want == "" {
 			continue
 		}
@@ -112,9 +111,8 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-// A queue or fan-out that binds publishes to itself, whether its subscription is
-// open yet or not.
-func TestOwn(t *testing.T) {
+// A bound queue or fan-out can publish to its own subscription, even before that is open.
+func TestBoundEndpointPublishesToItself(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		t.Run(pattern, func(t *testing.T) {
 			b := connect(t, binds(pattern, anyPort), reading("jobs"))
@@ -132,8 +130,8 @@ func TestOwn(t *testing.T) {
 	}
 }
 
-// Headers that no line can carry are refused, by header and destination, also
-// where they would not leave the process.
+// A header that cannot be written as a "name: value" line is refused, even if the message would stay in
+// the process. The error names the header and the destination.
 func TestPublishRefusesHeaders(t *testing.T) {
 	own := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	out := connect(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{})
@@ -163,7 +161,7 @@ func TestPublishRefusesLimits(t *testing.T) {
 	b.mustPublish(servicetest.Message("jobs", "1234567890"))
 }
 
-// A second subscription on an endpoint is refused by both names.
+// The error names both subscriptions.
 func TestSecondSubscriptionIsRefused(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	b.subscribe("jobs")
@@ -178,9 +176,8 @@ func TestSecondSubscriptionIsRefused(t *testing.T) {
 	}
 }
 
-// An address that cannot be listened on is refused with the address and what to
-// do.
-func TestConnectTaken(t *testing.T) {
+// The error names the address and suggests a fix.
+func TestBindToAddressInUseIsRefused(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -197,9 +194,9 @@ func TestConnectTaken(t *testing.T) {
 	}
 }
 
-// A port that was chosen is taken again by the next life, and by a subscription
-// that is opened where nothing was inspected.
-func TestResume(t *testing.T) {
+// A restarted plugin binds the port that the system chose before. The port also stays the same when
+// Subscribe reopens a socket that Connect had opened for sending.
+func TestResumeKeepsTheChosenPort(t *testing.T) {
 	port := freeport.Hold(t) // no other process can take it while the socket is reopened
 	address := fmt.Sprint("tcp://127.0.0.1:", port)
 	b, err := resume(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{}, fmt.Append(nil, "zmq 1 port ", port))
@@ -210,7 +207,7 @@ func TestResume(t *testing.T) {
 	b.conn.(pluginapi.Resumer).ReportResume(func(r []byte) { kept <- r })
 	s := b.subscribe("jobs")
 	if b.address() != address {
-		t.Errorf("listens at %s, before at %s", b.address(), address)
+		t.Errorf("address = %s, want %s", b.address(), address)
 	}
 	sender := connect(t, dials(settings.PatternQueue, address), pluginapi.Usage{})
 	sender.mustPublish(servicetest.Message("jobs", "1"))
@@ -221,12 +218,11 @@ func TestResume(t *testing.T) {
 	}
 	again, err := resume(t, binds(settings.PatternQueue, anyPort), reading("jobs"), state)
 	if err != nil || again.address() != address {
-		t.Errorf("listens at %s, %v; before at %s", again.address(), err, address)
+		t.Errorf("address = %s, %v; want %s", again.address(), err, address)
 	}
 }
 
-// An endpoint that has sent something does not become one that reads.
-func TestSubscribeOnSender(t *testing.T) {
+func TestSubscribeAfterPublishIsRefused(t *testing.T) {
 	b := connect(t, binds(settings.PatternFanOut, anyPort), pluginapi.Usage{})
 	b.publish(servicetest.Message("events", "1"))
 	_, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: "events"})
@@ -235,8 +231,7 @@ func TestSubscribeOnSender(t *testing.T) {
 	}
 }
 
-// A subscription that was closed can be opened again. What was there is lost, and
-// said so.
+// Closing a subscription loses its queued messages and logs the loss. It can then be opened again.
 func TestSubscribeAgain(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	s := b.subscribe("jobs")
@@ -244,7 +239,7 @@ func TestSubscribeAgain(t *testing.T) {
 	b.take(s, 1)
 	s.(pluginapi.IntakeStopper).StopIntake()
 	if r := b.publish(servicetest.Message("jobs", "3"))[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultClosed {
-		t.Errorf("published behind the stop: %+v", r)
+		t.Errorf("publish after StopIntake = %+v, want a refusal", r)
 	}
 	if err := s.Close(b.ctx); err != nil {
 		t.Fatal(err)
@@ -263,7 +258,7 @@ func TestSubscribeAgain(t *testing.T) {
 	}
 }
 
-// The link of an endpoint that dials is up while a peer is connected.
+// An endpoint that dials reports its link as up while a peer is connected.
 func TestReportLink(t *testing.T) {
 	reader := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	sender := connect(t, dials(settings.PatternQueue, reader.address()), pluginapi.Usage{})
@@ -278,22 +273,22 @@ func TestReportLink(t *testing.T) {
 	}
 }
 
-func TestAfterClose(t *testing.T) {
+func TestClosedEndpointRefusesPublishAndSubscribe(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	b.end()
 	if r := servicetest.Publish(t.Context(), t, b.conn, servicetest.Message("jobs", "1"))[0]; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultClosed {
 		t.Errorf("%+v", r)
 	}
 	if _, err := b.conn.Subscribe(t.Context(), pluginapi.Registration{Name: "jobs"}); err == nil {
-		t.Error("subscribed")
+		t.Error("Subscribe succeeded after Close")
 	}
 	if _, err := b.conn.Close(t.Context()); err != nil {
 		t.Errorf("closed again: %v", err)
 	}
 }
 
-// Where the socket cannot be opened again to read, calls say why, until it can.
-func TestExchangeFails(t *testing.T) {
+// If Subscribe cannot reopen the socket for reading, every call reports the cause until it is fixed.
+func TestFailedReopenIsReportedAndRetried(t *testing.T) {
 	outer := tempdir.Short(t)
 	folder := filepath.Join(outer, "run")
 	if err := os.Mkdir(folder, 0o700); err != nil {
@@ -320,8 +315,8 @@ func TestExchangeFails(t *testing.T) {
 	}
 }
 
-// A message over the reader's limit is delivered by its name alone, as one that
-// cannot be read; the next one is read.
+// A message over max_message is delivered as undecodable, without its payload and headers.
+// Other messages still arrive.
 func TestReceiveOverLimit(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternRPC} {
 		t.Run(pattern, func(t *testing.T) {

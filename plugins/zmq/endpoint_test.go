@@ -33,12 +33,12 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// All that is wrong with settings is said at once, by field, before any I/O.
+// Configure reports all invalid settings at once, by field, before any I/O.
 func TestConfigureRefuses(t *testing.T) {
 	const queue = `"pattern":"queue",`
 	for _, tt := range []struct {
 		name, json string
-		want       []string // path: what message and fix speak of, by semicolons
+		want       []string // "path: word; word", where the message or the fix must contain each word
 	}{
 		{"nothing", `{}`, []string{"pattern: queue"}},
 		{"no such pattern", `{"pattern":"pubsub","bind":"tcp://*:0"}`, []string{"pattern: pubsub; fan-out"}},
@@ -55,7 +55,7 @@ func TestConfigureRefuses(t *testing.T) {
 		{"twice", `{` + queue + `"connect":["tcp://a:1","tcp://a:1"]}`, []string{"connect[1]: tcp://a:1; twice"}},
 		{"CURVE", `{` + queue + `"bind":"tcp://*:0","security":"curve"}`, []string{"security: CURVE; not supported; tunnel"}},
 		{"PLAIN", `{` + queue + `"bind":"tcp://*:0","security":"PLAIN"}`, []string{"security: PLAIN; not supported; tunnel"}},
-		{"another", `{` + queue + `"bind":"tcp://*:0","security":"gssapi"}`, []string{"security: gssapi; null"}},
+		{"unknown mechanism", `{` + queue + `"bind":"tcp://*:0","security":"gssapi"}`, []string{"security: gssapi; null"}},
 		{"keys", `{` + queue + `"bind":"tcp://*:0","curve_server_key":"x","password":"y"}`, []string{"curve_server_key: not known", "password: not known"}},
 		{"a quick heartbeat", `{` + queue + `"bind":"tcp://*:0","heartbeat":"5ms"}`, []string{"heartbeat: 5ms; 100ms"}},
 		{"limits", `{` + queue + `"bind":"tcp://*:0","max_message":67108865,"send_queue":0,"max_peers":0,"peer_wait":"11s"}`,
@@ -82,7 +82,7 @@ func TestConfigureRefuses(t *testing.T) {
 	}
 }
 
-func TestConfigureTakes(t *testing.T) {
+func TestConfigureAcceptsValidAddresses(t *testing.T) {
 	for _, s := range []string{
 		`"bind":"tcp://*:5555"`, `"bind":"tcp://127.0.0.1:0"`, `"bind":"tcp://[::1]:5555"`, `"bind":"ipc:///run/jobs.sock"`, `"bind":"ipc://jobs.sock"`,
 		`"connect":["tcp://broker.example:5555","ipc:///run/jobs.sock"]`, `"connect":["tcp://[::1]:5555"],"security":"null","heartbeat":"1s"`,
@@ -96,12 +96,12 @@ func TestConfigureTakes(t *testing.T) {
 	}
 }
 
-// sides are the settings of the two sides of a pattern.
+// sides returns the settings for the binding and the dialing side of a pattern.
 func sides(pattern string) (bind, dial settings.Settings) {
 	return settings.Settings{Pattern: pattern, Bind: anyPort}, settings.Settings{Pattern: pattern, Connect: []string{undialed}}
 }
 
-// registrations are those with these names.
+// registrations returns one registration per name.
 func registrations(names ...string) []pluginapi.Registration {
 	var rs []pluginapi.Registration
 	for i, n := range names {
@@ -110,8 +110,8 @@ func registrations(names ...string) []pluginapi.Registration {
 	return rs
 }
 
-// What a subscription can do depends on pattern and side: only one that binds a
-// queue or a fan-out has an address.
+// A subscription's capabilities depend on the pattern and on which side binds. Only a bound queue or
+// fan-out has an address for copies.
 func TestInspectProfiles(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut, settings.PatternRPC} {
 		bind, dial := sides(pattern)
@@ -132,7 +132,7 @@ func TestInspectProfiles(t *testing.T) {
 	}
 }
 
-// Copies of what has no address need a destination: the engine refuses the rest.
+// A subscription without an address cannot receive its own copies, so the startup check asks for RetryTo.
 func TestRetriesNeedADestinationWithoutOwnQueue(t *testing.T) {
 	_, queue := sides(settings.PatternQueue)
 	_, fanout := sides(settings.PatternFanOut)
@@ -150,9 +150,9 @@ func TestRetriesNeedADestinationWithoutOwnQueue(t *testing.T) {
 	}
 }
 
-// finds says what is wrong with findings that should be one refusal which names
-// all words.
-func finds(got []pluginapi.Finding, warning bool, words string) string {
+// checkFinding returns "" if got is a single finding that has a fix and contains all the words, which are
+// separated by "; ". Otherwise it describes the mismatch.
+func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
 	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
 		return fmt.Sprintf("got %+v", got)
 	}
@@ -173,7 +173,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		name  string
 		set   settings.Settings
 		rs    []pluginapi.Registration
-		words string // of the last one's finding
+		words string // expected in the finding for the last registration
 	}{
 		{"second subscription", bind, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + anyPort + "; another endpoint"},
 		{"same subscription twice", bind, registrations("jobs", "jobs"), "jobs; endpoint in; another endpoint"},
@@ -186,16 +186,16 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 			got := configure(t, tt.set, nil).Inspect(pluginapi.Usage{Registrations: tt.rs}).Registrations
 			for _, r := range got[:len(got)-1] {
 				if len(r.Findings) > 0 {
-					t.Errorf("the first: %+v", r.Findings)
+					t.Errorf("unexpected findings for an earlier registration: %+v", r.Findings)
 				}
 			}
-			if wrong := finds(got[len(got)-1].Findings, false, tt.words); wrong != "" {
+			if wrong := checkFinding(got[len(got)-1].Findings, false, tt.words); wrong != "" {
 				t.Error(wrong)
 			}
 		})
 	}
 	batch[0].Name = "jobs"
 	if got := configure(t, bind, nil).Inspect(pluginapi.Usage{Registrations: batch}).Registrations[0]; len(got.Findings) > 0 {
-		t.Errorf("a batch of a queue: %+v", got.Findings)
+		t.Errorf("unexpected findings for a batch handler on a queue: %+v", got.Findings)
 	}
 }

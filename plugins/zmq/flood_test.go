@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// floodWindow is how many messages of a flood wait for receipts, as of a host.
+// floodWindow limits the messages that wait for a receipt, as a host does.
 const floodWindow = 1024
 
 // flood publishes numbered messages without a pause and keeps their receipts.
@@ -41,7 +41,7 @@ func (b *fixture) flood() *flood {
 	return f
 }
 
-// numbered is message i of a flood.
+// numbered returns the payload of message i.
 func numbered(i int) string { return strconv.Itoa(i) + " " + strings.Repeat("x", 200) }
 
 func (f *flood) run(b *fixture) {
@@ -77,8 +77,8 @@ func (f *flood) end() {
 	<-f.done
 }
 
-// of counts receipts.
-func (f *flood) of(s pluginapi.ReceiptStatus) (n int) {
+// count returns the number of receipts with status s.
+func (f *flood) count(s pluginapi.ReceiptStatus) (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, r := range f.receipts {
@@ -89,11 +89,11 @@ func (f *flood) of(s pluginapi.ReceiptStatus) (n int) {
 	return n
 }
 
-// handled is what readers have had, by number.
+// handled is the set of message numbers that readers have received.
 type handled map[int]bool
 
-// some takes n messages.
-func (h handled) some(b *fixture, s pluginapi.Subscription, n int) {
+// receive receives and records n messages.
+func (h handled) receive(b *fixture, s pluginapi.Subscription, n int) {
 	b.t.Helper()
 	for _, d := range b.take(s, n) {
 		h.add(b, &d.Message)
@@ -110,8 +110,8 @@ func (h handled) add(b *fixture, m *core.Message) {
 	h[i] = true
 }
 
-// upTo takes a message and reports whether it is another one than the last.
-func (h handled) upTo(b *fixture, s pluginapi.Subscription, last string) bool {
+// receiveUnless receives and records one message. It returns false instead if the payload equals last.
+func (h handled) receiveUnless(b *fixture, s pluginapi.Subscription, last string) bool {
 	b.t.Helper()
 	m := &b.take(s, 1)[0].Message
 	if string(m.Payload) == last {
@@ -123,7 +123,7 @@ func (h handled) upTo(b *fixture, s pluginapi.Subscription, last string) bool {
 
 var lostRead = regexp.MustCompile(`messages are lost.* read=(\d+)`)
 
-// reportedLost is how many messages readers have told to be lost.
+// reportedLost adds up the lost messages that a reader has logged.
 func reportedLost(t testing.TB, log fmt.Stringer) (n int) {
 	t.Helper()
 	for _, m := range lostRead.FindAllStringSubmatch(log.String(), -1) {
@@ -139,18 +139,17 @@ func reportedLost(t testing.TB, log fmt.Stringer) (n int) {
 	return n
 }
 
-// Readers stop in the midst of a flood, one after the other, each in another way.
-// What was confirmed was handled or is told as lost, to the message; nothing is
-// handled twice.
-func TestStopInFlood(t *testing.T) {
+// Readers shut down one after another during a flood, in different ways. Every confirmed message is
+// either handled exactly once or logged as lost.
+func TestShutdownDuringFloodAccountsForEveryMessage(t *testing.T) {
 	for _, network := range []string{"tcp", "ipc"} {
 		t.Run(network+"/reader dials", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, false, 6) })
-		// Each time the sender waits longer before it dials again.
+		// Fewer shutdowns here, because the sender's reconnect delay grows each time.
 		t.Run(network+"/reader binds", func(t *testing.T) { t.Parallel(); stopInFlood(t, network, true, 4) })
 	}
 }
 
-// floodAddress is an address that is taken again and again.
+// floodAddress returns an address that can be bound repeatedly.
 func floodAddress(t *testing.T, network string) string {
 	if network == "ipc" {
 		return "ipc://" + filepath.Join(tempdir.Short(t), "s.sock")
@@ -158,8 +157,7 @@ func floodAddress(t *testing.T, network string) string {
 	return heldPort(t)
 }
 
-// floodReader are the settings of a reader that cuts no sender off that is slow to
-// see its end.
+// floodReader returns reader settings with a long linger, so that a slow sender is not cut off at shutdown.
 func floodReader(address string, binding bool) settings.Settings {
 	set := dials(settings.PatternQueue, address)
 	if binding {
@@ -183,35 +181,35 @@ func stopInFlood(t *testing.T, network string, binding bool, stops int) {
 		sender = connect(t, dials(settings.PatternQueue, address), pluginapi.Usage{})
 	}
 	f := sender.flood()
-	had, told := handled{}, 0
+	had, lost := handled{}, 0
 	for i := range stops {
 		s := reader.subscribe("jobs")
-		had.some(reader, s, 100+500*i)
+		had.receive(reader, s, 100+500*i)
 		if i%2 == 0 {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}
-		if i%3 == 0 { // opened again by the same endpoint
+		if i%3 == 0 { // keep the endpoint and reopen only the subscription
 			if err := s.Close(reader.ctx); err != nil {
 				t.Fatal(err)
 			}
 			continue
 		}
 		reader.end()
-		told += reportedLost(t, reader.log)
+		lost += reportedLost(t, reader.log)
 		reader = open()
 	}
 	f.end()
 	last := reader.subscribe("jobs")
-	sent := len(f.receipts) - f.of(pluginapi.ReceiptRefused) - f.of(pluginapi.ReceiptUnknown)
-	for told += reportedLost(t, reader.log); len(had)+told < sent; {
-		had.some(reader, last, 1)
+	sent := len(f.receipts) - f.count(pluginapi.ReceiptRefused) - f.count(pluginapi.ReceiptUnknown)
+	for lost += reportedLost(t, reader.log); len(had)+lost < sent; {
+		had.receive(reader, last, 1)
 	}
-	waittest.Until(t, "every message has a receipt", func() bool { return f.of(0) == 0 })
+	waittest.Until(t, "every message has a receipt", func() bool { return f.count(0) == 0 })
 	reader.expectNothing(last)
-	confirmed, unknown, refused := f.of(pluginapi.ReceiptConfirmed), f.of(pluginapi.ReceiptUnknown), f.of(pluginapi.ReceiptRefused)
-	t.Logf("%d confirmed = %d handled + %d told lost; %d unknown, %d refused", confirmed, len(had), told, unknown, refused)
-	if len(had)+told != confirmed || refused > 0 || unknown > 0 {
-		t.Errorf("%d confirmed, of which %d were handled and %d told lost; %d unknown, %d refused", confirmed, len(had), told, unknown, refused)
+	confirmed, unknown, refused := f.count(pluginapi.ReceiptConfirmed), f.count(pluginapi.ReceiptUnknown), f.count(pluginapi.ReceiptRefused)
+	t.Logf("%d confirmed = %d handled + %d logged as lost; %d unknown, %d refused", confirmed, len(had), lost, unknown, refused)
+	if len(had)+lost != confirmed || refused > 0 || unknown > 0 {
+		t.Errorf("%d confirmed, of which %d were handled and %d logged as lost; %d unknown, %d refused", confirmed, len(had), lost, unknown, refused)
 	}
 	for i := range had {
 		if r := f.receipts[i]; r != pluginapi.ReceiptConfirmed {

@@ -77,13 +77,13 @@ func TestPlainPeers(t *testing.T) {
 
 			b, sub := open(settings.PatternFanOut, "SUB", pluginapi.Usage{})
 			sub.Subscribe("temp")
-			waittest.Until(t, "it has subscribed", func() bool { return !b.publish(m)[0].Unrouted })
+			waittest.Until(t, "the subscription arrives", func() bool { return !b.publish(m)[0].Unrouted })
 			expectFrames(t, sub, tt.frames...)
 
 			b, rep := open(settings.PatternRPC, "REP", pluginapi.Usage{})
 			replies := make(chan string, 1)
 			go func() {
-				reply, err := b.ask(b.ctx, tt.name, tt.payload)
+				reply, err := b.request(b.ctx, tt.name, tt.payload)
 				replies <- fmt.Sprintf("%s %v", reply.Payload, err)
 			}()
 			expectFrames(t, rep, tt.frames...)
@@ -113,7 +113,7 @@ func TestRequestsThroughProxy(t *testing.T) {
 	} {
 		t.Run(framing, func(t *testing.T) {
 			responder := connect(t, framed(framing, binds(settings.PatternRPC, anyPort)), reading("ask"))
-			responder.responder("ask", echo)
+			responder.respond("ask", echo)
 			front := zmqtest.Python(t, `
 front, back = ctx.socket(zmq.ROUTER), ctx.socket(zmq.DEALER)
 front.bind("tcp://127.0.0.1:*")
@@ -128,7 +128,7 @@ zmq.proxy(front, back)
 				expectFrames(t, s, tt.reply...)
 			}
 			b := connect(t, framed(framing, dials(settings.PatternRPC, front)), pluginapi.Usage{})
-			if m, err := b.askOnceThere(b.ctx, "ask", "Hello"); err != nil || string(m.Payload) != "ask Hello" {
+			if m, err := b.requestWhenConnected(b.ctx, "ask", "Hello"); err != nil || string(m.Payload) != "ask Hello" {
 				t.Errorf("got %q, %v", m.Payload, err)
 			}
 			responder.log.ExpectNoWarnings(t)
@@ -136,8 +136,8 @@ zmq.proxy(front, back)
 	}
 }
 
-// Small messages all fit into the reader's socket buffer; large ones back up to us.
-// This test runs alone, because a stall of the process would outlast the time to live of its pings.
+// Small messages all fit into the reader's socket buffer; large ones back up into our send queue.
+// This test runs alone, because a stalled process would exceed the TTL of its pings.
 func TestHeartbeatKeepsBackloggedReader(t *testing.T) {
 	for _, size := range []int{10, 10 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

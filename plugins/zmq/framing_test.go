@@ -26,7 +26,7 @@ func TestDefaultFramingWarnsOfOtherShapes(t *testing.T) {
 		pattern string
 		kind    zmq4.SocketType
 		frames  []string
-		count   int // in the warning; 0 for no warning
+		count   int // the frame count in the warning; 0 for no warning
 	}{
 		{settings.PatternQueue, zmq4.Push, []string{"jobs", "", "x"}, 0},
 		{settings.PatternQueue, zmq4.Push, []string{`{"id":7}`}, 1},
@@ -38,9 +38,9 @@ func TestDefaultFramingWarnsOfOtherShapes(t *testing.T) {
 		{settings.PatternRPC, zmq4.Req, []string{"", "ask", "", "x"}, 0},
 	} {
 		b := connect(t, binds(tt.pattern, anyPort), reading("temp"))
-		p, began := meet(t, b.address(), tt.kind, ""), time.Now()
+		p, began := dialPeer(t, b.address(), tt.kind, ""), time.Now()
 		for range 50 {
-			p.say(tt.frames...)
+			p.send(tt.frames...)
 		}
 		b.take(b.subscribe("temp"), 50)
 		n := len(b.log.Lines("WARN", "set framing", fmt.Sprint("frames=", tt.count)))
@@ -61,7 +61,7 @@ func TestUndecodableMessagesKeepAllFrames(t *testing.T) {
 		{settings.FramingTopic, []string{"\xff", "a"}, `["/w==","YQ=="]`},
 	} {
 		b := connect(t, framed(tt.framing, binds(settings.PatternQueue, anyPort)), reading("jobs"))
-		meet(t, b.address(), zmq4.Push, "").say(tt.frames...)
+		dialPeer(t, b.address(), zmq4.Push, "").send(tt.frames...)
 		d := b.take(b.subscribe("jobs"), 1)[0]
 		if d.Undecodable == nil || !strings.Contains(d.Undecodable.Message, "set framing") || string(d.Message.Payload) != tt.want {
 			t.Errorf("%s %q: got %s, %v", tt.framing, tt.frames, d.Message.Payload, d.Undecodable)
@@ -73,7 +73,7 @@ func TestMaxMessageCountsEncodedMultipart(t *testing.T) {
 	set := framed(settings.FramingMultipart, binds(settings.PatternQueue, anyPort))
 	set.MaxMessage = 100
 	b := connect(t, set, reading("jobs"))
-	meet(t, b.address(), zmq4.Push, "").say(strings.Repeat("x", 90))
+	dialPeer(t, b.address(), zmq4.Push, "").send(strings.Repeat("x", 90))
 	if f := b.take(b.subscribe("jobs"), 1)[0].Undecodable; f == nil || f.Code != core.FaultTooLarge {
 		t.Errorf("got %v", f)
 	}
@@ -109,12 +109,12 @@ func TestPlainFramingsCarryNoHeaders(t *testing.T) {
 func TestReconnectedREQGetsNoOldReply(t *testing.T) {
 	b := connect(t, framed(settings.FramingRaw, binds(settings.PatternRPC, anyPort)), reading("ask"))
 	s := b.subscribe("ask")
-	first := meet(t, b.address(), zmq4.Req, "me")
-	first.say("", "old")
+	first := dialPeer(t, b.address(), zmq4.Req, "me")
+	first.send("", "old")
 	old := b.take(s, 1)[0].Message
 	first.nc.Close()
-	second := meet(t, b.address(), zmq4.Req, "me")
-	second.say("", "new")
+	second := dialPeer(t, b.address(), zmq4.Req, "me")
+	second.send("", "new")
 	current := b.take(s, 1)[0].Message
 	b.publish(replyTo(old, "to old"))
 	b.mustPublish(replyTo(current, "to new"))
@@ -123,8 +123,8 @@ func TestReconnectedREQGetsNoOldReply(t *testing.T) {
 
 func TestDroppedMessagesAreCounted(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
-	p := meet(t, b.address(), zmq4.Push, "")
-	p.raw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 4))
+	p := dialPeer(t, b.address(), zmq4.Push, "")
+	p.writeRaw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 4))
 	b.take(b.subscribe("jobs"), 1)
 	b.mustPublish(servicetest.Message("jobs", "own"))
 	p.nc.Close()

@@ -38,10 +38,10 @@ func peerSource(t *testing.T, name string) string {
 	return string(text)
 }
 
-// guidePort is an address of a program of the guide.
+// guidePort matches the address in the guide's Python programs.
 var guidePort = regexp.MustCompile(`tcp://127\.0\.0\.1:555\d`)
 
-// guidePeer runs a program of the guide as it stands, but for its address.
+// guidePeer runs one of the guide's Python programs, with only its address replaced.
 func guidePeer(t *testing.T, name, address string) *zmqtest.Peer {
 	t.Helper()
 	t.Setenv("PYTHONUNBUFFERED", "1")
@@ -52,7 +52,7 @@ func guidePeer(t *testing.T, name, address string) *zmqtest.Peer {
 	return zmqtest.Python(t, guidePort.ReplaceAllLiteralString(source, address))
 }
 
-// guideSocket is an address for a program that binds.
+// guideSocket returns an address for a Python program to bind.
 func guideSocket(t *testing.T) string {
 	t.Helper()
 	dir := tempdir.Short(t)
@@ -66,7 +66,7 @@ func guideEndpoint(t *testing.T, s *servicetest.Service, set settings.Settings) 
 	return s.Endpoint("in", host.Plugin{Name: "zmq", Path: pluginPath(t)}, set)
 }
 
-// guideQueue attaches a queue of the service's own, for what is tried again.
+// guideQueue attaches a bound queue that receives the service's retries.
 func guideQueue(t *testing.T, s *servicetest.Service) *host.Endpoint {
 	t.Helper()
 	return s.Endpoint("again", host.Plugin{Name: "zmq", Path: pluginPath(t)}, settings.Settings{Pattern: settings.PatternQueue, Bind: anyPort})
@@ -107,7 +107,7 @@ func TestGuideWork(t *testing.T) {
 	s.Start()
 	p := guidePeer(t, "work.py", jobs.Addresses()[0])
 	for _, payload := range []string{"one", "two"} {
-		s.Eventually("somebody takes it", func() bool {
+		s.Eventually("a worker is connected", func() bool {
 			_, err := to.Publish(t.Context(), core.Message{Payload: []byte(payload), Headers: servicetest.Headers("X-Tenant", "acme")})
 			return err == nil
 		})
@@ -122,12 +122,12 @@ func TestGuideListen(t *testing.T) {
 	news, prices := host.To[[]byte](s.Host, press.To("sport.chess")), host.To[[]byte](s.Host, press.To("prices.gold"))
 	s.Start()
 	p := guidePeer(t, "listen.py", press.Addresses()[0])
-	s.Eventually("somebody reads", func() bool {
+	s.Eventually("a subscriber is connected", func() bool {
 		r, err := news.Publish(t.Context(), []byte("a draw"))
 		return err == nil && !r.Unrouted
 	})
 	if r, err := prices.Publish(t.Context(), []byte("4100")); err != nil || !r.Unrouted {
-		t.Errorf("prices: %+v, %v; want that nobody reads them", r, err)
+		t.Errorf("prices: %+v, %v; want unrouted", r, err)
 	}
 	p.Expect("sport.chess a draw")
 	p.ExpectNoLine("prices")
@@ -145,11 +145,11 @@ func TestGuidePublish(t *testing.T) {
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "sport.chess 1 a draw", "sport.chess 1 a draw")
 	p.Kill()
-	s.Cancel() // more may have come
+	s.Cancel() // more messages may have arrived, which Stop would report
 	s.ExpectCleanExit()
 }
 
-// A proxy of libzmq stands between a publisher and a subscriber that dial it.
+// A publisher and a subscriber both connect to a libzmq XSUB/XPUB proxy.
 func TestGuideProxy(t *testing.T) {
 	in, out := guideSocket(t), guideSocket(t)
 	p := zmqtest.Python(t, `
@@ -172,7 +172,7 @@ zmq.proxy(x, y)
 	to, other := host.To[[]byte](writer.Host, press.To("sport.chess")), host.To[[]byte](writer.Host, press.To("prices.gold"))
 	writer.Start()
 	if r, err := other.Publish(t.Context(), []byte("4100")); err != nil || !r.Unrouted {
-		t.Errorf("prices: %+v, %v; want that nobody reads them", r, err)
+		t.Errorf("prices: %+v, %v; want unrouted", r, err)
 	}
 	if r, err := to.Publish(t.Context(), []byte("a draw")); err != nil || r.Unrouted {
 		t.Errorf("sport: %+v, %v", r, err)
@@ -183,7 +183,7 @@ zmq.proxy(x, y)
 	p.Kill()
 }
 
-// guideBank is a service that answers.
+// guideBank starts a service that replies to exchange rate requests.
 func guideBank(t *testing.T) (s *servicetest.Service, address string) {
 	t.Helper()
 	type question struct{ From, To string }

@@ -46,7 +46,8 @@ func TestTCPSenderThatTimesOutBehindItsBacklogIsLogged(t *testing.T) {
 	waittest.Until(t, "a warning names the setting", func() bool { return len(b.log.Lines("level=WARN", lateHeartbeat, "set heartbeat")) == 1 })
 }
 
-// Most of the messages are still in the sender's kernel, where a heartbeat would discard them.
+// Most of the messages are still in the sender's kernel buffer. Sending it a heartbeat would reset the
+// connection and discard them.
 func TestSenderThatExitsWhileHandlersAreBusyLosesNothing(t *testing.T) {
 	t.Parallel()
 	b := connect(t, rawQueue(anyPort), reading("jobs"))

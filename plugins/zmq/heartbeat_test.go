@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// senders are the peers whose messages can wait for busy handlers, by pattern.
+// senders maps each pattern to the socket type of the peer that sends to a subscription.
 var senders = map[string]zmq4.SocketType{
 	settings.PatternQueue: zmq4.Push, settings.PatternFanOut: zmq4.Pub, settings.PatternRPC: zmq4.Dealer,
 }
@@ -30,11 +30,11 @@ var ping = string(zmtp.AppendPing(nil, 0, nil))
 
 const lateHeartbeat = "its heartbeat waited behind unread messages"
 
-// pong fails unless a PONG arrives. It skips a subscription.
-func (p *rawPeer) pong() {
+// expectPong reads until a PONG arrives, skipping subscription messages.
+func (p *rawPeer) expectPong() {
 	p.t.Helper()
 	for {
-		command, _, err := p.hears()
+		command, _, err := p.read()
 		if err != nil {
 			p.t.Fatal(err)
 		}
@@ -50,12 +50,12 @@ func TestFirstPingInTheSocketBufferIsAnsweredWhileHandlersAreBusy(t *testing.T) 
 		t.Run(pattern, func(t *testing.T) {
 			t.Parallel()
 			b := connect(t, binds(pattern, anyPort), reading("jobs"))
-			p := meet(t, b.address(), kind, "")
-			p.raw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 2))
+			p := dialPeer(t, b.address(), kind, "")
+			p.writeRaw(strings.Repeat("\x01\x04jobs\x01\x00\x00\x01x", 2))
 			b.take(b.subscribe("jobs"), 1)
-			p.say("jobs", "", strings.Repeat("x", 40<<10))
-			p.raw(ping)
-			p.pong()
+			p.send("jobs", "", strings.Repeat("x", 40<<10))
+			p.writeRaw(ping)
+			p.expectPong()
 		})
 	}
 }
@@ -65,23 +65,23 @@ func TestFirstPingInTheReadBufferIsAnsweredWhileHandlersAreBusy(t *testing.T) {
 		t.Run(pattern, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				_, p := connectToPipe(t, settings.Settings{Pattern: pattern}, reading("jobs"), kind)
-				p.raw("\x00\x01x" + ping)
+				p.writeRaw("\x00\x01x" + ping)
 				for range 3 {
-					takes(t, 250*time.Millisecond, p.pong)
+					expectDuration(t, 250*time.Millisecond, p.expectPong)
 				}
 			})
 		})
 	}
 }
 
-// ZMTP 3.0 peers may reject a heartbeat, and it resets the connection of a sender that has
-// closed its socket.
+// A ZMTP 3.0 peer may reject a heartbeat. A heartbeat also resets the connection of a sender that has
+// already closed its socket.
 func TestSenderWithoutHeartbeatsIsSentNothingWhileHandlersAreBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
-		p.say("jobs", "", "1")
+		p.send("jobs", "", "1")
 		_ = p.nc.SetReadDeadline(time.Now().Add(30 * time.Second))
-		if command, _, err := p.hears(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		if command, _, err := p.read(); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("got %q, %v, want nothing", command, err)
 		}
 	})
@@ -90,18 +90,18 @@ func TestSenderWithoutHeartbeatsIsSentNothingWhileHandlersAreBusy(t *testing.T) 
 func TestIPCSenderIsKeptAliveWithoutAPingOnlyIfItSpeaksZMTP31(t *testing.T) {
 	t.Parallel()
 	b := connect(t, binds(settings.PatternQueue, "ipc://"+tempdir.Short(t)+"/s"), reading("jobs"))
-	old, current := meet(t, b.address(), zmq4.Push, ""), reach(t, b.address())
-	old.say("jobs", "", "1")
+	old, current := dialPeer(t, b.address(), zmq4.Push, ""), dialRaw(t, b.address())
+	old.send("jobs", "", "1")
 	var err error
 	if current.conn, err = zmtp.Open(t.Context(), zmtp31{current.nc}, zmtp.Options{Type: zmq4.Push, MaxMessage: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	_ = current.nc.SetDeadline(time.Now().Add(servicetest.Timeout))
-	current.say("jobs", "", "2")
-	current.pong()
-	current.pong()
+	current.send("jobs", "", "2")
+	current.expectPong()
+	current.expectPong()
 	_ = old.nc.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-	if command, _, err := old.hears(); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if command, _, err := old.read(); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the ZMTP 3.0 peer got %q, %v, want nothing", command, err)
 	}
 }
@@ -128,8 +128,8 @@ func TestDisconnectAfterAHiddenFirstPingIsLogged(t *testing.T) {
 			t.Run(name+"/"+pattern, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b, p := connectToPipe(t, settings.Settings{Pattern: pattern, Heartbeat: core.Duration(c.heartbeat)}, reading("jobs"), kind)
-					p.say("jobs", "", "1")
-					p.raw(c.last + "\x01\x04jobs\x01\x00\x00\x012") // stays in the sender's buffer
+					p.send("jobs", "", "1")
+					p.writeRaw(c.last + "\x01\x04jobs\x01\x00\x00\x012") // stays in the sender's buffer
 					time.Sleep(c.busy)
 					b.take(b.subscribe("jobs"), 2)
 					p.nc.Close()

@@ -18,9 +18,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// A peer that is only sent to may say what it subscribes to, and takes no memory
-// for more: it is disconnected where it announces it.
-func TestPeersThatAreSentToSayLittle(t *testing.T) {
+// A PULL or SUB peer needs to send nothing larger than a subscription. If it announces a larger frame,
+// it is disconnected before any memory is allocated.
+func TestReceivingPeerThatSendsALargeFrameIsDisconnected(t *testing.T) {
 	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
 		b := connect(t, binds(pattern, anyPort), pluginapi.Usage{})
 		nc, err := net.Dial("tcp", strings.TrimPrefix(b.address(), "tcp://"))
@@ -37,20 +37,19 @@ func TestPeersThatAreSentToSayLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := c.Reader().Fill(); err == nil {
-			t.Errorf("%s: something came", pattern)
+			t.Errorf("%s: read succeeded, want a disconnect", pattern)
 		}
-		waittest.Until(t, "it is told", func() bool { return len(b.log.Lines("WARN", nc.LocalAddr().String(), "limit is 65537")) == 1 })
+		waittest.Until(t, "the peer is logged", func() bool { return len(b.log.Lines("WARN", nc.LocalAddr().String(), "limit is 65537")) == 1 })
 	}
 }
 
-// A responder answers what it was asked, and nothing that another one was.
-func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
+func TestReplyFromTheWrongResponderIsSkipped(t *testing.T) {
 	asker := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
 	asked := make(chan core.Message, 2)
 	var responders [2]*fixture
 	for i := range responders {
 		b := connect(t, dials(settings.PatternRPC, asker.address()), reading("calc"))
-		b.responder("calc", func(m core.Message) []pluginapi.Outgoing {
+		b.respond("calc", func(m core.Message) []pluginapi.Outgoing {
 			m.Headers = append(m.Headers, core.Header{Name: "by", Value: fmt.Append(nil, i)})
 			asked <- m
 			return nil
@@ -61,7 +60,7 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	for seen := [2]bool{}; !seen[0] || !seen[1]; { // until both are connected
 		answered := make(chan error, 1)
 		go func() {
-			_, err := asker.ask(asker.ctx, "x", "")
+			_, err := asker.request(asker.ctx, "x", "")
 			answered <- err
 		}()
 		m := <-asked
@@ -74,7 +73,7 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	answers := make(chan string, 2)
 	for i := range 2 {
 		go func() {
-			m, err := asker.ask(asker.ctx, "x", fmt.Sprint(i))
+			m, err := asker.request(asker.ctx, "x", fmt.Sprint(i))
 			answers <- fmt.Sprintf("%s %v", m.Payload, err)
 		}()
 	}
@@ -82,11 +81,11 @@ func TestRequestIsAnsweredByWhoWasAsked(t *testing.T) {
 	if by(one) == by(two) {
 		t.Fatal("one responder was asked twice")
 	}
-	// What is sent over the connection of two has the id of one.
+	// The second responder replies with the correlation ID of the first responder's request.
 	stolen := replyTo(two, "not asked")
 	stolen.Message.Headers = servicetest.Headers("correlation-id", header(one, "correlation-id"))
 	responders[by(two)].mustPublish(stolen)
-	waittest.Until(t, "it is skipped", func() bool { return len(asker.log.Lines("reply skipped")) == 1 })
+	waittest.Until(t, "the reply is skipped", func() bool { return len(asker.log.Lines("reply skipped")) == 1 })
 	for _, m := range []core.Message{two, one} {
 		responders[by(m)].mustPublish(replyTo(m, "right"))
 		if got := <-answers; got != "right <nil>" {

@@ -13,24 +13,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// who is one line of the table of who may publish where.
-type who struct {
+// publishCase describes an endpoint, a destination, and whether publishing there is allowed.
+type publishCase struct {
 	name    string
 	set     settings.Settings
 	reader  string // the endpoint's subscription, "" = none
 	to      string
-	want    string // words of the refusal, "" = none
-	own     bool   // it comes back
-	exactly bool   // to a subscription of the same name
+	want    string // words expected in the refusal, "" = allowed
+	own     bool   // the message returns to the endpoint's own subscription
+	exactly bool   // that subscription has exactly the destination's name
 }
 
-// publishers is the table of who may publish where.
-func publishers() []who {
+func publishCases() []publishCase {
 	queueBind, queueDial := sides(settings.PatternQueue)
 	fanBind, fanDial := sides(settings.PatternFanOut)
 	rpcBind, rpcDial := sides(settings.PatternRPC)
 	reply := "zmq-reply:" + "000102030405060708090a0b0c0d0e0f"
-	return []who{
+	return []publishCase{
 		{name: "a bound queue, own name", set: queueBind, reader: "jobs", to: "jobs", own: true, exactly: true},
 		{name: "a bound queue, other name", set: queueBind, reader: "jobs", to: "q", want: "jobs; " + anyPort + "; q; another endpoint"},
 		{name: "a bound queue, longer name", set: queueBind, reader: "jobs", to: "jobs.dead", want: "jobs; jobs.dead; another endpoint"},
@@ -56,8 +55,8 @@ func publishers() []who {
 	}
 }
 
-// publishes is what a destination of the table can do.
-func (w who) publishes() core.Publishing {
+// publishing returns the expected capabilities of the destination.
+func (w publishCase) publishing() core.Publishing {
 	p := core.Publishing{
 		Confirms: core.ConfirmHandedOver, Headers: core.HeadersNativeText, Repeats: true, HeaderOrder: true, MaxBytes: 64 << 20, MaxHeaders: 1 << 16,
 	}
@@ -71,7 +70,7 @@ func (w who) publishes() core.Publishing {
 }
 
 func TestInspectDestinations(t *testing.T) {
-	for _, w := range publishers() {
+	for _, w := range publishCases() {
 		t.Run(w.name, func(t *testing.T) {
 			var u pluginapi.Usage
 			if w.reader != "" {
@@ -83,12 +82,12 @@ func TestInspectDestinations(t *testing.T) {
 			got := configure(t, w.set, nil).Inspect(u)
 			for i, d := range got.Destinations {
 				if w.want != "" {
-					if wrong := finds(d.Findings, false, w.want); wrong != "" || len(d.ReturnsTo) > 0 {
+					if wrong := checkFinding(d.Findings, false, w.want); wrong != "" || len(d.ReturnsTo) > 0 {
 						t.Errorf("%v: %s, returns to %v", u.Destinations[i].Purpose, wrong, d.ReturnsTo)
 					}
 					continue
 				}
-				want := pluginapi.TargetReport{Publishing: w.publishes()}
+				want := pluginapi.TargetReport{Publishing: w.publishing()}
 				if w.own {
 					want.ReturnsTo = []uint32{0}
 				}
@@ -103,14 +102,14 @@ func TestInspectDestinations(t *testing.T) {
 	}
 }
 
-// A host asks about requests as about publishes of an application: there a
-// warning says that only the former work.
+// Inspect cannot distinguish a request from an application's publish, so it only warns that
+// the endpoint supports nothing but requests.
 func TestInspectRequests(t *testing.T) {
 	_, dial := sides(settings.PatternRPC)
 	got := configure(t, dial, nil).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 		{Name: "calc", Purpose: pluginapi.PurposeApplication},
 	}}).Destinations[0]
-	if wrong := finds(got.Findings, true, "calc; requests only; Request"); wrong != "" {
+	if wrong := checkFinding(got.Findings, true, "calc; requests only; Request"); wrong != "" {
 		t.Error(wrong)
 	}
 	if p := got.Publishing; p.MaxBytes != 64<<20-1<<10 || p.MaxHeaders != 1<<16-2 || p.Confirms != core.ConfirmHandedOver {
@@ -118,8 +117,7 @@ func TestInspectRequests(t *testing.T) {
 	}
 }
 
-// What was inspected before with the same registrations stays as it is when a
-// host asks about a single destination.
+// Inspecting a single destination later gives the same report as the first, full inspection.
 func TestInspectAgain(t *testing.T) {
 	bind, _ := sides(settings.PatternQueue)
 	e := configure(t, bind, nil)
@@ -135,25 +133,24 @@ func TestInspectAgain(t *testing.T) {
 	}
 }
 
-// Other transports have patterns; here a name with one would get nothing.
+// Other transports support wildcards. A fan-out matches "*" literally, so Inspect warns about it.
 func TestInspectPatterns(t *testing.T) {
 	for _, tt := range []struct{ pattern, name, want string }{
 		{settings.PatternFanOut, "sport.*", "sport.*; matched literally; write sport.:"},
 		{settings.PatternFanOut, "*", ""},
 		{settings.PatternFanOut, "sport.", ""},
 		{settings.PatternFanOut, "*.sport", ""},
-		{settings.PatternQueue, "sport.*", ""}, // its name is no filter
+		{settings.PatternQueue, "sport.*", ""}, // a queue's name is not a filter
 	} {
 		bind, _ := sides(tt.pattern)
 		got := configure(t, bind, nil).Inspect(reading(tt.name)).Registrations[0].Findings
-		if wrong := finds(got, true, tt.want); tt.want != "" && wrong != "" || tt.want == "" && len(got) > 0 {
+		if wrong := checkFinding(got, true, tt.want); tt.want != "" && wrong != "" || tt.want == "" && len(got) > 0 {
 			t.Errorf("%s of a %s: got %+v", tt.name, tt.pattern, got)
 		}
 	}
 }
 
-// The limit of messages is the endpoint's, within the protocol's.
-func TestInspectMaxMessage(t *testing.T) {
+func TestInspectReportsMaxMessageAsTheSizeLimit(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternRPC} {
 		bind, _ := sides(pattern)
 		bind.MaxMessage = 1 << 20

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// flooder is a PUSH of libzmq that sends numbered messages without a pause until
-// it is told not to, then one that says "last", and how many those were.
+// flooder is a libzmq PUSH socket that sends numbered messages until it reads a line from stdin.
+// It then sends the message "last" and prints the count.
 const flooder = `
 s = ctx.socket(zmq.PUSH)
 s.setsockopt(zmq.RECONNECT_IVL, 10)
@@ -58,16 +58,15 @@ say(n)
 threading.Event().wait()
 `
 
-// What libzmq loses with a connection on its own: what it has encoded, 8 KiB at a
-// time, and where it binds the queue of that peer (ZMQ_SNDHWM).
+// On a disconnect, libzmq itself loses its 8 KiB encoding buffer. If it binds, it also loses the
+// queue for that peer (ZMQ_SNDHWM).
 const (
 	engineMessages = 8<<10/200 + 1
 	queueMessages  = 1000
 )
 
-// A sender of libzmq hears the end of a reader just so, and nothing goes missing
-// but what it loses itself.
-func TestStopInFloodOfLibzmq(t *testing.T) {
+// Readers shut down during a flood from libzmq. The only unlogged losses are those inside libzmq.
+func TestShutdownDuringFloodFromLibzmq(t *testing.T) {
 	for _, network := range []string{"tcp", "ipc"} {
 		for _, binding := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/reader binds=%v", network, binding), func(t *testing.T) { t.Parallel(); stopInFloodOfLibzmq(t, network, binding) })
@@ -83,40 +82,40 @@ func stopInFloodOfLibzmq(t *testing.T, network string, binding bool) {
 	sender := zmqtest.Python(t, flooder, way, address)
 	sender.Line()
 	reader := open()
-	had, told := handled{}, 0
+	had, lost := handled{}, 0
 	for i := range stops {
 		s := reader.subscribe("jobs")
-		had.some(reader, s, 100+500*i)
+		had.receive(reader, s, 100+500*i)
 		if i%2 == 0 {
 			s.(pluginapi.IntakeStopper).StopIntake()
 		}
 		reader.end()
-		told += reportedLost(t, reader.log)
+		lost += reportedLost(t, reader.log)
 		reader = open()
 	}
 	rest := reader.subscribe("jobs")
-	had.some(reader, rest, 100)
+	had.receive(reader, rest, 100)
 	sender.Say("stop")
-	for had.upTo(reader, rest, "last") {
+	for had.receiveUnless(reader, rest, "last") {
 	}
 	sent, err := strconv.Atoi(sender.Line())
 	if err != nil {
 		t.Fatal(err)
 	}
-	untold := sent - len(had) - told
-	t.Logf("%d sent = %d handled + %d told lost + %d", sent, len(had), told, untold)
+	missing := sent - len(had) - lost
+	t.Logf("%d sent = %d handled + %d logged as lost + %d", sent, len(had), lost, missing)
 	most := stops * engineMessages
 	if !binding {
 		most += stops * queueMessages
 	}
-	if untold < 0 || untold > most {
-		t.Errorf("of %d sent %d were handled and %d told lost: %d are missing, want at most %d", sent, len(had), told, untold, most)
+	if missing < 0 || missing > most {
+		t.Errorf("of %d sent %d were handled and %d logged as lost: %d are missing, want at most %d", sent, len(had), lost, missing, most)
 	}
 }
 
 func TestServiceWithLibzmqPeers(t *testing.T) { testWithPeers(t, libzmqFactory{}) }
 
-// libzmqFactory opens sockets of libzmq, each in a process of its own.
+// libzmqFactory opens each libzmq socket in a separate process.
 type libzmqFactory struct{}
 
 type libzmqPeer struct {
@@ -124,7 +123,7 @@ type libzmqPeer struct {
 	kind string
 	p    *libzmq.Peer
 	s    *libzmq.Socket
-	from string // the peer whose request came last
+	from string // the sender of the last request
 }
 
 func (libzmqFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
@@ -138,7 +137,7 @@ func (libzmqFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
 	case "SUB":
 		o.Subscribe = []string{w.prefix}
 	case "PUB":
-		kind = "XPUB" // which hears of subscriptions
+		kind = "XPUB" // unlike PUB, XPUB receives the subscriptions
 	}
 	e.s = e.p.Open(kind, o)
 	return e
@@ -155,15 +154,15 @@ func (e *libzmqPeer) put(name, payload string, headers ...string) {
 	frames := []string{name, strings.Join(lines, "\n"), payload}
 	switch {
 	case e.kind == "PUB" && e.from == "":
-		e.subscribed()
+		e.awaitSubscription()
 	case e.kind == "ROUTER":
 		frames = append([]string{e.from}, frames...)
 	}
 	e.s.Send(frames...)
 }
 
-// subscribed waits for the first subscription.
-func (e *libzmqPeer) subscribed() {
+// awaitSubscription waits for the first subscription.
+func (e *libzmqPeer) awaitSubscription() {
 	e.t.Helper()
 	e.from = string(e.s.Receive(1)[0][0])
 	if !strings.HasPrefix(e.from, "\x01") {
@@ -173,15 +172,15 @@ func (e *libzmqPeer) subscribed() {
 
 func (e *libzmqPeer) got(n int) []string {
 	e.t.Helper()
-	return e.read(e.s.Receive(n))
+	return e.decode(e.s.Receive(n))
 }
 
 func (e *libzmqPeer) rest() []string {
 	e.t.Helper()
-	return e.read(e.s.Drain())
+	return e.decode(e.s.Drain())
 }
 
-func (e *libzmqPeer) loses() {
+func (e *libzmqPeer) awaitDisconnect() {
 	e.t.Helper()
 	e.s.AwaitEvent("DISCONNECTED")
 }
@@ -191,10 +190,9 @@ func (e *libzmqPeer) close() {
 	e.p.Kill()
 }
 
-// read takes messages apart as they are on the wire, by a reader of
-// its own: three frames, headers as lines "name: value", an empty frame without
-// any.
-func (e *libzmqPeer) read(msgs [][][]byte) []string {
+// decode formats messages as text, without using the plugin's decoder. Each message has three frames,
+// and the second holds one "name: value" line per header.
+func (e *libzmqPeer) decode(msgs [][][]byte) []string {
 	e.t.Helper()
 	var texts []string
 	for _, frames := range msgs {
@@ -202,7 +200,7 @@ func (e *libzmqPeer) read(msgs [][][]byte) []string {
 			e.from, frames = string(frames[0]), frames[1:]
 		}
 		if len(frames) != 3 {
-			e.t.Errorf("%q has not three frames", frames)
+			e.t.Errorf("got %q, want three frames", frames)
 			continue
 		}
 		var hs core.Headers
@@ -210,7 +208,7 @@ func (e *libzmqPeer) read(msgs [][][]byte) []string {
 			for line := range strings.SplitSeq(string(frames[1]), "\n") {
 				name, value, ok := strings.Cut(line, ": ")
 				if !ok || name != strings.TrimSpace(name) || value != strings.TrimSpace(value) {
-					e.t.Errorf("the header line %q", line)
+					e.t.Errorf("malformed header line %q", line)
 				}
 				hs = append(hs, core.Header{Name: name, Value: []byte(value)})
 			}
@@ -220,19 +218,18 @@ func (e *libzmqPeer) read(msgs [][][]byte) []string {
 	return texts
 }
 
-// askOnceThere asks as soon as a responder is there.
-func (b *fixture) askOnceThere(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
+// requestWhenConnected retries a request until a responder is connected.
+func (b *fixture) requestWhenConnected(ctx context.Context, name, payload string, headers ...string) (m core.Message, err error) {
 	b.t.Helper()
-	waittest.Until(b.t, "a responder is there", func() bool {
-		m, err = b.ask(ctx, name, payload, headers...)
+	waittest.Until(b.t, "a responder is connected", func() bool {
+		m, err = b.request(ctx, name, payload, headers...)
 		f, ok := errors.AsType[*core.Fault](err)
 		return !ok || f.Code != core.FaultNotFound
 	})
 	return m, err
 }
 
-// A REP socket of libzmq that gives the correlation id back is a responder like
-// any other.
+// A libzmq REP socket works as a responder if it returns the correlation ID.
 func TestRequestToREP(t *testing.T) {
 	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
 	zmqtest.Python(t, `
@@ -243,14 +240,14 @@ while True:
     s.send_multipart([b"reply", headers, name + b" " + payload])
 `, b.address())
 	for i := range 3 {
-		m, err := b.askOnceThere(b.ctx, "x", fmt.Sprint(i), "k", "v")
+		m, err := b.requestWhenConnected(b.ctx, "x", fmt.Sprint(i), "k", "v")
 		if err != nil || string(m.Payload) != fmt.Sprint("x ", i) || header(m, "k") != "v" || m.Name != "reply" {
 			t.Errorf("got %s %s %v, %v", m.Name, m.Payload, m.Headers, err)
 		}
 	}
 }
 
-// A REP socket that answers with a payload alone answers nobody, and the log says why.
+// A reply that has only a payload matches no request, so it is discarded with a warning.
 func TestRequestToREPWithoutCorrelationID(t *testing.T) {
 	b := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
 	zmqtest.Python(t, `
@@ -264,15 +261,15 @@ while True:
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := b.askOnceThere(ctx, "x", "2+2")
+		_, err := b.requestWhenConnected(ctx, "x", "2+2")
 		ended <- err
 	}()
-	waittest.Until(t, "it is told of", func() bool {
+	waittest.Until(t, "the reply is logged", func() bool {
 		return len(b.log.Lines("level=WARN", "discarded an unreadable reply", "no correlation-id")) == 1
 	})
 	if len(ended) > 0 {
-		t.Errorf("it is taken for the reply: %v", <-ended)
+		t.Errorf("the request ended with %v, want it still waiting", <-ended)
 	}
 	cancel()
-	fails(t, <-ended, core.FaultCanceled, "request to x")
+	expectFault(t, <-ended, core.FaultCanceled, "request to x")
 }

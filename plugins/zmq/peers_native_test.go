@@ -28,7 +28,7 @@ type nativePeer struct {
 	done sync.WaitGroup
 
 	mu    sync.Mutex
-	texts []string // what has come and was not taken yet
+	texts []string // received messages that take has not returned yet
 	link  pluginapi.LinkState
 	from  core.Message
 }
@@ -70,13 +70,13 @@ func (nativeFactory) open(t *testing.T, kind string, w peerOptions) testPeer {
 	return e
 }
 
-// collect receives until the end.
+// collect records messages until the subscription ends.
 func (e *nativePeer) collect(ctx context.Context, s pluginapi.Subscription) {
 	for {
 		batch, err := s.Receive(ctx, servicetest.AmpleRoom)
 		for _, d := range batch.Deliveries {
 			m := d.Message.Clone()
-			if e.kind == "ROUTER" { // its own header, which the test does not know
+			if e.kind == "ROUTER" { // keep reply-to for the reply, but hide its random value from the test
 				e.mu.Lock()
 				e.from = m
 				e.mu.Unlock()
@@ -132,7 +132,7 @@ func (e *nativePeer) put(name, payload string, headers ...string) {
 		e.mu.Unlock()
 		m.Message.Name = string(to)
 	}
-	waittest.Until(e.t, "somebody wants "+name, func() bool {
+	waittest.Until(e.t, "a subscriber matches "+name, func() bool {
 		r := e.publish(m)[0]
 		if r.Status != pluginapi.ReceiptConfirmed {
 			e.t.Fatalf("published %s: %v", payload, r.Fault)
@@ -144,7 +144,7 @@ func (e *nativePeer) put(name, payload string, headers ...string) {
 func (e *nativePeer) got(n int) []string {
 	e.t.Helper()
 	var texts []string
-	waittest.Until(e.t, "messages have come", func() bool {
+	waittest.Until(e.t, "the messages arrive", func() bool {
 		texts = append(texts, e.take(n-len(texts))...)
 		return len(texts) == n
 	})
@@ -157,7 +157,7 @@ func (e *nativePeer) rest() []string {
 	const quiet = 150 * time.Millisecond
 	var texts []string
 	last := time.Now()
-	waittest.Until(e.t, "nothing comes any more", func() bool {
+	waittest.Until(e.t, "no more messages arrive", func() bool {
 		if more := e.take(1 << 30); len(more) > 0 {
 			texts, last = append(texts, more...), time.Now()
 		}
@@ -166,9 +166,9 @@ func (e *nativePeer) rest() []string {
 	return texts
 }
 
-func (e *nativePeer) loses() {
+func (e *nativePeer) awaitDisconnect() {
 	e.t.Helper()
-	waittest.Until(e.t, "the peer is lost", func() bool {
+	waittest.Until(e.t, "the disconnect is noticed", func() bool {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		return e.link.Reason != ""

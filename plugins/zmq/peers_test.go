@@ -26,7 +26,7 @@ type testPeer interface {
 	put(name, payload string, headers ...string)
 	got(n int) []string // waits for n further messages
 	rest() []string     // waits until no more messages arrive
-	loses()             // waits until a connecting peer has noticed a disconnect
+	awaitDisconnect()   // waits until a connecting peer has noticed a disconnect
 	close()
 }
 

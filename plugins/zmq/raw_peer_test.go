@@ -31,8 +31,8 @@ type rawPeer struct {
 	conn *zmtp.Conn // nil before the handshake
 }
 
-// reach opens a connection to an endpoint and says nothing.
-func reach(t *testing.T, address string) *rawPeer {
+// dialRaw connects to an endpoint without a handshake.
+func dialRaw(t *testing.T, address string) *rawPeer {
 	t.Helper()
 	network, place, _ := strings.Cut(address, "://")
 	if network == "ipc" {
@@ -47,10 +47,10 @@ func reach(t *testing.T, address string) *rawPeer {
 	return &rawPeer{t: t, nc: nc}
 }
 
-// meet opens a connection to an endpoint and introduces itself.
-func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *rawPeer {
+// dialPeer connects to an endpoint and completes the ZMTP handshake.
+func dialPeer(t *testing.T, address string, kind zmq4.SocketType, identity string) *rawPeer {
 	t.Helper()
-	p := reach(t, address)
+	p := dialRaw(t, address)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	defer cancel()
 	var err error
@@ -61,27 +61,26 @@ func meet(t *testing.T, address string, kind zmq4.SocketType, identity string) *
 	return p
 }
 
-// say writes the frames of one message.
-func (p *rawPeer) say(frames ...string) {
+// send writes the frames of one message.
+func (p *rawPeer) send(frames ...string) {
 	p.t.Helper()
 	var b []byte
 	for i, f := range frames {
 		b = zmtp.AppendFrame(b, []byte(f), i < len(frames)-1)
 	}
-	p.raw(string(b))
+	p.writeRaw(string(b))
 }
 
-// raw writes bytes.
-func (p *rawPeer) raw(b string) {
+func (p *rawPeer) writeRaw(b string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p.nc, b); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-// hears returns the frames of the next message, or the name and the body of the
-// next command; an error is the end of the connection.
-func (p *rawPeer) hears() (command string, frames []string, err error) {
+// read returns the frames of the next message, or the name and body of the next command.
+// An error means that the connection has ended.
+func (p *rawPeer) read() (command string, frames []string, err error) {
 	r := p.conn.Reader()
 	var f zmtp.Frames
 	for {
@@ -109,23 +108,23 @@ func (p *rawPeer) hears() (command string, frames []string, err error) {
 // expect fails unless the next message has these frames.
 func (p *rawPeer) expect(want ...string) {
 	p.t.Helper()
-	command, got, err := p.hears()
+	command, got, err := p.read()
 	if err != nil || command != "" {
-		p.t.Fatalf("heard %q %q, %v; want %q", command, got, err, want)
+		p.t.Fatalf("read %q %q, %v; want %q", command, got, err, want)
 	}
 	servicetest.Expect(p.t, "frames", got, want...)
 }
 
-// dropped fails unless the endpoint ends the connection.
-func (p *rawPeer) dropped(what string) {
+// expectDisconnect fails the test unless the endpoint closes the connection.
+func (p *rawPeer) expectDisconnect(what string) {
 	p.t.Helper()
 	if _, err := io.Copy(io.Discard, p.nc); errors.Is(err, os.ErrDeadlineExceeded) {
 		p.t.Errorf("%s: the connection is still open", what)
 	}
 }
 
-// deliveries receives until the endpoint ends, as a host does, and returns what
-// comes as text; an undecodable message ends with a question mark.
+// deliveries receives in the background until the endpoint closes, and sends each message to the channel
+// as text. It appends "?" to undecodable messages.
 func (b *fixture) deliveries(s pluginapi.Subscription) <-chan string {
 	texts := make(chan string, 1024)
 	ctx, cancel := context.WithCancel(b.ctx)
@@ -151,7 +150,7 @@ func (b *fixture) deliveries(s pluginapi.Subscription) <-chan string {
 	return texts
 }
 
-// bystander is a sender that goes on while something else happens to the reader.
+// bystander is a reader and a well-behaved sender. Tests use it to check that a faulty peer affects no others.
 type bystander struct {
 	reader *fixture
 	got    <-chan string
@@ -164,52 +163,52 @@ func newBystander(t *testing.T, set settings.Settings) *bystander {
 	reader := connect(t, set, reading("jobs"))
 	b := &bystander{reader: reader, got: reader.deliveries(reader.subscribe("jobs"))}
 	b.sender = connect(t, dials(set.Pattern, reader.address()), pluginapi.Usage{})
-	b.goesOn(t)
+	b.expectDelivery(t)
 	return b
 }
 
-// goesOn fails unless a message still comes through.
-func (b *bystander) goesOn(t *testing.T) {
+// expectDelivery checks that the reader still receives the sender's messages.
+func (b *bystander) expectDelivery(t *testing.T) {
 	t.Helper()
 	b.n++
 	text := fmt.Sprint(b.n)
 	b.sender.mustPublish(servicetest.Message("jobs", text))
 	if got := waittest.Receive(t, b.got); got != "jobs "+text {
-		t.Errorf("received %q, want what another peer sends", got)
+		t.Errorf("received %q, want the well-behaved sender's message", got)
 	}
 }
 
-// One connection that breaks the rules is closed and told of with its address,
-// once; nothing that it announces is taken for true, and the others go on.
-func TestRulesBroken(t *testing.T) {
+// A peer that violates the protocol is disconnected and logged once, with its address. The lengths that
+// it announces are not trusted, and other peers are unaffected.
+func TestProtocolViolationDisconnectsOnlyThatPeer(t *testing.T) {
 	for name, c := range map[string]struct {
 		handshake bool
 		bytes     string
 		want      string
 	}{
-		"another protocol":       {false, "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP"},
-		"rubbish":                {false, strings.Repeat("\x00\xff\x13", 50), "not speak ZMTP"},
-		"a length of 2^63-1":     {true, "\x02\x7f\xff\xff\xff\xff\xff\xff\xff", "9223372036854775807"},
-		"a length of 2^64-1":     {true, "\x02\xff\xff\xff\xff\xff\xff\xff\xff", "18446744073709551615"},
-		"a length over its part": {true, "\x01\x01a\x02\x00\x00\x00\x00\x80\x00\x00\x00", "2147483648"},
-		"reserved flags":         {true, "\x80\x01a", "reserved"},
-		"a command of 1 GiB":     {true, "\x06\x00\x00\x00\x00\x40\x00\x00\x00", "a command of 1073741824 bytes"},
+		"another protocol":          {false, "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP"},
+		"rubbish":                   {false, strings.Repeat("\x00\xff\x13", 50), "not speak ZMTP"},
+		"a length of 2^63-1":        {true, "\x02\x7f\xff\xff\xff\xff\xff\xff\xff", "9223372036854775807"},
+		"a length of 2^64-1":        {true, "\x02\xff\xff\xff\xff\xff\xff\xff\xff", "18446744073709551615"},
+		"an oversized second frame": {true, "\x01\x01a\x02\x00\x00\x00\x00\x80\x00\x00\x00", "2147483648"},
+		"reserved flags":            {true, "\x80\x01a", "reserved"},
+		"a command of 1 GiB":        {true, "\x06\x00\x00\x00\x00\x40\x00\x00\x00", "a command of 1073741824 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBystander(t, binds(settings.PatternQueue, anyPort))
-			p := reach(t, b.reader.address())
+			p := dialRaw(t, b.reader.address())
 			if c.handshake {
-				p = meet(t, b.reader.address(), zmq4.Push, "")
+				p = dialPeer(t, b.reader.address(), zmq4.Push, "")
 			}
-			p.raw(c.bytes)
-			p.dropped(name)
-			waittest.Until(t, "it is told of", func() bool {
+			p.writeRaw(c.bytes)
+			p.expectDisconnect(name)
+			waittest.Until(t, "the peer is logged", func() bool {
 				return len(b.reader.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), c.want)) == 1
 			})
-			b.goesOn(t)
+			b.expectDelivery(t)
 			b.reader.end()
 			if len(b.reader.log.Lines("INFO", "total connections", map[bool]string{false: "no_peer=1", true: "peers=1"}[c.handshake])) != 1 {
-				t.Errorf("it is not counted: %s", b.reader.log)
+				t.Errorf("the connection was not counted: %s", b.reader.log)
 			}
 		})
 	}
@@ -228,8 +227,7 @@ func TestSilentAddressDoesNotBlockTheOthers(t *testing.T) {
 	servicetest.Expect(t, "deliveries", servicetest.Texts(reader.take(reader.subscribe("jobs"), 2)), "jobs 1", "jobs 2")
 }
 
-// The end of one peer is not the end of the subscription.
-func TestOnePeerEnds(t *testing.T) {
+func TestSubscriptionSurvivesPeerDisconnects(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternRPC} {
 		t.Run(pattern, func(t *testing.T) {
 			kind := zmq4.Push
@@ -238,15 +236,15 @@ func TestOnePeerEnds(t *testing.T) {
 			}
 			reader := connect(t, binds(pattern, anyPort), reading("jobs"))
 			s := reader.subscribe("jobs")
-			stays := meet(t, reader.address(), kind, "")
+			stays := dialPeer(t, reader.address(), kind, "")
 			for i := range 3 {
-				leaves := meet(t, reader.address(), kind, "")
-				leaves.say("jobs", "", fmt.Sprint("leaves ", i))
+				leaves := dialPeer(t, reader.address(), kind, "")
+				leaves.send("jobs", "", fmt.Sprint("leaves ", i))
 				if i == 1 {
-					leaves.raw("\x01\x04jo") // within a frame
+					leaves.writeRaw("\x01\x04jo") // disconnect in the middle of a frame
 				}
 				leaves.nc.Close()
-				stays.say("jobs", "", fmt.Sprint("stays ", i))
+				stays.send("jobs", "", fmt.Sprint("stays ", i))
 				got := map[string]bool{}
 				for _, d := range reader.take(s, 2) {
 					got[string(d.Message.Payload)] = true
@@ -260,14 +258,14 @@ func TestOnePeerEnds(t *testing.T) {
 	}
 }
 
-// Commands of a peer are no messages; its PINGs are answered, whatever the socket.
+// Every socket type answers a PING, and never delivers it as a message.
 func TestPingsAreAnswered(t *testing.T) {
 	ping := string(zmtp.AppendPing(nil, 0, []byte("mark")))
 	pongs := func(t *testing.T, p *rawPeer) {
 		t.Helper()
-		p.raw(ping)
+		p.writeRaw(ping)
 		for {
-			command, frames, err := p.hears()
+			command, frames, err := p.read()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -285,21 +283,21 @@ func TestPingsAreAnswered(t *testing.T) {
 		t.Run(pattern, func(t *testing.T) {
 			reader := connect(t, binds(pattern, anyPort), reading("jobs"))
 			got := reader.deliveries(reader.subscribe("jobs"))
-			p := meet(t, reader.address(), kinds.toReader, "")
+			p := dialPeer(t, reader.address(), kinds.toReader, "")
 			pongs(t, p)
-			p.say("jobs", "", "1")
+			p.send("jobs", "", "1")
 			pongs(t, p)
 			if text := waittest.Receive(t, got); !strings.HasPrefix(text, "jobs 1") || len(got) > 0 {
 				t.Errorf("received %q and %d more", text, len(got))
 			}
 			sender := connect(t, binds(pattern, anyPort), pluginapi.Usage{})
-			pongs(t, meet(t, sender.address(), kinds.toSender, ""))
+			pongs(t, dialPeer(t, sender.address(), kinds.toSender, ""))
 		})
 	}
 }
 
-// Messages without content are messages: nothing is looked for that is not there.
-func TestOddMessages(t *testing.T) {
+// Messages with empty or missing frames do not disturb the messages after them.
+func TestEmptyFramesAreHandled(t *testing.T) {
 	for name, c := range map[string]struct {
 		pattern string
 		kind    zmq4.SocketType
@@ -314,14 +312,14 @@ func TestOddMessages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			reader := connect(t, binds(c.pattern, anyPort), reading("jobs"))
 			s := reader.subscribe("jobs")
-			p := meet(t, reader.address(), c.kind, "")
+			p := dialPeer(t, reader.address(), c.kind, "")
 			for _, frames := range c.odd {
-				p.say(frames...)
+				p.send(frames...)
 			}
 			if c.kind == zmq4.Req {
-				p.raw("\x01\x00") // the delimiter
+				p.writeRaw("\x01\x00") // the delimiter
 			}
-			p.say("jobs", "", "fine")
+			p.send("jobs", "", "fine")
 			ds := reader.take(s, len(c.want)+1)
 			for i := range ds {
 				ds[i].Message.Headers = ds[i].Message.Headers.Without("reply-to")
@@ -342,22 +340,21 @@ func TestOddMessages(t *testing.T) {
 	}
 }
 
-// A reply that cannot be read is told of, and the one behind it is given to who
-// asked.
+// An unreadable reply is logged, and the requester still gets the valid reply that follows.
 func TestUnreadableReply(t *testing.T) {
 	asker := connect(t, binds(settings.PatternRPC, anyPort), pluginapi.Usage{})
-	p := meet(t, asker.address(), zmq4.Router, "")
+	p := dialPeer(t, asker.address(), zmq4.Router, "")
 	answered := make(chan error, 1)
 	go func() {
-		_, err := asker.ask(asker.ctx, "calc", "1", "correlation-id", "mine")
+		_, err := asker.request(asker.ctx, "calc", "1", "correlation-id", "mine")
 		answered <- err
 	}()
 	p.expect("calc", "correlation-id: mine", "1")
-	p.say("reply", "correlation-id: mine\nno header", "1")
-	waittest.Until(t, "it is told of", func() bool {
+	p.send("reply", "correlation-id: mine\nno header", "1")
+	waittest.Until(t, "the reply is logged", func() bool {
 		return len(asker.log.Lines("WARN", "peer=tcp://"+p.nc.LocalAddr().String(), "no header")) == 1
 	})
-	p.say("reply", "correlation-id: mine", "1")
+	p.send("reply", "correlation-id: mine", "1")
 	if err := <-answered; err != nil {
 		t.Error(err)
 	}

@@ -19,9 +19,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// responder answers what it receives until the endpoint ends: f says with what,
-// nil is no answer.
-func (b *fixture) responder(name string, f func(m core.Message) []pluginapi.Outgoing) {
+// respond subscribes to name and publishes the replies that f returns, until the endpoint closes.
+func (b *fixture) respond(name string, f func(m core.Message) []pluginapi.Outgoing) {
 	b.t.Helper()
 	s := b.subscribe(name)
 	ctx, cancel := context.WithCancel(b.ctx)
@@ -47,32 +46,30 @@ func (b *fixture) responder(name string, f func(m core.Message) []pluginapi.Outg
 	b.t.Cleanup(func() { cancel(); done.Wait() })
 }
 
-// header is the value of a header, "" where there is none.
+// header returns a header's value, or "" if it is missing.
 func header(m core.Message, name string) string {
 	v, _ := m.Headers.Get(name)
 	return string(v)
 }
 
-// replyTo is a reply to a request.
 func replyTo(m core.Message, payload string) pluginapi.Outgoing {
 	r := servicetest.Message(header(m, "reply-to"), payload, "correlation-id", header(m, "correlation-id"))
 	r.Purpose = pluginapi.PurposeReply
 	return r
 }
 
-// echo answers with name and payload.
+// echo replies with the request's name and payload.
 func echo(m core.Message) []pluginapi.Outgoing {
 	return []pluginapi.Outgoing{replyTo(m, m.Name+" "+string(m.Payload))}
 }
 
-// ask sends a request within the test's limit.
-func (b *fixture) ask(ctx context.Context, name, payload string, headers ...string) (core.Message, error) {
+func (b *fixture) request(ctx context.Context, name, payload string, headers ...string) (core.Message, error) {
 	m, err := b.conn.(pluginapi.Requester).Request(ctx, servicetest.Message(name, payload, headers...))
 	return m, err
 }
 
-// fails checks the code and the words of an error.
-func fails(t *testing.T, err error, code core.FaultCode, words ...string) {
+// expectFault checks that err is a Fault with this code and contains all the words.
+func expectFault(t *testing.T, err error, code core.FaultCode, words ...string) {
 	t.Helper()
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || f.Code != code {
@@ -86,21 +83,21 @@ func fails(t *testing.T, err error, code core.FaultCode, words ...string) {
 	}
 }
 
-// A request is answered whoever binds, under an id of its own or the one it had.
+// Requests work whichever side binds. A correlation ID is generated unless the caller sets one.
 func TestRequest(t *testing.T) {
 	for network, address := range addresses(t) {
 		for _, readerBinds := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, responder binds %v", network, readerBinds), func(t *testing.T) {
 				responder, asker := pair(t, settings.PatternRPC, "calc", readerBinds, address)
-				responder.responder("calc", echo)
-				m, err := asker.ask(asker.ctx, "sum", "1+1")
+				responder.respond("calc", echo)
+				m, err := asker.request(asker.ctx, "sum", "1+1")
 				if err != nil || m.Name != "reply" || string(m.Payload) != "sum 1+1" {
 					t.Fatalf("got %+v, %v", m, err)
 				}
 				if id, want := header(m, "correlation-id"), fmt.Sprintf("req-%d-%016x", os.Getpid(), 1); id != want {
 					t.Errorf("id %s, want %s", id, want)
 				}
-				m, err = asker.ask(asker.ctx, "sum", "2+2", "Correlation-Id", "mine")
+				m, err = asker.request(asker.ctx, "sum", "2+2", "Correlation-Id", "mine")
 				if err != nil || header(m, "correlation-id") != "mine" || string(m.Payload) != "sum 2+2" {
 					t.Errorf("got %+v, %v", m, err)
 				}
@@ -109,11 +106,10 @@ func TestRequest(t *testing.T) {
 	}
 }
 
-// The reply goes to the peer that asked, whatever it says of itself; each asker
-// has its own reply.
-func TestRequestsOfSeveral(t *testing.T) {
+// Each reply goes to the peer that sent the request, even if the request has a forged reply-to header.
+func TestConcurrentRequestersGetTheirOwnReplies(t *testing.T) {
 	responder := connect(t, binds(settings.PatternRPC, anyPort), reading("calc"))
-	responder.responder("calc", func(m core.Message) []pluginapi.Outgoing {
+	responder.respond("calc", func(m core.Message) []pluginapi.Outgoing {
 		if n := len(m.Headers); n < 2 || m.Headers[0].Name != "reply-to" || !strings.HasPrefix(header(m, "reply-to"), "zmq-reply:") {
 			t.Errorf("headers %v", m.Headers)
 		}
@@ -125,7 +121,7 @@ func TestRequestsOfSeveral(t *testing.T) {
 		for k := range 20 {
 			asking.Go(func() {
 				payload := fmt.Sprint(i, k)
-				m, err := asker.ask(asker.ctx, "n", payload, "reply-to", "zmq-reply:00")
+				m, err := asker.request(asker.ctx, "n", payload, "reply-to", "zmq-reply:00")
 				if err != nil || string(m.Payload) != "n "+payload {
 					t.Errorf("%s: got %s, %v", payload, m.Payload, err)
 				}
@@ -135,12 +131,11 @@ func TestRequestsOfSeveral(t *testing.T) {
 	asking.Wait()
 }
 
-// Requests are shared among the responders that are dialed.
-func TestRequestRotates(t *testing.T) {
+func TestRequestsAreSentRoundRobin(t *testing.T) {
 	var places []string
 	for i := range 2 {
 		r := connect(t, binds(settings.PatternRPC, anyPort), reading("calc"))
-		r.responder("calc", func(m core.Message) []pluginapi.Outgoing {
+		r.respond("calc", func(m core.Message) []pluginapi.Outgoing {
 			return []pluginapi.Outgoing{replyTo(m, fmt.Sprint(i))}
 		})
 		places = append(places, r.address())
@@ -148,7 +143,7 @@ func TestRequestRotates(t *testing.T) {
 	asker := connect(t, dials(settings.PatternRPC, places...), pluginapi.Usage{})
 	got := make(map[string]int)
 	waittest.Until(t, "both answer", func() bool {
-		m, err := asker.ask(asker.ctx, "x", "")
+		m, err := asker.request(asker.ctx, "x", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -157,7 +152,7 @@ func TestRequestRotates(t *testing.T) {
 	})
 	clear(got)
 	for range 10 {
-		m, err := asker.ask(asker.ctx, "x", "")
+		m, err := asker.request(asker.ctx, "x", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -168,10 +163,10 @@ func TestRequestRotates(t *testing.T) {
 	}
 }
 
-// Replies that nobody waits for, and those without an id, are skipped.
+// Replies with an unknown or missing correlation ID are skipped, and so are duplicates.
 func TestRequestSkipsOtherReplies(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
-	responder.responder("calc", func(m core.Message) []pluginapi.Outgoing {
+	responder.respond("calc", func(m core.Message) []pluginapi.Outgoing {
 		other := replyTo(m, "other's")
 		other.Message.Headers = servicetest.Headers("correlation-id", "other")
 		none := replyTo(m, "nobody's")
@@ -179,99 +174,97 @@ func TestRequestSkipsOtherReplies(t *testing.T) {
 		return []pluginapi.Outgoing{other, none, replyTo(m, "right"), replyTo(m, "late")}
 	})
 	for range 3 {
-		if m, err := asker.ask(asker.ctx, "x", ""); err != nil || string(m.Payload) != "right" {
+		if m, err := asker.request(asker.ctx, "x", ""); err != nil || string(m.Payload) != "right" {
 			t.Errorf("got %s, %v", m.Payload, err)
 		}
 	}
-	waittest.Until(t, "all others are skipped", func() bool { return len(asker.log.Lines("reply skipped", "skipped=9")) == 1 })
+	waittest.Until(t, "the extra replies are skipped", func() bool { return len(asker.log.Lines("reply skipped", "skipped=9")) == 1 })
 }
 
 func TestRequestWithoutResponderNamesTheChosenPort(t *testing.T) {
 	set := binds(settings.PatternRPC, anyPort)
 	set.PeerWait = core.Duration(time.Millisecond)
 	b := connect(t, set, pluginapi.Usage{})
-	_, err := b.ask(b.ctx, "x", "1")
-	fails(t, err, core.FaultNotFound, b.address()+",")
+	_, err := b.request(b.ctx, "x", "1")
+	expectFault(t, err, core.FaultNotFound, b.address()+",")
 }
 
-// A responder that is lost ends the requests that it has at once.
-func TestRequestLost(t *testing.T) {
+func TestPendingRequestsFailWhenTheResponderDisconnects(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
 	s := responder.subscribe("calc")
 	ended := make(chan error, 3)
 	for i := range 3 {
 		go func() {
-			_, err := asker.ask(asker.ctx, "x", fmt.Sprint(i))
+			_, err := asker.request(asker.ctx, "x", fmt.Sprint(i))
 			ended <- err
 		}()
 	}
 	responder.take(s, 3)
 	responder.end()
 	for range 3 {
-		fails(t, <-ended, core.FaultUnavailable, "request to x", "may have been handled")
+		expectFault(t, <-ended, core.FaultUnavailable, "request to x", "may have been handled")
 	}
 }
 
-// What waits when the endpoint is closed ends with it.
-func TestRequestClosed(t *testing.T) {
+func TestCloseFailsPendingRequests(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
 	s := responder.subscribe("calc")
 	ended := make(chan error, 1)
 	go func() {
-		_, err := asker.ask(t.Context(), "x", "1") // not asker.ctx, which end cancels
+		_, err := asker.request(t.Context(), "x", "1") // asker.end would cancel asker.ctx
 		ended <- err
 	}()
 	responder.take(s, 1)
 	asker.end()
-	fails(t, <-ended, core.FaultClosed, "request to x")
-	_, err := asker.ask(t.Context(), "x", "2")
-	fails(t, err, core.FaultClosed, "request to x")
+	expectFault(t, <-ended, core.FaultClosed, "request to x")
+	_, err := asker.request(t.Context(), "x", "2")
+	expectFault(t, err, core.FaultClosed, "request to x")
 }
 
 func TestRequestRefuses(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
 	s := responder.subscribe("calc")
-	_, err := responder.ask(t.Context(), "x", "")
-	fails(t, err, core.FaultUnsupported, "request to x", "endpoint in", "calc")
+	_, err := responder.request(t.Context(), "x", "")
+	expectFault(t, err, core.FaultUnsupported, "request to x", "endpoint in", "calc")
 	queue := connect(t, binds(settings.PatternQueue, anyPort), pluginapi.Usage{})
-	_, err = queue.ask(t.Context(), "x", "")
-	fails(t, err, core.FaultUnsupported, "request to x", "queue", "rpc")
-	_, err = asker.ask(t.Context(), "x", "", "k", "a\nb")
-	fails(t, err, core.FaultInvalid, `"k"`)
-	_, err = asker.ask(t.Context(), "", "")
-	fails(t, err, core.FaultInvalid, "no name")
+	_, err = queue.request(t.Context(), "x", "")
+	expectFault(t, err, core.FaultUnsupported, "request to x", "queue", "rpc")
+	_, err = asker.request(t.Context(), "x", "", "k", "a\nb")
+	expectFault(t, err, core.FaultInvalid, `"k"`)
+	_, err = asker.request(t.Context(), "", "")
+	expectFault(t, err, core.FaultInvalid, "no name")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1024)
 	ask := func(headers ...string) {
-		_, err := asker.ask(ctx, "x", "", headers...)
+		_, err := asker.request(ctx, "x", "", headers...)
 		ended <- err
 	}
 	go ask("correlation-id", "mine")
 	responder.take(s, 1)
-	_, err = asker.ask(ctx, "x", "", "correlation-id", "mine")
-	fails(t, err, core.FaultConflict, "mine")
+	_, err = asker.request(ctx, "x", "", "correlation-id", "mine")
+	expectFault(t, err, core.FaultConflict, "mine")
 	for range 1023 {
 		go ask()
 	}
 	responder.take(s, 1023)
-	_, err = asker.ask(ctx, "x", "")
-	fails(t, err, core.FaultExhausted, "1024 requests")
+	_, err = asker.request(ctx, "x", "")
+	expectFault(t, err, core.FaultExhausted, "1024 requests")
 	cancel()
 	for range 1024 {
-		fails(t, <-ended, core.FaultCanceled, "request to x")
+		expectFault(t, <-ended, core.FaultCanceled, "request to x")
 	}
 }
 
-// A reply to a peer that has left is refused, and names it.
+// A reply to a disconnected peer is refused, and the error names its reply address.
 func TestReplyToPeerThatLeft(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
 	got := make(chan core.Message, 1)
-	responder.responder("calc", func(m core.Message) []pluginapi.Outgoing { got <- m; return nil })
+	responder.respond("calc", func(m core.Message) []pluginapi.Outgoing { got <- m; return nil })
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
-		_, err := asker.ask(ctx, "x", "1")
+		_, err := asker.request(ctx, "x", "1")
 		ended <- err
 	}()
 	m := <-got
@@ -283,13 +276,12 @@ func TestReplyToPeerThatLeft(t *testing.T) {
 		if r.Status != pluginapi.ReceiptRefused {
 			return false
 		}
-		fails(t, r.Fault, core.FaultNotFound, header(m, "reply-to"))
+		expectFault(t, r.Fault, core.FaultNotFound, header(m, "reply-to"))
 		return true
 	})
 }
 
-// A reply still leaves when intake has stopped.
-func TestReplyAfterStop(t *testing.T) {
+func TestReplyIsSentAfterTheSubscriptionCloses(t *testing.T) {
 	responder, asker := pair(t, settings.PatternRPC, "calc", true, anyPort)
 	s := responder.subscribe("calc")
 	type answer struct {
@@ -298,7 +290,7 @@ func TestReplyAfterStop(t *testing.T) {
 	}
 	got := make(chan answer, 1)
 	go func() {
-		m, err := asker.ask(asker.ctx, "x", "1")
+		m, err := asker.request(asker.ctx, "x", "1")
 		got <- answer{m, err}
 	}()
 	m := responder.take(s, 1)[0].Message

@@ -19,13 +19,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// A message for nobody is never reported as sent, whoever binds, and also when
-// the last peer has left.
-func TestNobodyIsThere(t *testing.T) {
+// After the last peer disconnects, a publish is refused instead of confirmed, whichever side binds.
+func TestPublishWithoutPeersIsRefused(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		for _, binding := range []bool{true, false} {
 			if pattern == settings.PatternFanOut && binding {
-				continue // it publishes to those that are there, which may be none
+				continue // a bound fan-out confirms a publish even without subscribers
 			}
 			t.Run(fmt.Sprintf("%s, sender binds %v", pattern, binding), func(t *testing.T) {
 				var sender, reader *fixture
@@ -45,7 +44,7 @@ func TestNobodyIsThere(t *testing.T) {
 					return r.Status == pluginapi.ReceiptConfirmed && !r.Unrouted
 				})
 				reader.end()
-				waittest.Until(t, "the end is seen without a message that is lost", func() bool {
+				waittest.Until(t, "a publish is refused", func() bool {
 					return sender.publish(servicetest.Message("jobs", "2"))[0].Status == pluginapi.ReceiptRefused
 				})
 				r := sender.publish(servicetest.Message("jobs", "3"))[0]
@@ -57,8 +56,8 @@ func TestNobodyIsThere(t *testing.T) {
 	}
 }
 
-// The end of a peer is seen without a message, so none is given to it.
-func TestEndsAreSeenWithoutSending(t *testing.T) {
+// The sender notices a disconnect while idle, so it sends no message to the dead peer.
+func TestDisconnectIsNoticedWithoutSending(t *testing.T) {
 	stays := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	leaves := connect(t, binds(settings.PatternQueue, heldPort(t)), reading("jobs"))
 	sender := connect(t, dials(settings.PatternQueue, stays.address(), leaves.address()), pluginapi.Usage{})
@@ -66,7 +65,7 @@ func TestEndsAreSeenWithoutSending(t *testing.T) {
 	waittest.Until(t, "both are connected", func() bool { return len(sender.log.Lines("connected to a peer")) == 2 })
 	place := leaves.address()
 	leaves.end()
-	waittest.Until(t, "the end is told", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
+	waittest.Until(t, "the disconnect is logged", func() bool { return len(sender.log.Lines("WARN", "lost connection", place)) == 1 })
 	var want []string
 	for i := range 10 {
 		sender.mustPublish(servicetest.Message("jobs", fmt.Sprint(i)))
@@ -75,14 +74,14 @@ func TestEndsAreSeenWithoutSending(t *testing.T) {
 	servicetest.Expect(t, "deliveries", servicetest.Texts(stays.take(s, len(want))), want...)
 }
 
-// Dialing goes on beside publishing, at every address and for as long as it takes.
-func TestDialsBesidePublishing(t *testing.T) {
+// Publish does not block while the endpoint keeps dialing every address in the background.
+func TestDialsInTheBackground(t *testing.T) {
 	var places []string
 	for range 2 {
 		places = append(places, heldPort(t))
 	}
 	sender := connect(t, dials(settings.PatternQueue, places...), pluginapi.Usage{})
-	for round := range 2 { // the first dials, the second dials again
+	for round := range 2 { // first connect, then reconnect
 		receipts := make(chan pluginapi.Receipt, 2)
 		sender.conn.Publish(sender.ctx, []pluginapi.Outgoing{servicetest.Message("jobs", "1"), servicetest.Message("jobs", "2")},
 			func(_ int, r pluginapi.Receipt) { receipts <- r })
@@ -98,27 +97,27 @@ func TestDialsBesidePublishing(t *testing.T) {
 		}
 		second := connect(t, binds(settings.PatternQueue, places[1]), reading("jobs"))
 		got := second.deliveries(second.subscribe("jobs"))
-		waittest.Until(t, "the other address has its share", func() bool {
+		waittest.Until(t, "the second reader receives a message", func() bool {
 			sender.mustPublish(servicetest.Message("jobs", "3"))
 			return len(got) > 0
 		})
 		first.end()
 		second.end()
-		waittest.Until(t, fmt.Sprintf("both ends of round %d are seen", round), func() bool {
+		waittest.Until(t, fmt.Sprintf("both disconnects of round %d are logged", round), func() bool {
 			return len(sender.log.Lines("WARN", "lost connection")) == 2*(round+1)
 		})
 	}
 }
 
-// A subscriber that does not read holds nobody up, costs a bounded memory, and
-// what it misses is told.
+// A subscriber that never reads does not block other subscribers. Its queue is bounded, and the messages
+// dropped for it are logged and counted.
 func TestSlowSubscriber(t *testing.T) {
 	set := binds(settings.PatternFanOut, anyPort)
 	set.SendQueueBytes = 4 << 20
 	sender := connect(t, set, pluginapi.Usage{})
-	slow := meet(t, sender.address(), zmq4.Sub, "")
-	slow.say("\x01jobs")
-	waittest.Until(t, "the slow one has subscribed", func() bool { return !sender.publish(servicetest.Message("jobs", ""))[0].Unrouted })
+	slow := dialPeer(t, sender.address(), zmq4.Sub, "")
+	slow.send("\x01jobs")
+	waittest.Until(t, "the slow subscriber has subscribed", func() bool { return !sender.publish(servicetest.Message("jobs", ""))[0].Unrouted })
 	reader := connect(t, dials(settings.PatternFanOut, sender.address()), reading("jobs"))
 	got := reader.deliveries(reader.subscribe("jobs"))
 	waittest.Until(t, "the reader has subscribed", func() bool {
@@ -129,7 +128,7 @@ func TestSlowSubscriber(t *testing.T) {
 	const n = 200
 	for range n {
 		sender.mustPublish(servicetest.Message("jobs", payload))
-		for len(waittest.Receive(t, got)) < len(payload) { // the first, empty ones
+		for len(waittest.Receive(t, got)) < len(payload) { // skip the empty messages from the setup
 		}
 	}
 	waittest.Until(t, "the drops are logged and counted", func() bool {
@@ -137,8 +136,7 @@ func TestSlowSubscriber(t *testing.T) {
 	})
 }
 
-// Endpoints that are closed leave nothing running.
-func TestEndpointsLeaveNothing(t *testing.T) {
+func TestCloseLeaksNoGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	for range 5 {
 		for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut, settings.PatternRPC} {
@@ -151,8 +149,7 @@ func TestEndpointsLeaveNothing(t *testing.T) {
 	waittest.Until(t, "all goroutines have ended", func() bool { return runtime.NumGoroutine() <= before })
 }
 
-// Closing sends what was published.
-func TestCloseSendsWhatIsQueued(t *testing.T) {
+func TestCloseSendsQueuedMessages(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		for network, address := range addresses(t) {
 			t.Run(pattern+" over "+network, func(t *testing.T) {
@@ -181,12 +178,12 @@ func TestCloseSendsWhatIsQueued(t *testing.T) {
 	}
 }
 
-// What is refused at the end was not sent, and nothing was sent twice.
-func TestReceiptsTellWhatWasSent(t *testing.T) {
+// A message that Close refuses never reaches the peer, and no message arrives twice.
+func TestMessagesRefusedByCloseAreNeverSent(t *testing.T) {
 	set := binds(settings.PatternQueue, anyPort)
 	set.Linger = core.Duration(50 * time.Millisecond)
 	sender := connect(t, set, pluginapi.Usage{})
-	p := meet(t, sender.address(), zmq4.Pull, "")
+	p := dialPeer(t, sender.address(), zmq4.Pull, "")
 	const n = 300
 	var mu sync.Mutex
 	receipts := map[string]pluginapi.Receipt{}
@@ -200,7 +197,7 @@ func TestReceiptsTellWhatWasSent(t *testing.T) {
 			done <- struct{}{}
 		})
 	}
-	<-done // the system has taken something
+	<-done // the kernel has accepted at least one message
 	done <- struct{}{}
 	sender.end() // the peer has read nothing
 	for range n {
@@ -208,7 +205,7 @@ func TestReceiptsTellWhatWasSent(t *testing.T) {
 	}
 	came := map[string]int{}
 	for {
-		_, frames, err := p.hears()
+		_, frames, err := p.read()
 		if err != nil {
 			break
 		}
@@ -218,31 +215,31 @@ func TestReceiptsTellWhatWasSent(t *testing.T) {
 	for i, r := range receipts {
 		switch {
 		case r.Status == pluginapi.ReceiptRefused && came[i] > 0:
-			t.Errorf("%s was refused and came", i)
+			t.Errorf("%s was refused but arrived", i)
 		case came[i] > 1:
-			t.Errorf("%s came %d times", i, came[i])
+			t.Errorf("%s arrived %d times", i, came[i])
 		case r.Status == pluginapi.ReceiptRefused:
 			refused++
 		}
 	}
 	if refused == 0 || len(came) == 0 {
-		t.Errorf("%d of %d were refused, %d came: nothing is shown", refused, n, len(came))
+		t.Errorf("%d of %d were refused and %d arrived, want some of each", refused, n, len(came))
 	}
 }
 
-// Of two peers with one identity the first is answered, and the second told of.
-func TestOneIdentityTwice(t *testing.T) {
+// If two peers use the same identity, the first stays connected. The second is disconnected and logged.
+func TestDuplicateIdentityIsRejected(t *testing.T) {
 	responder := connect(t, binds(settings.PatternRPC, anyPort), reading("calc"))
-	responder.responder("calc", echo)
-	first := meet(t, responder.address(), zmq4.Dealer, "same")
-	first.say("calc", "", "1")
+	responder.respond("calc", echo)
+	first := dialPeer(t, responder.address(), zmq4.Dealer, "same")
+	first.send("calc", "", "1")
 	first.expect("reply", "correlation-id: ", "calc 1")
-	second := meet(t, responder.address(), zmq4.Dealer, "same")
-	second.dropped("the second")
-	waittest.Until(t, "it is told of", func() bool {
+	second := dialPeer(t, responder.address(), zmq4.Dealer, "same")
+	second.expectDisconnect("the second")
+	waittest.Until(t, "the duplicate is logged", func() bool {
 		return len(responder.log.Lines("WARN", fmt.Sprintf("%x", "same"), first.nc.LocalAddr().String(), second.nc.LocalAddr().String())) == 1
 	})
-	first.say("calc", "", "2")
+	first.send("calc", "", "2")
 	first.expect("reply", "correlation-id: ", "calc 2")
 }
 
@@ -256,10 +253,10 @@ func TestCloseEndsReceiveAndConnections(t *testing.T) {
 		_, err := s.Receive(t.Context(), servicetest.AmpleRoom)
 		received <- err
 	}()
-	p := meet(t, reader.address(), zmq4.Push, "")
+	p := dialPeer(t, reader.address(), zmq4.Push, "")
 	reader.end()
 	if err := <-received; err == nil {
 		t.Error("Receive returns no error")
 	}
-	p.dropped("behind Close")
+	p.expectDisconnect("after Close")
 }

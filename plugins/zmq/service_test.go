@@ -17,11 +17,11 @@ import (
 
 var errHandler = errors.New("it failed")
 
-// source is a kind of subscription, with the kind of the far end that sends to it.
+// source describes a subscription and the socket type of the peer that sends to it.
 type source struct {
 	name, pattern string
 	binds         bool
-	far           string
+	peerKind      string
 	reads         string // the subscription's name
 }
 
@@ -44,57 +44,55 @@ func each(t *testing.T, sources []source, f func(t *testing.T, from source)) {
 	}
 }
 
-// service is a host with ZeroMQ plugins as processes: its endpoint "in" reads, and
-// "other", where there is one, is a queue that a far end reads.
+// service is a host that runs ZeroMQ plugins as processes. It subscribes on the endpoint "in".
+// The optional endpoint "other" sends to a queue that a test peer reads.
 type service struct {
 	*servicetest.Service
-	t     *testing.T
-	p     peerFactory
-	from  source
-	in    *host.Endpoint
-	sub   *host.Subscription
-	other *host.Endpoint
-	far   testPeer // sends to in
-	q     testPeer // reads what other sends
-	asks  int      // requests so far
+	t        *testing.T
+	p        peerFactory
+	from     source
+	in       *host.Endpoint
+	sub      *host.Subscription
+	other    *host.Endpoint
+	sender   testPeer // sends to the endpoint "in"
+	receiver testPeer // receives from the endpoint "other"
+	asks     int      // requests so far
 }
 
-// attach attaches an endpoint.
 func (s *service) attach(name string, set settings.Settings) *host.Endpoint {
 	return s.Endpoint(name, host.Plugin{Name: "zmq", Path: pluginPath(s.t)}, set)
 }
 
-// newService returns a host whose handler is still to be set. What it dials is
-// there already.
+// newService returns a service without a handler. If the subscription dials, its peer is already listening.
 func newService(t *testing.T, p peerFactory, from source, opts ...host.Option) *service {
 	t.Helper()
 	s := &service{Service: servicetest.New(t, opts...), t: t, p: p, from: from}
 	set := binds(from.pattern, anyPort)
 	if !from.binds {
-		s.far = p.open(t, from.far, peerOptions{bind: heldPort(t)})
-		set = dials(from.pattern, s.far.address())
+		s.sender = p.open(t, from.peerKind, peerOptions{bind: heldPort(t)})
+		set = dials(from.pattern, s.sender.address())
 	}
 	s.in = s.attach("in", set)
 	s.sub = s.in.Subscription(from.reads)
 	return s
 }
 
-// withOther is newService with "other".
+// withOther is newService plus the endpoint "other" and its peer.
 func withOther(t *testing.T, p peerFactory, from source) *service {
 	t.Helper()
 	s := newService(t, p, from)
-	s.q = p.open(t, "PULL", peerOptions{bind: anyPort})
-	s.other = s.attach("other", dials(settings.PatternQueue, s.q.address()))
+	s.receiver = p.open(t, "PULL", peerOptions{bind: anyPort})
+	s.other = s.attach("other", dials(settings.PatternQueue, s.receiver.address()))
 	return s
 }
 
-// says sets the handler, which always says the same.
-func (s *service) says(err error, rules ...host.Rule) {
+// handleWith sets a handler that always returns err.
+func (s *service) handleWith(err error, rules ...host.Rule) {
 	s.Handle(s.sub, servicetest.Always(err), rules...)
 }
 
-// untilAttempt returns a handler that says the same before an attempt and leaves
-// that one, which is then not settled and not told of.
+// untilAttempt returns a handler that returns err before attempt n. From then on it returns host.Leave,
+// which neither settles the message nor logs a warning.
 func untilAttempt(n uint64, err error) func(*host.Message[[]byte]) error {
 	return func(m *host.Message[[]byte]) error {
 		if m.Attempt() >= n {
@@ -104,16 +102,16 @@ func untilAttempt(n uint64, err error) func(*host.Message[[]byte]) error {
 	}
 }
 
-// begin runs the host, with a far end that sends.
+// begin starts the host. If the subscription binds, begin also connects the sending peer.
 func (s *service) begin() {
 	s.t.Helper()
 	s.Start()
 	if s.from.binds {
-		s.far = s.p.open(s.t, s.from.far, peerOptions{connect: []string{s.address(s.in)}})
+		s.sender = s.p.open(s.t, s.from.peerKind, peerOptions{connect: []string{s.address(s.in)}})
 	}
 }
 
-// address is where an endpoint listens.
+// address returns the address that e listens on.
 func (s *service) address(e *host.Endpoint) string {
 	s.t.Helper()
 	as := e.Addresses()
@@ -130,17 +128,17 @@ func (s *service) put(payload string, headers ...string) {
 		headers = append(headers, "correlation-id", fmt.Sprint("c", s.asks))
 		s.asks++
 	}
-	s.far.put(s.from.reads, payload, headers...)
+	s.sender.put(s.from.reads, payload, headers...)
 }
 
-// run is what a run of the handler looks like.
+// run formats a handler run as AwaitRuns does.
 func (s *service) run(attempt int, payload string) string {
 	return fmt.Sprintf("%s %d %s", s.from.reads, attempt, payload)
 }
 
-// codes compares how often lines with codes were logged. Those that are not named
-// may not be there, but L-CHECK, L-DECL and L-ERR.
-func (s *service) codes(want map[string]int) {
+// expectCodes checks how often each log code appears. A code missing from want must not appear at all.
+// L-CHECK, L-DECL and L-ERR are not checked.
+func (s *service) expectCodes(want map[string]int) {
 	s.t.Helper()
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT",
@@ -151,18 +149,17 @@ func (s *service) codes(want map[string]int) {
 	}
 }
 
-// copied is what a copy looks like.
+// copied returns the expected text of a retry copy.
 func copied(name, payload string, count int) string {
 	return fmt.Sprintf("%s %s x-ruststream-retry-count=%d", name, payload, count)
 }
 
-// replyToPeer is the header of a request that says where its reply goes: to the
-// identity of the far end.
+// replyToPeer matches a request's reply-to header, which contains the requester's identity.
 var replyToPeer = regexp.MustCompile(` reply-to=zmq-reply:([0-9a-f]{2}){1,255}( |$)`)
 
-// shape leaves out of messages what differs from run to run: the identity of who
-// asks, and the time of a dead letter, which has to be one in UTC.
-func shape(t *testing.T, texts []string) []string {
+// normalize removes the parts of messages that vary between runs: the requester's identity and the dead
+// letter's timestamp. It checks that the timestamp is recent and in UTC.
+func normalize(t *testing.T, texts []string) []string {
 	t.Helper()
 	var out []string
 	for _, text := range texts {
@@ -170,7 +167,7 @@ func shape(t *testing.T, texts []string) []string {
 		if before, rest, ok := strings.Cut(text, " x-longshore-time="); ok {
 			at, after, _ := strings.Cut(rest, " ")
 			if when, err := time.Parse(time.RFC3339, at); err != nil || !strings.HasSuffix(at, "Z") || time.Since(when) > time.Hour {
-				t.Errorf("the dead letter is of %q", at)
+				t.Errorf("dead letter time = %q, want a recent time in UTC", at)
 			}
 			text = strings.TrimSpace(before + " " + after)
 		}
@@ -179,8 +176,8 @@ func shape(t *testing.T, texts []string) []string {
 	return out
 }
 
-// asked are the headers that a delivery has which is a request.
-func (s *service) asked() string {
+// requestHeaders returns the normalized headers of the first request, or "" if the pattern is not rpc.
+func (s *service) requestHeaders() string {
 	if s.from.pattern == settings.PatternRPC {
 		return " reply-to=# correlation-id=c0"
 	}

@@ -47,7 +47,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 				servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, payload))
 			}
 			s.Stop()
-			s.codes(map[string]int{"L-UNS": tt.warnings})
+			s.expectCodes(map[string]int{"L-UNS": tt.warnings})
 		})
 	}
 }
@@ -63,26 +63,26 @@ func testRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T, p peerFactory)
 	s.put("x", "Tenant", "a", "tenant", "b")
 	servicetest.Expect(t, "runs", s.AwaitRuns(3), "jobs 1 x", "jobs 2 x", "jobs 3 x")
 	const sent = "x Tenant=a tenant=b"
-	servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter(sent, 3))
+	servicetest.Expect(t, "dead letter", normalize(t, s.receiver.got(1)), deadLetter(sent, 3))
 	s.Stop()
 	servicetest.Expect(t, "deliveries", seen, "jobs "+sent, copied("jobs", sent, 1), copied("jobs", sent, 2))
-	servicetest.Expect(t, "further dead letters", s.q.rest())
-	s.codes(map[string]int{"L-CAP-DL": 1})
+	servicetest.Expect(t, "further dead letters", s.receiver.rest())
+	s.expectCodes(map[string]int{"L-CAP-DL": 1})
 }
 
-// deadLetter is how shape shows a dead letter of queueBound that was sent to q.
+// deadLetter returns the normalized text of a dead letter that queueBound sent to "q".
 func deadLetter(payload string, attempts int) string {
 	return fmt.Sprintf("%s x-longshore-endpoint=in x-longshore-subscription=jobs x-longshore-attempts=%d", copied("q", payload, attempts), attempts)
 }
 
 func testRetryCountFromPeerCountsTowardsAttemptLimit(t *testing.T, p peerFactory) {
 	s := newService(t, p, queueBound)
-	s.says(host.Retry(nil), host.MaxAttempts(3))
+	s.handleWith(host.Retry(nil), host.MaxAttempts(3))
 	s.begin()
 	s.put("x", "X-RustStream-Retry-Count", "2")
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 3 x")
 	s.Stop()
-	s.codes(map[string]int{"L-CAP-RJ": 1})
+	s.expectCodes(map[string]int{"L-CAP-RJ": 1})
 }
 
 func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
@@ -98,30 +98,30 @@ func TestDelayedRetryReturnsAfterItsDelay(t *testing.T) {
 		t.Errorf("the retry came after %v, want at least %v", took, delay)
 	}
 	s.Stop()
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 func testFanOutRetryReturnsUnderTheSubscriptionName(t *testing.T, p peerFactory) {
 	s := newService(t, p, fanOutBound)
 	s.Handle(s.sub, untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.begin()
-	s.far.put("events.eu", "x")
+	s.sender.put("events.eu", "x")
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "events.eu 1 x", "events 2 x")
 	s.Stop()
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 // The copy of a request keeps its reply-to and correlation-id headers.
 func testRetryGoesToAnotherEndpoint(t *testing.T, p peerFactory) {
 	each(t, []source{queueDialing, rpcBound}, func(t *testing.T, from source) {
 		s := withOther(t, p, from)
-		s.says(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
+		s.handleWith(host.Retry(nil), host.MaxAttempts(3), host.RetryTo(s.other.To("t")))
 		s.begin()
 		s.put("x")
 		servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, "x"))
-		servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x"+s.asked(), 1))
+		servicetest.Expect(t, "copy", normalize(t, s.receiver.got(1)), copied("t", "x"+s.requestHeaders(), 1))
 		s.Stop()
-		s.codes(nil)
+		s.expectCodes(nil)
 	})
 }
 
@@ -134,7 +134,7 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 		}
 	})
 	s := newService(t, nativeFactory{}, queueBound)
-	s.says(host.Retry(nil), host.MaxAttempts(2), odd)
+	s.handleWith(host.Retry(nil), host.MaxAttempts(2), odd)
 	s.begin()
 	s.put("x", "a", "b")
 	s.AwaitRuns(1)
@@ -144,14 +144,14 @@ func TestHeaderWithNewlineLosesARetryButNotADeadLetter(t *testing.T) {
 	}
 
 	s = withOther(t, nativeFactory{}, queueBound)
-	s.says(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
+	s.handleWith(host.Retry(nil), host.MaxAttempts(1), host.DeadLetterTo(s.other.To("q")), odd)
 	s.begin()
 	s.put("x", "a", "b")
 	s.AwaitRuns(1)
 	encoded := base64.StdEncoding.EncodeToString([]byte("\x00\x00\x00\x05x-odd\x00\x00\x00\x03a\nb"))
-	servicetest.Expect(t, "dead letter", shape(t, s.q.got(1)), deadLetter("x", 1)+" x-longshore-headers="+encoded)
+	servicetest.Expect(t, "dead letter", normalize(t, s.receiver.got(1)), deadLetter("x", 1)+" x-longshore-headers="+encoded)
 	s.Stop()
-	s.codes(map[string]int{"L-CAP-DL": 1})
+	s.expectCodes(map[string]int{"L-CAP-DL": 1})
 }
 
 func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
@@ -165,7 +165,7 @@ func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
 	s.begin()
 	s.put("x")
 	to := waittest.Receive(t, asked)
-	s.far.close()
+	s.sender.close()
 	s.Eventually("the disconnect is seen", func() bool { return len(s.Log.Lines("endpoint=in", "peer disconnected")) > 0 })
 	close(gone)
 	s.Eventually("the failed reply is logged", func() bool { return len(s.Log.Lines("code=L-REPLY", to)) > 0 })
@@ -173,7 +173,7 @@ func testReplyToDisconnectedRequesterIsLogged(t *testing.T, p peerFactory) {
 	if n := len(asked); n > 0 {
 		t.Errorf("%d more runs", n)
 	}
-	s.codes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
+	s.expectCodes(map[string]int{"L-REPLY": 1, "L-UNS": 1})
 }
 
 func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
@@ -185,9 +185,9 @@ func TestShutdownWaitsToSendADelayedRetryToAnotherProcess(t *testing.T) {
 	}, host.RetryTo(s.other.To("t")))
 	s.begin()
 	s.put("x")
-	servicetest.Expect(t, "copy", shape(t, s.q.got(1)), copied("t", "x", 1))
+	servicetest.Expect(t, "copy", normalize(t, s.receiver.got(1)), copied("t", "x", 1))
 	s.ExpectCleanExit()
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
@@ -200,7 +200,7 @@ func TestShutdownAnswersTheRequestInFlight(t *testing.T) {
 	}, host.RetryTo(s.other.To("t")))
 	s.begin()
 	s.put("x")
-	if got := s.far.got(1)[0]; !strings.Contains(got, " answer correlation-id=c0") {
+	if got := s.sender.got(1)[0]; !strings.Contains(got, " answer correlation-id=c0") {
 		t.Errorf("got %q, want the reply", got)
 	}
 	s.ExpectCleanExit()
@@ -230,7 +230,7 @@ func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	t.Parallel()
 	const n = 3
 	s := newService(t, nativeFactory{}, queueBound, host.WithDrainLimit(2*time.Hour))
-	s.says(host.RetryAfter(time.Hour, nil))
+	s.handleWith(host.RetryAfter(time.Hour, nil))
 	s.begin()
 	for i := range n {
 		s.put(fmt.Sprint(i))
@@ -251,14 +251,13 @@ func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 		t.Errorf("%d lost, want %d", lost, n)
 	}
 	s.NoMoreRuns()
-	s.codes(map[string]int{"L-ABND": 1})
+	s.expectCodes(map[string]int{"L-ABND": 1})
 }
 
-// hostChild says to a child process where it reads jobs until it is killed.
+// hostChild is the environment variable that passes an address and a plugin path to the child process.
 const hostChild = "LONGSHORE_TEST_ZMQ_HOST_CHILD"
 
-// serveUntilKilled reads jobs and never ends with one. It says where it listens,
-// and what it was given.
+// serveUntilKilled runs a host whose handler blocks forever. It prints its address, then each payload.
 func serveUntilKilled(address, plugin string) {
 	h := host.New()
 	in := h.Endpoint("in", host.Plugin{Name: "zmq", Path: plugin}, settings.Settings{Pattern: settings.PatternQueue, Bind: address})
@@ -274,8 +273,8 @@ func serveUntilKilled(address, plugin string) {
 	fmt.Println(h.Run(context.Background()))
 }
 
-// What a host had when it was killed is gone, and its plugin with it: the next
-// one on the same port reads what is sent from then on.
+// Killing a host loses its messages in flight and ends its plugin. A new host can bind the same port,
+// and receives only new messages.
 func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) {
 	self, err := os.Executable()
 	if err != nil {
@@ -308,8 +307,8 @@ func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) 
 	far.put("jobs", "x")
 	servicetest.Expect(t, "runs of the child", []string{next()}, "x")
 	kill()
-	far.loses()
-	waittest.Until(t, "its plugin is gone", func() bool {
+	far.awaitDisconnect()
+	waittest.Until(t, "the child's plugin has exited", func() bool {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 		if err == nil {
 			nc.Close()
@@ -317,10 +316,10 @@ func testCrashLosesMessagesInFlightAndFreesThePort(t *testing.T, p peerFactory) 
 		return err != nil
 	})
 
-	s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, far: far}
+	s := &service{Service: servicetest.New(t), t: t, p: p, from: queueBound, sender: far}
 	s.in = s.attach("in", settings.Settings{Pattern: settings.PatternQueue, Bind: address})
 	s.sub = s.in.Subscription("jobs")
-	s.says(host.Leave(), host.MaxAttempts(2))
+	s.handleWith(host.Leave(), host.MaxAttempts(2))
 	s.Start()
 	far.put("jobs", "next")
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "jobs 1 next")

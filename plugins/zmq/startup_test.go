@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// unconnected is a service whose start is refused before anything is dialed.
+// unconnected returns a service without peers, for tests in which the startup check fails.
 func unconnected(t *testing.T, from source, peer string) *service {
 	t.Helper()
 	s := &service{Service: servicetest.New(t), t: t, from: from}
@@ -29,16 +29,15 @@ func unconnected(t *testing.T, from source, peer string) *service {
 func TestDeadLetterThatWouldComeBackIsRefused(t *testing.T) {
 	for name, from := range map[string]source{"jobs": queueBound, "events.dead": fanOutBound} {
 		s := unconnected(t, from, heldPort(t))
-		s.says(nil, host.MaxAttempts(3), host.DeadLetterTo(s.in.To(name)))
+		s.handleWith(nil, host.MaxAttempts(3), host.DeadLetterTo(s.in.To(name)))
 		s.ExpectRefused(from.reads, "DeadLetterTo", name)
 	}
 }
 
-// All that is wrong is found at once, and nothing is dialed before.
-func TestAllFindingsAtOnce(t *testing.T) {
+func TestStartupReportsAllFindingsBeforeDialing(t *testing.T) {
 	peer := heldPort(t)
 	s := unconnected(t, queueDialing, peer)
-	s.says(nil)
+	s.handleWith(nil)
 	bound := s.attach("bound", binds(settings.PatternQueue, anyPort))
 	s.Handle(bound.Subscription("more"), servicetest.Always(nil), host.DeadLetterTo(bound.To("q")))
 	s.Launch()
@@ -47,6 +46,6 @@ func TestAllFindingsAtOnce(t *testing.T) {
 		t.Fatalf("ended with %v", e)
 	}
 	if n := len(s.Log.Lines(strings.TrimPrefix(peer, "tcp://"))); n != 0 {
-		t.Errorf("%d lines about what was dialed\n%s", n, s.Log)
+		t.Errorf("%d log lines mention the peer, want none\n%s", n, s.Log)
 	}
 }

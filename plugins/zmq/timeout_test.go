@@ -22,8 +22,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// These tests run an endpoint on a fake clock, so they check each duration exactly,
-// from the setting or its default to its effect.
+// These tests run an endpoint on a fake clock, so they can check each timeout exactly, both when it is
+// set and when it has its default.
 
 func refuse() (net.Conn, error) { return nil, syscall.ECONNREFUSED }
 
@@ -72,7 +72,8 @@ func connectToPipe(t *testing.T, set settings.Settings, u pluginapi.Usage, kind 
 	return b, p
 }
 
-// withDurations runs f in a bubble for each value of a setting, where 0 is the default.
+// withDurations runs f in a synctest bubble for each entry of wants, which maps a setting's value to the
+// expected duration. The value 0 selects the default.
 func withDurations(t *testing.T, name string, wants map[time.Duration]time.Duration, f func(t *testing.T, set core.Duration, want time.Duration)) {
 	for set, want := range wants {
 		value := set.String()
@@ -85,7 +86,7 @@ func withDurations(t *testing.T, name string, wants map[time.Duration]time.Durat
 	}
 }
 
-func takes(t *testing.T, want time.Duration, f func()) {
+func expectDuration(t *testing.T, want time.Duration, f func()) {
 	t.Helper()
 	began := time.Now()
 	f()
@@ -94,8 +95,8 @@ func takes(t *testing.T, want time.Duration, f func()) {
 	}
 }
 
-// post publishes a message without waiting for its receipt.
-func (b *fixture) post() <-chan pluginapi.Receipt {
+// publishAsync publishes a message without waiting for its receipt.
+func (b *fixture) publishAsync() <-chan pluginapi.Receipt {
 	receipt := make(chan pluginapi.Receipt, 1)
 	b.conn.Publish(b.ctx, []pluginapi.Outgoing{servicetest.Message("jobs", "1")}, func(_ int, r pluginapi.Receipt) { receipt <- r })
 	return receipt
@@ -107,8 +108,8 @@ func TestShutdownWaitsLingerForAPeerToConnect(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut} {
 		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
 			b := connectToNobody(t, settings.Settings{Pattern: pattern, Linger: linger})
-			receipt := b.post()
-			takes(t, want, func() { b.end() })
+			receipt := b.publishAsync()
+			expectDuration(t, want, func() { b.end() })
 			if r := <-receipt; r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultClosed {
 				t.Errorf("receipt %+v, %v", r, r.Fault)
 			}
@@ -120,8 +121,8 @@ func TestShutdownWaitsLingerForAPeerToRead(t *testing.T) {
 	for pattern, kind := range map[string]zmq4.SocketType{settings.PatternQueue: zmq4.Pull, settings.PatternFanOut: zmq4.Sub} {
 		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
 			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger}, pluginapi.Usage{}, kind)
-			b.post()
-			takes(t, want, func() { b.end() })
+			b.publishAsync()
+			expectDuration(t, want, func() { b.end() })
 		})
 	}
 }
@@ -131,9 +132,9 @@ func TestShutdownWaitsLingerOnlyOnceWhenTheSendQueueIsFull(t *testing.T) {
 		withDurations(t, pattern, lingers, func(t *testing.T, linger core.Duration, want time.Duration) {
 			b, _ := connectToPipe(t, settings.Settings{Pattern: pattern, Linger: linger, SendQueue: 1}, pluginapi.Usage{}, kind)
 			for range 3 {
-				b.post()
+				b.publishAsync()
 			}
-			takes(t, want, func() { b.end() })
+			expectDuration(t, want, func() { b.end() })
 		})
 	}
 }
@@ -142,14 +143,14 @@ func TestShutdownWaitsLingerAndAtLeast200msForSendersToDisconnect(t *testing.T) 
 	wants := map[time.Duration]time.Duration{0: time.Second, 50 * time.Millisecond: 200 * time.Millisecond}
 	withDurations(t, "linger", wants, func(t *testing.T, linger core.Duration, want time.Duration) {
 		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, Linger: linger}, reading("jobs"), zmq4.Push)
-		takes(t, want, func() { b.end() })
+		expectDuration(t, want, func() { b.end() })
 	})
 }
 
 func TestShutdownDoesNotWaitForAHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, pluginapi.Usage{}, "")
-		takes(t, 0, func() { b.end() })
+		expectDuration(t, 0, func() { b.end() })
 	})
 }
 
@@ -157,15 +158,15 @@ func TestSilentSenderIsDisconnectedAfterItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
 		b.deliveries(b.subscribe("jobs"))
-		p.raw("\x04\x07\x04PING\x00\x19") // 25 tenths of a second
-		takes(t, 2500*time.Millisecond, func() { p.dropped("silent peer") })
+		p.writeRaw("\x04\x07\x04PING\x00\x19") // 25 tenths of a second
+		expectDuration(t, 2500*time.Millisecond, func() { p.expectDisconnect("silent peer") })
 	})
 }
 
 func TestSilentPeerIsDisconnectedAfterThreeHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, Heartbeat: core.Duration(time.Second)}, pluginapi.Usage{}, zmq4.Pull)
-		takes(t, 3*time.Second, func() { p.dropped("silent peer") })
+		expectDuration(t, 3*time.Second, func() { p.expectDisconnect("silent peer") })
 	})
 }
 
@@ -173,7 +174,7 @@ func TestHandshakeTimesOut(t *testing.T) {
 	wants := map[time.Duration]time.Duration{0: 10 * time.Second, time.Second: time.Second}
 	withDurations(t, "handshake_timeout", wants, func(t *testing.T, timeout core.Duration, want time.Duration) {
 		_, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue, HandshakeTimeout: timeout}, pluginapi.Usage{}, "")
-		takes(t, want, func() { p.dropped("silent peer") })
+		expectDuration(t, want, func() { p.expectDisconnect("silent peer") })
 	})
 }
 
@@ -184,11 +185,11 @@ func TestPublishWithoutPeerIsRefusedAfterPeerWait(t *testing.T) {
 		withDurations(t, pattern, peerWaits, func(t *testing.T, wait core.Duration, want time.Duration) {
 			b := connectToNobody(t, settings.Settings{Pattern: pattern, PeerWait: wait})
 			var r pluginapi.Receipt
-			takes(t, want, func() { r = <-b.post() })
+			expectDuration(t, want, func() { r = <-b.publishAsync() })
 			if r.Status != pluginapi.ReceiptRefused || !r.Fault.Transient {
 				t.Fatalf("receipt %+v, %v", r, r.Fault)
 			}
-			fails(t, r.Fault, core.FaultUnavailable, "jobs", undialed)
+			expectFault(t, r.Fault, core.FaultUnavailable, "jobs", undialed)
 		})
 	}
 }
@@ -196,7 +197,7 @@ func TestPublishWithoutPeerIsRefusedAfterPeerWait(t *testing.T) {
 func TestFanOutWaitsPeerWaitForASubscriberAtStartup(t *testing.T) {
 	withDurations(t, "peer_wait", peerWaits, func(t *testing.T, wait core.Duration, want time.Duration) {
 		var b *fixture
-		takes(t, want, func() { b = connectToNobody(t, settings.Settings{Pattern: settings.PatternFanOut, PeerWait: wait}) })
+		expectDuration(t, want, func() { b = connectToNobody(t, settings.Settings{Pattern: settings.PatternFanOut, PeerWait: wait}) })
 		if len(b.log.Lines("WARN", "no subscriber yet", undialed)) != 1 {
 			t.Errorf("logged %s", b.log)
 		}
@@ -214,9 +215,9 @@ func TestRequestWithoutResponderFailsAsNotSent(t *testing.T) {
 		b := connectToNobody(t, settings.Settings{Pattern: settings.PatternRPC})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Duration(timeout))
 		defer cancel()
-		takes(t, want, func() {
-			_, err := b.ask(ctx, "x", "1")
-			fails(t, err, core.FaultNotFound, "request to x", undialed, "not sent")
+		expectDuration(t, want, func() {
+			_, err := b.request(ctx, "x", "1")
+			expectFault(t, err, core.FaultNotFound, "request to x", undialed, "not sent")
 		})
 	})
 }
@@ -227,9 +228,9 @@ func TestUnansweredRequestTimesOut(t *testing.T) {
 		go io.Copy(io.Discard, p.nc)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		takes(t, time.Minute, func() {
-			_, err := b.ask(ctx, "x", "1")
-			fails(t, err, core.FaultTimeout, "request to x")
+		expectDuration(t, time.Minute, func() {
+			_, err := b.request(ctx, "x", "1")
+			expectFault(t, err, core.FaultTimeout, "request to x")
 		})
 	})
 }

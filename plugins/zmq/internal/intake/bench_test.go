@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// BenchmarkReceive reads what peers send over loopback as fast as they can, with
-// memory that goes back at once.
+// BenchmarkReceive receives from peers that send over localhost at full speed. Each batch is released at once.
 func BenchmarkReceive(b *testing.B) {
 	for _, size := range []int{64, 512, 16 << 10} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) { benchReceive(b, size, 1) })
@@ -77,7 +76,7 @@ func benchReceive(b *testing.B, size, peers int) {
 	sending.Wait()
 }
 
-// BenchmarkOwn passes a copy through the own queue.
+// BenchmarkOwn publishes and receives a retry copy through the loopback queue.
 func BenchmarkOwn(b *testing.B) {
 	in := listen(b, zmq4.Pull, intake.Options{}, nil)
 	m := core.Message{Name: "orders", Payload: make([]byte, 512)}

@@ -33,12 +33,12 @@ const maxMessage = 1 << 20
 // unlimited is more credit than any test needs.
 var unlimited = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
 
-// fixture is an intake with a listener that serves whoever connects.
+// fixture is an Intake with a listener that serves every connection.
 type fixture struct {
 	t    testing.TB
 	in   *intake.Intake
 	ln   net.Listener
-	ends chan error // of Serve
+	ends chan error // receives the result of each Serve call
 	all  sync.WaitGroup
 
 	mu    sync.Mutex
@@ -105,7 +105,7 @@ func (b *fixture) close() {
 	b.all.Wait()
 }
 
-// served waits until n peers have had their handshake.
+// served waits until n peers have completed the handshake, and returns them.
 func (b *fixture) served(n int) []*peering.Peer {
 	b.t.Helper()
 	var peers []*peering.Peer
@@ -137,7 +137,7 @@ func (b *fixture) expectNothing(room pluginapi.Room) {
 	defer cancel()
 	batch, err := b.in.Receive(ctx, room)
 	if len(batch.Deliveries) > 0 || !errors.Is(err, context.DeadlineExceeded) {
-		b.t.Fatalf("got %d deliveries and %v, want none and the end of the context", len(batch.Deliveries), err)
+		b.t.Fatalf("got %d deliveries and %v, want none and a timeout", len(batch.Deliveries), err)
 	}
 }
 
@@ -168,7 +168,7 @@ type remote struct {
 	c  *zmtp.Conn
 }
 
-// dial connects a peer of a type.
+// dial connects a peer of the given socket type.
 func (b *fixture) dial(kind zmq4.SocketType, identity string) *remote {
 	b.t.Helper()
 	nc, err := net.Dial("tcp", b.ln.Addr().String())
@@ -192,7 +192,7 @@ func (r *remote) write(raw []byte) {
 	}
 }
 
-// send sends payloads under a name.
+// send sends one message per payload, all with the same name.
 func (r *remote) send(name string, payloads ...string) {
 	r.t.Helper()
 	var raw []byte
@@ -220,7 +220,7 @@ func (r *remote) next(f *zmtp.Frames) {
 	}
 }
 
-// frames encodes a message of any frames.
+// frames encodes arbitrary frames as one message.
 func frames(list ...string) []byte {
 	var raw []byte
 	for i, f := range list {
@@ -238,14 +238,14 @@ func numbers(who string, n int) []string {
 	return list
 }
 
-// inOrder fails unless got has, for each sender, its numbers from 0 on.
+// inOrder checks that each sender's messages are numbered 0, 1, 2 and so on. It returns the count per sender.
 func inOrder(t testing.TB, got []string) map[string]int {
 	t.Helper()
 	next := map[string]int{}
 	for _, s := range got {
 		who, number, _ := strings.Cut(s, " ")
 		if want := strconv.Itoa(next[who]); number != want {
-			t.Fatalf("%q is out of order: %s comes next", s, want)
+			t.Fatalf("got %q, want number %s", s, want)
 		}
 		next[who]++
 	}

@@ -55,8 +55,7 @@ hear()
 	}
 }
 
-// The empty frame that a REQ socket puts before its message is left out.
-func TestRequestsOfREQ(t *testing.T) {
+func TestDelimiterFrameOfREQIsStripped(t *testing.T) {
 	b := listen(t, zmq4.Router, intake.Options{Source: intake.Source{ReplyTo: true}}, nil)
 	zmqtest.Python(t, `
 s = ctx.socket(zmq.REQ)
@@ -74,8 +73,7 @@ hear()
 	}
 }
 
-// A publisher is told what is wanted, and one that sends everything all the same
-// gets no more through.
+// The subscription is sent to each publisher. Messages from a publisher that ignores it are filtered here.
 func TestOnlyThePrefixIsRead(t *testing.T) {
 	b := listen(t, zmq4.Sub, intake.Options{Source: intake.Source{Subscribe: true, Prefix: "events"}}, nil)
 	filters := zmqtest.Python(t, `
@@ -94,18 +92,18 @@ hear()
 	var f zmtp.Frames
 	all.next(&f)
 	if prefix, on, ok := zmtp.ParseSubscription(&f); string(prefix) != "events" || !on || !ok {
-		t.Errorf("the peer is told %q, want the subscription to events", f.List)
+		t.Errorf("the peer received %q, want a subscription to events", f.List)
 	}
 	all.write(append(frames("other", "", "m1"), frames("events.us", "", "m2")...))
 	if got := b.texts(1, unlimited); got[0] != "m2" {
 		t.Errorf("got %q, want m2", got)
 	}
 	if c := b.in.Counters(); c.Filtered != 1 || c.Messages != 3 {
-		t.Errorf("counted %+v, want 3 messages and 1 that was left out", c)
+		t.Errorf("counters = %+v, want 3 messages and 1 filtered", c)
 	}
 }
 
-// pinging is a peer with heartbeats that tells when its connection goes.
+// pinging is a libzmq sender with heartbeats. It prints "disconnected" if its connection drops.
 const pinging = `
 s = ctx.socket(zmq.PUSH)
 s.setsockopt(zmq.HEARTBEAT_IVL, 500)
@@ -131,24 +129,23 @@ while True:
         say("sent")
 `
 
-// idle receives nothing while the peer does nothing for a while.
+// idle makes the peer pause for longer than its heartbeat timeout, and checks that nothing is delivered.
 func (b *fixture) idle(p *zmqtest.Peer) {
 	b.t.Helper()
 	p.Say("idle")
 	for {
-		b.expectNothing(unlimited) // PINGs are no messages
+		b.expectNothing(unlimited) // PINGs are not delivered as messages
 		if line, ok := p.TryLine(); ok {
 			if line != "idled" {
-				b.t.Fatalf("the peer says %q", line)
+				b.t.Fatalf("the peer printed %q, want idled", line)
 			}
 			return
 		}
 	}
 }
 
-// Heartbeats where there is no room: its PINGs lie behind messages that nobody asks
-// for yet, and the connection stays all the same.
-func TestHeartbeatsWithoutRoom(t *testing.T) {
+// While the host has no credit, the peer's PINGs wait behind unread messages. The connection must stay up.
+func TestHeartbeatingPeerStaysConnectedWithoutCredit(t *testing.T) {
 	t.Parallel()
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := zmqtest.Python(t, pinging, b.address())

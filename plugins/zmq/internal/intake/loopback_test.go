@@ -18,13 +18,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// window is what hosts grant to sources that nothing can be settled of.
+// window is the credit that a host grants to a source without acks.
 const window = 64
 
-// handled is a host with a window: its handler runs on a goroutine of its own,
-// one message at a time, and gives the credit back. It ends after n messages, or
-// when handle says so.
-func (b *fixture) handled(n int, handle func(m *core.Message) (goOn bool)) {
+// runHost imitates a host. It calls handle for one message at a time, on a separate goroutine, and then
+// returns the credit. It stops after n messages, or when handle returns false.
+func (b *fixture) runHost(n int, handle func(m *core.Message) (goOn bool)) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.t.Context(), waittest.Timeout)
 	defer cancel()
@@ -41,7 +40,7 @@ func (b *fixture) handled(n int, handle func(m *core.Message) (goOn bool)) {
 				}
 				credit <- struct{}{}
 			case <-ctx.Done():
-				b.t.Error("it stands still")
+				b.t.Error("timed out waiting for a message")
 				return
 			}
 		}
@@ -75,7 +74,7 @@ func (b *fixture) handled(n int, handle func(m *core.Message) (goOn bool)) {
 	}
 }
 
-// flood makes peers send messages that count up until the test ends.
+// flood connects peers that send numbered messages until the test ends.
 func (b *fixture) flood(peers int) {
 	var all sync.WaitGroup
 	var conns []*remote
@@ -104,9 +103,8 @@ func (b *fixture) flood(peers int) {
 	waittest.Until(b.t, "the peers have messages ready", func() bool { return b.in.Ready() == peers })
 }
 
-// A bound queue whose copies went
-// through its own socket would stand still with the window full of deliveries
-// that wait for their copies, and the socket full of new messages.
+// If a bound queue sent its copies through its own socket, it would deadlock. The window would fill with
+// deliveries that wait for their copies, and the socket with new messages.
 func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 	// With n copies waiting, one new message is admitted per 4n copies. That guarantees
 	// about sqrt(total/2) of them, which must exceed the minimum checked below.
@@ -114,7 +112,7 @@ func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.flood(4)
 	seen := map[string]int{}
-	b.handled(total, func(m *core.Message) bool {
+	b.runHost(total, func(m *core.Message) bool {
 		seen[string(m.Payload)]++
 		if f := b.in.PublishLoopback(*m, pluginapi.PurposeRetry); f != nil {
 			t.Errorf("a copy is refused: %v", f)
@@ -122,9 +120,9 @@ func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
 		}
 		return true
 	})
-	// New messages are let in as long as there are not too many copies, and are few.
+	// New messages are admitted slowly, and only while the number of waiting copies is below the limit.
 	if len(seen) <= window+total/1000 || len(seen) > window+4096+intake.BatchMessages {
-		t.Errorf("%d messages went round, want more than the window's %d and at most 4096 more", len(seen), window)
+		t.Errorf("%d distinct messages were handled, want more than the window of %d and at most 4096 more", len(seen), window)
 	}
 	var all []string
 	for text := range seen {
@@ -154,7 +152,7 @@ func TestEveryRetryUnderLoadIsDeliveredOnce(t *testing.T) {
 		go p.nc.Write(encoded(fmt.Sprint("p", i), each))
 	}
 	seen := map[string]int{}
-	b.handled(4*each*runs, func(m *core.Message) bool {
+	b.runHost(4*each*runs, func(m *core.Message) bool {
 		seen[string(m.Payload)]++
 		if seen[string(m.Payload)] == runs {
 			return true
@@ -183,8 +181,7 @@ func encoded(who string, n int) []byte {
 	return raw
 }
 
-// A window full of messages that fail for ever does not keep new ones out.
-func TestNewMessagesAmongCopiesThatFailForEver(t *testing.T) {
+func TestEndlessRetriesDoNotStarveNewMessages(t *testing.T) {
 	const wanted = 200
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	for _, text := range numbers("fails", window) {
@@ -192,7 +189,7 @@ func TestNewMessagesAmongCopiesThatFailForEver(t *testing.T) {
 	}
 	b.flood(2)
 	fine := 0
-	b.handled(wanted*8*window, func(m *core.Message) bool {
+	b.runHost(wanted*8*window, func(m *core.Message) bool {
 		if strings.HasPrefix(string(m.Payload), "fails") {
 			return b.in.PublishLoopback(*m, pluginapi.PurposeRetry) == nil
 		}
@@ -200,11 +197,11 @@ func TestNewMessagesAmongCopiesThatFailForEver(t *testing.T) {
 		return fine < wanted
 	})
 	if fine < wanted {
-		t.Errorf("%d new messages came among %d that fail for ever, want %d", fine, window, wanted)
+		t.Errorf("%d new messages were handled alongside %d failing ones, want %d", fine, window, wanted)
 	}
 }
 
-// Where very many fail, new messages stay where they are.
+// While more than 4096 copies are waiting, no new message is admitted.
 func TestManyCopiesKeepNewMessagesOut(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.dial(zmq4.Push, "").send("jobs", "new")
@@ -212,15 +209,15 @@ func TestManyCopiesKeepNewMessagesOut(t *testing.T) {
 	for _, text := range numbers("fails", 5000) {
 		loopback(t, b.in, text, pluginapi.PurposeRetry)
 	}
-	b.handled(50_000, func(m *core.Message) bool {
+	b.runHost(50_000, func(m *core.Message) bool {
 		if string(m.Payload) == "new" {
-			t.Error("a new message is let in")
+			t.Error("a new message was admitted")
 		}
 		return b.in.PublishLoopback(*m, pluginapi.PurposeRetry) == nil
 	})
 }
 
-// Copies go before everything else, in their order.
+// Retry copies and dead letters are delivered first, in the order in which they were published.
 func TestCopiesComeFirst(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	p := b.dial(zmq4.Push, "")
@@ -247,8 +244,8 @@ func loopback(t testing.TB, in *intake.Intake, text string, p pluginapi.Purpose)
 	}
 }
 
-// What the service publishes to itself takes turns with the peers, until there
-// is much of it.
+// Messages that the service publishes to itself alternate with the peers' messages. They get priority
+// once many are waiting.
 func TestOwnMessagesTakeTurns(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.flood(1)
@@ -269,7 +266,7 @@ func TestOwnMessagesTakeTurns(t *testing.T) {
 		return service, all
 	}
 	if n, all := share(20); n < all/8 || n > 7*all/8 {
-		t.Errorf("of %d messages %d are the service's own, want each to have its turns", all, n)
+		t.Errorf("of %d messages, %d were the service's own, want a fair share", all, n)
 	}
 	for i := range 30_000 {
 		loopback(t, b.in, fmt.Sprint("service ", i), pluginapi.PurposeApplication)
@@ -279,8 +276,8 @@ func TestOwnMessagesTakeTurns(t *testing.T) {
 	}
 }
 
-// The own queue has bounds, apart for copies and the rest, and never waits.
-func TestOwnQueueIsBounded(t *testing.T) {
+// The loopback queue refuses messages instead of blocking. Copies have their own, separate limit.
+func TestLoopbackQueueIsBounded(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	refused := func(payload []byte, p pluginapi.Purpose) bool {
 		f := b.in.PublishLoopback(core.Message{Name: "jobs", Payload: payload}, p)
@@ -305,15 +302,15 @@ func TestOwnQueueIsBounded(t *testing.T) {
 			}
 		}
 		if !refused(body, c.purpose) {
-			t.Errorf("more than %d messages of %d bytes are taken", c.messages, c.payload)
+			t.Errorf("more than %d messages of %d bytes were accepted", c.messages, c.payload)
 		}
 		if c.purpose == pluginapi.PurposeApplication && refused(nil, pluginapi.PurposeDeadLetter) {
-			t.Error("a dead letter has no place")
+			t.Error("a dead letter was refused while only the application's queue is full")
 		}
 		b.texts(1, pluginapi.Room{Messages: 1, Bytes: 1})
 		b.texts(1, pluginapi.Room{Messages: 1, Bytes: 1})
 		if refused(body, c.purpose) {
-			t.Error("it is refused although there is room again")
+			t.Error("a message was refused although there is room again")
 		}
 		for b.in.Waiting() > 0 {
 			release(b.receive(unlimited))
@@ -321,7 +318,7 @@ func TestOwnQueueIsBounded(t *testing.T) {
 	}
 }
 
-// What a message lay in is the caller's again.
+// The caller may reuse the message's buffers after PublishLoopback returns.
 func TestOwnMessagesAreCopied(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	m := core.Message{Name: "jobs", Payload: []byte("m1"), Headers: core.Headers{{Name: "a", Value: []byte("1")}}}

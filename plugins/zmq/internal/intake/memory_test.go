@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// telling is message n of a peer: every byte of it tells which one it is.
-func telling(peer, n uint32, size int) core.Message {
+// seededMessage returns message n of a peer. Its content derives from peer and n, so it can be verified.
+func seededMessage(peer, n uint32, size int) core.Message {
 	random := rand.NewPCG(uint64(peer), uint64(n))
 	m := core.Message{Name: fmt.Sprint("peer", peer)}
 	m.Payload = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, n), uint32(size))
@@ -35,8 +35,8 @@ func telling(peer, n uint32, size int) core.Message {
 	return m
 }
 
-// untold says how a delivery is not the message that it says it is, "" = it is.
-func untold(m *core.Message) string {
+// corruption describes how m differs from the seededMessage that it claims to be, or returns "".
+func corruption(m *core.Message) string {
 	var peer, n uint32
 	if k, _ := fmt.Sscanf(m.Name, "peer%d", &peer); k != 1 || len(m.Payload) < 8 {
 		return fmt.Sprintf("%s with a payload of %x", m.Name, m.Payload)
@@ -46,16 +46,14 @@ func untold(m *core.Message) string {
 	if int(size)+8 != len(m.Payload) {
 		return fmt.Sprintf("%s with a payload of %d bytes, not %d", m.Name, len(m.Payload), size)
 	}
-	want := telling(peer, n, int(size))
+	want := seededMessage(peer, n, int(size))
 	if string(m.Payload) != string(want.Payload) || m.Headers.String() != want.Headers.String() {
-		return fmt.Sprintf("%s %d is not what was sent", m.Name, n)
+		return fmt.Sprintf("%s %d differs from the message that was sent", m.Name, n)
 	}
 	return ""
 }
 
-// What is delivered stays as it is until its memory is released, however late
-// that is.
-func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
+func TestDeliveriesStayIntactUntilReleased(t *testing.T) {
 	const peers, each = 5, 1000
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	for i := range uint32(peers) {
@@ -67,7 +65,7 @@ func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
 				if n%97 == 0 {
 					size += int(n*911) % 300_000
 				}
-				m := telling(i, n, size)
+				m := seededMessage(i, n, size)
 				raw = message.Append(raw, &m, m.Name)
 				if len(raw) > int(i)*30_000 || n == each-1 {
 					p.nc.Write(raw)
@@ -81,10 +79,10 @@ func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
 		list  []pluginapi.Delivery
 	}
 	var held []kept
-	let := func(k kept) {
+	verifyAndRelease := func(k kept) {
 		for i := range k.list {
-			if told := untold(&k.list[i].Message); told != "" {
-				t.Fatal(told)
+			if problem := corruption(&k.list[i].Message); problem != "" {
+				t.Fatal(problem)
 			}
 		}
 		release(k.batch)
@@ -95,17 +93,17 @@ func TestMessagesStayUntilTheirMemoryIsReleased(t *testing.T) {
 		held = append(held, kept{batch, append([]pluginapi.Delivery(nil), batch.Deliveries...)})
 		for len(held) > rand.IntN(20) {
 			at := rand.IntN(len(held))
-			let(held[at])
+			verifyAndRelease(held[at])
 			held = append(held[:at], held[at+1:]...)
 		}
 	}
 	for _, k := range held {
-		let(k)
+		verifyAndRelease(k)
 	}
 }
 
-// A use of it after that shows in builds that are made for it: of what is copied
-// out of small reads, and of what is lent.
+// Poison builds overwrite released memory, to expose a use after release. The sizes cover both small
+// messages, which are copied, and large ones, which point into the read buffer.
 func TestReleasedMemoryIsOverwritten(t *testing.T) {
 	if !poison.On {
 		t.Skip("runs with the race detector, or the tag poison")
@@ -113,12 +111,12 @@ func TestReleasedMemoryIsOverwritten(t *testing.T) {
 	for _, size := range []int{100, 10_000, 400_000} {
 		b := listen(t, zmq4.Pull, intake.Options{}, nil)
 		p := b.dial(zmq4.Push, "")
-		m := telling(1, 3, size)
+		m := seededMessage(1, 3, size)
 		p.write(message.Append(nil, &m, m.Name))
 		batch := b.receive(unlimited)
 		got := batch.Deliveries[0].Message
-		if told := untold(&got); told != "" {
-			t.Fatal(told)
+		if problem := corruption(&got); problem != "" {
+			t.Fatal(problem)
 		}
 		release(batch)
 		for i, c := range got.Payload {
@@ -132,7 +130,7 @@ func TestReleasedMemoryIsOverwritten(t *testing.T) {
 	}
 }
 
-// However it is sent and asked for, each peer's messages come once and in order.
+// The test randomizes message sizes, write boundaries and credit.
 func TestEachMessageComesOnceAndInOrder(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		b := listen(t, zmq4.Pull, intake.Options{}, nil)
@@ -145,7 +143,7 @@ func TestEachMessageComesOnceAndInOrder(t *testing.T) {
 			), 0, 10).Draw(rt, "sizes")
 			var raw []byte
 			for n, size := range sizes {
-				m := telling(uint32(i), uint32(n), size)
+				m := seededMessage(uint32(i), uint32(n), size)
 				raw = message.Append(raw, &m, m.Name)
 			}
 			total += len(sizes)
@@ -172,11 +170,11 @@ func TestEachMessageComesOnceAndInOrder(t *testing.T) {
 			}
 			for i := range batch.Deliveries {
 				m := &batch.Deliveries[i].Message
-				if told := untold(m); told != "" {
-					rt.Fatal(told)
+				if problem := corruption(m); problem != "" {
+					rt.Fatal(problem)
 				}
 				if n := binary.BigEndian.Uint32(m.Payload); n != next[m.Name] {
-					rt.Fatalf("%s %d came where %d was next", m.Name, n, next[m.Name])
+					rt.Fatalf("%s: got message %d, want %d", m.Name, n, next[m.Name])
 				}
 				next[m.Name]++
 			}

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// an oversized frame: only the peer that announces too much must go, and the others lose
-// nothing. What it sent before is delivered.
-func TestAnAbsurdLength(t *testing.T) {
+// A peer that sends an invalid frame is disconnected, and other peers lose nothing. The messages that it
+// sent before that frame are delivered.
+func TestInvalidFrameDisconnectsOnlyItsSender(t *testing.T) {
 	for _, c := range []struct{ name, head, reason string }{
 		{"2^63-1", "\x02\x7f\xff\xff\xff\xff\xff\xff\xff", "limit is 1048576"},
 		{"8 GiB", "\x02\x00\x00\x00\x02\x00\x00\x00\x00", "limit is 1048576"},
@@ -33,7 +33,7 @@ func TestAnAbsurdLength(t *testing.T) {
 			good.send("jobs", "good 0")
 			bad.write(append(frames("jobs", "", "bad 0"), c.head...))
 			got := b.texts(2, unlimited)
-			// Whoever takes the next one finds it, at the latest.
+			// The invalid frame may not be parsed until a later Receive, so keep receiving until Serve returns.
 			good.send("jobs", "good 1")
 			got = append(got, b.texts(1, unlimited)...)
 			for n := 2; len(b.ends) == 0; n++ {
@@ -50,15 +50,15 @@ func TestAnAbsurdLength(t *testing.T) {
 	}
 }
 
-// The address that replies go to comes first, and nobody speaks for another.
-func TestRepliesGoToWhoAsked(t *testing.T) {
+// Each request gets a leading reply-to header with its sender's identity. Forged reply-to headers are removed.
+func TestReplyToHeaderIdentifiesTheSender(t *testing.T) {
 	b := listen(t, zmq4.Router, intake.Options{Source: intake.Source{ReplyTo: true}}, nil)
 	p := b.dial(zmq4.Dealer, "\x00\x01\xfe\xff")
 	p.write(frames("sum", "a: 1\nReply-To: zmq-reply:00\nb: 2\nreply-to: zmq-reply:01", "m1"))
 	p.write(frames("sum", "", "m2"))
 	p.write(frames("sum"))
 	p.write(frames("sum", "no colon", "m3"))
-	p.write(frames("", "sum", "m4")) // a DEALER that leaves a frame empty means that
+	p.write(frames("", "sum", "m4")) // a DEALER's empty first frame is an empty name, not a delimiter
 	var got []string
 	for len(got) < 5 {
 		batch := b.receive(unlimited)
@@ -80,8 +80,8 @@ func TestRepliesGoToWhoAsked(t *testing.T) {
 	}
 }
 
-// A peer that ends is seen at once, behind what it has sent.
-func TestThePeerEnds(t *testing.T) {
+// When a peer disconnects, its complete messages are delivered first. Then Serve returns an error.
+func TestDisconnectIsReportedAfterThePeersMessages(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := b.dial(zmq4.Push, "")
 	p.send("jobs", numbers("p", 1000)...)
@@ -89,7 +89,7 @@ func TestThePeerEnds(t *testing.T) {
 	inOrder(t, b.texts(1000, unlimited))
 	b.expectNothing(unlimited)
 	if err := waittest.Receive(t, b.ends); err == nil {
-		t.Error("Serve returns nil where the peer has ended")
+		t.Error("Serve returned nil after the peer disconnected")
 	}
 	p = b.dial(zmq4.Push, "")
 	p.write(frames("jobs", "", "whole"))
@@ -99,10 +99,10 @@ func TestThePeerEnds(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	waittest.Until(t, "the partial message is noticed", func() bool {
-		b.expectNothing(unlimited) // half a message is found out when somebody asks for the rest
+		b.expectNothing(unlimited) // only a Receive discovers that the message is truncated
 		return len(b.ends) > 0
 	})
 	if err := waittest.Receive(t, b.ends); err == nil {
-		t.Error("Serve returns nil where the peer has ended")
+		t.Error("Serve returned nil after the peer disconnected")
 	}
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-func TestALoneMessageComesAtOnce(t *testing.T) {
+func TestSingleMessageIsDeliveredAtOnce(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := b.dial(zmq4.Push, "")
 	for range 3 {
@@ -42,7 +42,7 @@ func TestALoneMessageComesAtOnce(t *testing.T) {
 			t.Error(diff)
 		}
 		if batch.Deliveries[0].Handle != nil {
-			t.Error("a delivery that nothing can be settled of has a handle")
+			t.Error("the delivery has a handle, although it cannot be settled")
 		}
 		release(batch)
 	}
@@ -61,7 +61,7 @@ func TestRoomIsObeyed(t *testing.T) {
 			t.Fatalf("with room for one: %v", got.Deliveries)
 		}
 	}
-	// Bytes are overdrawn by one message at most.
+	// A batch may exceed the byte credit by at most one message.
 	if got := b.receive(pluginapi.Room{Messages: 100, Bytes: 4}); len(got.Deliveries) != 2 {
 		t.Errorf("with room for 4 bytes and messages of 3: %d messages, want 2", len(got.Deliveries))
 	}
@@ -105,7 +105,7 @@ func TestReceiveEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// Batches are as large as a frame to the host.
+// A batch grows until it fills one protocol frame to the host.
 func TestBatchesFillAFrame(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	for _, c := range []struct{ size, count, least, most int }{
@@ -128,16 +128,16 @@ func TestBatchesFillAFrame(t *testing.T) {
 				got += len(batch.Deliveries)
 				largest = max(largest, len(batch.Deliveries))
 				release(batch)
-				time.Sleep(100 * time.Microsecond) // a host that is busy
+				time.Sleep(100 * time.Microsecond) // simulate a busy host
 			}
 		}
 		if largest < c.least || largest > c.most {
-			t.Errorf("of %d bytes at most %d messages were in a batch, want %d to %d", c.size, largest, c.least, c.most)
+			t.Errorf("message size %d: the largest batch had %d messages, want %d to %d", c.size, largest, c.least, c.most)
 		}
 	}
 }
 
-// However much one peer sends, the others have their turn.
+// A peer that floods does not starve other peers.
 func TestPeersTakeTurns(t *testing.T) {
 	for _, others := range []int{1, 7, 299} {
 		t.Run(fmt.Sprint(others, " others"), func(t *testing.T) {
@@ -158,7 +158,7 @@ func TestPeersTakeTurns(t *testing.T) {
 			defer flooding.Wait()
 			defer flood.nc.Close()
 			for range 100 {
-				release(b.receive(unlimited)) // the flood is there, in large reads
+				release(b.receive(unlimited)) // wait until the flood is being read in large chunks
 			}
 			for range others {
 				b.dial(zmq4.Push, "").send("lone", "m")
@@ -177,11 +177,11 @@ func TestPeersTakeTurns(t *testing.T) {
 				release(batch)
 			}
 			if before := slices.Index(names, "lone"); before > turnMessages {
-				t.Errorf("%d messages of one peer came before the first lone one of %d, want at most a turn", before, others)
+				t.Errorf("%d flood messages came before the first of %d single messages, want at most one turn", before, others)
 			}
 			slices.Reverse(names)
 			if most := others + 2*turnMessages + others; len(names)-slices.Index(names, "lone") > most {
-				t.Errorf("the last one of %d lone messages was number %d, want it among the first %d", others, len(names), most)
+				t.Errorf("the last of %d single messages was number %d, want it among the first %d", others, len(names), most)
 			}
 		})
 	}
@@ -190,7 +190,7 @@ func TestPeersTakeTurns(t *testing.T) {
 // turnMessages is how many messages of 500 bytes are in a turn of 16 KiB.
 const turnMessages = 30
 
-// Peers that all have more than fits get about the same.
+// Peers that all have a backlog get about the same number of bytes each.
 func TestBusyPeersShare(t *testing.T) {
 	const peers, each = 100, 400
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
@@ -230,7 +230,7 @@ func TestBusyPeersShare(t *testing.T) {
 	}
 }
 
-// A peer that is quiet holds nothing, however much it has sent.
+// An idle peer holds no buffer, even after it has sent large messages.
 func TestQuietPeersHoldNoMemory(t *testing.T) {
 	const peers = 200
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
@@ -249,8 +249,8 @@ func TestQuietPeersHoldNoMemory(t *testing.T) {
 			release(batch)
 		}
 		b.expectNothing(unlimited)
-		runtime.GC() // the pools let go of what
-		runtime.GC() // they have not given out since the last one
+		runtime.GC() // it takes two collections to empty a sync.Pool
+		runtime.GC()
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		return m.HeapAlloc

@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// What was read and not delivered is counted, and what had come or comes until
-// the sender has seen the end and leaves.
-func TestWhatAStopLeavesIsCounted(t *testing.T) {
+// After Stop, Undelivered counts the messages that were already read, and those that arrive before the
+// sender disconnects.
+func TestStopCountsUndeliveredMessages(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	p, idle := b.dial(zmq4.Push, ""), b.dial(zmq4.Push, "")
 	b.served(2)
@@ -29,17 +29,17 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 	b.texts(1, pluginapi.Room{Messages: 1, Bytes: 1 << 20})
 	waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == 1 })
 	raw := message.Append(nil, &core.Message{Payload: make([]byte, 1000)}, "jobs")
-	p.write(raw) // nobody reads it before the stop
+	p.write(raw) // still unread when Stop is called
 	loopback(t, b.in, "own", pluginapi.PurposeApplication)
 	loopback(t, b.in, "copy", pluginapi.PurposeRetry)
 	b.in.Stop()
 	b.in.Stop()
 	for _, r := range []*remote{p, idle} {
 		if _, err := r.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Errorf("the peer reads %v, want the end", err)
+			t.Errorf("the peer read %v, want EOF", err)
 		}
 	}
-	p.send("jobs", "m5") // under way when the end came
+	p.send("jobs", "m5") // in flight during the shutdown
 	p.write(raw[:700])
 	for _, r := range []*remote{p, idle} {
 		r.nc.Close()
@@ -61,7 +61,7 @@ func TestWhatAStopLeavesIsCounted(t *testing.T) {
 	}
 }
 
-// A peer that does not care for our end is counted as cut off when it is closed.
+// A peer that ignores our half-close is eventually closed, and counted as cut off.
 func TestAPeerThatStaysIsCutOff(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	p := b.dial(zmq4.Push, "")
@@ -78,8 +78,8 @@ func TestAPeerThatStaysIsCutOff(t *testing.T) {
 	}
 }
 
-// A peer whose handshake ends behind the stop is read and counted as others are.
-func TestAPeerAfterTheStop(t *testing.T) {
+// If a handshake completes after Stop, that peer's messages are also counted as undelivered.
+func TestPeerThatConnectsAfterStopIsCounted(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	b.in.Stop()
 	p := b.dial(zmq4.Push, "")
@@ -93,9 +93,9 @@ func TestAPeerAfterTheStop(t *testing.T) {
 	}
 }
 
-// A ROUTER's peers stay after Stop, since replies to them are still to come: they
-// are answered, what they send is counted, and their end is seen.
-func TestPeersWithRepliesStay(t *testing.T) {
+// A ROUTER's peers stay connected after Stop, because replies may still be due. Their PINGs are answered,
+// new requests are counted as undelivered, and disconnects are noticed.
+func TestRequestersStayConnectedAfterStop(t *testing.T) {
 	b := listen(t, zmq4.Router, intake.Options{Source: intake.Source{ReplyTo: true}}, nil)
 	p, late := b.dial(zmq4.Dealer, "a"), b.dial(zmq4.Dealer, "b")
 	b.served(2)
@@ -111,7 +111,7 @@ func TestPeersWithRepliesStay(t *testing.T) {
 	}
 	p.nc.Close()
 	if err := waittest.Receive(t, b.ends); !errors.Is(err, io.EOF) {
-		t.Errorf("the loop of a peer that has left returns %v, want io.EOF", err)
+		t.Errorf("Serve returned %v after the peer disconnected, want io.EOF", err)
 	}
 	if got := b.in.Undelivered(); got.Messages != 3 {
 		t.Errorf("left %+v, want 3 messages", got)
@@ -122,15 +122,15 @@ func TestPeersWithRepliesStay(t *testing.T) {
 		}
 	}
 	if err := waittest.Receive(t, b.ends); err == nil {
-		t.Error("the loop of a peer that was closed returns nil")
+		t.Error("Serve returned nil after the peer was closed")
 	}
 	late.nc.Close()
-	// One that comes now is served like them.
+	// A peer that connects after Stop is treated the same way.
 	b.dial(zmq4.Dealer, "c").send("sum", "m3")
 	waittest.Until(t, "the unread messages are counted", func() bool { return b.in.Undelivered().Messages == 4 })
 }
 
-// With many peers that all have something, and one that waits to be read.
+// Stop races with Receive. Every message is either received or counted as undelivered.
 func TestStopWithManyPeers(t *testing.T) {
 	b := listen(t, zmq4.Pull, intake.Options{}, nil)
 	const peers = 200

@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-// What RustStream's reader tolerates is read; names stay as they were sent,
-// all lines in order.
+// Decode accepts everything that RustStream's reader does. Headers keep their case and their order.
 func TestDecode(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte
@@ -43,7 +42,7 @@ func TestDecode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var d message.Decoder
 			var memory message.Memory
-			for range 3 { // the first time, from what is remembered, and in memory of its own
+			for range 3 { // later rounds use the name cache and caller-supplied memory
 				var m core.Message
 				if fault := d.Decode(tt.frames, &m); fault != nil {
 					t.Fatal(fault)
@@ -60,7 +59,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// What cannot be read is told once, with what can be had.
+// An unreadable message yields a fault, along with as much of its name and payload as can be recovered.
 func TestDecodeUndecodable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frames [][]byte
@@ -112,7 +111,7 @@ func TestDecodeUndecodable(t *testing.T) {
 	})
 }
 
-// A header of ours stands in front, and for all of its name.
+// DecodeWith puts the given header first, and removes any received headers of the same name.
 func TestDecodeWith(t *testing.T) {
 	var d message.Decoder
 	first := core.Header{Name: "reply-to", Value: []byte("zmq-reply:00")}
@@ -133,9 +132,8 @@ func TestDecodeWith(t *testing.T) {
 	}
 }
 
-// The lists of one memory lie one behind the other up to its last place, and none
-// reaches into the next.
-func TestDecodeWithFillsItsMemory(t *testing.T) {
+// Header lists are packed one after another into a Memory. Appending to one must not overwrite the next.
+func TestHeaderListsDoNotOverlap(t *testing.T) {
 	first := core.Header{Name: "reply-to", Value: []byte("x")}
 	for headers := range 4 {
 		var lines []string
@@ -161,8 +159,7 @@ func TestDecodeWithFillsItsMemory(t *testing.T) {
 	}
 }
 
-// Lists that were handed out stay as they are until their memory is used again.
-func TestDecoderKeeps(t *testing.T) {
+func TestHeaderListsStayIntactUntilMemoryIsReused(t *testing.T) {
 	var d message.Decoder
 	var memory message.Memory
 	for round := range 5 {
@@ -184,12 +181,12 @@ func TestDecoderKeeps(t *testing.T) {
 		}
 		memory.Invalidate()
 		if poison.On && len(all) > 0 && all[len(all)-1].Headers[0].Name != "spent" {
-			t.Error("memory given back is not poisoned")
+			t.Error("invalidated memory was not poisoned")
 		}
 	}
 }
 
-// Messages decode without memory of their own once there is some.
+// Once its Memory has grown, a Decoder does not allocate.
 func TestDecoderAllocations(t *testing.T) {
 	if poison.On {
 		t.Skip("the race detector allocates by itself")
@@ -235,8 +232,8 @@ func BenchmarkDecode(b *testing.B) {
 	}
 }
 
-// What Check takes is read back as it was; what is read is told apart or can be
-// written again.
+// FuzzDecode checks that a message that passes Check survives a round trip. Arbitrary frames must either
+// yield a fault, or decode to a message that can be encoded again.
 func FuzzDecode(f *testing.F) {
 	f.Add("jobs", "a: b\nX-A:c\n\r\n: \nno", []byte("p"), "x-a", []byte("v"))
 	f.Add("j\xff", "a: \xff", []byte{}, " :", []byte(" \r"))
@@ -245,7 +242,7 @@ func FuzzDecode(f *testing.F) {
 		var d message.Decoder
 		m := core.Message{Name: name, Headers: core.Headers{{Name: "a", Value: []byte("1")}, {Name: header, Value: value}}, Payload: payload}
 		if message.Check(&m) == nil {
-			again(t, &d, &m)
+			roundTrip(t, &d, &m)
 		}
 		var got core.Message
 		if fault := d.Decode(frames(name, block, string(payload)), &got); fault != nil {
@@ -263,15 +260,15 @@ func FuzzDecode(f *testing.F) {
 			t.Error(diff)
 		}
 		if fault := message.Check(&got); fault != nil && !strings.Contains(block, "\r") {
-			t.Fatalf("read and not writable: %v", fault)
+			t.Fatalf("a decoded message fails Check: %v", fault)
 		} else if fault == nil {
-			again(t, &d, &got)
+			roundTrip(t, &d, &got)
 		}
 	})
 }
 
-// again writes m and reads it back.
-func again(t *testing.T, d *message.Decoder, m *core.Message) {
+// roundTrip encodes m and checks that it decodes to the same message.
+func roundTrip(t *testing.T, d *message.Decoder, m *core.Message) {
 	t.Helper()
 	var back core.Message
 	b := message.Append(nil, m, m.Name)
@@ -279,7 +276,7 @@ func again(t *testing.T, d *message.Decoder, m *core.Message) {
 		t.Errorf("%d bytes, Size says %d", len(b), message.Size(m, m.Name))
 	}
 	if fault := d.Decode(read(t, b), &back); fault != nil {
-		t.Fatalf("written and not readable: %v", fault)
+		t.Fatalf("an encoded message cannot be decoded: %v", fault)
 	}
 	if diff := cmp.Diff(*m, back, cmpopts.EquateEmpty()); diff != "" {
 		t.Error(diff)

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// headers are names and values in turn.
+// headers builds headers from alternating names and values.
 func headers(pairs ...string) core.Headers {
 	hs := core.Headers{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -27,7 +27,7 @@ func headers(pairs ...string) core.Headers {
 	return hs
 }
 
-// frames are the frames of text, one a slice.
+// frames converts each string to a frame.
 func frames(text ...string) [][]byte {
 	var all [][]byte
 	for _, s := range text {
@@ -36,7 +36,7 @@ func frames(text ...string) [][]byte {
 	return all
 }
 
-// read reads encoded bytes back.
+// read parses one encoded message into its frames.
 func read(t testing.TB, b []byte) [][]byte {
 	t.Helper()
 	r := zmtp.NewReader(bytes.NewReader(b), 1<<30)
@@ -58,21 +58,21 @@ func read(t testing.TB, b []byte) [][]byte {
 	}
 }
 
-// What would not come back from its line as it was is refused, naming
-// header and destination.
+// Check refuses a header that would change when written as a "name: value" line and parsed again.
+// The fault names the header and the destination.
 func TestHeadersThatDoNotFitOnALineAreRefused(t *testing.T) {
 	for name, h := range map[string]core.Header{
 		"LF in a value":          {Name: "x-a", Value: []byte("a\nb")},
 		"CR in a value":          {Name: "x-a", Value: []byte("a\rb")},
 		"value not UTF-8":        {Name: "x-a", Value: []byte("\xff")},
 		"blank before a value":   {Name: "x-a", Value: []byte(" a")},
-		"blank behind a value":   {Name: "x-a", Value: []byte("a\u00a0")},
+		"blank after a value":    {Name: "x-a", Value: []byte("a\u00a0")},
 		"blanks alone":           {Name: "x-a", Value: []byte("\t")},
 		"colon in a name":        {Name: "x:a"},
 		"LF in a name":           {Name: "x\na"},
 		"CR in a name":           {Name: "x\ra"},
 		"blank before a name":    {Name: " x"},
-		"blank behind a name":    {Name: "x\t"},
+		"blank after a name":     {Name: "x\t"},
 		"name not UTF-8":         {Name: "x\xff"},
 		"name of a blank":        {Name: "\u2003"},
 		"line separator at ends": {Name: "x-a", Value: []byte("\u2028a")},
@@ -94,7 +94,7 @@ func TestHeadersThatDoNotFitOnALineAreRefused(t *testing.T) {
 	}
 }
 
-// What was received can be written again as it was: copies are made of it.
+// Retry copies are made from received messages, so decoded headers must survive another round trip.
 func TestReceivedCanBeWritten(t *testing.T) {
 	for _, block := range []string{"a: b\tc", ": x", "y:", ":", "X-A: 1\nx-a: 2", "nul: a\x00b", "c: \u2028", "d: a\u0085b"} {
 		var d message.Decoder
@@ -115,8 +115,7 @@ func TestReceivedCanBeWritten(t *testing.T) {
 	}
 }
 
-// Size says what Append appends, and AppendHead appends the same but the
-// payload.
+// Size returns the number of bytes that Append writes. AppendHead writes the same bytes without the payload.
 func TestAppend(t *testing.T) {
 	for _, payload := range []int{0, 1, 255, 256, 70_000} {
 		for _, value := range []int{0, 1, 200, 252, 253, 300} {
@@ -127,7 +126,7 @@ func TestAppend(t *testing.T) {
 					t.Fatalf("%d bytes, Size says %d", len(got)-len("before"), want)
 				}
 				if head := message.AppendHead([]byte("before"), &m, name); !bytes.Equal(append(head, m.Payload...), got) {
-					t.Fatal("head and payload are not the message")
+					t.Fatal("AppendHead plus the payload differs from Append")
 				}
 				var d message.Decoder
 				var back core.Message
@@ -135,7 +134,7 @@ func TestAppend(t *testing.T) {
 					t.Fatal(fault)
 				}
 				if diff := cmp.Diff(m.Headers, back.Headers); diff != "" || back.Name != name || !bytes.Equal(back.Payload, m.Payload) {
-					t.Fatalf("%q is another: %s", back.Name, diff)
+					t.Fatalf("message %q changed in the round trip: %s", back.Name, diff)
 				}
 			}
 		}

@@ -26,7 +26,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 		for range many {
 			dialRaw(t, s.Addresses()[0])
 		}
-		waittest.Until(t, "all are in their handshake", func() bool { return s.Counters().Handshakes == many })
+		waittest.Until(t, "all handshakes have started", func() bool { return s.Counters().Handshakes == many })
 		send(t, dialAs(t, s.Addresses()[0], zmq4.Push), "m1")
 		waittest.Until(t, "a message arrives", func() bool { return s.received() == 1 })
 		if n := s.Counters().Handshakes; n != many {
@@ -45,7 +45,7 @@ func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
 			if !waitClosed(silent) || time.Since(began) != want {
 				t.Errorf("closed after %v, want %v", time.Since(began), want)
 			}
-			warned(t, s, began, "handshake failed", "deadline")
+			expectWarning(t, s, began, "handshake failed", "deadline")
 			if n := s.Counters(); n.Peers != 1 || n.Failed != 1 {
 				t.Errorf("counters: %+v", n)
 			}
@@ -53,8 +53,9 @@ func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
 	}
 }
 
-// warned asserts lines of a kind, at most one a second since a moment.
-func warned(t *testing.T, s *fixture, since time.Time, words ...string) {
+// expectWarning waits for a warning that contains all the words. It also checks that such warnings were
+// logged at most once a second.
+func expectWarning(t *testing.T, s *fixture, since time.Time, words ...string) {
 	t.Helper()
 	words = append(words, "level=WARN")
 	waittest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.with(words...)) > 0 })
@@ -65,7 +66,7 @@ func warned(t *testing.T, s *fixture, since time.Time, words ...string) {
 	}
 }
 
-// A connection that ends without a word, as probes of ports do, is no line.
+// A port probe connects and closes without sending anything.
 func TestPortProbesAreNotLogged(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	dialRaw(t, s.Addresses()[0]).Close()
@@ -75,7 +76,7 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 	}
 }
 
-// A peer of the wrong type is told of with both types.
+// The warning names both socket types.
 func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+tempdir.Short(t)+"/s"))
 	nc := dialRaw(t, s.Addresses()[0])
@@ -85,7 +86,7 @@ func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
-	warned(t, s, began, "SUB", "PULL", fmt.Sprintf("(process %d)", os.Getpid()))
+	expectWarning(t, s, began, "SUB", "PULL", fmt.Sprintf("(process %d)", os.Getpid()))
 }
 
 func TestMaxPeers(t *testing.T) {
@@ -98,16 +99,16 @@ func TestMaxPeers(t *testing.T) {
 		s.slots.evictAfter = d
 	}
 
-	t.Run("silent ones give way once they are lazy", func(t *testing.T) {
+	t.Run("the oldest silent connection is evicted after a while", func(t *testing.T) {
 		after(time.Hour)
 		first := dialRaw(t, address)
 		waittest.Until(t, "a handshake", func() bool { return s.Counters().Handshakes == 1 })
 		others := []net.Conn{dialRaw(t, address), dialRaw(t, address)}
 		waittest.Until(t, "three handshakes", func() bool { return s.Counters().Handshakes == 3 })
 		if !waitClosed(dialRaw(t, address)) {
-			t.Error("a fourth connection was taken")
+			t.Error("a fourth connection was accepted")
 		}
-		warned(t, s, began, "max_peers reached", "max_peers=3")
+		expectWarning(t, s, began, "max_peers reached", "max_peers=3")
 		after(0)
 		send(t, dialAs(t, address, zmq4.Push), "m1")
 		waittest.Until(t, "a message", func() bool { return s.received() == 1 })
@@ -116,30 +117,30 @@ func TestMaxPeers(t *testing.T) {
 		}
 		for i, nc := range others {
 			if closesWithin(nc, 10*time.Millisecond) {
-				t.Errorf("silent connection %d gave way as well", i+1)
+				t.Errorf("silent connection %d was evicted as well", i+1)
 			}
 			nc.Close()
 		}
 	})
-	t.Run("peers stay", func(t *testing.T) {
+	t.Run("connected peers are never evicted", func(t *testing.T) {
 		waittest.Until(t, "no connections", func() bool { taken, _ := s.slots.counts(); return taken == 0 })
 		there := []*zmtp.Conn{dialAs(t, address, zmq4.Push), dialAs(t, address, zmq4.Push), dialAs(t, address, zmq4.Push)}
 		s.peers(t, 3)
-		// A peer can be evicted for as long as it also counts as a handshake.
+		// Wait until the handshake count drops. Until then, a peer could still be evicted.
 		waittest.Until(t, "no handshakes", func() bool { return s.Counters().Handshakes == 0 })
 		if !waitClosed(dialRaw(t, address)) {
-			t.Error("a fourth peer was taken")
+			t.Error("a fourth peer was accepted")
 		}
 		for _, conn := range there {
 			send(t, conn, "more")
 		}
 		waittest.Until(t, "messages", func() bool { return s.received() == 4 })
 		there[0].NetConn().Close()
-		waittest.Until(t, "its place is free", func() bool { taken, _ := s.slots.counts(); return taken == 2 })
+		waittest.Until(t, "a slot is free", func() bool { taken, _ := s.slots.counts(); return taken == 2 })
 		send(t, dialAs(t, address, zmq4.Push), "again")
 		waittest.Until(t, "a message of the new peer", func() bool { return s.received() == 5 })
 	})
 	if got := s.Counters().TooMany; got != 2 {
-		t.Errorf("%d connections were too many, want 2", got)
+		t.Errorf("TooMany = %d, want 2", got)
 	}
 }

@@ -11,10 +11,10 @@ import (
 func TestAddresses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		text string
-		bind bool
-		want string // as String writes it; "" = refused
-		says string // what the refusal says
+		text   string
+		bind   bool
+		want   string // the result of String; "" = refused
+		reason string // expected in the error
 	}{
 		{text: "tcp://127.0.0.1:5555", want: "tcp://127.0.0.1:5555"},
 		{text: "tcp://broker.example:5555", want: "tcp://broker.example:5555"},
@@ -26,28 +26,28 @@ func TestAddresses(t *testing.T) {
 		{text: "ipc:///run/x.sock", want: "ipc:///run/x.sock"},
 		{text: "ipc://x.sock", bind: true, want: "ipc://x.sock"},
 
-		{text: "tcp://*:5555", says: "cannot connect to *"},
-		{text: "tcp://127.0.0.1:0", says: "fixed port"},
-		{text: "tcp://127.0.0.1:*", says: "fixed port"},
-		{text: "tcp://127.0.0.1", says: "host:port"},
-		{text: "tcp://::1:5555", says: "host:port"},
-		{text: "tcp://:5555", bind: true, says: "host is missing"},
-		{text: "tcp://127.0.0.1:65536", says: "invalid port"},
-		{text: "tcp://127.0.0.1:zmq", says: "invalid port"},
-		{text: "tcp://127.0.0.1:5555/x", says: "invalid port"},
-		{text: "tcp://user@host:5555", says: "invalid host"},
-		{text: "tcp://eth0;host:5555", says: "source address"},
-		{text: "inproc://x", bind: true, says: "only tcp and ipc"},
-		{text: "udp://127.0.0.1:5555", says: "only tcp and ipc"},
-		{text: "TCP://127.0.0.1:5555", says: "only tcp and ipc"},
-		{text: "127.0.0.1:5555", says: "tcp and ipc"},
-		{text: "", says: "tcp and ipc"},
-		{text: "ipc://", says: "file name is missing"},
-		{text: "ipc:///run/", says: "file name is missing"},
-		{text: "ipc://@abstract", says: "abstract socket"},
-		{text: "ipc://*", bind: true, says: "wildcard"},
-		{text: "ipc:///" + strings.Repeat("x", maxPath), says: "bytes; the limit is"},
-		{text: "ipc:///a\x00b", says: "zero byte"},
+		{text: "tcp://*:5555", reason: "cannot connect to *"},
+		{text: "tcp://127.0.0.1:0", reason: "fixed port"},
+		{text: "tcp://127.0.0.1:*", reason: "fixed port"},
+		{text: "tcp://127.0.0.1", reason: "host:port"},
+		{text: "tcp://::1:5555", reason: "host:port"},
+		{text: "tcp://:5555", bind: true, reason: "host is missing"},
+		{text: "tcp://127.0.0.1:65536", reason: "invalid port"},
+		{text: "tcp://127.0.0.1:zmq", reason: "invalid port"},
+		{text: "tcp://127.0.0.1:5555/x", reason: "invalid port"},
+		{text: "tcp://user@host:5555", reason: "invalid host"},
+		{text: "tcp://eth0;host:5555", reason: "source address"},
+		{text: "inproc://x", bind: true, reason: "only tcp and ipc"},
+		{text: "udp://127.0.0.1:5555", reason: "only tcp and ipc"},
+		{text: "TCP://127.0.0.1:5555", reason: "only tcp and ipc"},
+		{text: "127.0.0.1:5555", reason: "tcp and ipc"},
+		{text: "", reason: "tcp and ipc"},
+		{text: "ipc://", reason: "file name is missing"},
+		{text: "ipc:///run/", reason: "file name is missing"},
+		{text: "ipc://@abstract", reason: "abstract socket"},
+		{text: "ipc://*", bind: true, reason: "wildcard"},
+		{text: "ipc:///" + strings.Repeat("x", maxPath), reason: "bytes; the limit is"},
+		{text: "ipc:///a\x00b", reason: "zero byte"},
 	} {
 		a, err := ParseAddress(c.text, c.bind)
 		if c.want != "" {
@@ -61,13 +61,13 @@ func TestAddresses(t *testing.T) {
 			t.Errorf("ParseAddress(%q, %t): %v, %v, want it refused", c.text, c.bind, a, err)
 			continue
 		}
-		if refused.Text != c.text || refused.Fix == "" || !strings.Contains(refused.Reason, c.says) {
-			t.Errorf("ParseAddress(%q, %t): refused by %q, want %q in it, and a fix", c.text, c.bind, err, c.says)
+		if refused.Text != c.text || refused.Fix == "" || !strings.Contains(refused.Reason, c.reason) {
+			t.Errorf("ParseAddress(%q, %t): refused by %q, want %q in it, and a fix", c.text, c.bind, err, c.reason)
 		}
 	}
 }
 
-// What was read is written so that it is read again as the same.
+// FuzzParseAddress checks that a parsed address survives a round trip through String.
 func FuzzParseAddress(f *testing.F) {
 	for _, s := range []string{"tcp://*:*", "tcp://[::1]:5555", "tcp://h:1", "ipc:///a", "ipc://@x", "udp://x", "tcp://[a:b]:1"} {
 		f.Add(s, true)

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
-// What is queued is written before the end, where there is time to linger.
+// Close writes the queued messages before it disconnects, if Linger allows enough time.
 func TestCloseLingers(t *testing.T) {
 	other := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	s := serve(t, zmq4.Push, func(c *Config) {
@@ -75,9 +75,8 @@ func TestCloseWaitsLingerForPeerThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// Close ends handshakes and peers, tells of nothing, and may be called twice,
-// also at one moment.
-func TestCloseWhileAllIsGoingOn(t *testing.T) {
+// Close ends pending handshakes and connected peers without logging. It is safe to call concurrently.
+func TestCloseEndsHandshakesAndPeers(t *testing.T) {
 	before := leaktest.Descriptors(t)
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	shaking, there := dialRaw(t, s.Addresses()[0]), dialAs(t, s.Addresses()[0], zmq4.Push)
@@ -93,7 +92,7 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 		t.Error("a connection is still open")
 	}
 	if err := peer.Cause(); !errors.Is(err, ErrClosed) || peer.Context().Err() == nil {
-		t.Errorf("the peer has ended by %v", err)
+		t.Errorf("the peer's cause = %v, want ErrClosed", err)
 	}
 	if got := s.log.with("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
@@ -103,8 +102,8 @@ func TestCloseWhileAllIsGoingOn(t *testing.T) {
 	waittest.Until(t, "as many descriptors as before", func() bool { return leaktest.Descriptors(t) <= before })
 }
 
-// A Serve that does not end is named, and the call returns all the same.
-func TestCloseOfWhatDoesNotEnd(t *testing.T) {
+// If Serve never returns, Close gives up at its deadline and reports how many peers are still running.
+func TestCloseTimesOutOnABlockedServe(t *testing.T) {
 	hold := make(chan struct{})
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0", func(c *Config) {
 		c.Serve = func(*Peer) error { <-hold; return nil }
@@ -119,8 +118,8 @@ func TestCloseOfWhatDoesNotEnd(t *testing.T) {
 	close(hold)
 }
 
-// What a peer did is told with its name; that it left is not.
-func TestWhyPeersEnd(t *testing.T) {
+// A protocol violation is logged with the peer's address. A normal disconnect is not logged.
+func TestOnlyAbnormalDisconnectsAreLogged(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	left := dialAs(t, s.Addresses()[0], zmq4.Push)
 	s.peers(t, 1)
@@ -145,7 +144,7 @@ func TestWhyPeersEnd(t *testing.T) {
 	}
 }
 
-// A peer that is gone is known by the system before it is read.
+// HungUp detects a disconnect even while the peer's last message is unread.
 func TestHungUp(t *testing.T) {
 	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		hold := make(chan struct{})
@@ -157,20 +156,19 @@ func TestHungUp(t *testing.T) {
 		peer := s.Peers()[0]
 		send(t, conn, "unread")
 		if peer.HungUp() {
-			t.Errorf("%s: it is there and has hung up", address)
+			t.Errorf("%s: HungUp = true for a connected peer", address)
 		}
 		conn.NetConn().Close()
-		waittest.Until(t, "it has hung up", peer.HungUp)
+		waittest.Until(t, "HungUp is true", peer.HungUp)
 		peer.Close(nil)
 		if !peer.HungUp() {
-			t.Errorf("%s: it is closed and has not hung up", address)
+			t.Errorf("%s: HungUp = false for a closed peer", address)
 		}
 		close(hold)
 	}
 }
 
-// A handshake that is done while Close runs makes no peer.
-func TestHandshakesThatComeTooLate(t *testing.T) {
+func TestHandshakeThatCompletesDuringCloseIsDropped(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	s.Peering.mu.Lock()
 	s.closing = true
@@ -179,7 +177,7 @@ func TestHandshakesThatComeTooLate(t *testing.T) {
 	if !waitClosed(conn.NetConn()) {
 		t.Error("the connection is still open")
 	}
-	waittest.Until(t, "no place is taken", func() bool { taken, _ := s.slots.counts(); return taken == 0 })
+	waittest.Until(t, "all slots are free", func() bool { taken, _ := s.slots.counts(); return taken == 0 })
 	if got := s.Counters(); got.Peers != 0 || got.Attached != 0 {
 		t.Errorf("counters: %+v", got)
 	}

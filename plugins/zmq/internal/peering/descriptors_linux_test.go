@@ -20,9 +20,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
-// alone runs a test in a process of its own, where it may change what a process
-// has. It reports whether this is that process.
-func alone(t *testing.T, change func(*exec.Cmd)) bool {
+// inSubprocess reruns the test in a child process, where it may change process-wide state.
+// It returns true in the child and false in the parent.
+func inSubprocess(t *testing.T, change func(*exec.Cmd)) bool {
 	t.Helper()
 	t.Parallel()
 	const mark = "LONGSHORE_TEST_ALONE"
@@ -47,10 +47,10 @@ func alone(t *testing.T, change func(*exec.Cmd)) bool {
 	return false
 }
 
-// Without a descriptor nothing can be accepted: that is told of once a second,
-// tried with pauses, and over once there are some.
-func TestWithoutDescriptors(t *testing.T) {
-	if !alone(t, nil) {
+// When the process runs out of file descriptors, the listener warns once a second and retries with pauses.
+// It accepts connections again when descriptors are freed.
+func TestAcceptRecoversFromDescriptorExhaustion(t *testing.T) {
+	if !inSubprocess(t, nil) {
 		return
 	}
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
@@ -73,17 +73,17 @@ func TestWithoutDescriptors(t *testing.T) {
 		return false
 	})
 	if len(taken) == 0 {
-		t.Fatal("not one descriptor was left")
+		t.Fatal("no descriptor was left to dial with")
 	}
 	waittest.Until(t, "a second line", func() bool {
 		return len(s.log.with("cannot accept connections", "too many open files", "raise the limit")) >= 2
 	})
-	warned(t, s, began, "cannot accept connections")
+	expectWarning(t, s, began, "cannot accept connections")
 	if n := s.Counters().AcceptErrors; n > int64(40*(1+time.Since(began)/time.Second)) {
-		t.Errorf("%d tries in %v: it does not pause", n, time.Since(began))
+		t.Errorf("%d accept attempts in %v, want pauses between them", n, time.Since(began))
 	}
 	send(t, early, "m1")
-	waittest.Until(t, "a message of the peer that is there", func() bool { return s.received() == 1 })
+	waittest.Until(t, "a message from the connected peer", func() bool { return s.received() == 1 })
 	for _, nc := range taken {
 		nc.Close()
 	}
@@ -92,17 +92,17 @@ func TestWithoutDescriptors(t *testing.T) {
 	waittest.Until(t, "a message of a later peer", func() bool { return s.received() == 2 })
 }
 
-// A machine that goes without a word is found by what it does not acknowledge.
-// The test is in a network of its own, whose only interface goes down.
-func TestMachinesThatAreGone(t *testing.T) {
+// A machine that vanishes is detected because it stops sending TCP acknowledgements.
+// The test runs in its own network namespace, and takes the only interface down.
+func TestVanishedMachineIsDetected(t *testing.T) {
 	ids := []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
-	if !alone(t, func(cmd *exec.Cmd) {
+	if !inSubprocess(t, func(cmd *exec.Cmd) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWUSER, UidMappings: ids}
 	}) {
 		return
 	}
 	if err := loopback(true); err != nil {
-		t.Skipf("no network of its own: %v", err)
+		t.Skipf("cannot set up a network namespace: %v", err)
 	}
 	const limit = 900 * time.Millisecond
 	s := &fixture{log: newLogBuffer()}
@@ -123,13 +123,13 @@ func TestMachinesThatAreGone(t *testing.T) {
 	}
 	time.Sleep(limit * 3 / 2) // an idle peer must outlast the limit
 	if s.Counters().Peers != 1 {
-		t.Fatal("a peer that was sent nothing is gone")
+		t.Fatal("an idle peer was disconnected")
 	}
 	push(s.Peers()[0], "m1", sendqueue.Ticket{})
 	began := time.Now()
 	s.peers(t, 0)
 	if took := time.Since(began); took < limit {
-		t.Errorf("the peer went after %v, want at least %v", took, limit)
+		t.Errorf("the peer was disconnected after %v, want at least %v", took, limit)
 	}
 	waittest.Until(t, "a line", func() bool {
 		return len(s.log.with("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1

@@ -11,13 +11,13 @@ import (
 	"github.com/go-zeromq/zmq4"
 )
 
-// A connection of a port to itself is no peer. macOS refuses such a connection.
-func TestSelf(t *testing.T) {
+// A TCP socket can connect to its own port, and must not be taken for a peer. macOS refuses such connections.
+func TestSelfConnectIsDetected(t *testing.T) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := os.NewFile(uintptr(fd), "self") // whose end closes it
+	f := os.NewFile(uintptr(fd), "self") // closing f closes fd
 	defer f.Close()
 	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}); err != nil {
 		t.Fatal(err)
@@ -35,9 +35,9 @@ func TestSelf(t *testing.T) {
 	}
 	defer nc.Close()
 	if !isSelfConnect(nc) {
-		t.Error("it is taken for a peer")
+		t.Error("isSelfConnect = false for a socket connected to itself")
 	}
 	if isSelfConnect(dialAs(t, serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0")).Addresses()[0], zmq4.Push).NetConn()) {
-		t.Error("a peer is taken for this very port")
+		t.Error("isSelfConnect = true for a real peer")
 	}
 }

@@ -39,22 +39,21 @@ func TestRedialDelayLimitDependsOnTheNetwork(t *testing.T) {
 	}
 }
 
-// dials is a Config's change that connects through dial.
-func dials(t *testing.T, dial func(context.Context, Address) (net.Conn, error), addresses ...string) func(*Config) {
+// withDial returns a Config change that connects to addresses through dial.
+func withDial(t *testing.T, dial func(context.Context, Address) (net.Conn, error), addresses ...string) func(*Config) {
 	return func(c *Config) {
 		withConnect(t, addresses...)(c)
 		c.Dial = dial
 	}
 }
 
-// The pauses of the loop itself, on a clock of its own: each within its step, and
-// of all of them some above and some below its middle.
-func TestDialLoop(t *testing.T) {
+// Each pause between dials lies within its backoff step. Jitter spreads the pauses over that range.
+func TestRedialPausesBackOffWithJitter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var at []time.Time
-		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, withDial(t, func(context.Context, Address) (net.Conn, error) {
 			mu.Lock()
 			at = append(at, time.Now())
 			mu.Unlock()
@@ -91,16 +90,16 @@ func TestDialLoop(t *testing.T) {
 			t.Errorf("links: %q", got)
 		}
 		if got := s.log.with("level="); len(got) != 0 {
-			t.Errorf("the host tells of the link, and so does this: %q", got)
+			t.Errorf("logged %q, want nothing because the host logs link changes", got)
 		}
 	})
 }
 
-// A dial that hangs ends with the endpoint.
+// Close interrupts a dial that hangs.
 func TestCloseWhileDialing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := serve(t, zmq4.Push, dials(t, func(ctx context.Context, _ Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, withDial(t, func(ctx context.Context, _ Address) (net.Conn, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}, "tcp://h:1", "tcp://h:2"))
@@ -118,7 +117,7 @@ func TestCloseWhileDialing(t *testing.T) {
 func TestSilentListenerIsRedialedAfterHandshakeTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dialed := make(chan net.Conn, 10)
-		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, withDial(t, func(context.Context, Address) (net.Conn, error) {
 			near, far := net.Pipe()
 			dialed <- far
 			return near, nil
@@ -160,7 +159,7 @@ func TestFailedLookupOrHandshakeOnReconnectIsReportedAndRetried(t *testing.T) {
 			return near, err
 		}
 		attempts = append(attempts, peer(time.Second), noHost, noHost, http, http, peer(0))
-		s := serve(t, zmq4.Push, dials(t, func(context.Context, Address) (net.Conn, error) {
+		s := serve(t, zmq4.Push, withDial(t, func(context.Context, Address) (net.Conn, error) {
 			next := attempts[0]
 			attempts = attempts[1:]
 			return next()
@@ -189,7 +188,7 @@ func TestReconnectsAfterPeerRestarts(t *testing.T) {
 			for round := range 2 {
 				s.peers(t, 1)
 				want = append(want, "true")
-				waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
+				waittest.Until(t, "the link state is reported", func() bool { return len(s.links()) == len(want) })
 				if !push(s.Peers()[0], "m", ticket(t)) {
 					t.Fatal("no room")
 				}
@@ -201,12 +200,12 @@ func TestReconnectsAfterPeerRestarts(t *testing.T) {
 					other = serve(t, zmq4.Pull, withBind(t, address))
 				}
 			}
-			waittest.Until(t, "the link is told", func() bool { return len(s.links()) == len(want) })
+			waittest.Until(t, "the link state is reported", func() bool { return len(s.links()) == len(want) })
 			if d := cmp.Diff(trim(s.links()), want); d != "" {
 				t.Errorf("links (-got +want):\n%s", d)
 			}
 			if got := s.log.with("level="); len(got) != 0 {
-				t.Errorf("the host tells of the link, and so does this: %q", got)
+				t.Errorf("logged %q, want nothing because the host logs link changes", got)
 			}
 		})
 	}
@@ -219,7 +218,7 @@ func trim(all []string) []string {
 	return all
 }
 
-// Of several addresses each has its lines; the link is up while one is.
+// With several addresses, each disconnect is logged. The link stays up while any address is connected.
 func TestSeveralAddresses(t *testing.T) {
 	folder := tempdir.Short(t)
 	first, second := "ipc://"+filepath.Join(folder, "1"), "ipc://"+filepath.Join(folder, "2")
@@ -258,7 +257,7 @@ func TestSeveralAddresses(t *testing.T) {
 	}
 }
 
-// A peer that is there and refuses is told of once, not at every dial.
+// A peer that rejects the handshake is reported once, not on every dial.
 func TestPeersThatRefuse(t *testing.T) {
 	other := serve(t, zmq4.Pub, withBind(t, "tcp://127.0.0.1:0"))
 	s := serve(t, zmq4.Push, withConnect(t, other.Addresses()[0]))
@@ -271,8 +270,8 @@ func TestPeersThatRefuse(t *testing.T) {
 	}
 }
 
-// The peer's files come and go: a path without a socket is dialed until it is one.
-func TestPathsThatAppear(t *testing.T) {
+// If the socket file does not exist yet, the dialer retries until it appears.
+func TestDialWaitsForTheSocketFile(t *testing.T) {
 	path := filepath.Join(tempdir.Short(t), "s")
 	s := serve(t, zmq4.Push, withConnect(t, "ipc://"+path))
 	waittest.Until(t, "a failed dial is reported", func() bool { return len(s.links()) > 0 })
@@ -283,6 +282,6 @@ func TestPathsThatAppear(t *testing.T) {
 	s.peers(t, 1)
 	other.end(t)
 	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file: %v", err)
+		t.Errorf("Lstat after Close = %v, want ErrNotExist", err)
 	}
 }

@@ -62,14 +62,14 @@ next:
 	return found
 }
 
-// fixture is a Peering whose peers are read.
+// fixture is a Peering that records the messages of its peers.
 type fixture struct {
 	*Peering
 	log *logBuffer
 
 	mu   sync.Mutex
-	got  []string // the last frames of messages, in order of arrival
-	left []error  // how peers ended
+	got  []string // the last frame of each message, in order of arrival
+	left []error  // the error that ended each peer
 	link []string
 }
 
@@ -133,7 +133,7 @@ func withConnect(t *testing.T, addresses ...string) func(*Config) {
 	}
 }
 
-// read is the reading loop of a peer.
+// read is the Serve function. It records a peer's messages until the peer disconnects.
 func (s *fixture) read(p *Peer) error {
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {
@@ -163,7 +163,7 @@ func (s *fixture) links() []string {
 	return append([]string(nil), s.link...)
 }
 
-// peers waits for a number of peers.
+// peers waits until exactly n peers are connected.
 func (s *fixture) peers(t *testing.T, n int) {
 	t.Helper()
 	waittest.Until(t, fmt.Sprintf("%d peers", n), func() bool { return s.Counters().Peers == n })
@@ -241,11 +241,11 @@ func startFault(t *testing.T, change func(*Config)) *core.Fault {
 	p, err := Start(t.Context(), s.config(zmq4.Pull, change))
 	if err == nil {
 		_ = p.Close(context.Background())
-		t.Fatal("it starts")
+		t.Fatal("Start succeeded, want an error")
 	}
 	var f *core.Fault
 	if !errors.As(err, &f) {
-		t.Fatalf("it fails with %T: %v", err, err)
+		t.Fatalf("Start failed with %T: %v, want a Fault", err, err)
 	}
 	if len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != "bind" || f.Diagnostics[0].Fix == "" {
 		t.Errorf("the fault does not name the field and a fix: %+v", f)
@@ -253,7 +253,7 @@ func startFault(t *testing.T, change func(*Config)) *core.Fault {
 	return f
 }
 
-// ticket returns a ticket that must be confirmed.
+// ticket returns a ticket that fails the test unless its message is confirmed.
 func ticket(t *testing.T) sendqueue.Ticket {
 	return sendqueue.Ticket{Done: func(_ int, r pluginapi.Receipt) {
 		if r.Status != pluginapi.ReceiptConfirmed {

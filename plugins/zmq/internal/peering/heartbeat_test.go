@@ -22,8 +22,7 @@ func ping(tenths byte, context string) string {
 	return string([]byte{4, byte(7 + len(context))}) + "\x04PING" + string([]byte{0, tenths}) + context
 }
 
-// hears checks the next bytes that a peer receives.
-func hears(t *testing.T, conn *zmtp.Conn, want string) {
+func expectRaw(t *testing.T, conn *zmtp.Conn, want string) {
 	t.Helper()
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(conn.NetConn(), got); err != nil || string(got) != want {
@@ -45,15 +44,15 @@ func TestSilentPeerIsClosedAfterItsTTLOrThreeHeartbeats(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s, conn := piped(t, func(x *Config) { x.Heartbeat = c.heartbeat })
-				says(t, conn, ping(c.tenths, "context"))
-				hears(t, conn, "\x04\x0c\x04PONGcontext")
+				writeRaw(t, conn, ping(c.tenths, "context"))
+				expectRaw(t, conn, "\x04\x0c\x04PONGcontext")
 				time.Sleep(c.want - time.Millisecond)
 				send(t, conn, "restarts the timeout")
 				began := time.Now()
 				if !waitClosed(conn.NetConn()) || time.Since(began) != c.want {
 					t.Errorf("closed after %v, want %v", time.Since(began), c.want)
 				}
-				warned(t, s, began, "heartbeat timed out after "+c.want.String())
+				expectWarning(t, s, began, "heartbeat timed out after "+c.want.String())
 			})
 		})
 	}
@@ -62,7 +61,7 @@ func TestSilentPeerIsClosedAfterItsTTLOrThreeHeartbeats(t *testing.T) {
 func TestSilentPeerStaysByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, conn := piped(t, nil)
-		says(t, conn, ping(0, ""))
+		writeRaw(t, conn, ping(0, ""))
 		if closesWithin(conn.NetConn(), 24*time.Hour) {
 			t.Error("closed without a TTL or a heartbeat")
 		}
@@ -74,11 +73,11 @@ func TestPingsGoOutEveryHeartbeatWithTTLOfThree(t *testing.T) {
 		_, conn := piped(t, func(c *Config) { c.Heartbeat = 2 * time.Second })
 		for range 10 {
 			began := time.Now()
-			hears(t, conn, ping(60, "\x00"))
+			expectRaw(t, conn, ping(60, "\x00"))
 			if got := time.Since(began); got != 2*time.Second {
 				t.Fatalf("PING after %v, want 2s", got)
 			}
-			says(t, conn, "\x04\x06\x04PONG\x00")
+			writeRaw(t, conn, "\x04\x06\x04PONG\x00")
 		}
 	})
 }
@@ -137,7 +136,7 @@ func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 		t.Error("timed out after our own pause")
 	}
 	push(peer, "x", sendqueue.Ticket{})
-	waittest.Until(t, "it is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
+	waittest.Until(t, "the message is written", func() bool { n, _ := peer.Out.Depth(); return n == 0 })
 	if w.timesOut(10, time.Second) {
 		t.Error("timed out with an unread message")
 	}
@@ -147,7 +146,7 @@ func TestHeartbeatTimeoutExcludesBacklogAndOwnPause(t *testing.T) {
 	}
 }
 
-func TestUnansweredIsJudgedOverTime(t *testing.T) {
+func TestMissingTCPAcksAreJudgedOverSeveralChecks(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1000, 0)
 	type look struct {
@@ -177,8 +176,7 @@ func TestUnansweredIsJudgedOverTime(t *testing.T) {
 	}
 }
 
-// A peer that does not read is not taken for a dead machine, however long its
-// window is closed.
+// A peer that does not read is not mistaken for a dead machine, however long its TCP window stays closed.
 func TestPeersThatDoNotReadStay(t *testing.T) {
 	t.Parallel()
 	s := serve(t, zmq4.Push, withBind(t, "tcp://127.0.0.1:0"))
@@ -187,14 +185,14 @@ func TestPeersThatDoNotReadStay(t *testing.T) {
 	peer := s.Peers()[0]
 	for push(peer, strings.Repeat("x", 1<<20), sendqueue.Ticket{}) {
 	}
-	time.Sleep(3 * time.Second) // the kernel's clock: its window probes must grow more than a second apart
+	time.Sleep(3 * time.Second) // real time, so that the kernel's window probes back off to over a second
 	for range 100 {
 		if age, outstanding := lastAckAge(peer.Conn.NetConn()); outstanding && age > time.Second {
 			t.Fatalf("nothing is acknowledged for %v", age)
 		}
 	}
 	if peer.HungUp() {
-		t.Error("it has hung up")
+		t.Error("HungUp = true for a connected peer")
 	}
 	conn.NetConn().Close()
 	s.peers(t, 0)

@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Rubbish is closed at once, counted, and told of once a second; a real
-// publisher of libzmq goes on meanwhile.
-func TestRubbish(t *testing.T) {
+// Connections that send garbage are closed at once, counted, and logged at most once a second.
+// A libzmq sender is unaffected.
+func TestGarbageConnectionsDoNotDisturbAPeer(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	address := s.Addresses()[0]
 	const messages = 30
@@ -47,7 +47,7 @@ hear()
 	if now := leaktest.Descriptors(t); now > before+1 {
 		t.Errorf("%d descriptors, %d before", now, before)
 	}
-	warned(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
+	expectWarning(t, s, began, "handshake failed", "peer=tcp://127.0.0.1:", "HTTP", "times=")
 	waittest.Until(t, "all messages", func() bool { return s.received() == messages })
 	for i, m := range s.got {
 		if want := fmt.Sprintf("m%04d", i); m != want {
@@ -56,8 +56,7 @@ hear()
 	}
 }
 
-// A peer of libzmq that wants CURVE or PLAIN hangs up and tries again for ever, so
-// somebody has to be told, and of what.
+// A libzmq peer that requires CURVE or PLAIN silently reconnects forever, so we log its mechanism.
 func TestPeersThatWantSecurityAreLogged(t *testing.T) {
 	for name, set := range map[string]string{
 		"CURVE": "s.curve_publickey, s.curve_secretkey = zmq.curve_keypair(); s.curve_serverkey = zmq.curve_keypair()[0]",
@@ -67,15 +66,15 @@ func TestPeersThatWantSecurityAreLogged(t *testing.T) {
 			s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 			began := time.Now()
 			zmqtest.Python(t, "s = ctx.socket(zmq.PUSH); "+set+"; s.linger = 0; s.connect(arg[0]); hear()", s.Addresses()[0])
-			warned(t, s, began, "handshake failed", "the peer requires mechanism", name)
+			expectWarning(t, s, began, "handshake failed", "the peer requires mechanism", name)
 		})
 	}
 }
 
-// A reader with heartbeats keeps its connection to a socket that only sends.
+// A send-only socket answers PINGs, so a reader with heartbeats stays connected.
 func TestHeartbeatsOfAReader(t *testing.T) {
 	t.Parallel()
-	s, _, _ := reading(t, zmq4.Push)
+	s, _, _ := listenAndRead(t, zmq4.Push)
 	p := zmqtest.Python(t, `
 s = ctx.socket(zmq.PULL)
 s.setsockopt(zmq.HEARTBEAT_IVL, 500)
@@ -89,12 +88,12 @@ hear()
 }
 
 func TestLibzmqAnswersOurPings(t *testing.T) {
-	s, told, _ := reading(t, zmq4.Push)
+	s, events, _ := listenAndRead(t, zmq4.Push)
 	zmqtest.Python(t, "s = ctx.socket(zmq.PULL); s.connect(arg[0]); hear()", s.Addresses()[0])
 	s.peers(t, 1)
 	peer := s.Peers()[0]
 	peer.Out.PushCommand(zmtp.AppendPing(nil, time.Hour, []byte{7}))
-	if got := waittest.Receive(t, told); got != zmtp.CommandPong || peer.readByPeer.Load() != 7 {
+	if got := waittest.Receive(t, events); got != zmtp.CommandPong || peer.readByPeer.Load() != 7 {
 		t.Errorf("got %s with context %d, want PONG with 7", got, peer.readByPeer.Load())
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// leave makes the socket's file of a process that was killed.
-func leave(t *testing.T, path string) {
+// leaveStaleSocket creates the socket file that a killed process would leave behind.
+func leaveStaleSocket(t *testing.T, path string) {
 	t.Helper()
 	l, err := net.Listen("unix", path)
 	if err != nil {
@@ -30,7 +30,7 @@ func leave(t *testing.T, path string) {
 	l.Close()
 }
 
-// entries are the names in a folder.
+// entries returns the file names in a directory.
 func entries(t *testing.T, folder string) []string {
 	t.Helper()
 	all, err := os.ReadDir(folder)
@@ -47,22 +47,21 @@ func entries(t *testing.T, folder string) []string {
 func TestStaleFilesAreReplaced(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
-	leave(t, path)
+	leaveStaleSocket(t, path)
 	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
 	if got := entries(t, folder); len(got) != 1 {
-		t.Errorf("there is %q", got)
+		t.Errorf("directory contains %q, want only the socket", got)
 	}
 }
 
-// Of many that find a stale file at one moment one gets the path, and is found
-// there.
+// When several listeners race to replace a stale socket file, exactly one wins and is reachable.
 func TestOneOfManyGetsAStalePath(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
 	for range 40 {
-		leave(t, path)
+		leaveStaleSocket(t, path)
 		const many = 6
 		starts := make([]*fixture, many)
 		var all sync.WaitGroup
@@ -76,7 +75,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 					s.Peering = p
 					starts[i] = s
 				case !errors.As(err, &f) || f.Code != core.FaultConflict:
-					t.Errorf("one fails with %v", err)
+					t.Errorf("Start failed with %v, want a conflict", err)
 				}
 			})
 		}
@@ -84,20 +83,20 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 		var winner *fixture
 		for _, s := range starts {
 			if s != nil && winner != nil {
-				t.Fatal("two listen on one path")
+				t.Fatal("two listeners share one path")
 			}
 			if s != nil {
 				winner = s
 			}
 		}
 		if winner == nil {
-			t.Fatal("none has the path")
+			t.Fatal("no listener got the path")
 		}
 		send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 		waittest.Until(t, "a message", func() bool { return winner.received() == 1 })
 		winner.end(t)
 		if got := entries(t, folder); len(got) != 0 {
-			t.Fatalf("in the end there is %q", got)
+			t.Fatalf("directory contains %q after Close, want nothing", got)
 		}
 	}
 }
@@ -112,11 +111,11 @@ func TestLiveFilesAreAConflict(t *testing.T) {
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
 	if got := s.log.with("level="); len(got) != 0 {
-		t.Errorf("lines of the one that is there: %q", got)
+		t.Errorf("the first listener logged %q", got)
 	}
 }
 
-// A live socket of another kind does not refuse, so it is not stale.
+// Dialing a live datagram socket does not fail with ECONNREFUSED, so its file is not treated as stale.
 func TestDatagramSocketsAreAConflict(t *testing.T) {
 	path := filepath.Join(tempdir.Short(t), "s")
 	other, err := net.ListenPacket("unixgram", path)
@@ -132,7 +131,7 @@ func TestDatagramSocketsAreAConflict(t *testing.T) {
 	}
 }
 
-// What is no socket is never touched.
+// A file that is not a socket is never replaced.
 func TestOtherFilesAreLeftAlone(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -163,8 +162,7 @@ func TestOtherFilesAreLeftAlone(t *testing.T) {
 	}
 }
 
-// A file that another put there by rename is left alone, and what is removed
-// under a listener's feet is no error.
+// Close does not remove a file that has replaced its socket file. A missing socket file is not an error.
 func TestFilesThatChangeUnderAListener(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -204,7 +202,7 @@ func TestMissingFoldersAreNamed(t *testing.T) {
 	}
 }
 
-// The old instance leaves alone what the new one has put in its place.
+// Closing the old instance does not remove the socket file that the new instance has created.
 func TestRollingRestart(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
@@ -219,15 +217,15 @@ func TestRollingRestart(t *testing.T) {
 	waittest.Until(t, "a message", func() bool { return old.received() == 1 })
 	old.end(t)
 	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
-		t.Fatalf("after the old one's end there is %q", got)
+		t.Fatalf("directory contains %q after the old instance closed", got)
 	}
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message arrives", func() bool { return young.received() == 1 })
 	if got := old.log.with("level=WARN"); len(got) != 0 {
-		t.Errorf("lines of the old one: %q", got)
+		t.Errorf("the old instance logged %q", got)
 	}
 	young.end(t)
 	if got := entries(t, folder); len(got) != 0 {
-		t.Errorf("after the young one's end there is %q", got)
+		t.Errorf("directory contains %q after the new instance closed", got)
 	}
 }

@@ -17,37 +17,37 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// A port that the system chose is told, and kept over restarts.
+// A port that the system chose is reported, and reused after a restart.
 func TestChosenPortsAreKept(t *testing.T) {
 	first := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:*"))
 	if _, port, _ := strings.Cut(first.Addresses()[0], "127.0.0.1:"); port == "0" || string(first.Resume()) != "zmq 1 port "+port {
-		t.Fatalf("it listens on %s and resumes by %q", first.Addresses(), first.Resume())
+		t.Fatalf("addresses = %s, resume state = %q", first.Addresses(), first.Resume())
 	}
 
-	port := freeport.Hold(t) // another process could take the first one's port once it is free
+	port := freeport.Hold(t) // another process could take the first listener's port once it is free
 	address, resume := fmt.Sprint("tcp://127.0.0.1:", port), fmt.Append(nil, "zmq 1 port ", port)
 	again := func(c *Config) { c.Resume = resume }
 	second := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:*", again))
 	if got := second.Addresses()[0]; got != address {
-		t.Errorf("after a restart it listens on %s, not on %s", got, address)
+		t.Errorf("address after a restart = %s, want %s", got, address)
 	}
 	if got := second.Resume(); string(got) != string(resume) {
-		t.Errorf("after a restart it resumes by %q, not by %q", got, resume)
+		t.Errorf("resume state after a restart = %q, want %q", got, resume)
 	}
 	if got := second.log.with("level=WARN"); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 
-	third := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:*", again)) // while the second has the port
+	third := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:*", again)) // the second listener still has the port
 	other := third.Addresses()[0]
 	if other == address {
-		t.Errorf("two listen on %s", address)
+		t.Errorf("two listeners share %s", address)
 	}
 	if got := third.log.with("level=WARN", "port changed", address, other); len(got) != 1 {
-		t.Errorf("%d warnings that the port is another one", len(got))
+		t.Errorf("%d warnings about the changed port, want 1", len(got))
 	}
 	if got := third.Resume(); string(got) == string(resume) {
-		t.Errorf("it resumes by the port that was taken: %q", got)
+		t.Errorf("resume state = %q, which still names the port in use", got)
 	}
 	for _, s := range []*fixture{second, third} {
 		send(t, dialAs(t, s.Addresses()[0], zmq4.Push), "m1")
@@ -55,18 +55,16 @@ func TestChosenPortsAreKept(t *testing.T) {
 	}
 }
 
-// What resume bytes of another kind say is nobody's port.
-func TestResumeBytesOfOthers(t *testing.T) {
+func TestInvalidResumeStateIsIgnored(t *testing.T) {
 	for _, resume := range []string{"", "zmq 1 port", "zmq 1 port 70000", "zmq 1 port -1", "\x00\xff", "mqtt 7"} {
 		if got := previousPort([]byte(resume)); got != 0 {
-			t.Errorf("formerPort(%q): %d", resume, got)
+			t.Errorf("previousPort(%q): %d", resume, got)
 		}
 	}
 }
 
-// A port that is given is that one or a fault, and resumes nothing (one
-// listener an object, whose port is free after Close).
-func TestGivenPorts(t *testing.T) {
+// An explicit port is bound as given, or Start fails. It has no resume state, and Close frees it.
+func TestExplicitPortIsNeverChanged(t *testing.T) {
 	place := fmt.Sprintf("127.0.0.1:%d", freeport.Hold(t))
 	l, err := net.Listen("tcp", place)
 	if err != nil {
@@ -80,7 +78,7 @@ func TestGivenPorts(t *testing.T) {
 	l.Close()
 	s := serve(t, zmq4.Pull, withBind(t, address))
 	if got := s.Addresses(); len(got) != 1 || got[0] != address || s.Resume() != nil {
-		t.Errorf("it listens on %q and resumes by %q", got, s.Resume())
+		t.Errorf("addresses = %q, resume state = %q", got, s.Resume())
 	}
 	s.end(t)
 	if l, err = net.Listen("tcp", strings.TrimPrefix(address, "tcp://")); err != nil {
@@ -90,7 +88,7 @@ func TestGivenPorts(t *testing.T) {
 	}
 }
 
-func TestAddressesOfOthersAreRefused(t *testing.T) {
+func TestBindToNonLocalAddressIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		address string
 		want    core.FaultCode
@@ -105,7 +103,7 @@ func TestAddressesOfOthersAreRefused(t *testing.T) {
 	}
 }
 
-// All interfaces are told as they were written, with the port.
+// A wildcard address is reported as "*", with the chosen port.
 func TestAllInterfaces(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://*:0"))
 	address := s.Addresses()[0]
@@ -116,7 +114,7 @@ func TestAllInterfaces(t *testing.T) {
 	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
 }
 
-// Peers stay when no others are taken.
+// StopListening refuses new connections and ends pending handshakes. Connected peers stay.
 func TestStopListening(t *testing.T) {
 	for _, address := range []string{"tcp://127.0.0.1:0", "ipc://" + tempdir.Short(t) + "/s"} {
 		s := serve(t, zmq4.Pull, withBind(t, address))
@@ -127,12 +125,12 @@ func TestStopListening(t *testing.T) {
 		s.StopListening()
 		s.StopListening()
 		if !waitClosed(shaking) {
-			t.Errorf("%s: a handshake goes on", address)
+			t.Errorf("%s: a pending handshake was not closed", address)
 		}
 		a, _ := ParseAddress(s.Addresses()[0], false)
 		if nc, err := dial(t.Context(), a); err == nil {
 			nc.Close()
-			t.Errorf("%s: it still listens", address)
+			t.Errorf("%s: still accepting connections", address)
 		}
 		send(t, conn, "m1")
 		waittest.Until(t, "a message", func() bool { return s.received() == 1 })
@@ -142,7 +140,7 @@ func TestStopListening(t *testing.T) {
 	}
 }
 
-// A start that is cut leaves nothing.
+// Start must not leak goroutines if its context is already canceled. TestMain checks for leaks.
 func TestStartUnderACanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -15,10 +15,10 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
-// window is how many messages a benchmark has without a receipt, as a host does.
+// window limits the messages that wait for a receipt, as a host does.
 const window = 1024
 
-// paced publishes b.N messages with a bounded number of receipts owed.
+// paced publishes b.N messages, with at most window of them waiting for a receipt.
 func paced(b *testing.B, size int, publish func(m *core.Message, t sendqueue.Ticket)) {
 	free := make(chan struct{}, window)
 	for range window {
@@ -43,15 +43,14 @@ func BenchmarkPush(b *testing.B) {
 			push := NewPush(Config{})
 			l := listen(b, zmq4.Push, sendqueue.Limits{}, push.Serve)
 			go io.Copy(io.Discard, join(b, l.address, zmq4.Pull, "").conn.NetConn())
-			waittest.Until(b, "it is attached", func() bool { return push.peers() == 1 })
+			waittest.Until(b, "the peer is attached", func() bool { return push.peers() == 1 })
 			paced(b, size, push.Publish)
 			push.Close(b.Context())
 		})
 	}
 }
 
-// BenchmarkPub publishes as fast as a host's window lets it; what is dropped for
-// subscribers is reported as a share.
+// BenchmarkPub publishes as fast as a host's window allows, and reports the percentage of dropped messages.
 func BenchmarkPub(b *testing.B) {
 	for _, n := range []int{1, 8, 64} {
 		for _, size := range []int{512, 16 << 10} {

@@ -14,16 +14,15 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestPubBurstToPyzmq is TestPubBurst with a subscriber that is not ours.
-// Once the one that does not read is known to have stopped, others are waited for
-// as long as a machine may keep them from running.
+// TestPubBurstToPyzmq is TestPubBurst with a libzmq subscriber. After the stalled subscriber is detected,
+// the test raises the stall timeout, so that a busy machine cannot make the libzmq subscriber look stalled.
 func TestPubBurstToPyzmq(t *testing.T) {
 	for _, row := range bursts {
 		t.Run(fmt.Sprintf("%d of %d bytes", row.n, row.size), func(t *testing.T) {
 			pub := NewPub(Config{})
 			b := listen(t, zmq4.Pub, row.limits, pub.Serve)
 			subscriberOf(t, pub, b.address, "")
-			burst(pub, "events", 2000, 16<<10) // beyond its queue and what the system holds
+			burst(pub, "events", 2000, 16<<10) // more than the subscriber's queue and the kernel buffers hold
 			if dropped, _ := pub.Totals(); dropped == 0 {
 				t.Fatal("nothing was dropped")
 			}
@@ -46,7 +45,7 @@ else:
 hear()
 `, b.address, fmt.Sprint(row.n))
 			p.Expect("subscribed")
-			waittest.Until(t, "it has subscribed", func() bool { return pub.heardFrom() == 2 })
+			waittest.Until(t, "the subscription arrives", func() bool { return pub.subscribed() == 2 })
 			burst(pub, "events", row.n, row.size)
 			p.Expect("all")
 			pub.Close(t.Context())

@@ -96,7 +96,7 @@ func text(name, payload string) *core.Message {
 	return &core.Message{Name: name, Payload: []byte(payload)}
 }
 
-// server is a listening endpoint whose peers are given to serve.
+// server is a listener that passes each peer to a serve function.
 type server struct {
 	peering *peering.Peering
 	address string
@@ -141,7 +141,7 @@ type remote struct {
 	frames []string // of the last message
 }
 
-// join dials an endpoint as a peer of some kind.
+// join connects a peer of the given socket type.
 func join(tb testing.TB, address string, kind zmq4.SocketType, identity string) *remote {
 	tb.Helper()
 	nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
@@ -158,7 +158,7 @@ func join(tb testing.TB, address string, kind zmq4.SocketType, identity string) 
 
 func (r *remote) close() { r.conn.NetConn().Close() }
 
-// next returns the next message, or why there is none.
+// next reads the next message, skipping commands.
 func (r *remote) next() (core.Message, error) {
 	rd := r.conn.Reader()
 	for {
@@ -195,12 +195,11 @@ func (r *remote) expect(tb testing.TB, payload string) {
 	_ = r.conn.NetConn().SetReadDeadline(time.Now().Add(waittest.Timeout))
 	m, err := r.next()
 	if err != nil || string(m.Payload) != payload {
-		tb.Fatalf("%q came, %v, want %q", m.Payload, err, payload)
+		tb.Fatalf("got %q, %v, want %q", m.Payload, err, payload)
 	}
 }
 
-// drain reads until the end and sends each payload to the channel, which it
-// closes.
+// drain sends each payload to the returned channel, and closes the channel when the connection ends.
 func (r *remote) drain() <-chan string {
 	out := make(chan string, 1<<16)
 	go func() {
@@ -238,8 +237,7 @@ func (l *logBuffer) text() string {
 	return strings.Join(l.lines, "")
 }
 
-// hostWindow simulates the host's limit on unconfirmed publishes: 1024 messages and 8
-// MiB.
+// hostWindow simulates the host's limit on unconfirmed publishes: 1024 messages and 8 MiB.
 type hostWindow struct {
 	mu        sync.Mutex
 	freed     sync.Cond

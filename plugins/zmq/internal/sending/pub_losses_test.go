@@ -12,23 +12,22 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 )
 
-// However many subscribers leave at once, there is one line a second, which says
-// of how many, and what they all have missed.
-func TestLossesOfManyThatLeave(t *testing.T) {
+// Disconnects are logged at most once a second. Each line sums up the subscribers and the messages they missed.
+func TestLossesOfDisconnectedSubscribersAreLoggedTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l losses
 		var lines []string
-		leave := func(n int, untold uint64, lost int) {
+		leave := func(n int, unlogged uint64, lost int) {
 			for i := range n {
-				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, unloggedDrops: untold, dropped: untold}
+				s := &subscriber{peer: &peering.Peer{Remote: fmt.Sprint("peer ", i)}, unloggedDrops: unlogged, dropped: unlogged}
 				if line := l.recordDisconnect(s, lost, peering.ErrDisconnected); line.text != "" {
 					lines = append(lines, fmt.Sprintln(line.args...))
 				}
 			}
 		}
-		leave(5, 0, 0) // they have missed nothing
+		leave(5, 0, 0) // these subscribers missed nothing, so nothing is logged
 		leave(100, 2, 1)
-		time.Sleep(lossLogInterval) // of the bubble
+		time.Sleep(lossLogInterval)
 		leave(1, 0, 7)
 		if len(lines) != 2 || !strings.Contains(lines[0], "times 1 missed 3") || !strings.Contains(lines[1], "times 100 missed 304") {
 			t.Errorf("logged %q", lines)

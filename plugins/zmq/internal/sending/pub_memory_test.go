@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
 
-// TestMemoryOfManyThatStop has twenty subscribers that stop reading at
-// different times, so that no two share what waits for them, and one that reads.
-func TestMemoryOfManyThatStop(t *testing.T) {
+// Twenty subscribers stop reading at different times, so their queues share no messages. Memory stays
+// within the total limit, and a subscriber that keeps reading misses nothing.
+func TestManyStalledSubscribersStayWithinTheMemoryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory, lines := &sendqueue.Memory{}, &logBuffer{}
 		const stops, each, size, total = 20, 20, 256 << 10, 16 << 20
@@ -41,9 +41,9 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 			m.Payload = append(m.Payload, body[4:]...)
 			w.publish(pub, m)
 			if m, err := reader.next(); err != nil || number(m.Payload) != i {
-				t.Fatalf("the one that reads has %d, %v, want %d", number(m.Payload), err, i)
+				t.Fatalf("the reader got %d, %v, want %d", number(m.Payload), err, i)
 			}
-			synctest.Wait() // its queue knows of it too
+			synctest.Wait() // let the reader's queue finish the write
 			held = max(held, memory.Used())
 			if i >= (stops-1)*each {
 				n, _ := pub.subscribers[stops].peer.Out.Depth()
@@ -57,7 +57,7 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 			most = m.HeapInuse - before.HeapInuse
 		}
 		if limit := int64(total + 2*size); held > limit || memory.Used() > limit {
-			t.Errorf("%d KiB wait, %d now", held>>10, memory.Used()>>10)
+			t.Errorf("peak memory %d KiB, now %d KiB, want both within the limit", held>>10, memory.Used()>>10)
 		}
 		if most > 2*total {
 			t.Errorf("%d MiB of heap", most>>20)
@@ -66,13 +66,13 @@ func TestMemoryOfManyThatStop(t *testing.T) {
 			t.Errorf("log:\n%s", lines.text())
 		}
 		if newest < 10 {
-			t.Errorf("%d waited for the last one that stopped", newest)
+			t.Errorf("%d messages were queued for the last stalled subscriber, want at least 10", newest)
 		}
 		pub.Close(t.Context())
 		detach(pub)
 		reader.conn.Reader().Close()
 		if n := memory.Used(); n != 0 {
-			t.Errorf("%d bytes are held after the end", n)
+			t.Errorf("%d bytes are still held after Close", n)
 		}
 	})
 }
@@ -88,9 +88,9 @@ func detach(p *Pub) {
 	synctest.Wait()
 }
 
-// TestPubClosesThoseThatStopWithin has subscribers that stop reading within a
-// message that takes the memory of all: they are closed, and the others go on.
-func TestPubClosesThoseThatStopWithin(t *testing.T) {
+// Subscribers that stall in the middle of a large message pin its memory. When that exhausts the total
+// limit, they are disconnected so that publishing can continue.
+func TestPubDisconnectsSubscribersStalledMidMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := &sendqueue.Memory{}
 		const n, size = 3, 1 << 20
@@ -102,31 +102,31 @@ func TestPubClosesThoseThatStopWithin(t *testing.T) {
 			w.publish(pub, m)
 			w.wait()
 			<-reader
-			synctest.Wait() // its queue knows of it too
+			synctest.Wait() // let the reader's queue finish the write
 		}
 		for i := range n {
 			attach(t, pub, "stopped", limits, "")
 			publish(numbered("events", i, size))
 		}
-		if c := pub.heardFrom(); c != n+1 {
+		if c := pub.subscribed(); c != n+1 {
 			t.Fatalf("%d subscribers, want %d", c, n+1)
 		}
 		start := time.Now()
-		for pub.heardFrom() == n+1 && time.Since(start) < time.Minute {
+		for pub.subscribed() == n+1 && time.Since(start) < time.Minute {
 			publish(numbered("events", n, size))
-			time.Sleep(stallTimeout / 4) // of the bubble
+			time.Sleep(stallTimeout / 4)
 		}
-		if pub.heardFrom() == n+1 {
-			t.Error("nobody was closed")
+		if pub.subscribed() == n+1 {
+			t.Error("no stalled subscriber was disconnected")
 		}
 		publish(&core.Message{Name: "events", Payload: []byte("last")})
 		pub.Close(t.Context())
 		detach(pub)
 		if n := memory.Used(); n != 0 {
-			t.Errorf("%d bytes are held after the end", n)
+			t.Errorf("%d bytes are still held after Close", n)
 		}
 		if errors.Is(errStalledMidMessage, peering.ErrDisconnected) {
-			t.Error("it is told as one that has left")
+			t.Error("a stall would be reported as a normal disconnect")
 		}
 	})
 }

@@ -21,10 +21,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// numbers reads messages until n have come or the connection ends, and sends how
-// many came, less than nothing where they were not in order. It pauses after
-// each.
-func (r *remote) numbers(n int, pause time.Duration) <-chan int {
+// countInOrder reads up to n messages, with a pause after each. It then sends the count to the channel,
+// or a negative number if the messages were out of order.
+func (r *remote) countInOrder(n int, pause time.Duration) <-chan int {
 	out := make(chan int, 1)
 	tick := time.NewTicker(max(pause, time.Millisecond))
 	go func() {
@@ -59,8 +58,8 @@ func numbered(name string, i, size int) *core.Message {
 
 func number(payload []byte) int { return int(binary.BigEndian.Uint32(payload)) }
 
-// attach gives a Pub in a bubble a subscriber to a prefix, over a connection that
-// holds no byte: what it does not read lies in its queue.
+// attach adds a subscriber for prefix over an unbuffered pipe, for use in a synctest bubble.
+// Every message that the subscriber has not read stays in its send queue.
 func attach(t *testing.T, p *Pub, name string, limits sendqueue.Limits, prefix string) *remote {
 	t.Helper()
 	near, far := zmqtest.Pipe(t)
@@ -86,7 +85,7 @@ func attach(t *testing.T, p *Pub, name string, limits sendqueue.Limits, prefix s
 	return r
 }
 
-// waiting returns how many messages wait for subscribers.
+// waiting returns the number of messages in the backlog.
 func (p *Pub) waiting() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,8 +107,7 @@ var bursts = []struct {
 	limits  sendqueue.Limits
 }{{5000, 512, sendqueue.Limits{}}, {60, 256 << 10, sendqueue.Limits{Bytes: 2 << 20}}}
 
-// TestPubBurst has subscribers that read as fast as they can, and one that does
-// not: the first miss nothing of a burst that is far beyond their queues.
+// In a burst much larger than the send queues, fast subscribers miss nothing, even if another has stalled.
 func TestPubBurst(t *testing.T) {
 	const subscribers = 2
 	for _, row := range bursts {
@@ -119,7 +117,7 @@ func TestPubBurst(t *testing.T) {
 				attach(t, pub, "stopped", row.limits, "")
 				var got []<-chan int
 				for range subscribers {
-					got = append(got, attach(t, pub, "reader", row.limits, "").numbers(row.n, 0))
+					got = append(got, attach(t, pub, "reader", row.limits, "").countInOrder(row.n, 0))
 				}
 				if w := burst(pub, "events", row.n, row.size); w.confirmed != row.n || w.unrouted > 0 {
 					t.Errorf("%d confirmed, %d of them unrouted", w.confirmed, w.unrouted)
@@ -135,9 +133,9 @@ func TestPubBurst(t *testing.T) {
 	}
 }
 
-// TestPubStoppedAlone has nobody but a subscriber that does not read: messages
-// wait for it once, and when it has read again.
-func TestPubStoppedAlone(t *testing.T) {
+// Publishing waits once for a stalled subscriber, then drops its messages without waiting.
+// When the subscriber reads again, no more messages are dropped.
+func TestPubWaitsOnceForAStalledSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})
 		sub := attach(t, pub, "stopped", sendqueue.Limits{}, "")
@@ -154,7 +152,7 @@ func TestPubStoppedAlone(t *testing.T) {
 		start = time.Now()
 		burst(pub, "events", n, size)
 		if d := time.Since(start); d > 0 {
-			t.Errorf("it is known to have stopped, and messages wait for %v", d)
+			t.Errorf("the second burst waited %v for a subscriber known to be stalled", d)
 		}
 		second, _ := pub.Totals()
 		if second-first != n {
@@ -163,35 +161,33 @@ func TestPubStoppedAlone(t *testing.T) {
 		sub.drain()
 		synctest.Wait()
 		if left, _ := pub.subscribers[0].peer.Out.Depth(); left > 0 {
-			t.Fatalf("it reads, and %d wait for it", left)
+			t.Fatalf("the subscriber is reading, but %d messages are still queued", left)
 		}
 		burst(pub, "events", n, size)
 		if third, _ := pub.Totals(); third != second {
-			t.Errorf("it reads, and %d were dropped", third-second)
+			t.Errorf("the subscriber is reading, but %d messages were dropped", third-second)
 		}
 		pub.Close(t.Context())
 	})
 }
 
-// TestSlowerSubscriber has a subscriber that reads, but slowly: others wait for
-// it for a moment, in all.
-func TestSlowerSubscriber(t *testing.T) {
+func TestSlowSubscriberDelaysOthersOnlyBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})
 		limits := sendqueue.Limits{Messages: 100}
-		slow := attach(t, pub, "slow", limits, "").numbers(1<<30, 10*time.Millisecond)
+		slow := attach(t, pub, "slow", limits, "").countInOrder(1<<30, 10*time.Millisecond)
 		const n, size = 4000, 2 << 10
-		got := attach(t, pub, "fast", limits, "").numbers(n, 0)
+		got := attach(t, pub, "fast", limits, "").countInOrder(n, 0)
 		start := time.Now()
 		burst(pub, "events", n, size)
 		if c := <-got; c != n {
-			t.Errorf("the fast one has %d of %d", c, n)
+			t.Errorf("the fast subscriber got %d of %d", c, n)
 		}
 		if d := time.Since(start); d > 2*stallTimeout {
-			t.Errorf("it took %v, and the slow one needs 40 s", d)
+			t.Errorf("the burst took %v, want at most two stall timeouts", d)
 		}
 		if dropped, _ := pub.Totals(); dropped < n/2 {
-			t.Errorf("%d of %d were dropped for the slow one", dropped, n)
+			t.Errorf("%d of %d were dropped for the slow subscriber, want at least half", dropped, n)
 		}
 		pub.Close(t.Context())
 		detach(pub)
@@ -199,15 +195,14 @@ func TestSlowerSubscriber(t *testing.T) {
 	})
 }
 
-// TestPubOthersWaitBehind has a slow subscriber to one prefix and one to another:
-// the second waits behind the first, once.
-func TestPubOthersWaitBehind(t *testing.T) {
+// A slow subscriber of one prefix delays the subscriber of another prefix only once.
+func TestSlowSubscriberDoesNotBlockOtherTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})
 		limits := sendqueue.Limits{Messages: 100}
-		slow := attach(t, pub, "slow", limits, "slow").numbers(1<<30, 10*time.Millisecond)
+		slow := attach(t, pub, "slow", limits, "slow").countInOrder(1<<30, 10*time.Millisecond)
 		const n, size = 4000, 2 << 10
-		got := attach(t, pub, "fast", limits, "fast").numbers(n, 0)
+		got := attach(t, pub, "fast", limits, "fast").countInOrder(n, 0)
 		w := newWindow()
 		start := time.Now()
 		for i := range n {
@@ -216,10 +211,10 @@ func TestPubOthersWaitBehind(t *testing.T) {
 		}
 		w.wait()
 		if c := <-got; c != n {
-			t.Errorf("the fast one has %d of %d", c, n)
+			t.Errorf("the fast subscriber got %d of %d", c, n)
 		}
 		if d := time.Since(start); d > 2*maxBlockingAge {
-			t.Errorf("it took %v, and the slow one needs 40 s", d)
+			t.Errorf("publishing took %v, want at most twice maxBlockingAge", d)
 		}
 		pub.Close(t.Context())
 		detach(pub)
@@ -227,9 +222,8 @@ func TestPubOthersWaitBehind(t *testing.T) {
 	})
 }
 
-// TestPubCloseSendsWhatWaits closes while messages wait for a subscriber that
-// reads: they were accepted.
-func TestPubCloseSendsWhatWaits(t *testing.T) {
+// Close sends the backlog to a subscriber that is still reading.
+func TestPubCloseSendsTheBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{Linger: time.Second})
 		sub := attach(t, pub, "reader", sendqueue.Limits{Messages: 4}, "")
@@ -239,15 +233,15 @@ func TestPubCloseSendsWhatWaits(t *testing.T) {
 			pub.Publish(numbered("events", i, size), r.ticket(i))
 		}
 		if pub.waiting() == 0 {
-			t.Fatal("nothing waits")
+			t.Fatal("the backlog is empty")
 		}
-		got := sub.numbers(n, 0)
+		got := sub.countInOrder(n, 0)
 		pub.Close(context.Background())
 		if c := r.count(pluginapi.ReceiptConfirmed); c != n {
 			t.Errorf("%d confirmed of %d", c, n)
 		}
 		if c := <-got; c != n {
-			t.Errorf("%d of %d came", c, n)
+			t.Errorf("%d of %d messages arrived", c, n)
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestOwnPauseDoesNotCountAgainstSubscribers(t *testing.T) {
 		s := &subscriber{peer: peering.NewPeer(nil, out, "lagging", -1), subscribed: true}
 		s.filter.set(nil, true)
 		p := NewPub(Config{})
-		p.subscribers = []*subscriber{s, {peer: s.peer, subscribed: true}} // the second wants other topics
+		p.subscribers = []*subscriber{s, {peer: s.peer, subscribed: true}} // the second subscriber matches no message
 		p.backlog.push(m, sendqueue.Ticket{})
 
 		now := time.Now()

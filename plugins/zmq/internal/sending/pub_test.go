@@ -22,8 +22,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// heard returns how many peers have subscribed.
-func (p *Pub) heardFrom() (n int) {
+// subscribed returns the number of peers that have sent a subscription.
+func (p *Pub) subscribed() (n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, s := range p.subscribers {
@@ -41,10 +41,10 @@ func subscribe(tb testing.TB, r *remote, prefix string, on bool) {
 	}
 }
 
-// subscriberOf joins a Pub and subscribes to prefixes.
+// subscriberOf connects a SUB peer to p and waits until its prefixes are subscribed.
 func subscriberOf(tb testing.TB, p *Pub, address string, prefixes ...string) *remote {
 	tb.Helper()
-	n := p.heardFrom()
+	n := p.subscribed()
 	r := join(tb, address, zmq4.Sub, "")
 	var all []byte
 	for _, x := range prefixes {
@@ -53,7 +53,7 @@ func subscriberOf(tb testing.TB, p *Pub, address string, prefixes ...string) *re
 	if _, err := r.conn.NetConn().Write(all); err != nil {
 		tb.Fatal(err)
 	}
-	waittest.Until(tb, "it has subscribed", func() bool { return p.heardFrom() > n })
+	waittest.Until(tb, "the subscription arrives", func() bool { return p.subscribed() > n })
 	return r
 }
 
@@ -71,11 +71,11 @@ func TestPubByPrefix(t *testing.T) {
 	}
 	eu.expect(t, "events.eu.x")
 	eu.expect(t, "news")
-	// Asked for twice, ended once: it goes on.
+	// "events.eu" was subscribed twice, so it stays active after one unsubscribe.
 	subscribe(t, eu, "events.eu", false)
 	subscribe(t, eu, "news", false)
 	subscribe(t, eu, "unknown", false)
-	waittest.Until(t, "it has ended one", func() bool {
+	waittest.Until(t, "the unsubscribe arrives", func() bool {
 		pub.mu.Lock()
 		defer pub.mu.Unlock()
 		return !pub.subscribers[1].filter.matches("news")
@@ -84,13 +84,13 @@ func TestPubByPrefix(t *testing.T) {
 	pub.Publish(text("events.eu", "again"), r.ticket(5))
 	eu.expect(t, "again")
 	all.close()
-	waittest.Until(t, "the other is gone", func() bool { return pub.heardFrom() == 1 })
+	waittest.Until(t, "the other subscriber is gone", func() bool { return pub.subscribed() == 1 })
 	pub.Publish(text("events.us", "x"), r.ticket(6))
 	if x := r.one(t, 6); x.Status != pluginapi.ReceiptConfirmed || !x.Unrouted {
-		t.Errorf("nobody wants it: %v", x)
+		t.Errorf("receipt without a matching subscriber = %v, want unrouted", x)
 	}
 	if x := r.one(t, 5); x.Status != pluginapi.ReceiptConfirmed || x.Unrouted {
-		t.Errorf("somebody wants it: %v", x)
+		t.Errorf("receipt with a matching subscriber = %v, want routed", x)
 	}
 	pub.Close(t.Context())
 }
@@ -111,20 +111,20 @@ func TestOneSlowSubscriber(t *testing.T) {
 			if i%4 == 3 {
 				for j := i - 3; j <= i; j++ {
 					if p := <-got; p[:2] != fmt.Sprintf("%02d", j) {
-						t.Fatalf("%s came, want %02d", p[:2], j)
+						t.Fatalf("got %s, want %02d", p[:2], j)
 					}
 				}
 			}
 		}
 		if d := time.Since(start); d > 2*stallTimeout {
-			t.Errorf("the fast one has all after %v", d)
+			t.Errorf("the fast subscriber needed %v for all messages", d)
 		}
 		if c := r.count(pluginapi.ReceiptConfirmed); c != n {
 			t.Errorf("%d confirmed", c)
 		}
 		dropped, _ := pub.Totals()
 		if dropped < n/3 || dropped >= n {
-			t.Errorf("%d dropped for the slow one", dropped)
+			t.Errorf("%d messages were dropped for the slow subscriber", dropped)
 		}
 		for _, part := range []string{"tcp://here:1", "tcp://there:2", "dropped"} {
 			if !strings.Contains(lines.text(), part) {
@@ -137,11 +137,11 @@ func TestOneSlowSubscriber(t *testing.T) {
 		pub.Close(t.Context())
 		slow.close()
 		synctest.Wait()
-		if n := pub.heardFrom(); n != 1 {
-			t.Errorf("%d subscribers, want that the slow one is gone", n)
+		if n := pub.subscribed(); n != 1 {
+			t.Errorf("%d subscribers, want only the fast subscriber", n)
 		}
 		if _, lost := pub.Totals(); lost == 0 {
-			t.Error("what it had waiting is not counted")
+			t.Error("the slow subscriber's queued messages were not counted as lost")
 		}
 	})
 }
@@ -173,7 +173,7 @@ func TestMemoryOfAStoppedSubscriber(t *testing.T) {
 	stopped.close()
 }
 
-func TestPubCloseWritesWhatIsQueued(t *testing.T) {
+func TestPubCloseWritesQueuedMessages(t *testing.T) {
 	pub := NewPub(Config{Linger: waittest.Timeout})
 	b := listenFor(t, waittest.Timeout, zmq4.Pub, sendqueue.Limits{}, pub.Serve)
 	sub := subscriberOf(t, pub, b.address, "")
@@ -195,11 +195,11 @@ func TestPubCloseWritesWhatIsQueued(t *testing.T) {
 	sub.close()
 	<-closed
 	if _, lost := pub.Totals(); c != n || lost != 0 {
-		t.Errorf("%d of %d came, %d counted lost", c, n, lost)
+		t.Errorf("%d of %d arrived, %d counted as lost", c, n, lost)
 	}
 	pub.Publish(text("events", "late"), sendqueue.Ticket{Done: func(_ int, x pluginapi.Receipt) {
 		if x.Status != pluginapi.ReceiptRefused || x.Fault.Code != core.FaultClosed {
-			t.Errorf("behind Close: %v", x)
+			t.Errorf("after Close: %v", x)
 		}
 	}})
 }
@@ -228,7 +228,7 @@ func dialing(tb testing.TB, c Config, address string) *Pub {
 	return pub
 }
 
-// TestPubThatDialsLosesNothingAtFirst has a subscriber that subscribes late.
+// A Pub that dials holds its first messages until the peer's subscription arrives.
 func TestPubThatDialsLosesNothingAtFirst(t *testing.T) {
 	peers := make(chan *peering.Peer, 1)
 	b := listen(t, zmq4.Sub, sendqueue.Limits{}, func(p *peering.Peer) error {

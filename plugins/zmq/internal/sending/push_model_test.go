@@ -20,13 +20,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// pair is a peer of the Push and its far end, over a socket pair.
+// pair is both ends of one Unix socket connection to the Push.
 type pair struct {
-	peer  *peering.Peer
-	far   *remote
-	reads bool     // from the start
-	came  chan int // numbers read, closed at the end
-	done  chan struct{}
+	peer     *peering.Peer
+	far      *remote
+	reads    bool     // the far end reads from the start, not only in the final check
+	received chan int // the message numbers that the far end read; closed on disconnect
+	done     chan struct{}
 }
 
 func newPair(tb testing.TB, l net.Listener, limits sendqueue.Limits) *pair {
@@ -58,34 +58,33 @@ func newPair(tb testing.TB, l net.Listener, limits sendqueue.Limits) *pair {
 	}
 	return &pair{
 		peer: peering.NewPeer(near, sendqueue.New(nc, limits), "far", -1),
-		far:  &remote{conn: far.c}, came: make(chan int, 1<<12), done: make(chan struct{}),
+		far:  &remote{conn: far.c}, received: make(chan int, 1<<12), done: make(chan struct{}),
 	}
 }
 
-// serve is what peering does with a peer.
+// serve runs the peer and cleans up afterwards, as package peering does.
 func (x *pair) serve(push *Push) {
 	defer close(x.done)
 	x.peer.Close(push.Serve(x.peer))
 	x.peer.Out.Abort(nil)
 }
 
-// read takes messages until the end.
+// read records message numbers until the connection ends.
 func (x *pair) read() {
-	defer close(x.came)
+	defer close(x.received)
 	defer x.far.conn.Reader().Close()
 	for {
 		m, err := x.far.next()
 		if err != nil {
 			return
 		}
-		x.came <- int(binary.BigEndian.Uint32(m.Payload))
+		x.received <- int(binary.BigEndian.Uint32(m.Payload))
 	}
 }
 
-// TestPushModel lets peers come, stop reading and go at random while messages
-// are published: each message has one receipt, each that is confirmed was written
-// to one peer alone, none that is refused to any, and each peer has what it was
-// written in order of publishing, but for what was handed back by a lost one.
+// TestPushModel publishes while peers connect, stall and disconnect at random. Each message gets one
+// receipt. A confirmed message reaches exactly one peer, and a refused message reaches none. Each peer
+// receives in publish order, except for messages reassigned from a stalled or disconnected peer.
 func TestPushModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		l, err := net.Listen("unix", tempdir.Short(t)+"/s")
@@ -123,7 +122,7 @@ func TestPushModel(t *testing.T) {
 			default:
 				if len(live) > 0 {
 					i := rapid.IntRange(0, len(live)-1).Draw(rt, "which")
-					live[i].peer.Close(nil) // what was written stays readable at the far end
+					live[i].peer.Close(nil) // the far end can still read the bytes already written
 					live = append(live[:i], live[i+1:]...)
 					killed = true
 				}
@@ -147,13 +146,13 @@ func checkModel(rt *rapid.T, all []*pair, r *receipts, n int, killed bool) {
 	times := make([]int, n)
 	for _, x := range all {
 		if !x.reads {
-			go x.read() // what was written is there still
+			go x.read() // the written bytes are still in the socket buffer
 		}
 		last := -1
-		for i := range x.came {
+		for i := range x.received {
 			times[i]++
 			if i < last && !killed {
-				rt.Fatalf("message %d came behind %d", i, last)
+				rt.Fatalf("message %d arrived after %d", i, last)
 			}
 			last = i
 		}
@@ -172,7 +171,7 @@ func checkModel(rt *rapid.T, all []*pair, r *receipts, n int, killed bool) {
 			most = 0
 		}
 		if times[i] < least || times[i] > most {
-			rt.Fatalf("message %d came %d times, receipt %v", i, times[i], xs[0])
+			rt.Fatalf("message %d arrived %d times, receipt %v", i, times[i], xs[0])
 		}
 	}
 }

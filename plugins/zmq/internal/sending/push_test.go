@@ -26,8 +26,8 @@ func (p *Push) peers() int {
 	return len(p.members)
 }
 
-// newPush returns a Push that takes nothing back from a peer whose writer is kept
-// from running for a while.
+// newPush returns a Push with stall detection off, so that a busy machine cannot cause messages to be
+// reassigned.
 func newPush(c Config) *Push {
 	p := NewPush(c)
 	p.stall.after = time.Hour
@@ -67,8 +67,8 @@ func TestPushTwoPeersFourMessages(t *testing.T) {
 	}
 }
 
-// TestNoPeer has nobody there for the default of five seconds.
-func TestNoPeer(t *testing.T) {
+// Without a peer, each message is refused five seconds after it was published.
+func TestPushRefusesAfterTheDefaultPeerWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		push := NewPush(Config{Address: fixedAddress("tcp://127.0.0.1:5901")})
 		r := newReceipts()
@@ -85,7 +85,7 @@ func TestNoPeer(t *testing.T) {
 		synctest.Wait()
 		x := r.of(0)
 		if len(x) != 1 || len(r.of(1)) > 0 {
-			t.Fatalf("receipts after %v: %v and %v, want that of the first", time.Since(start), x, r.of(1))
+			t.Fatalf("receipts after %v: %v and %v, want one for the first message only", time.Since(start), x, r.of(1))
 		}
 		if f := x[0].Fault; x[0].Status != pluginapi.ReceiptRefused || f.Code != core.FaultUnavailable || !f.Transient ||
 			!strings.Contains(f.Message, `"jobs"`) || !strings.Contains(f.Message, "no connected peer at tcp://127.0.0.1:5901 after 5s") {
@@ -94,7 +94,7 @@ func TestNoPeer(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		if len(r.of(1)) != 1 {
-			t.Error("the second has no receipt five seconds after it came")
+			t.Error("the second message has no receipt after five seconds")
 		}
 		push.Close(t.Context())
 	})
@@ -109,14 +109,14 @@ func TestWorksOnceAPeerAppears(t *testing.T) {
 		t.Fatalf("receipt %v", x)
 	}
 	peer := join(t, b.address, zmq4.Pull, "")
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	push.Publish(text("jobs", "kept"), r.ticket(1))
 	peer.expect(t, "kept")
 	if x := r.one(t, 1); x.Status != pluginapi.ReceiptConfirmed {
 		t.Errorf("receipt %v", x)
 	}
 	peer.close()
-	waittest.Until(t, "its end is seen without a write", func() bool { return push.peers() == 0 })
+	waittest.Until(t, "the disconnect is noticed without a write", func() bool { return push.peers() == 0 })
 	push.Publish(text("jobs", "nobody"), r.ticket(2))
 	if x := r.one(t, 2); x.Status != pluginapi.ReceiptRefused {
 		t.Errorf("receipt with the peer gone: %v", x)
@@ -146,7 +146,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	push := newPush(Config{PeerWait: time.Hour})
 	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	dead := join(t, b.address, zmq4.Pull, "")
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
 	const n = 40
 	body := strings.Repeat("x", 1<<20)
@@ -155,11 +155,11 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 	}
 	r.await(t, 1)
 	alive := join(t, b.address, zmq4.Pull, "")
-	waittest.Until(t, "the other is attached", func() bool { return push.peers() == 2 })
+	waittest.Until(t, "the second peer is attached", func() bool { return push.peers() == 2 })
 	push.Publish(text("jobs", "last"), r.ticket(n))
 	alive.expect(t, "last")
 	came := alive.drain()
-	before := r.count(pluginapi.ReceiptConfirmed) - 1 // without the last one
+	before := r.count(pluginapi.ReceiptConfirmed) - 1 // not counting the message "last"
 	dead.close()
 	r.await(t, n+1)
 	var got []string
@@ -172,7 +172,7 @@ func TestPushKilledPeersMessagesGoToAnother(t *testing.T) {
 		got = append(got, waittest.Receive(t, came)[:2])
 	}
 	if first, _ := strconv.Atoi(got[0]); len(got) != n-first || before > first {
-		t.Errorf("%d confirmed before the end, the other peer has %v", before, got)
+		t.Errorf("%d were confirmed before the disconnect, and the other peer got %v", before, got)
 	}
 	for i := 1; i < len(got); i++ {
 		if got[i] <= got[i-1] {
@@ -201,8 +201,8 @@ func TestPushCloseRefusesBacklogAfterLinger(t *testing.T) {
 func TestCloseWithABlockedPeer(t *testing.T) {
 	push := NewPush(Config{Linger: 50 * time.Millisecond})
 	b := listen(t, zmq4.Push, sendqueue.Limits{Messages: 20}, push.Serve)
-	join(t, b.address, zmq4.Pull, "") // and never reads
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	join(t, b.address, zmq4.Pull, "") // this peer never reads
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	r := newReceipts()
 	const n = 60
 	body := strings.Repeat("x", 1<<20)
@@ -216,11 +216,11 @@ func TestCloseWithABlockedPeer(t *testing.T) {
 		t.Errorf("%d confirmed, %d unknown, %d refused of %d", c, u, f, n)
 	}
 	if x := r.one(t, n-1); x.Fault.Code != core.FaultClosed || !strings.Contains(x.Fault.Message, "not sent") {
-		t.Errorf("the last: %v", x.Fault)
+		t.Errorf("fault of the last message: %v", x.Fault)
 	}
 	push.Publish(text("jobs", "late"), r.ticket(n))
 	if x := r.one(t, n); x.Fault.Code != core.FaultClosed {
-		t.Errorf("behind Close: %v", x)
+		t.Errorf("after Close: %v", x)
 	}
 }
 
@@ -232,7 +232,7 @@ func TestSend(t *testing.T) {
 		t.Fatalf("without a peer: %v, %v", p, f)
 	}
 	peer := join(t, b.address, zmq4.Pull, "")
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	if p, f := push.Send(t.Context(), text("rpc", strings.Repeat("x", 16<<20)), r.ticket(1)); p == nil {
 		t.Fatal(f)
 	}
@@ -260,22 +260,21 @@ func TestEmptyMessages(t *testing.T) {
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	peer := join(t, b.address, zmq4.Pull, "")
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	push.Publish(&core.Message{}, sendqueue.Ticket{})
 	m, err := peer.next()
 	if err != nil || m.Name != "" || len(m.Headers) != 0 || len(m.Payload) != 0 {
-		t.Errorf("%v came, %v", m, err)
+		t.Errorf("got %v, %v, want an empty message", m, err)
 	}
 	push.Close(t.Context())
 }
 
-// TestPushStoppedPeerHoldsNothingUp has a peer that never reads beside one that
-// does: all but what is written or being written to the first reaches the other.
-func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
+// Messages queued for a peer that never reads are reassigned to another peer, unless writing has begun.
+func TestPushReassignsMessagesFromAStalledPeer(t *testing.T) {
 	push := newPush(Config{})
 	push.stall.after = 50 * time.Millisecond
 	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
-	join(t, b.address, zmq4.Pull, "") // and never reads
+	join(t, b.address, zmq4.Pull, "") // this peer never reads
 	got := join(t, b.address, zmq4.Pull, "").drain()
 	waittest.Until(t, "both are attached", func() bool { return push.peers() == 2 })
 	r := newReceipts()
@@ -292,20 +291,21 @@ func TestPushStoppedPeerHoldsNothingUp(t *testing.T) {
 	for len(seen) <= n/2 {
 		p := waittest.Receive(t, got)[:2]
 		if seen[p] {
-			t.Fatalf("%s came twice", p)
+			t.Fatalf("%s arrived twice", p)
 		}
 		seen[p] = true
 	}
 	push.Close(t.Context())
 }
 
-// A writer that gets no CPU time looks like a stopped peer, but has no write in progress.
+// A writer goroutine that gets no CPU time looks like a stalled peer, so all its messages are reassigned.
+// That peer must still get later messages.
 func TestPushKeepsAPeerWhoseWholeQueueWasTakenBack(t *testing.T) {
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)
 	got := join(t, b.address, zmq4.Pull, "").drain()
 	delayed, resume := make(chan struct{}), make(chan struct{})
-	waittest.Until(t, "it is attached", func() bool { return push.peers() == 1 })
+	waittest.Until(t, "the peer is attached", func() bool { return push.peers() == 1 })
 	push.Publish(text("jobs", "first"), sendqueue.Ticket{Done: func(int, pluginapi.Receipt) {
 		close(delayed)
 		<-resume
@@ -333,7 +333,6 @@ func TestPushKeepsAPeerWhoseWholeQueueWasTakenBack(t *testing.T) {
 	push.Close(t.Context())
 }
 
-// TestPushAllocations publishes in windows as a host does.
 func TestPushAllocations(t *testing.T) {
 	push := newPush(Config{})
 	b := listen(t, zmq4.Push, sendqueue.Limits{}, push.Serve)

@@ -19,14 +19,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// routed is a Router's endpoint, which remembers who came.
+// routed is a listener with a Router. It records the identities of the peers that connect.
 type routed struct {
 	*Router
 	*server
-	mu      sync.Mutex
-	come    [][]byte
-	refused []error
-	watch   bool // peers' ends are seen; else the reader waits for Close
+	mu         sync.Mutex
+	identities [][]byte
+	refused    []error
+	watch      bool // read from peers to notice disconnects; if false, just wait for Close
 }
 
 func newRouted(tb testing.TB, watch bool, limits sendqueue.Limits) *routed {
@@ -39,7 +39,7 @@ func newRouted(tb testing.TB, watch bool, limits sendqueue.Limits) *routed {
 			r.mu.Unlock()
 			return err
 		}
-		r.come = append(r.come, id)
+		r.identities = append(r.identities, id)
 		r.mu.Unlock()
 		if r.watch {
 			err = p.Read(func(*zmtp.Frames) error { return nil }, func() {})
@@ -53,14 +53,14 @@ func newRouted(tb testing.TB, watch bool, limits sendqueue.Limits) *routed {
 	return r
 }
 
-// came returns the identity of the n-th peer.
-func (r *routed) came(tb testing.TB, n int) (id []byte) {
+// identity waits for peer number n and returns its identity.
+func (r *routed) identity(tb testing.TB, n int) (id []byte) {
 	tb.Helper()
 	waittest.Until(tb, "a peer is attached", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if len(r.come) > n {
-			id = r.come[n]
+		if len(r.identities) > n {
+			id = r.identities[n]
 		}
 		return id != nil
 	})
@@ -72,11 +72,11 @@ func (r *routed) names(id []byte) string { return "zmq-reply:" + hex.EncodeToStr
 func TestRouterByIdentity(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{})
 	named := join(t, r.address, zmq4.Dealer, "worker")
-	if id := r.came(t, 0); string(id) != "worker" {
+	if id := r.identity(t, 0); string(id) != "worker" {
 		t.Fatalf("identity %q", id)
 	}
 	minted := join(t, r.address, zmq4.Req, "")
-	id := r.came(t, 1)
+	id := r.identity(t, 1)
 	if len(id) != 16 {
 		t.Fatalf("identity %x, want 16 bytes", id)
 	}
@@ -86,7 +86,7 @@ func TestRouterByIdentity(t *testing.T) {
 	named.expect(t, "one")
 	minted.expect(t, "two")
 	if list := minted.frames; len(list) != 4 || list[0] != "" || list[1] != "reply" {
-		t.Errorf("REQ is sent %q", list)
+		t.Errorf("the REQ peer got %q", list)
 	}
 	got.await(t, 2)
 	if n := got.count(pluginapi.ReceiptConfirmed); n != 2 {
@@ -95,7 +95,7 @@ func TestRouterByIdentity(t *testing.T) {
 
 	r.Publish([]byte("nobody"), nil, text("zmq-reply:6e6f", "x"), got.ticket(2))
 	named.close()
-	waittest.Until(t, "it is gone", func() bool {
+	waittest.Until(t, "the peer is detached", func() bool {
 		r.Router.mu.Lock()
 		defer r.Router.mu.Unlock()
 		return len(r.peers) == 1
@@ -111,17 +111,17 @@ func TestRouterByIdentity(t *testing.T) {
 	r.Close(t.Context())
 	r.Publish(id, nil, text("zmq-reply:1", "x"), got.ticket(4))
 	if x := got.one(t, 4); x.Fault.Code != core.FaultClosed {
-		t.Errorf("behind Close: %v", x)
+		t.Errorf("after Close: %v", x)
 	}
 }
 
-func TestRouterRefusesASecondOfOneIdentity(t *testing.T) {
+func TestRouterRefusesADuplicateIdentity(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{})
 	first := join(t, r.address, zmq4.Dealer, "same")
-	r.came(t, 0)
+	r.identity(t, 0)
 	second := join(t, r.address, zmq4.Dealer, "same")
 	if _, err := second.next(); err == nil {
-		t.Error("the second stays")
+		t.Error("the second peer is still connected")
 	}
 	r.mu.Lock()
 	var twice *IdentityError
@@ -135,21 +135,21 @@ func TestRouterRefusesASecondOfOneIdentity(t *testing.T) {
 	first.expect(t, "x")
 }
 
-// TestRouterHandsOver has a reader that does not see the former peer's end.
-func TestRouterHandsOver(t *testing.T) {
+// A new peer takes over the identity of a peer that has hung up, even if no read has noticed that yet.
+func TestRouterGivesAHungUpPeersIdentityToANewPeer(t *testing.T) {
 	r := newRouted(t, false, sendqueue.Limits{})
 	former := join(t, r.address, zmq4.Dealer, "same")
-	r.came(t, 0)
+	r.identity(t, 0)
 	former.close()
-	waittest.Until(t, "its end has arrived", func() bool {
+	waittest.Until(t, "the first peer has hung up", func() bool {
 		for _, p := range r.peering.Peers() {
 			return p.HungUp()
 		}
 		return false
 	})
 	later := join(t, r.address, zmq4.Dealer, "same")
-	r.came(t, 1)
-	waittest.Until(t, "the former one is closed", func() bool { return len(r.peering.Peers()) == 1 })
+	r.identity(t, 1)
+	waittest.Until(t, "the first peer is closed", func() bool { return len(r.peering.Peers()) == 1 })
 	got := newReceipts()
 	r.Publish([]byte("same"), nil, text("zmq-reply:1", "x"), got.ticket(0))
 	later.expect(t, "x")
@@ -161,7 +161,7 @@ func TestRouterHandsOver(t *testing.T) {
 func TestRouterFullQueue(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{Messages: 1})
 	join(t, r.address, zmq4.Dealer, "busy")
-	r.came(t, 0)
+	r.identity(t, 0)
 	got := newReceipts()
 	r.Publish([]byte("busy"), nil, text("zmq-reply:62", strings.Repeat("x", 16<<20)), got.ticket(0))
 	r.Publish([]byte("busy"), nil, text("zmq-reply:62", "x"), got.ticket(1))
@@ -172,15 +172,14 @@ func TestRouterFullQueue(t *testing.T) {
 	}
 }
 
-// A peer that does not read its replies holds up nobody: each reply has its
-// receipt at once, until its queue is full. What it was not sent when it goes is
-// counted and told in one line that names it.
+// A peer that does not read blocks no other peer. Its replies are confirmed at once until its queue is full.
+// When it disconnects, the unsent replies are counted and logged in one line with its address.
 func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{Messages: 10})
 	var log logBuffer
 	r.config.Log = log.logger()
 	deaf, reader := join(t, r.address, zmq4.Dealer, "deaf"), join(t, r.address, zmq4.Dealer, "reader")
-	r.came(t, 1)
+	r.identity(t, 1)
 	payload := []byte(strings.Repeat("x", 1<<20))
 	got := newReceipts()
 	for i := range 40 {
@@ -189,7 +188,7 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 			t.Fatalf("reply %d has no receipt", i)
 		}
 	}
-	clear(payload) // which are the caller's again
+	clear(payload) // the caller may reuse the buffer
 	confirmed, refused := got.count(pluginapi.ReceiptConfirmed), got.one(t, 39)
 	if confirmed < 10 || refused.Status != pluginapi.ReceiptRefused || refused.Fault.Code != core.FaultExhausted {
 		t.Errorf("%d confirmed, the last one is %v", confirmed, refused)
@@ -198,20 +197,20 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	reader.expect(t, "y")
 
 	deaf.close()
-	waittest.Until(t, "what it was not sent is counted", func() bool { return r.Lost() > 0 })
+	waittest.Until(t, "the unsent replies are counted", func() bool { return r.Lost() > 0 })
 	if lost := int(r.Lost()); lost > 10 || lost > confirmed {
 		t.Errorf("%d lost of %d", lost, confirmed)
 	}
-	waittest.Until(t, "it is told", func() bool { return strings.Contains(log.text(), "replies were not sent") })
+	waittest.Until(t, "the loss is logged", func() bool { return strings.Contains(log.text(), "replies were not sent") })
 	if text := log.text(); strings.Count(text, "\n") != 1 || !strings.Contains(text, deaf.conn.NetConn().LocalAddr().String()) {
 		t.Errorf("logged %s", text)
 	}
 }
 
-func TestRouterRepliesAreTheCallersAgain(t *testing.T) {
+func TestRouterPublishCopiesThePayload(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{})
 	p := join(t, r.address, zmq4.Req, "p")
-	id := r.came(t, 0)
+	id := r.identity(t, 0)
 	for _, size := range []int{10, 1000, 3000, 20_000, 3 << 20} {
 		m := core.Message{Name: "zmq-reply:70", Payload: []byte(strings.Repeat("x", size))}
 		r.Publish(id, nil, &m, sendqueue.Ticket{})

@@ -27,7 +27,7 @@ func (q *Queue) begunBytes() int {
 	return q.firstWritten
 }
 
-// What is written in part no peer can read: it is sent elsewhere, whole.
+// A peer cannot use a partly written message, so Abort returns the whole message to be sent elsewhere.
 func TestPartlyWrittenIsNotSent(t *testing.T) {
 	near, _ := connected(t, "tcp")
 	q := New(near, Limits{})
@@ -49,16 +49,15 @@ func TestPartlyWrittenIsNotSent(t *testing.T) {
 		t.Errorf("receipts %v", r.got)
 	}
 	if q.Push(text("late"), "orders", nil, r.ticket(9)) || q.HasRoom() {
-		t.Error("an ended queue takes messages")
+		t.Error("an aborted queue accepts messages")
 	}
 	if again := q.Abort(nil); again != nil {
 		t.Errorf("a second Abort returns %d messages", len(again))
 	}
 }
 
-// TestFates writes random messages to a peer that reads some of them and hears
-// the end at a random time: what it can read is what the receipts say, to the
-// byte.
+// TestFates writes random messages and aborts the queue at a random point. The bytes that the peer
+// receives must match the receipts exactly.
 func TestFates(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		network := rapid.SampledFrom([]string{"tcp", "unix"}).Draw(rt, "network")
@@ -97,14 +96,14 @@ func TestFates(t *testing.T) {
 		rest, _ := io.ReadAll(far)
 		seen = append(seen, rest...)
 		var want []byte
-		unsent, partly := 0, []byte(nil) // the first that is handed back may have left in part
+		unsent, partly := 0, []byte(nil) // the first unsent message may be partly written
 		for i, encoded := range all {
 			switch xs := r.got[i]; {
 			case len(xs) > 1:
 				rt.Fatalf("message %d has %d receipts", i, len(xs))
 			case len(xs) == 0:
 				if u := left[unsent]; u.Ticket().Index != i || !bytes.Equal(append(u.head, u.payload...), encoded) {
-					rt.Fatalf("message %d is not what was handed back in its place", i)
+					rt.Fatalf("Abort returned something else in place of message %d", i)
 				}
 				unsent++
 				if unsent == 1 {
@@ -112,7 +111,7 @@ func TestFates(t *testing.T) {
 				}
 			case xs[0].Status == pluginapi.ReceiptConfirmed:
 				if unsent > 0 {
-					rt.Fatalf("message %d is confirmed behind one that is not", i)
+					rt.Fatalf("message %d is confirmed after an unsent one", i)
 				}
 				want = append(want, encoded...)
 			case xs[0].Status == pluginapi.ReceiptUnknown:
@@ -120,7 +119,7 @@ func TestFates(t *testing.T) {
 			}
 		}
 		if unsent != len(left) {
-			rt.Fatalf("%d handed back, %d without a receipt", len(left), unsent)
+			rt.Fatalf("Abort returned %d messages, but %d have no receipt", len(left), unsent)
 		}
 		if part := len(seen) - len(want); !bytes.HasPrefix(seen, want) || !bytes.HasPrefix(partly, seen[len(want):]) || part > 0 && part == len(partly) {
 			rt.Fatalf("the peer has %d bytes; %d are confirmed, and the next one has %d", len(seen), len(want), len(partly))
@@ -146,7 +145,7 @@ func TestWriteFails(t *testing.T) {
 				return q.Err() != nil
 			})
 			if _, err := near.Read(make([]byte, 1)); err == nil {
-				t.Error("who reads the connection sees no end")
+				t.Error("Read succeeded after a failed write, want the connection closed")
 			}
 			q.Drain(t.Context()) // returns at once
 			left := q.Abort(errors.New("other"))
@@ -160,7 +159,7 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-func TestFinishEndsWithItsContext(t *testing.T) {
+func TestDrainEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		near, _ := net.Pipe()
 		q := New(near, Limits{})
@@ -177,7 +176,7 @@ func TestFinishEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestFinishWaitsForThePeersEnd(t *testing.T) {
+func TestDrainWaitsForThePeerToDisconnect(t *testing.T) {
 	near, far := connected(t, "tcp")
 	q := New(near, Limits{})
 	r := newReceipts()
@@ -192,18 +191,18 @@ func TestFinishWaitsForThePeersEnd(t *testing.T) {
 	}
 	select {
 	case <-finished:
-		t.Error("Finish returns while the peer is there")
+		t.Error("Drain returned while the peer is still connected")
 	default:
 	}
 	far.Close()
 	if _, err := near.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("the peer's end: %v", err)
+		t.Errorf("Read returned %v, want io.EOF", err)
 	}
 	q.Abort(io.EOF)
 	<-finished
 }
 
-func TestBoundMessagesStay(t *testing.T) {
+func TestAbortRefusesPinnedMessages(t *testing.T) {
 	near, _ := connected(t, "tcp")
 	q := New(near, Limits{})
 	r := newReceipts()
@@ -213,7 +212,7 @@ func TestBoundMessagesStay(t *testing.T) {
 	q.Push(text("x"), "jobs", nil, bound)
 	waittest.Until(t, "a part is written", func() bool { return q.begunBytes() > 0 })
 	if left := q.Abort(nil); len(left) != 1 || left[0].Ticket().Index != 0 {
-		t.Errorf("handed back %v, want the one that is not bound", left)
+		t.Errorf("Abort returned %v, want only the unpinned message", left)
 	}
 	if x := r.got[1]; len(x) != 1 || x[0].Status != pluginapi.ReceiptRefused || !strings.Contains(x[0].Fault.Message, "not sent") {
 		t.Errorf("receipt %v, want refused", x)

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 )
 
-func TestRoom(t *testing.T) {
+func TestOnRoomIsCalledWhenAFullQueueDrains(t *testing.T) {
 	near, far := connected(t, "tcp")
 	q := New(near, Limits{Messages: 2, Bytes: 1 << 30})
 	room := make(chan struct{}, 10)
@@ -23,7 +23,7 @@ func TestRoom(t *testing.T) {
 	big := &core.Message{Payload: make([]byte, 8<<20)}
 	for i, want := range []bool{true, true, false} {
 		if got := q.Push(big, "", nil, r.ticket(i)); got != want {
-			t.Fatalf("message %d taken: %v", i, got)
+			t.Fatalf("Push of message %d = %v", i, got)
 		}
 	}
 	if q.HasRoom() || len(room) > 0 {
@@ -39,26 +39,26 @@ func TestRoom(t *testing.T) {
 		t.Errorf("depth %d, %d bytes", n, b)
 	}
 	if len(room) > 0 {
-		t.Error("OnRoom is called though nobody was refused")
+		t.Error("OnRoom was called again although no Push was refused")
 	}
 	q.Abort(nil)
 }
 
-func TestBytesBound(t *testing.T) {
+func TestByteLimitAdmitsOneOversizedMessage(t *testing.T) {
 	near, _ := connected(t, "tcp")
 	q := New(near, Limits{Bytes: 1 << 20})
 	large := &core.Message{Payload: make([]byte, 32<<20)}
 	r := newReceipts()
 	if !q.Push(large, "", nil, r.ticket(0)) {
-		t.Error("a lone message over the bound is not taken")
+		t.Error("an empty queue refused a message over the limit")
 	}
 	if q.Push(text("x"), "", nil, r.ticket(1)) {
-		t.Error("a second one is")
+		t.Error("a second message was accepted")
 	}
 	q.Abort(nil)
 }
 
-func TestControlGoesBetweenMessages(t *testing.T) {
+func TestCommandsAreWrittenBetweenMessages(t *testing.T) {
 	near, far := connected(t, "tcp")
 	q := New(near, Limits{})
 	first, second := &core.Message{Payload: make([]byte, 16<<20)}, &core.Message{Payload: make([]byte, 300_000)}
@@ -84,7 +84,7 @@ func TestControlGoesBetweenMessages(t *testing.T) {
 	q.Abort(nil)
 }
 
-func TestControlIsBounded(t *testing.T) {
+func TestQueuedCommandsAreBounded(t *testing.T) {
 	near, _ := connected(t, "tcp")
 	q := New(near, Limits{})
 	q.Push(&core.Message{Payload: make([]byte, 16<<20)}, "", nil, Ticket{})
@@ -93,15 +93,15 @@ func TestControlIsBounded(t *testing.T) {
 	for q.PushCommand(command) {
 		n++
 		if n > 1<<20 {
-			t.Fatal("commands are taken without end")
+			t.Fatal("PushCommand never refuses")
 		}
 	}
 	if n < maxCommandBytes/len(command) {
-		t.Errorf("%d commands, then no more", n)
+		t.Errorf("PushCommand refused after only %d commands", n)
 	}
 	q.Abort(nil)
 	if !q.PushCommand(command) {
-		t.Error("an ended queue asks for the peer to be closed")
+		t.Error("PushCommand = false after Abort, want true")
 	}
 }
 
@@ -136,7 +136,7 @@ func TestSharedMemory(t *testing.T) {
 	}
 	waittest.Until(t, "a part is written", func() bool { return all[2].begunBytes() > 0 })
 	if left := all[2].Abort(nil); len(left) != 0 {
-		t.Errorf("%d shared messages handed back", len(left))
+		t.Errorf("Abort returned %d shared messages, want none", len(left))
 	}
 	if n := all[2].Lost(); n != 2 {
 		t.Errorf("%d lost, want 2", n)
@@ -161,7 +161,7 @@ func TestIdleQueueKeepsNothing(t *testing.T) {
 		}
 	}
 	r.await(t, n)
-	waittest.Until(t, "the writer rests", func() bool {
+	waittest.Until(t, "the writer is idle", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.idle
@@ -174,8 +174,8 @@ func TestIdleQueueKeepsNothing(t *testing.T) {
 	q.Abort(nil)
 }
 
-// TestWithoutSystemCalls writes to a connection that is none of the system's.
-func TestWithoutSystemCalls(t *testing.T) {
+// net.Pipe has no file descriptor, so the queue must fall back to plain writes.
+func TestWritesToAConnWithoutADescriptor(t *testing.T) {
 	near, far := net.Pipe()
 	defer near.Close()
 	defer far.Close()
@@ -187,7 +187,7 @@ func TestWithoutSystemCalls(t *testing.T) {
 	q.Push(large, "jobs", nil, r.ticket(1))
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(far, got); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("other bytes came, %v", err)
+		t.Errorf("the peer read different bytes, %v", err)
 	}
 	r.await(t, 2)
 	q.Push(text("unread"), "jobs", nil, r.ticket(2))

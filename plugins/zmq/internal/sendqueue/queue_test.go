@@ -54,7 +54,7 @@ func TestWritesInOrder(t *testing.T) {
 			go func() {
 				defer cancel()
 				if b := <-got; !bytes.Equal(b, want) {
-					t.Errorf("%d bytes came, not the %d expected", len(b), len(want))
+					t.Errorf("the peer read %d bytes that differ from the %d expected", len(b), len(want))
 				}
 			}()
 			q.Drain(ctx)

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// buffered is a connection that is read in large pieces, for the library.
+// buffered adds a read buffer to a connection, to make the comparison with zmq4 fair.
 type buffered struct {
 	net.Conn
 	r *bufio.Reader
@@ -25,7 +25,7 @@ type buffered struct {
 
 func (b buffered) Read(p []byte) (int, error) { return b.r.Read(p) }
 
-// socketPair is two ends of a Unix connection of the kernel.
+// socketPair returns both ends of a Unix socket pair.
 func socketPair(b *testing.B) (ours, peer net.Conn) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
@@ -43,7 +43,7 @@ func socketPair(b *testing.B) (ours, peer net.Conn) {
 	return ends[0], ends[1]
 }
 
-// flood does the handshake of a peer and writes batches until it cannot.
+// flood performs a PUSH handshake, then writes the message repeatedly until a write fails.
 func flood(peer net.Conn, one []byte) {
 	c, err := open(peer, zmtp.Options{Type: zmq4.Push})
 	if err != nil {
@@ -57,8 +57,8 @@ func flood(peer net.Conn, one []byte) {
 	}
 }
 
-// BenchmarkReader is messages read from a peer that writes as fast as it can:
-// by this package, and by the library's Conn as it is and over a buffer.
+// BenchmarkReader reads from a peer that writes at full speed. It compares this package's Reader with
+// zmq4.Conn, both unbuffered and buffered.
 func BenchmarkReader(b *testing.B) {
 	for _, size := range []int{64, 512, 16 << 10} {
 		one := frames("orders", "", strings.Repeat("p", size))

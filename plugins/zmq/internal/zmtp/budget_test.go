@@ -15,23 +15,23 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// sharer is a reader that shares a budget, and the peer that it reads.
-type sharer struct {
+// budgetReader is a Reader that uses a shared Budget, together with its peer.
+type budgetReader struct {
 	peer  net.Conn
 	got   chan int   // sizes of messages
-	err   chan error // of the reader
-	ended chan error // by the budget
+	err   chan error // the error that ended the reader
+	ended chan error // the error that the budget passed to Disconnect
 	stop  chan struct{}
-	held  atomic.Int32 // calls
+	waits atomic.Int32 // counts the calls of OnWait
 }
 
-func share(t *testing.T, b *zmtp.Budget) *sharer {
+func newBudgetReader(t *testing.T, b *zmtp.Budget) *budgetReader {
 	t.Helper()
 	nc, peer := net.Pipe()
-	s := &sharer{peer: peer, got: make(chan int, 10), err: make(chan error, 1), ended: make(chan error, 1), stop: make(chan struct{})}
+	s := &budgetReader{peer: peer, got: make(chan int, 10), err: make(chan error, 1), ended: make(chan error, 1), stop: make(chan struct{})}
 	done := make(chan struct{})
 	r := zmtp.NewReader(nc, 8*mib)
-	r.SetBudget(zmtp.BudgetOptions{Budget: b, Done: done, Stop: s.stop, OnWait: func(time.Duration) { s.held.Add(1) }, Disconnect: func(err error) {
+	r.SetBudget(zmtp.BudgetOptions{Budget: b, Done: done, Stop: s.stop, OnWait: func(time.Duration) { s.waits.Add(1) }, Disconnect: func(err error) {
 		s.ended <- err
 		close(done)
 		nc.Close()
@@ -53,41 +53,40 @@ func share(t *testing.T, b *zmtp.Budget) *sharer {
 }
 
 // send writes without waiting.
-func (s *sharer) send(b []byte) {
-	go func() { _, _ = s.peer.Write(b) }() // the peer may be ended
+func (s *budgetReader) send(b []byte) {
+	go func() { _, _ = s.peer.Write(b) }() // fails if the reader has been disconnected
 }
 
-// large is the beginning of a message of size bytes.
+// large returns the header of a frame of size bytes, followed by the first sent bytes of its body.
 func large(size, sent int) []byte {
 	return append(zmtp.AppendHead(nil, size, false), make([]byte, sent)...)
 }
 
-// A reader whose large message finds no room waits until there is some, and small
-// messages go on.
+// A large message waits until the budget has room. Small messages are not delayed.
 func TestBudgetWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := zmtp.NewBudget(4 * mib)
-		first, second, small := share(t, b), share(t, b), share(t, b)
+		first, second, small := newBudgetReader(t, b), newBudgetReader(t, b), newBudgetReader(t, b)
 		first.send(large(4*mib, 3*mib))
 		synctest.Wait()
 		second.send(large(3*mib, 3*mib))
 		small.send(frames(strings.Repeat("x", 100<<10)))
 		synctest.Wait()
 		if held := b.Used(); held < 3*mib || held > 4*mib+9 {
-			t.Errorf("%d bytes are held", held)
+			t.Errorf("the budget has %d bytes in use", held)
 		}
 		if got := <-small.got; got != 100<<10 {
-			t.Errorf("%d bytes came", got)
+			t.Errorf("got %d bytes", got)
 		}
 		time.Sleep(time.Second)
-		if len(second.got) > 0 || second.held.Load() == 0 {
-			t.Errorf("the second has %d messages, its peer was shown a sign %d times", len(second.got), second.held.Load())
+		if len(second.got) > 0 || second.waits.Load() == 0 {
+			t.Errorf("the second reader has %d messages and %d OnWait calls, want none and some", len(second.got), second.waits.Load())
 		}
 		first.send(make([]byte, mib))
 		if one, two := <-first.got, <-second.got; one != 4*mib || two != 3*mib {
-			t.Errorf("%d and %d bytes came", one, two)
+			t.Errorf("got %d and %d bytes", one, two)
 		}
-		for _, s := range []*sharer{first, second, small} {
+		for _, s := range []*budgetReader{first, second, small} {
 			s.peer.Close()
 			<-s.err
 		}
@@ -97,21 +96,20 @@ func TestBudgetWaits(t *testing.T) {
 	})
 }
 
-// Half a message that never gets whole is kept while nobody needs the memory, and
-// ended when somebody does.
-func TestBudgetEndsTheSlow(t *testing.T) {
+// A peer that stalls in the middle of a message is disconnected only when another reader needs the memory.
+func TestBudgetDisconnectsAStalledPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := zmtp.NewBudget(4 * mib)
-		silent := share(t, b)
+		silent := newBudgetReader(t, b)
 		silent.send(large(8*mib, 3*mib))
 		time.Sleep(time.Hour)
 		if len(silent.ended) > 0 {
-			t.Error("ended although nobody waited")
+			t.Error("disconnected although no other reader was waiting")
 		}
-		other := share(t, b)
+		other := newBudgetReader(t, b)
 		other.send(large(3*mib, 3*mib))
 		if got := <-other.got; got != 3*mib {
-			t.Errorf("%d bytes came", got)
+			t.Errorf("got %d bytes", got)
 		}
 		if err := <-silent.ended; !strings.Contains(err.Error(), "stalled") {
 			t.Errorf("ended with %v", err)
@@ -122,11 +120,11 @@ func TestBudgetEndsTheSlow(t *testing.T) {
 	})
 }
 
-// So is a message whose bytes come one after the other for ever.
-func TestBudgetEndsWhoTrickles(t *testing.T) {
+// A peer that sends one byte per second is also disconnected when another reader needs the memory.
+func TestBudgetDisconnectsATricklingPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := zmtp.NewBudget(4 * mib)
-		slow, other := share(t, b), share(t, b)
+		slow, other := newBudgetReader(t, b), newBudgetReader(t, b)
 		slow.send(large(8*mib, 3*mib))
 		synctest.Wait()
 		other.send(large(3*mib, 3*mib))
@@ -136,10 +134,10 @@ func TestBudgetEndsWhoTrickles(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if took := time.Since(began); took < 12*time.Second || took > 15*time.Second {
-			t.Errorf("it was ended after %v", took)
+			t.Errorf("disconnected after %v, want 12s to 15s", took)
 		}
 		if got := <-other.got; got != 3*mib {
-			t.Errorf("%d bytes came", got)
+			t.Errorf("got %d bytes", got)
 		}
 		other.peer.Close()
 		<-slow.err
@@ -147,11 +145,10 @@ func TestBudgetEndsWhoTrickles(t *testing.T) {
 	})
 }
 
-// Who waits for room is ended by a stop.
-func TestBudgetStop(t *testing.T) {
+func TestStopInterruptsAWaitForBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := zmtp.NewBudget(1)
-		first, second := share(t, b), share(t, b)
+		first, second := newBudgetReader(t, b), newBudgetReader(t, b)
 		first.send(large(4*mib, 3*mib))
 		synctest.Wait()
 		second.send(large(4*mib, 3*mib))

@@ -11,25 +11,25 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Both forms of a subscription are read, everything else is none.
+// ParseSubscription accepts both the message form and the command form, and nothing else.
 func TestSubscription(t *testing.T) {
 	for name, tt := range map[string]struct {
 		in       []byte
 		prefix   string
 		on, none bool
 	}{
-		"message on":          {zmtp.AppendSubscribe(nil, "ev", true), "ev", true, false},
-		"message off":         {zmtp.AppendSubscribe(nil, "ev", false), "ev", false, false},
-		"message on, all":     {zmtp.AppendSubscribe(nil, "", true), "", true, false},
-		"message on, long":    {zmtp.AppendSubscribe(nil, strings.Repeat("e", 300), true), strings.Repeat("e", 300), true, false},
-		"SUBSCRIBE":           {[]byte("\x04\x0c\x09SUBSCRIBEev"), "ev", true, false},
-		"CANCEL":              {[]byte("\x04\x09\x06CANCELev"), "ev", false, false},
-		"SUBSCRIBE, all":      {[]byte("\x04\x0a\x09SUBSCRIBE"), "", true, false},
-		"message of an XSUB":  {frames("\x02ev"), "", false, true},
-		"empty message":       {frames(""), "", false, true},
-		"message of two":      {frames("\x01ev", "x"), "", false, true},
-		"PING":                {zmtp.AppendPing(nil, 0, nil), "", false, true},
-		"a command of theirs": {command("HELLO"), "", false, true},
+		"message on":         {zmtp.AppendSubscribe(nil, "ev", true), "ev", true, false},
+		"message off":        {zmtp.AppendSubscribe(nil, "ev", false), "ev", false, false},
+		"message on, all":    {zmtp.AppendSubscribe(nil, "", true), "", true, false},
+		"message on, long":   {zmtp.AppendSubscribe(nil, strings.Repeat("e", 300), true), strings.Repeat("e", 300), true, false},
+		"SUBSCRIBE":          {[]byte("\x04\x0c\x09SUBSCRIBEev"), "ev", true, false},
+		"CANCEL":             {[]byte("\x04\x09\x06CANCELev"), "ev", false, false},
+		"SUBSCRIBE, all":     {[]byte("\x04\x0a\x09SUBSCRIBE"), "", true, false},
+		"message of an XSUB": {frames("\x02ev"), "", false, true},
+		"empty message":      {frames(""), "", false, true},
+		"message of two":     {frames("\x01ev", "x"), "", false, true},
+		"PING":               {zmtp.AppendPing(nil, 0, nil), "", false, true},
+		"unknown command":    {command("HELLO"), "", false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var f zmtp.Frames
@@ -44,8 +44,7 @@ func TestSubscription(t *testing.T) {
 	}
 }
 
-// A PING is read with its time to live and its context, which the PONG gives
-// back (RFC 37).
+// ParsePing returns the TTL and the context, and the PONG echoes that context (RFC 37).
 func TestPing(t *testing.T) {
 	for name, tt := range map[string]struct {
 		frame   []byte
@@ -76,7 +75,7 @@ func TestPing(t *testing.T) {
 	}
 	for _, body := range []string{"", "\x00", "\x00\x00" + strings.Repeat("c", 17)} {
 		if _, _, ok := zmtp.ParsePing([]byte(body)); ok {
-			t.Errorf("%q is a PING", body)
+			t.Errorf("ParsePing accepted %q", body)
 		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// chunks hands out its bytes in pieces of the given sizes, again and again.
+// chunks is a reader that splits its bytes into short reads, cycling through sizes.
 type chunks struct {
 	rest  []byte
 	sizes []byte
@@ -41,8 +41,8 @@ func (c *chunks) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// Whatever a peer sends is read the same way however it comes in pieces,
-// without a panic, and without memory beyond what has arrived.
+// FuzzReader checks that the result does not depend on how the input is split into reads.
+// The Reader must not panic, and its allocations must be proportional to the input.
 func FuzzReader(f *testing.F) {
 	f.Add(join(frames("a", "b", "c"), zmtp.AppendPing(nil, time.Second, []byte("c")), frames("", "d")), []byte{0, 3})
 	f.Add(join(frames("a", "")[:3], zmtp.AppendPong(nil, nil), frames("b")), []byte{1})
@@ -56,7 +56,7 @@ func FuzzReader(f *testing.F) {
 		want := describe(zmtp.NewReader(bytes.NewReader(data), most))
 		runtime.ReadMemStats(&after)
 		if got := after.TotalAlloc - before.TotalAlloc; got > 2*mib+uint64(50*len(data)) {
-			t.Errorf("%d bytes were taken for %d", got, len(data))
+			t.Errorf("allocated %d bytes for an input of %d", got, len(data))
 		}
 		got := describeViaLoans(t, zmtp.NewReader(&chunks{rest: data, sizes: sizes}, most))
 		if diff := cmp.Diff(want, got); diff != "" {
@@ -68,7 +68,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// describeViaLoans is as told, with memory that is lent and given back later.
+// describeViaLoans is like describe, but borrows each message with Lend and releases it later.
 func describeViaLoans(t *testing.T, r *zmtp.Reader) []string {
 	type lent struct {
 		loan zmtp.Loan
@@ -104,8 +104,8 @@ func describeViaLoans(t *testing.T, r *zmtp.Reader) []string {
 	}
 }
 
-// Whatever a peer sends in its handshake, the library does not panic and an
-// error is a HandshakeError; what is behind the handshake is still there.
+// FuzzHandshake checks that no input makes zmq4 panic, and that every error is a HandshakeError.
+// Bytes that follow the handshake must remain readable.
 func FuzzHandshake(f *testing.F) {
 	f.Add(hello("Socket-Type", "PUSH"))
 	f.Add(append(hello("socket-type", "PUSH", "Identity", "me", "X-A", "b"), frames("behind")...))
@@ -134,19 +134,19 @@ func FuzzHandshake(f *testing.F) {
 			return
 		}
 		if c.PeerType() != zmq4.Push || len(c.PeerIdentity()) > zmtp.MaxIdentity {
-			t.Errorf("a %s called %q", c.PeerType(), c.PeerIdentity())
+			t.Errorf("peer type %s, identity %q", c.PeerType(), c.PeerIdentity())
 		}
 		size := 64 + readyLen(data[64:])
 		want := describe(zmtp.NewReader(bytes.NewReader(data[size:]), mib))
 		if got := describe(c.Reader()); !slices.Equal(got, want) {
-			t.Errorf("behind the handshake: %q, want %q", got, want)
+			t.Errorf("after the handshake: %q, want %q", got, want)
 		}
 		_ = ours.Close()
 		<-done
 	})
 }
 
-// readyLen is how long the frame at the beginning of b is.
+// readyLen returns the length of the first frame in b.
 func readyLen(b []byte) int {
 	if b[0]&2 == 0 {
 		return 2 + int(b[1])

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Two of our own, with and without an identity.
+// Both sides use this package. One side has an identity and the other has none.
 func TestHandshake(t *testing.T) {
 	for own, other := range socketTypes {
 		t.Run(string(own), func(t *testing.T) {
@@ -44,9 +44,7 @@ func TestHandshake(t *testing.T) {
 	}
 }
 
-// A peer that says something else than its READY, something no version 3 peer
-// says, or a type that does not go with ours is refused with the reason, its
-// connection closed.
+// A bad greeting, a bad READY or an incompatible socket type fails the handshake with the stage and reason.
 func TestHandshakeRefuses(t *testing.T) {
 	pull := zmtp.Options{Type: zmq4.Pull}
 	long := strings.Repeat("x", 5000)
@@ -98,27 +96,26 @@ func TestHandshakeRefuses(t *testing.T) {
 				t.Errorf("%v, want %q of the stage %q", err, tt.want, tt.stage)
 			}
 			if ends != errors.Is(err, io.EOF) {
-				t.Errorf("%v: the end of stream is not told", err)
+				t.Errorf("%v: errors.Is(io.EOF) has the wrong result", err)
 			}
 		})
 	}
 }
 
-// What would make the library panic is refused before it sees it: lengths of
-// metadata that it does not check, socket types that it does not know.
+// zmq4 panics on wrong metadata lengths and on unknown socket types, so Open must reject them first.
 func TestHandshakeMetadataThatPanicsTheLibrary(t *testing.T) {
 	for name, body := range map[string]string{
-		"name longer than the rest":     "READY\x7fSocket-Type",
-		"no room for the value's size":  "READY\x0bSocket-Type\x00\x00",
-		"name alone":                    "READY\x0bSocket-Type",
-		"value longer than the rest":    "READY\x0bSocket-Type\x00\x00\x00\x7fPUSH",
-		"value of 4 GiB":                "READY\x0bSocket-Type\xff\xff\xff\xffPUSH",
-		"a byte behind the properties":  "READY" + metadata("Socket-Type", "PUSH") + "\x01",
-		"empty name":                    "READY" + metadata("Socket-Type", "PUSH", "", "x"),
-		"unknown type":                  "READY" + metadata("Socket-Type", "TELEX"),
-		"a type in another case alone":  "READY" + metadata("SOCKET-TYPE", "push"),
-		"metadata without a type":       "READY" + metadata("Identity", "x"),
-		"a type for the library to cut": "READY" + metadata("Socket-Type", "PUSH\x00"),
+		"name longer than the rest":    "READY\x7fSocket-Type",
+		"no room for the value's size": "READY\x0bSocket-Type\x00\x00",
+		"name alone":                   "READY\x0bSocket-Type",
+		"value longer than the rest":   "READY\x0bSocket-Type\x00\x00\x00\x7fPUSH",
+		"value of 4 GiB":               "READY\x0bSocket-Type\xff\xff\xff\xffPUSH",
+		"a byte after the properties":  "READY" + metadata("Socket-Type", "PUSH") + "\x01",
+		"empty name":                   "READY" + metadata("Socket-Type", "PUSH", "", "x"),
+		"unknown type":                 "READY" + metadata("Socket-Type", "TELEX"),
+		"a type in lower case":         "READY" + metadata("SOCKET-TYPE", "push"),
+		"metadata without a type":      "READY" + metadata("Identity", "x"),
+		"a type with a trailing NUL":   "READY" + metadata("Socket-Type", "PUSH\x00"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			send := append(greeting(3, 0, "NULL"), command(body)...)
@@ -132,8 +129,7 @@ func TestHandshakeMetadataThatPanicsTheLibrary(t *testing.T) {
 	}
 }
 
-// Property names in any case and unknown properties are no reason to refuse,
-// nor are later minor versions.
+// Open accepts property names in any case, unknown properties, and later protocol versions.
 func TestHandshakeTolerates(t *testing.T) {
 	for name, tt := range map[string]struct {
 		send     []byte
@@ -153,14 +149,13 @@ func TestHandshakeTolerates(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := string(c.PeerIdentity()); got != tt.identity || c.PeerType() != zmq4.Push {
-				t.Errorf("a %s called %q", c.PeerType(), got)
+				t.Errorf("peer type %s, identity %q", c.PeerType(), got)
 			}
 		})
 	}
 }
 
-// A peer that says nothing, or a byte now and then, is given up at the deadline
-// and its connection closed.
+// If the peer stalls during the handshake, Open fails at the deadline and closes the connection.
 func TestHandshakeSilentPeer(t *testing.T) {
 	for name, send := range map[string][]byte{"silent": nil, "half a greeting": greeting(3, 0, "NULL")[:30], "no READY": greeting(3, 0, "NULL")} {
 		t.Run(name, func(t *testing.T) {
@@ -184,7 +179,7 @@ func TestHandshakeSilentPeer(t *testing.T) {
 	}
 }
 
-// The end of a context without a deadline ends a handshake.
+// Canceling the context ends a handshake, even if the context has no deadline.
 func TestHandshakeCancelled(t *testing.T) {
 	ours, peer := pair(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -193,7 +188,7 @@ func TestHandshakeCancelled(t *testing.T) {
 		_, err := zmtp.Open(ctx, ours, zmtp.Options{Type: zmq4.Pull, MaxMessage: mib})
 		done <- err
 	}()
-	if _, err := io.ReadFull(peer, make([]byte, 64)); err != nil { // it waits for our greeting by now
+	if _, err := io.ReadFull(peer, make([]byte, 64)); err != nil { // once its greeting is sent, Open waits for the peer's
 		t.Fatal(err)
 	}
 	cancel()
@@ -201,7 +196,7 @@ func TestHandshakeCancelled(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if n, err := io.Copy(io.Discard, peer); n != 0 || err != nil {
-		t.Errorf("the peer has heard %d bytes more, %v", n, err)
+		t.Errorf("the peer read %d more bytes, %v", n, err)
 	}
 }
 
@@ -225,7 +220,7 @@ func TestHandshakeClearsItsDeadline(t *testing.T) {
 	})
 }
 
-// Options that the library would panic at, or cut off, are refused.
+// Open refuses options that would make zmq4 panic or truncate a value.
 func TestHandshakeOptions(t *testing.T) {
 	for name, o := range map[string]zmtp.Options{
 		"no type":       {MaxMessage: 1},
@@ -247,23 +242,23 @@ func TestHandshakeOptions(t *testing.T) {
 	}
 }
 
-// A peer that dials and says nothing before we have said all of it is waited for
-// no longer than a moment, twice.
+// This peer sends its greeting and its READY only after it has read ours. The accepting side normally
+// lets the peer go first, so it must stop waiting after a moment.
 func TestHandshakeWithPeersThatWait(t *testing.T) {
 	ours, peer := pair(t)
 	ready := make(chan error, 1)
 	go func() {
-		said := hello("Socket-Type", "PUSH")
-		heard := make([]byte, 64)
-		_, err := io.ReadFull(peer, heard)
+		handshake := hello("Socket-Type", "PUSH")
+		received := make([]byte, 64)
+		_, err := io.ReadFull(peer, received)
 		if err == nil {
-			_, err = peer.Write(said[:64])
+			_, err = peer.Write(handshake[:64])
 		}
 		if err == nil {
-			_, err = io.ReadFull(peer, heard[:27]) // READY with PULL
+			_, err = io.ReadFull(peer, received[:27]) // READY with PULL
 		}
 		if err == nil {
-			_, err = peer.Write(said[64:])
+			_, err = peer.Write(handshake[64:])
 		}
 		ready <- err
 	}()

@@ -47,7 +47,7 @@ func pair(t testing.TB) (a, b net.Conn) {
 	return a, b
 }
 
-// open opens nc with a timeout.
+// open performs the handshake on nc, with a timeout.
 func open(nc net.Conn, o zmtp.Options) (*zmtp.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
 	defer cancel()
@@ -76,7 +76,7 @@ func openPair(t testing.TB, own, other zmtp.Options) (a, b *zmtp.Conn) {
 
 // openAgainst performs a handshake with a peer that sends fixed bytes, and then
 // half-closes if ends is set. It also returns the bytes that the peer read.
-func openAgainst(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.Conn, heard []byte, err error) {
+func openAgainst(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.Conn, received []byte, err error) {
 	t.Helper()
 	ours, peer := pair(t)
 	done := make(chan struct{})
@@ -86,17 +86,17 @@ func openAgainst(t *testing.T, send []byte, ends bool, o zmtp.Options) (c *zmtp.
 		if ends {
 			_ = peer.(*net.TCPConn).CloseWrite()
 		}
-		heard, _ = io.ReadAll(peer)
+		received, _ = io.ReadAll(peer)
 	}()
 	c, err = open(ours, o)
 	if err == nil {
 		_ = ours.(*net.TCPConn).CloseWrite()
 	}
 	<-done
-	return c, heard, err
+	return c, received, err
 }
 
-// next is the next message or command of r.
+// next reads the next message or command into f.
 func next(r *zmtp.Reader, f *zmtp.Frames) error {
 	for {
 		if ok, err := r.Next(f); ok || err != nil {
@@ -108,7 +108,7 @@ func next(r *zmtp.Reader, f *zmtp.Frames) error {
 	}
 }
 
-// sample is one side of the connection in samples/zmtp-push-two-messages.hex.
+// sample returns the bytes that one side of a recorded RustStream connection sent.
 func sample(t testing.TB, side string) []byte {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("testdata", "sample-"+side+".bin"))
@@ -142,7 +142,7 @@ func metadata(properties ...string) string {
 	return b.String()
 }
 
-// command is a command frame; its body begins with a name of five letters.
+// command encodes a command frame. The body must start with a five-letter name.
 func command(body string) []byte {
 	b := append([]byte{5}, body...)
 	if len(b) <= 255 {

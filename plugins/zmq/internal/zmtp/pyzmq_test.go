@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// accept is a connection that a script dials.
+// accept runs a Python script, and returns the connection that the script dials.
 func accept(t *testing.T, script string, args ...string) (net.Conn, *zmqtest.Peer) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -36,7 +36,7 @@ func accept(t *testing.T, script string, args ...string) (net.Conn, *zmqtest.Pee
 	return nc, p
 }
 
-// Sockets of libzmq of every kind are told and talked to.
+// The handshake works with every libzmq socket type, and reports the peer's type and identity.
 func TestHandshakeWithLibzmq(t *testing.T) {
 	for own, other := range socketTypes {
 		t.Run(string(own), func(t *testing.T) {
@@ -58,13 +58,13 @@ hear()
 				identity = "me\x00"
 			}
 			if c.PeerType() != other || string(c.PeerIdentity()) != identity {
-				t.Errorf("a %s called %q, want %s", c.PeerType(), c.PeerIdentity(), other)
+				t.Errorf("peer type %s, identity %q, want type %s", c.PeerType(), c.PeerIdentity(), other)
 			}
 		})
 	}
 }
 
-// A socket of libzmq that wants security, or does not go with ours, is refused.
+// The handshake fails if a libzmq socket requires security or has an incompatible type.
 func TestHandshakeRefusesLibzmq(t *testing.T) {
 	for name, tt := range map[string]struct {
 		set, want string
@@ -84,8 +84,7 @@ func TestHandshakeRefusesLibzmq(t *testing.T) {
 	}
 }
 
-// What libzmq sends is read, and it reads what we send: frames of every size
-// class, heartbeats among them, which are answered.
+// Frames of every size class pass in both directions, interleaved with libzmq's heartbeats.
 func TestMessagesWithLibzmq(t *testing.T) {
 	nc, p := accept(t, `
 s = ctx.socket(zmq.DEALER)
@@ -113,7 +112,7 @@ ctx.term()
 	for {
 		err := next(c.Reader(), &f)
 		if err != nil {
-			t.Fatalf("%v behind %d messages", err, len(sizes))
+			t.Fatalf("%v after %d messages", err, len(sizes))
 		}
 		if f.Command == zmtp.CommandPing {
 			ttl, context, ok := zmtp.ParsePing(f.Body)
@@ -147,11 +146,11 @@ ctx.term()
 		t.Error(diff)
 	}
 	if err := next(c.Reader(), &f); !errors.Is(err, io.EOF) {
-		t.Errorf("in the end: %v", err)
+		t.Errorf("final read = %v, want io.EOF", err)
 	}
 }
 
-// libzmq subscribes by messages and understands ours.
+// libzmq sends its subscriptions as messages, and accepts ours in the same form.
 func TestSubscriptionWithLibzmq(t *testing.T) {
 	nc, p := accept(t, `
 s = ctx.socket(zmq.SUB)

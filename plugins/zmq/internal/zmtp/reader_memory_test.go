@@ -17,20 +17,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Lengths beyond the limit end the connection before memory is taken for them.
+// A frame length over the limit fails the read before any memory is allocated for the frame.
 func TestReaderAbsurdLengths(t *testing.T) {
 	for name, tt := range map[string]struct {
 		head  string
 		limit int64
 	}{
-		"2^63-1":                  {"\x02\x7f\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
-		"2^64-1":                  {"\x02\xff\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
-		"8 GiB":                   {"\x02\x00\x00\x00\x02\x00\x00\x00\x00", 64 * mib},
-		"3 MiB with 1 MiB":        {"\x02\x00\x00\x00\x00\x00\x30\x00\x00", mib},
-		"1 MiB and a byte":        {"\x02\x00\x00\x00\x00\x00\x10\x00\x01", mib},
-		"1 MiB behind a byte":     {"\x01\x01x\x02\x00\x00\x00\x00\x00\x10\x00\x00", mib},
-		"2^63-1 behind the first": {"\x01\x01x\x03\x7f\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
-		"2^63-1, no limit":        {"\x01\x01x\x03\x7f\xff\xff\xff\xff\xff\xff\xff", 1<<63 - 1},
+		"2^63-1":                 {"\x02\x7f\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
+		"2^64-1":                 {"\x02\xff\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
+		"8 GiB":                  {"\x02\x00\x00\x00\x02\x00\x00\x00\x00", 64 * mib},
+		"3 MiB with 1 MiB":       {"\x02\x00\x00\x00\x00\x00\x30\x00\x00", mib},
+		"1 MiB and a byte":       {"\x02\x00\x00\x00\x00\x00\x10\x00\x01", mib},
+		"1 MiB after a byte":     {"\x01\x01x\x02\x00\x00\x00\x00\x00\x10\x00\x00", mib},
+		"2^63-1 after the first": {"\x01\x01x\x03\x7f\xff\xff\xff\xff\xff\xff\xff", 64 * mib},
+		"2^63-1, no limit":       {"\x01\x01x\x03\x7f\xff\xff\xff\xff\xff\xff\xff", 1<<63 - 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := zmtp.NewReader(strings.NewReader(tt.head), tt.limit)
@@ -44,17 +44,16 @@ func TestReaderAbsurdLengths(t *testing.T) {
 				t.Fatalf("error %v", err)
 			}
 			if got := after.TotalAlloc - before.TotalAlloc; got > 64<<10 {
-				t.Errorf("%d bytes were taken", got)
+				t.Errorf("allocated %d bytes", got)
 			}
 			if _, again := r.Next(&f); again == nil || again.Error() != err.Error() {
-				t.Errorf("asked again: %v", again)
+				t.Errorf("a second Next returned %v, want the same error", again)
 			}
 		})
 	}
 }
 
-// A message within the limit that was announced and has not arrived costs no
-// more than a few times what has.
+// The buffer grows with the bytes that have arrived, not with the announced length.
 func TestReaderGrowsByArrival(t *testing.T) {
 	const size = 64 * mib
 	head := zmtp.AppendHead(nil, size, false)
@@ -68,16 +67,15 @@ func TestReaderGrowsByArrival(t *testing.T) {
 		if !errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Fatal(err)
 		}
-		// Every step is kept by the statistics, hence a sum of steps.
+		// TotalAlloc includes every buffer that the reader has outgrown, so the limit allows for their sum.
 		if got, most := after.TotalAlloc-before.TotalAlloc, uint64(6*arrived+700<<10); got > most {
-			t.Errorf("%d bytes were taken for %d that have arrived", got, arrived)
+			t.Errorf("allocated %d bytes for %d received", got, arrived)
 		}
 	}
 }
 
-// What comes bit by bit behind a large frame of the same message does not move that
-// frame each time.
-func TestReaderMovesLittle(t *testing.T) {
+// Small frames that follow a large frame in the same message must not cause it to be copied each time.
+func TestReaderDoesNotRecopyALargeFrame(t *testing.T) {
 	const size = 4 * mib
 	begin := frames(strings.Repeat("f", size), "")
 	in := begin[:len(begin)-2]
@@ -98,12 +96,12 @@ func TestReaderMovesLittle(t *testing.T) {
 		t.Errorf("%d frames of %d bytes", len(f.List), f.Bytes)
 	}
 	if got, most := after.TotalAlloc-before.TotalAlloc, uint64(6*size); got > most {
-		t.Errorf("%d bytes were taken for %d that have arrived", got, len(in))
+		t.Errorf("allocated %d bytes for %d received", got, len(in))
 	}
 }
 
-// Memory that was lent is not written until it is given back, and is poisoned
-// then in builds that poison; memory handed out lasts until Release.
+// A lent message stays intact until its Loan is released, and any other message until Reader.Release.
+// Poison builds then overwrite the memory.
 func TestReaderLends(t *testing.T) {
 	ours, peer := pair(t)
 	r := zmtp.NewReader(ours, mib)
@@ -126,7 +124,7 @@ func TestReaderLends(t *testing.T) {
 		if i%5 == 0 {
 			r.Release()
 			if poison.On && l.body[0] != poison.Byte {
-				t.Fatal("spent memory is not poisoned")
+				t.Fatal("released memory was not poisoned")
 			}
 			continue
 		}
@@ -142,9 +140,9 @@ func TestReaderLends(t *testing.T) {
 				t.Fatalf("%d bytes lent for %d", first.loan.Size(), len(first.body))
 			}
 			first.loan.Release()
-			first.loan.Release() // there is nothing to give back any more
+			first.loan.Release() // a second Release does nothing
 			if poison.On && first.body[0] != poison.Byte {
-				t.Fatal("memory given back is not poisoned")
+				t.Fatal("a released loan was not poisoned")
 			}
 		}
 	}
@@ -157,8 +155,7 @@ func TestReaderLends(t *testing.T) {
 	}
 }
 
-// A reader that waits holds no memory; one that waits for the rest of a message
-// holds that.
+// An idle reader holds no buffer, unless it has part of a message.
 func TestReaderIdleHoldsNothing(t *testing.T) {
 	ours, peer := pair(t)
 	r := zmtp.NewReader(ours, mib)
@@ -204,10 +201,10 @@ func TestReaderIdleHoldsNothing(t *testing.T) {
 	}
 }
 
-// Reading, lending and giving back takes no memory once there is some.
+// After warming up, reading, lending and releasing do not allocate.
 func TestReaderAllocations(t *testing.T) {
 	if poison.On {
-		t.Skip("the race detector makes pools forget at random")
+		t.Skip("the race detector makes sync.Pool drop items at random")
 	}
 	for name, size := range map[string]int{"64 B": 64, "512 B": 512, "16 KiB": 16 << 10, "200 KiB": 200 << 10} {
 		t.Run(name, func(t *testing.T) {

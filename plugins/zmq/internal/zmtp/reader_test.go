@@ -19,8 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// describe is what a reader hands out, as text: messages with their frames,
-// commands with their bodies, and the error in the end.
+// describe reads r to its end, and returns each message, each command and the final error as text.
 func describe(r *zmtp.Reader) []string {
 	var (
 		all []string
@@ -42,7 +41,7 @@ func text(f *zmtp.Frames) string {
 	return fmt.Sprintf("%d frames of %d: %q", len(f.List), f.Bytes, f.List)
 }
 
-// frames is a message of these frames.
+// frames encodes one message with these frames.
 func frames(bodies ...string) []byte {
 	var b []byte
 	for i, body := range bodies {
@@ -85,7 +84,7 @@ func TestReader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for way, source := range map[string]io.Reader{
-				"at once": bytes.NewReader(tt.in), "by bytes": iotest.OneByteReader(bytes.NewReader(tt.in)), "with its end": iotest.DataErrReader(bytes.NewReader(tt.in)),
+				"at once": bytes.NewReader(tt.in), "by bytes": iotest.OneByteReader(bytes.NewReader(tt.in)), "EOF with the data": iotest.DataErrReader(bytes.NewReader(tt.in)),
 			} {
 				if diff := cmp.Diff(tt.want, describe(zmtp.NewReader(source, mib))); diff != "" {
 					t.Errorf("%s: %s", way, diff)
@@ -95,8 +94,7 @@ func TestReader(t *testing.T) {
 	}
 }
 
-// Where there is an error there is no message, also where the one before is
-// still in what Next was given.
+// After an error, Next never reports a message, even though f still holds the previous one.
 func TestReaderErrorIsNoMessage(t *testing.T) {
 	for name, end := range map[string]string{"empty command": "\x04\x00", "flags": "\x08\x00", "command's name cut": "\x04\x01\xff"} {
 		r := zmtp.NewReader(bytes.NewReader(join(frames("a"), []byte(end))), mib)
@@ -112,14 +110,12 @@ func TestReaderErrorIsNoMessage(t *testing.T) {
 	}
 }
 
-// Commands between the frames of a message cost what they take themselves,
-// however large the frames before them are: none of those is copied for them.
-// Nor do they fill memory.
+// Commands may arrive between the frames of a message, but their total size is limited to 64 KiB.
 func TestReaderCommandsWithinAMessage(t *testing.T) {
 	const size = 60 << 10
 	ping := zmtp.AppendPing(nil, time.Second, []byte("0123456789abcdef"))
 	begin := frames(strings.Repeat("f", size), "")
-	begin = begin[:len(begin)-2] // and the last frame is still to come
+	begin = begin[:len(begin)-2] // leave out the last frame
 	most := 64 << 10 / len(ping)
 	in := join(begin, bytes.Repeat(ping, most), frames("end"), begin, bytes.Repeat(ping, most+1), frames("end"))
 	r := zmtp.NewReader(bytes.NewReader(in), mib)
@@ -143,7 +139,7 @@ func TestReaderCommandsWithinAMessage(t *testing.T) {
 	}
 }
 
-// Messages of every size arrive whole, whatever was lent in between.
+// Messages of every size arrive intact, while earlier messages are still on loan.
 func TestReaderSizes(t *testing.T) {
 	for _, size := range []int{0, 255, 256, 4 << 10, 64<<10 - 3, 64 << 10, 256<<10 - 9, 256 << 10, 700 << 10, 3 * mib} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
@@ -165,7 +161,7 @@ func TestReaderSizes(t *testing.T) {
 					t.Fatal(err)
 				}
 				if len(f.List) != 3 || string(f.List[0]) != "name" || !bytes.Equal(f.List[2], payload) {
-					t.Fatalf("message %d is another", i)
+					t.Fatalf("message %d differs from the one sent", i)
 				}
 				kept[i] = f.List[2]
 				if i%3 > 0 {
@@ -185,7 +181,7 @@ func TestReaderSizes(t *testing.T) {
 	}
 }
 
-// Closing the connection, and the peer's end, end a wait.
+// Wait returns when either side closes the connection.
 func TestReaderWaitEnds(t *testing.T) {
 	for name, tt := range map[string]struct {
 		end  func(ours, peer net.Conn)
@@ -194,7 +190,7 @@ func TestReaderWaitEnds(t *testing.T) {
 		"closed here":     {func(ours, _ net.Conn) { _ = ours.Close() }, net.ErrClosed},
 		"closed there":    {func(_, peer net.Conn) { _ = peer.Close() }, io.EOF},
 		"within a frame":  {func(_, peer net.Conn) { _, _ = peer.Write([]byte{0, 9, 'x'}); _ = peer.Close() }, io.ErrUnexpectedEOF},
-		"behind a frame":  {func(_, peer net.Conn) { _, _ = peer.Write(frames("x")); _ = peer.Close() }, io.EOF},
+		"after a frame":   {func(_, peer net.Conn) { _, _ = peer.Write(frames("x")); _ = peer.Close() }, io.EOF},
 		"connection lost": {func(_, peer net.Conn) { _ = peer.(*net.TCPConn).SetLinger(0); _ = peer.Close() }, syscall.ECONNRESET},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// sampleMessages are the two messages of the sample.
+// sampleMessages returns the two messages in the recording.
 func sampleMessages() []core.Message {
 	var ms []core.Message
 	for _, payload := range []string{"hello 0", "hello 1"} {
@@ -27,14 +27,14 @@ func sampleMessages() []core.Message {
 	return ms
 }
 
-// RustStream's PUSH is read from its greeting to its second message, and
-// answered with the bytes that its PULL answers.
+// Given the recorded bytes of RustStream's PUSH, we decode its two messages, and send the same handshake
+// as its PULL.
 func TestSampleRead(t *testing.T) {
-	c, heard, err := openAgainst(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
+	c, received, err := openAgainst(t, sample(t, "push"), true, zmtp.Options{Type: zmq4.Pull})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(sample(t, "pull"), heard); diff != "" {
+	if diff := cmp.Diff(sample(t, "pull"), received); diff != "" {
 		t.Errorf("answer: %s", diff)
 	}
 	var (
@@ -60,14 +60,14 @@ func TestSampleRead(t *testing.T) {
 	}
 }
 
-// What we write as PUSH is what RustStream writes.
+// As a PUSH socket, we write the same bytes as RustStream.
 func TestSampleWritten(t *testing.T) {
 	ours, peer := pair(t)
 	done := make(chan []byte, 1)
 	go func() {
 		_, _ = peer.Write(sample(t, "pull"))
-		heard, _ := io.ReadAll(peer)
-		done <- heard
+		received, _ := io.ReadAll(peer)
+		done <- received
 	}()
 	c, err := open(ours, zmtp.Options{Type: zmq4.Push})
 	if err != nil {
@@ -92,14 +92,14 @@ func TestReferenceBytes(t *testing.T) {
 	copied := m
 	copied.Headers = core.Headers{{Name: "x-ruststream-retry-count", Value: []byte("1")}}
 	for name, tt := range map[string]struct{ got, want []byte }{
-		"plain":      {message.Append(nil, &m, m.Name), []byte("\x01\x04jobs\x01\x00\x00\x08{\"id\":7}")},
-		"first copy": {message.Append(nil, &copied, m.Name), []byte("\x01\x04jobs\x01\x1bx-ruststream-retry-count: 1\x00\x08{\"id\":7}")},
-		"SUB filter": {zmtp.AppendSubscribe(nil, "events", true), []byte("\x00\x07\x01events")},
-		"its end":    {zmtp.AppendSubscribe(nil, "events", false), []byte("\x00\x07\x00events")},
-		"PING":       {zmtp.AppendPing(nil, 3e9, []byte("ctx")), []byte("\x04\x0a\x04PING\x00\x1ectx")},
-		"PONG":       {zmtp.AppendPong(nil, []byte("ctx")), []byte("\x04\x08\x04PONGctx")},
-		"long frame": {zmtp.AppendFrame(nil, make([]byte, 256), true), append([]byte{3, 0, 0, 0, 0, 0, 0, 1, 0}, make([]byte, 256)...)},
-		"255 bytes":  {zmtp.AppendFrame(nil, make([]byte, 255), false), append([]byte{0, 255}, make([]byte, 255)...)},
+		"plain":       {message.Append(nil, &m, m.Name), []byte("\x01\x04jobs\x01\x00\x00\x08{\"id\":7}")},
+		"first copy":  {message.Append(nil, &copied, m.Name), []byte("\x01\x04jobs\x01\x1bx-ruststream-retry-count: 1\x00\x08{\"id\":7}")},
+		"SUB filter":  {zmtp.AppendSubscribe(nil, "events", true), []byte("\x00\x07\x01events")},
+		"unsubscribe": {zmtp.AppendSubscribe(nil, "events", false), []byte("\x00\x07\x00events")},
+		"PING":        {zmtp.AppendPing(nil, 3e9, []byte("ctx")), []byte("\x04\x0a\x04PING\x00\x1ectx")},
+		"PONG":        {zmtp.AppendPong(nil, []byte("ctx")), []byte("\x04\x08\x04PONGctx")},
+		"long frame":  {zmtp.AppendFrame(nil, make([]byte, 256), true), append([]byte{3, 0, 0, 0, 0, 0, 0, 1, 0}, make([]byte, 256)...)},
+		"255 bytes":   {zmtp.AppendFrame(nil, make([]byte, 255), false), append([]byte{0, 255}, make([]byte, 255)...)},
 	} {
 		if !bytes.Equal(tt.got, tt.want) {
 			t.Errorf("%s: %q, want %q", name, tt.got, tt.want)
