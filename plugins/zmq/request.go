@@ -149,7 +149,7 @@ func (d *dealer) await(ctx context.Context, r *request, writeFailed <-chan plugi
 		resend, f = d.handleUnsent(r, receipt)
 	case f = <-r.failure:
 		select {
-		case receipt := <-writeFailed: // use the failed write's receipt instead, which tells whether the request can be resent
+		case receipt := <-writeFailed: // prefer the failed write's receipt, which shows whether the request can be resent
 			resend, f = d.handleUnsent(r, receipt)
 		default:
 		}

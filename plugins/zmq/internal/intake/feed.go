@@ -42,8 +42,8 @@ type feed struct {
 // headerReplyTo is the header with the reply address.
 const headerReplyTo = "reply-to"
 
-// readPause is the time between the reads of a busy peer. A longer one fills the buffer of a
-// Unix socket.
+// readPause is the pause between reads from a busy peer, so that each read returns more messages.
+// A longer pause would let the buffer of a Unix socket fill up.
 const readPause = 250 * time.Microsecond
 
 func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
@@ -53,7 +53,7 @@ func newFeed(in *Intake, p *peering.Peer, identity []byte) *feed {
 		f.replyTo = core.Header{Name: headerReplyTo, Value: address[:len(address):len(address)]}
 		f.isREQ = p.Conn.PeerType() == zmq4.Req
 	} else {
-		f.pacer.Pause = readPause // not for requests, whose senders wait
+		f.pacer.Pause = readPause // requests are read without a pause, because their senders wait for a reply
 	}
 	f.useBudget(in.stopping)
 	return f

@@ -116,7 +116,7 @@ type slotPool struct {
 	limit int
 
 	mu          sync.Mutex
-	evictAfter  time.Duration // the constant evictAfter, unless a test overrides it
+	evictAfter  time.Duration // defaults to the constant evictAfter; tests override it
 	used        int
 	handshaking map[*slot]struct{}
 }

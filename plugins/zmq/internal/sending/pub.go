@@ -120,7 +120,7 @@ func (p *Pub) detach(s *subscriber, cause error) {
 	p.mu.Lock()
 	i := slices.Index(p.subscribers, s)
 	p.subscribers = slices.Delete(p.subscribers, i, i+1)
-	p.fullSubscribers = nil // drop the list, which may still refer to s
+	p.fullSubscribers = nil // the old list may still refer to s
 	if !p.hasAudience() {
 		p.backlog.lastPeerLeft = time.Now()
 	}

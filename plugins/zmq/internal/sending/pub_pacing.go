@@ -64,8 +64,8 @@ type subscriberProgress struct {
 	delaying       bool           // the subscriber is delaying a message that others have room for
 	delayUpdated   time.Time      // when delayUsed was last updated
 	written        uint64         // Queue.Written when the queue was last found full
-	prevWritten    uint64         // value of the field written at the last startDelay call
-	writtenAt      time.Time      // when startDelay last saw the field written change
+	prevWritten    uint64         // the written field at the last startDelay call
+	writtenAt      time.Time      // when startDelay last saw the written field change
 }
 
 // underHalf reports whether the cached free space shows that the queue stays at most

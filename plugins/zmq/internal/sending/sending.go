@@ -36,7 +36,7 @@ const DefaultTotalBytes = 4 * sendqueue.DefaultBytes
 
 // Config configures a Push, Pub or Router.
 type Config struct {
-	Address    func() string     // the endpoint's address, for faults and logs; may be nil
+	Address    func() string     // returns the endpoint's address, for faults and logs; may be nil
 	PeerWait   time.Duration     // how long a message waits for a peer; 0 means DefaultPeerWait
 	Linger     time.Duration     // how long Close waits for the backlog
 	Dials      int               // number of dialed addresses; 0 if the endpoint binds

@@ -30,7 +30,7 @@ const maxSharedCopy = 2 << 10
 // Memory pools the buffers for encoded messages. The zero value is ready to use. The
 // garbage collector frees unused buffers.
 type Memory struct {
-	chunks sync.Pool // of *chunk
+	chunks sync.Pool // holds *chunk values
 	shared [numClasses]sync.Pool
 	used   atomic.Int64
 }

@@ -101,7 +101,7 @@ type Queue struct {
 	ended        bool
 	cause        error // why the queue ended
 	lost         int   // shared messages that were not fully written
-	freedBytes   int64 // bytes that release has freed and updateUsedBytes has not yet subtracted
+	freedBytes   int64 // bytes freed but not yet subtracted from Memory.Used
 
 	aborted chan struct{} // closed by Abort
 	done    chan struct{} // closed when the writer exits

@@ -31,7 +31,7 @@ const budgetTick = 250 * time.Millisecond
 var errSlow = errors.New("the peer stalled in a large message while others needed its buffer")
 
 // Budget limits the memory that several readers use for large messages that are
-// incomplete or not yet taken. Create one with NewBudget.
+// incomplete or not yet consumed. Create one with NewBudget.
 //
 // When the budget is used up, readers wait. The reader with the oldest claim never
 // waits, so that at least one message can always complete. The total can therefore

@@ -41,7 +41,7 @@ func (r *Reader) SetMaxRead(n int) { r.buf.SetMaxSize(n) }
 // while no large message is buffered.
 func (r *Reader) SetBudget(o BudgetOptions) { r.buf.SetClaim(&claim{BudgetOptions: o}) }
 
-// Buffered returns how many bytes were read and not taken yet.
+// Buffered returns the number of bytes that were read but not yet returned by Next.
 func (r *Reader) Buffered() int { return r.buf.Buffered() }
 
 // Wait blocks until the connection is readable or has ended. It holds memory only for a
