@@ -28,7 +28,7 @@ subscriptions:
 
 var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\n]`)
 
-// startAdmin starts cmd and waits until it is ready. The test's end checks for a clean shutdown.
+// startAdmin starts cmd and waits until it is ready. A cleanup function checks that it shuts down cleanly.
 func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *log) {
 	t.Helper()
 	output = new(log)
@@ -69,7 +69,7 @@ func TestStatusOfARunningService(t *testing.T) {
 	cmd.Stdin = strings.NewReader("[orders] 1\n")
 	url, token, _ := startAdmin(t, cmd)
 	awaitResponse(t, url+"api/v1/status", token, `"acked":1`)
-	awaitResponse(t, url+"api/v1/endpoints", token, `"option":"max_attempts"`) // a warning, in the file's terms
+	awaitResponse(t, url+"api/v1/endpoints", token, `"option":"max_attempts"`) // warnings use the service file's field names
 	awaitResponse(t, url+"metrics", "", "messaging_client_consumed_messages_total")
 
 	out := expect(t, 0, "Ready\n", "status", url+"#token="+token)

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// It uses the sqlite3 on PATH. Put an old version first to check that one.
+// This test uses the sqlite3 on PATH. To check an older version, put it first on PATH.
 func TestDocumentedBackupOfABusyJournalCanBeRestored(t *testing.T) {
 	script := excerpt(t, "docs/reference/journal.md", `(.*sqlite3 .*backup\.db.*)`)
 	file := journaled(t, journaledService)
@@ -50,7 +50,7 @@ func TestDocumentedBackupOfABusyJournalCanBeRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(restored)
-	holdJournal(t) // checks the file's structure
+	holdJournal(t) // opening the journal verifies its structure
 	if got := len(listRetries(t, file).Retries); got < 40 {
 		t.Errorf("got %d retries, want at least 40", got)
 	}

@@ -53,7 +53,7 @@ func (s transportSetup) capabilityCells(t *testing.T, transport string, j *journ
 		return s.explain(t, transport, rules, opts...).Profiles[0]
 	}
 	limited := profile(s.limitedPolicy())
-	s.retryTo = false // a local retry needs no address
+	s.retryTo = false // local retries need no retry destination
 	defaults := []host.Option{host.WithJournal(j), host.WithServiceDefaults()}
 	c, publishing := s.inspect(t, transport, false)
 	ordered, _ := s.inspect(t, transport, true)
@@ -71,7 +71,7 @@ func (s transportSetup) capabilityCells(t *testing.T, transport string, j *journ
 	}
 }
 
-// inspect asks the plugin about a subscription and a destination of the same name.
+// inspect returns the plugin's capabilities for a subscription, and for a destination of the same name.
 func (s transportSetup) inspect(t *testing.T, transport string, keepOrder bool) (core.Capabilities, core.Publishing) {
 	o := process.Options{Name: transport, Path: plugin(transport)}
 	if transport == "pipe" {

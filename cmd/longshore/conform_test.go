@@ -21,7 +21,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// writeSettings writes a settings file.
 func writeSettings(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "settings.yaml")
@@ -34,7 +33,7 @@ func writeSettings(t *testing.T, text string) string {
 // correctSettings make the faulty test plugin behave correctly.
 const correctSettings = "dir: '{dir}/q'\n"
 
-// files lists the names in a directory.
+// files returns the names in a directory, separated by spaces.
 func files(t *testing.T, dir string) string {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -66,9 +65,9 @@ func readReport(t *testing.T, path string) *reportfile.Report {
 // caseLine matches the progress line of one case.
 var caseLine = regexp.MustCompile(`(?m)^(ok  |FAIL|-   )  ([a-z]+/[a-z0-9-]+) `)
 
-// An honest plugin passes, on the screen and on the cards; the host that one
-// case kills is the command itself.
-func TestConform(t *testing.T) {
+// A correct plugin passes, and the terminal output agrees with both report files. In the kill/host case,
+// the longshore command itself serves as the host that is killed.
+func TestConformPassesACorrectPlugin(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"token: hunter2\n"), "--run", "^(kill/host|settle/|honesty/)",
@@ -94,7 +93,7 @@ func TestConform(t *testing.T) {
 			want = "-"
 		}
 		if words[one.ID] != want {
-			t.Errorf("the line of %s begins with %q, want %q", one.ID, words[one.ID], want)
+			t.Errorf("the progress line of %s begins with %q, want %q", one.ID, words[one.ID], want)
 		}
 		if one.ID == "kill/host" && one.Status != conform.Passed {
 			t.Errorf("kill/host is %v: %s", one.Status, one.Reason)
@@ -102,55 +101,54 @@ func TestConform(t *testing.T) {
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "card.md"))
 	if err != nil || !bytes.Equal(page, c.Markdown()) {
-		t.Errorf("card.md is another card than card.json, %v:\n%s", err, page)
+		t.Errorf("card.md does not match card.json, %v:\n%s", err, page)
 	}
 	if got := files(t, dir); got != "card.json card.md" {
-		t.Errorf("got files %q, want the two cards", got)
+		t.Errorf("got files %q, want the two reports", got)
 	}
 	if text, err := c.JSON(); err != nil || bytes.Contains(text, []byte("hunter2")) || strings.Contains(r.out, "hunter2") {
-		t.Errorf("the secret is shown, %v", err)
+		t.Errorf("the output or the report contains the secret, %v", err)
 	}
 }
 
-// Other forms of the output are the cards; a stable one is the same again.
-func TestConformOutput(t *testing.T) {
+// -o json and -o markdown print the report. With --stable, two runs print identical output.
+func TestConformPrintsStableReports(t *testing.T) {
 	t.Parallel()
 	args := []string{"conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--run", "^credit/messages$", "--stable", "-o"}
 	first := finish(t, command(t, append(args, "json")...))
 	again := finish(t, command(t, append(args, "json")...))
 	if first.status != 0 || first != again {
-		t.Errorf("two runs are %+v and %+v, want them alike", first, again)
+		t.Errorf("got %+v and %+v from two runs, want identical results", first, again)
 	}
 	c, err := reportfile.Read(strings.NewReader(first.out))
 	if err != nil || c.Run.Passed != 1 {
 		t.Fatalf("got %v, %v", c, err)
 	}
 	if page := finish(t, command(t, append(args, "markdown")...)); page.out != string(c.Markdown()) || page.err != "" {
-		t.Errorf("got the page %+v of another card than\n%s", page, c.Markdown())
+		t.Errorf("got the Markdown report %+v, want\n%s", page, c.Markdown())
 	}
 }
 
-// A defect fails the run.
-func TestConformFaultyPlugin(t *testing.T) {
+func TestConformFailsAFaultyPlugin(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "card.json")
 	r := finish(t, command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings+"defect: ignores-credit\n"),
 		"--run", "^(credit/messages|settle/ack)$", "--card", path))
 	if r.status != 7 || !strings.HasPrefix(r.err, "longshore: plugin faulty failed ") || !strings.Contains(r.err, "credit/messages") {
-		t.Errorf("got status %d, %q; want 7 and the cases", r.status, r.err)
+		t.Errorf("got status %d, %q; want 7 and the names of the failed cases", r.status, r.err)
 	}
 	if !strings.Contains(r.out, "FAIL  credit/messages") || !strings.Contains(r.out, "\n      delivery ") {
-		t.Errorf("got output\n%s, want what went wrong", r.out)
+		t.Errorf("got output\n%s, want the details of the failure", r.out)
 	}
 	c := readReport(t, path)
 	if c.Run.Failed == 0 || c.Cases[0].Status != conform.Failed || len(c.Cases[0].Faults) == 0 {
-		t.Errorf("got card %+v, want a failed case", c.Cases[0])
+		t.Errorf("got case %+v, want a failed case", c.Cases[0])
 	}
 }
 
-// Where no case can run there is one line a fault, a status of its own, and no
-// card.
-func TestConformRefused(t *testing.T) {
+// If setup fails before any case runs, conform prints one line per error, exits with a status specific to
+// the cause, and writes no report.
+func TestConformSetupErrors(t *testing.T) {
 	unknown := writeSettings(t, "dir: '{dir}/q'\nlei: x\n")
 	down := writeSettings(t, "dir: /dev/null/q\n")
 	for name, tt := range map[string]struct {
@@ -163,7 +161,7 @@ func TestConformRefused(t *testing.T) {
 		"missing setting":  {[]string{faultytest.Binary(t, "")}, 9, "longshore: plugin faulty refuses the settings: schema validation failed: dir: is required; set it"},
 		"unknown option":   {[]string{faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--options", unknown}, 9, "longshore: " + unknown + ":1:1: dir: "},
 		"transport down":   {[]string{faultytest.Binary(t, ""), "--settings", down}, 10, "longshore: plugin faulty does not connect: "},
-		"lacking injector": {[]string{plugin("pipe")}, 2, "longshore: --inject: "},
+		"missing injector": {[]string{plugin("pipe")}, 2, "longshore: --inject: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -172,7 +170,7 @@ func TestConformRefused(t *testing.T) {
 			if r.status != tt.status || r.out != "" || !strings.HasPrefix(r.err, tt.want) {
 				t.Errorf("got %+v, want status %d and %q", r, tt.status, tt.want)
 			}
-			if name != "unknown option" && strings.Count(r.err, "\n") != 1 { // that file has two
+			if name != "unknown option" && strings.Count(r.err, "\n") != 1 { // that file causes two errors
 				t.Errorf("got %q, want one line", r.err)
 			}
 			if got := files(t, dir); got != "" {
@@ -182,7 +180,7 @@ func TestConformRefused(t *testing.T) {
 	}
 }
 
-// A signal ends the run and every plugin of it, and leaves no card.
+// A signal stops the run and its plugin processes. No report or temporary file is left.
 func TestConformInterrupted(t *testing.T) {
 	for sig, want := range map[syscall.Signal]int{syscall.SIGINT: 130, syscall.SIGTERM: 143} {
 		t.Run(sig.String(), func(t *testing.T) {
@@ -211,7 +209,7 @@ func TestConformInterrupted(t *testing.T) {
 				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !alive(pid) })
 			}
 			if got := files(t, temp); got != "" {
-				t.Errorf("folders of cases are left: %s", got)
+				t.Errorf("temporary directories were left behind: %s", got)
 			}
 		})
 	}
@@ -234,8 +232,7 @@ func children(pid int) (pids []int) {
 	return pids
 }
 
-// The arguments that make the test binary act as an injector or collector for the pipe
-// plugin.
+// These arguments make the test binary act as an injector or collector for the pipe plugin.
 const (
 	injectorWord  = "conform-injector"
 	collectorWord = "conform-collector"
@@ -247,9 +244,8 @@ func init() {
 	}
 }
 
-// An injector and a collector that are commands reach the other ends of a
-// plugin's standard input and output.
-func TestConformCommands(t *testing.T) {
+// The --inject and --collect commands can write to a plugin's standard input and read its standard output.
+func TestConformWithInjectAndCollectCommands(t *testing.T) {
 	t.Parallel()
 	self, err := os.Executable()
 	if err != nil {
@@ -258,7 +254,7 @@ func TestConformCommands(t *testing.T) {
 	r := finish(t, command(t, "conform", plugin("pipe"), "--inject", "'"+self+"' "+injectorWord, "--collect", "'"+self+"' "+collectorWord,
 		"--run", "^(credit/messages|settle/results-in-order|publish/(receipts|order))$"))
 	if r.status != 0 || !strings.Contains(r.out, "4 passed, 0 failed, 0 not applicable, 0 not proved") {
-		t.Errorf("got %+v, want that all pass", r)
+		t.Errorf("got %+v, want all cases to pass", r)
 	}
 }
 
@@ -300,7 +296,7 @@ func collectLines(end *os.File) error {
 	for lines.Scan() {
 		m := pipeLine.FindSubmatch(lines.Bytes())
 		if m == nil {
-			return fmt.Errorf("%q is no line of the pipe", lines.Bytes())
+			return fmt.Errorf("%q is not in the pipe plugin's line format", lines.Bytes())
 		}
 		if err := out.Encode(map[string]any{"name": string(m[1]), "payload": m[3]}); err != nil {
 			return err

@@ -26,14 +26,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// fileService needs no standard input. It runs in a temporary directory.
+// fileService is a service file that needs no standard input. Run it in a temporary directory.
 const fileService = `endpoints:
   in: {transport: file, settings: {path: in.ss}}
 subscriptions:
   - {from: in, name: orders, options: {group: g}, exec: [cat]}
 `
 
-// excerpt returns the group of a pattern that matches lines of a file in the repository.
+// excerpt matches pattern against whole lines of a repository file, and returns the first capture group.
 func excerpt(t *testing.T, file, pattern string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../" + file)
@@ -49,7 +49,7 @@ func unitSetting(t *testing.T, name string) string {
 	return excerpt(t, "deploy/longshore.service", name+`=(.*)`)
 }
 
-// unitCommand returns the unit's ExecStart, for another service file and port.
+// unitCommand returns the systemd unit's ExecStart command, changed to run the service file text on a free port.
 func unitCommand(t *testing.T, text string) *exec.Cmd {
 	t.Helper()
 	args := strings.Fields(strings.Replace(unitSetting(t, "ExecStart"), ":9090", ":0", 1))
@@ -86,9 +86,9 @@ func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 	}
 	post := func(field string) string { return edit("exec: [cat]", "http: {url: 'https://"+address+"', "+field+"}") }
 	for _, tt := range []struct {
-		name, text, says string
-		restarts         bool
-		usualStatus      int
+		name, text, wantError string
+		restarts              bool
+		usualStatus           int
 	}{
 		{"syntax", fileService + "]", "fix the YAML", false, 2},
 		{"unknown field", fileService + "jornal: {}", "unknown field", false, 2},
@@ -108,8 +108,8 @@ func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 			t.Parallel()
 			cmd := unitCommand(t, tt.text)
 			r := finish(t, cmd)
-			if got := unitRestarts(t, cmd.ProcessState); got != tt.restarts || !strings.Contains(r.err, tt.says) {
-				t.Errorf("got status %d, restart %t; want restart %t and %q:\n%s", r.status, got, tt.restarts, tt.says, r.err)
+			if got := unitRestarts(t, cmd.ProcessState); got != tt.restarts || !strings.Contains(r.err, tt.wantError) {
+				t.Errorf("got status %d, restart %t; want restart %t and %q:\n%s", r.status, got, tt.restarts, tt.wantError, r.err)
 			}
 			if !tt.restarts {
 				r = run(t, service(t, tt.text), "")

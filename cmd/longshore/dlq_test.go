@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// storingService fails until the file "fixed" exists. Then it records each message, and
-// waits at order-12 for as long as the file "stall" exists.
+// storingService has a handler that fails until the file "fixed" exists. After that, the handler records
+// each message, but blocks on order-12 while the file "stall" exists.
 const storingService = `journal: {path: retries.db, dead_letter_retention: 720h}
 endpoints:
   in: {transport: pipe, stdio: true}
@@ -77,7 +77,7 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	expect(t, 0, "1 succeeded, 0 failed, 0 pending (done)", "dlq", "replay", file, "1")
 	expect(t, 0, "Replay 3", "dlq", "replay", file, "--group", "1", "--yes", "--no-wait")
 	waittest.Until(t, "the replay reaches order-12", func() bool { _, err := os.Stat("stalled"); return err == nil })
-	waittest.Until(t, "its progress is recorded", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 8 })
+	waittest.Until(t, "the replay's progress is recorded", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 8 })
 	check(cmd.Process.Kill())
 	_ = cmd.Wait()
 	expect(t, 0, "11 succeeded, 0 failed, 8 pending (waiting for the service to start)", "dlq", "replays", file)

@@ -80,7 +80,7 @@ subscriptions:
 	t.Run("brief", func(t *testing.T) {
 		r := finish(t, command(t, "explain", "--brief", file))
 		if r.status != 0 || !strings.Contains(r.out, "PUBLISH(dead@pipe,n)") || strings.Contains(r.out, "Result of a crash") {
-			t.Errorf("got status %d, want the steps alone:\n%s", r.status, r.out)
+			t.Errorf("got status %d, want only the steps:\n%s", r.status, r.out)
 		}
 	})
 	t.Run("json", func(t *testing.T) {
@@ -101,10 +101,10 @@ subscriptions:
 		text := strings.Replace(explainedService, "loopback: true", "loopback: false", 1)
 		r := finish(t, command(t, "explain", service(t, text)))
 		if r.status != 3 || r.out != "" || strings.Count(r.err, "retry_to: ") != 2 {
-			t.Errorf("got status %d and output %q, want that both subscriptions are refused:\n%s", r.status, r.out, r.err)
+			t.Errorf("got status %d and output %q, want both subscriptions refused:\n%s", r.status, r.out, r.err)
 		}
 	})
-	t.Run("command that is not there", func(t *testing.T) {
+	t.Run("missing command", func(t *testing.T) {
 		text := strings.Replace(explainedService, "    forward: {to: pipe, name: checked}\n    max", "    exec: {command: [longshore-no-such-program]}\n    max", 1)
 		r := finish(t, command(t, "explain", service(t, text)))
 		if r.status != 0 || !strings.Contains(r.err, "code=L-CHECK") {
@@ -122,7 +122,7 @@ func TestPluginList(t *testing.T) {
 			t.Errorf("got status %d, want a line of %q:\n%s", r.status, want, r.out)
 		}
 	}
-	// A second one of that name is found later and hidden.
+	// A plugin in LONGSHORE_PLUGIN_DIR hides the one of the same name beside the executable.
 	dir := t.TempDir()
 	if err := os.Symlink(notAPlugin(t), filepath.Join(dir, "longshore-transport-pipe")); err != nil {
 		t.Fatal(err)
@@ -157,13 +157,13 @@ func TestPluginDescribe(t *testing.T) {
 		args       []string
 	}{
 		{"not installed", "start plugin nowhere", []string{"nowhere"}},
-		{"no name", `"../pipe" is not a valid transport name`, []string{"../pipe"}},
-		{"no plugin", "handshake", []string{"true", "--path", notAPlugin(t)}},
+		{"invalid name", `"../pipe" is not a valid transport name`, []string{"../pipe"}},
+		{"not a plugin", "handshake", []string{"true", "--path", notAPlugin(t)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := finish(t, command(t, append([]string{"plugin", "describe"}, tt.args...)...))
 			if r.status != 3 || r.out != "" || !strings.Contains(r.err, tt.want) {
-				t.Errorf("got status %d, want 3 and that it says %q:\n%s", r.status, tt.want, r.err)
+				t.Errorf("got status %d, want 3 and an error containing %q:\n%s", r.status, tt.want, r.err)
 			}
 		})
 	}
@@ -183,7 +183,8 @@ func notAPlugin(t *testing.T) string {
 	return path
 }
 
-// localService has one MQTT shared subscription, on line 6, whose wildcard gives copies no address.
+// localService writes a service file with one MQTT shared subscription, on line 6. Its topic has a wildcard,
+// so retry copies cannot be published to it.
 func localService(t *testing.T, top, fields string) string {
 	t.Helper()
 	return service(t, fmt.Sprintf(`%s

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// "plugin describe" explains every setting and option. Those in a transport's guide exist, and
-// have the default that it gives.
+// Every setting and option has a description in "plugin describe". Every one that a transport's guide lists
+// exists, and the guide shows the same default as the plugin.
 func TestGuidesMatchDescribedSettings(t *testing.T) {
 	t.Parallel()
 	minFields := map[string]int{"pipe": 3, "file": 15, "zmq": 12, "mqtt": 30, "pulsar": 30, "kafka": 12, "nats": 12, "rabbitmq": 12, "postgres": 7, "sqs": 7}
@@ -22,14 +22,14 @@ func TestGuidesMatchDescribedSettings(t *testing.T) {
 				guide += readTransportPage(t, "kafka-logins")
 			}
 			r := finish(t, command(t, "plugin", "describe", transport, "-o", "json"))
-			var told struct {
+			var described struct {
 				Schemas struct{ Settings, Subscription property }
 			}
-			if err := json.Unmarshal([]byte(r.out), &told); err != nil || r.status != 0 {
+			if err := json.Unmarshal([]byte(r.out), &described); err != nil || r.status != 0 {
 				t.Fatalf("got status %d, %v:\n%s", r.status, err, r.err)
 			}
-			fields := told.Schemas.Settings.fields("")
-			fields = append(fields, told.Schemas.Subscription.fields("")...)
+			fields := described.Schemas.Settings.fields("")
+			fields = append(fields, described.Schemas.Subscription.fields("")...)
 			if len(fields) < minFields[transport] {
 				t.Fatalf("got %v, want the settings of the transport", fields)
 			}
@@ -84,17 +84,17 @@ func TestGuidesHaveValidServiceFiles(t *testing.T) {
 	}
 }
 
-// property is a part of a JSON Schema.
+// property is one node of a JSON Schema.
 type property struct {
 	Default     any
 	Description string
 	Properties  map[string]property
 }
 
-// field is a field of a schema by its path.
+// field is a leaf of a schema. name is its dotted path, and fallback is its default value.
 type field struct{ name, description, fallback string }
 
-// fields lists the fields below a property that have no fields of their own.
+// fields returns the leaf fields under p, with path as the prefix of their names.
 func (p property) fields(path string) []field {
 	var out []field
 	for name, below := range p.Properties {

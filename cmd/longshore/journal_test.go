@@ -26,7 +26,7 @@ subscriptions:
     backoff: {delays: [1h], jitter: 0}
 `
 
-// journaled writes a service file and moves to another, empty directory.
+// journaled writes a service file, and changes to an empty working directory for its journal.
 func journaled(t *testing.T, text string) string {
 	t.Helper()
 	t.Chdir(t.TempDir())

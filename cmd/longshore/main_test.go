@@ -27,7 +27,7 @@ var bin string
 // transports are the plugins in bin.
 var transports = strings.Split(process.BundledNames, ", ")
 
-// TestMain builds the programs as a user does.
+// TestMain builds longshore and its plugins into bin.
 func TestMain(m *testing.M) {
 	programtest.HideInstalled()
 	paralleltest.AtMost(4)
@@ -46,7 +46,7 @@ func TestMain(m *testing.M) {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
-		// The CLI reports where it runs with symbolic links resolved.
+		// Resolve symbolic links, because the CLI prints resolved paths.
 		if bin, err = filepath.EvalSymlinks(dir); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 // plugin returns the path of a plugin in bin.
 func plugin(name string) string { return filepath.Join(bin, "longshore-transport-"+name) }
 
-// command returns longshore with arguments, in an environment of its own.
+// command returns a longshore command that has a temporary home directory.
 func command(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
@@ -93,7 +93,7 @@ func run(t *testing.T, file, input string, args ...string) result {
 	return finish(t, cmd)
 }
 
-// finish runs a command to its end.
+// finish runs cmd until it exits, and checks that its plugins have exited too.
 func finish(t *testing.T, cmd *exec.Cmd) result {
 	t.Helper()
 	var out, errs bytes.Buffer
@@ -129,7 +129,7 @@ func alive(pid int) bool {
 	return syscall.Kill(pid, 0) == nil
 }
 
-// pipeLine is a line of the pipe transport.
+// pipeLine matches an output line of the pipe transport, and captures its key, sequence number and payload.
 var pipeLine = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)$`)
 
 // payloadsByKey groups output payloads by key. It checks the format of each line, and
@@ -140,7 +140,7 @@ func payloadsByKey(t *testing.T, out string) map[string][]string {
 	for line := range strings.Lines(out) {
 		m := pipeLine.FindStringSubmatch(strings.TrimSuffix(line, "\n"))
 		if m == nil || !strings.HasSuffix(line, "\n") {
-			t.Fatalf("line %q is not of the documented form", line)
+			t.Fatalf("line %q is not in the documented format", line)
 		}
 		if want := fmt.Sprint(len(got[m[1]])); m[2] != want {
 			t.Errorf("line %q: got number %s, want %s", line, m[2], want)
@@ -174,6 +174,6 @@ func (l *log) String() string {
 func (l *log) waitFor(t *testing.T, text string) {
 	t.Helper()
 	if !waittest.Within(waittest.Timeout, func() bool { return strings.Contains(l.String(), text) }) {
-		t.Fatalf("the log does not say %q:\n%s", text, l)
+		t.Fatalf("the log does not contain %q:\n%s", text, l)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// otlpSignal is an OTLP service that merges the requests of one signal.
+// otlpSignal is a fake OTLP service for traces or metrics. It merges all requests that it receives into one.
 type otlpSignal[Request, Response any] struct {
 	mu  sync.Mutex
 	all Request

@@ -77,8 +77,7 @@ func (s *outboxService) commit(name, payload string, times int) {
 	}
 }
 
-// limitedBroker has the destination orders, with room for only about 300 KB, and the unlimited
-// destination large.
+// limitedBroker is a broker with two destinations: "orders" has room for about 300 KB, and "large" has no limit.
 type limitedBroker struct {
 	plugin host.Plugin
 	url    string
@@ -117,7 +116,7 @@ func TestOperatorGetsTheOutboxPastAMessageThatDoesNotFit(t *testing.T) {
 			s.Endpoint("bus", broker.plugin, map[string]any{"url": broker.url})
 			defer must(hosttest.Serve(s.Host))()
 			sent, previous := 0, ""
-			// block stops 300 messages behind a large one, and returns the ID that health gives for it.
+			// block commits a message that is too large, then 300 small ones. It returns the large message's outbox ID.
 			block := func() (id string) {
 				s.commit("orders", strings.Repeat("x", 500_000), 1)
 				s.commit("orders", "small", 300)

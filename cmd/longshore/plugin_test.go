@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
-// pluginUser runs commands with one data directory.
+// pluginUser runs commands that share one XDG data directory.
 type pluginUser struct {
 	t    *testing.T
 	data string

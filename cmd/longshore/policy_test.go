@@ -14,9 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A command's own exit statuses become outcomes, the nearest level first, status
-// by status; ours hold where nothing is said.
-func TestExitStatusesOfOnesOwn(t *testing.T) {
+// on_exit is merged per exit status. The subscription overrides the endpoint's defaults, which override the
+// file's defaults. Statuses that none of them lists keep their built-in outcome.
+func TestOnExitIsMergedAcrossLevels(t *testing.T) {
 	const text = `
 endpoints:
   pipe:
@@ -42,12 +42,12 @@ subscriptions:
 		runs int
 		dead bool
 	}{
-		"2":  {1, true},  // the endpoint's defaults before the file's
-		"3":  {1, true},  // given up at once, before the endpoint's defaults
+		"2":  {1, true},  // the endpoint's dead_letter overrides the file's drop
+		"3":  {1, true},  // the subscription's give_up overrides the endpoint's drop
 		"4":  {1, false}, // dropped, by the file's defaults
-		"65": {3, true},  // tried again, in place of our drop
-		"70": {1, true},  // ours
-		"69": {3, true},  // nothing is put off where nothing says for how long
+		"65": {3, true},  // the endpoint's retry overrides the built-in drop
+		"70": {1, true},  // the built-in dead_letter
+		"69": {3, true},  // retried, because the service sets no snooze delay
 	} {
 		if n := strings.Count(r.err, fmt.Sprintf(`msg="%s at `, status)); n != want.runs {
 			t.Errorf("%s ran %d times, want %d", status, n, want.runs)
@@ -58,7 +58,7 @@ subscriptions:
 	}
 }
 
-// A message that stops the service has the status of its own.
+// A fail_fast outcome stops the service with exit status 6.
 func TestExitStatusThatStopsTheService(t *testing.T) {
 	file := service(t, `
 endpoints:
@@ -73,13 +73,12 @@ subscriptions:
 	}
 }
 
-// A command that is put off runs again without an attempt being counted, as
-// often as the limit says; after that attempts are.
+// A snooze does not count as an attempt until the snooze limit is reached. Further snoozes do count.
 func TestSnoozedCommands(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, limit string
-		want        string // the attempt of the run that goes well
+		want        string // the attempt number of the successful run
 	}{{"within the limit", "", "1"}, {"beyond the limit", ", limit: 1", "2"}} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -99,18 +98,16 @@ func barrierScript(dir, name string, n int) string {
 		dir, name, n)
 }
 
-// Four workers run four commands at a time.
-func TestWorkers(t *testing.T) {
+func TestFourWorkersRunFourCommandsAtOnce(t *testing.T) {
 	t.Parallel()
 	script := "read -r x; " + barrierScript(t.TempDir(), "$x", 4) + `echo "$x"`
 	r := run(t, service(t, execService(script, "    workers: 4\n")), "[orders] 1\n[orders] 2\n[orders] 3\n[orders] 4\n")
 	if got := payloadsByKey(t, r.out); r.status != 0 || len(got["done"]) != 4 {
-		t.Errorf("got status %d and %q, want all four to meet:\n%s", r.status, r.out, r.err)
+		t.Errorf("got status %d and %q, want all four commands to run at once:\n%s", r.status, r.out, r.err)
 	}
 }
 
-// Messages with the same value of a header are handled one after the other and in
-// order, those of several at a time.
+// Messages with the same key run one at a time, in order. Messages with different keys run concurrently.
 func TestByKey(t *testing.T) {
 	t.Parallel()
 	for _, header := range []string{"partition-key", "x-tenant"} {
@@ -144,18 +141,17 @@ func enveloped(name, value, payload string) string {
 	return "rs1:" + base64.StdEncoding.EncodeToString(append(b, header+payload+"\n"...))
 }
 
-// Explain tells what a command's exit statuses mean.
-func TestExplainExitStatuses(t *testing.T) {
+func TestExplainListsExitStatuses(t *testing.T) {
 	text := strings.Replace(execService("exit 1", "    max_attempts: 3\n"), "trim_newline: true", "on_exit: {1: give_up}", 1)
 	r := finish(t, command(t, "explain", service(t, text)))
 	for _, want := range []string{"  exit status 1  ", "  exit status 65 ", "  exit status 70 "} {
 		if !strings.Contains(r.out, want) {
-			t.Errorf("it does not say %q:\n%s", want, r.out)
+			t.Errorf("the output lacks %q:\n%s", want, r.out)
 		}
 	}
 }
 
-// A default that cannot be carried out is told once, at its own line.
+// An invalid default is reported once, at the line of the default, although two subscriptions inherit it.
 func TestRefusedDefault(t *testing.T) {
 	file := service(t, `
 endpoints:

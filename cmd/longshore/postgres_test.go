@@ -75,7 +75,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	url := strings.Replace(superuser, "postgres@", "app:hush@", 1)
 	t.Setenv("DATABASE_URL", url)
 
-	// A SQLite journal with a dead letter, and a retry of another subscription.
+	// Create a SQLite journal to import later, with one dead letter and one retry of another subscription.
 	if r := run(t, journaled(t, storingService), "[orders] old\n"); r.status != 0 {
 		t.Fatal(r.err)
 	}
@@ -88,7 +88,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	file := service(t, text)
 	manual := service(t, strings.Replace(text, "service: orders", "service: orders, migrate: false", 1))
 
-	// Before the schema exists.
+	// These commands run before the schema exists.
 	expect(t, 3, "lacks the CREATE privilege", "doctor", file)
 	expect(t, 3, "permission denied", "run", file, "--config-exit-status", "78")
 	expect(t, 3, "check the user name and password", "run", service(t, onPostgres(storingService, strings.Replace(url, "hush", "wrong", 1))))
@@ -107,7 +107,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 0, `"skipped": 2`, "journal", "import", url, "retries.db", "--service", "orders", "-o", "json")
 	expect(t, 0, "(orphaned)", "retries", "list", file)
 
-	// A URL stands in for the service file.
+	// Commands accept a database URL in place of the service file.
 	if out := expect(t, 0, "refunds", "retries", "list", url); strings.Contains(out, "orphaned") {
 		t.Errorf("a retry is called orphaned without a service file:\n%s", out)
 	}
@@ -118,7 +118,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 0, "is new to this database", "dlq", "import", url, "export", "--service", "billing")
 	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
 
-	// The default service applies only with the default journal, and --service wins.
+	// LONGSHORE_SERVICE applies only together with LONGSHORE_JOURNAL, and --service overrides it.
 	t.Setenv("LONGSHORE_JOURNAL", url)
 	t.Setenv("LONGSHORE_SERVICE", "billing")
 	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
@@ -155,7 +155,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	expect(t, 0, "Resumed orders@in on all replicas", "resume", b.url+"#token="+b.token, "orders")
 	awaitResponse(t, a.url+"api/v1/status", a.token, `"state":"open"`)
 
-	server.Stop() // the test's end also checks that both shut down cleanly without it
+	server.Stop() // cleanup also checks that both replicas shut down cleanly without the database
 	awaitResponse(t, a.url+"readyz", "", `"ready":false`)
 	a.post(t, "subscriptions/pause", http.StatusServiceUnavailable)
 	expect(t, 1, "perhaps not on the others", "pause", a.url+"#token="+a.token, "orders", "--timeout", "1m")
@@ -230,7 +230,7 @@ func TestScheduledMessagesAreImportedAndSkippedWhileLocked(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, 1, "Cancelled 3 scheduled messages.\nSkipped 1 scheduled message", "scheduled", "cancel", file, "--all", "--yes")
-	checkScheduled(t, url, "name:reminder") // its service is known by this message alone
+	checkScheduled(t, url, "name:reminder") // only this message identifies the service in the database
 }
 
 func TestStoppedServiceIsFoundByItsScheduledMessages(t *testing.T) {
@@ -244,7 +244,7 @@ func TestStoppedServiceIsFoundByItsScheduledMessages(t *testing.T) {
 	if err := j.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// A service that has never relayed an outbox has no such row.
+	// Simulate a service that has never relayed an outbox, and so has no row in longshore.relays.
 	if _, err := pool.Exec(t.Context(), "DELETE FROM longshore.relays"); err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ package main
 
 import "testing"
 
-func TestTheStoreIsTheDeadLetterThatPulsarRequires(t *testing.T) {
+func TestStoredDeadLettersSatisfyPulsarsDeadLetterRequirement(t *testing.T) {
 	file := journaled(t, `journal: {path: retries.db}
 endpoints:
   in: {transport: pulsar, settings: {url: "pulsar://127.0.0.1:6650"}}

@@ -135,7 +135,7 @@ func TestRetriesOutputEscapesMessagesAndMarksOrphans(t *testing.T) {
 		got += expect(t, 0, "", append([]string{"retries"}, args...)...) + "\n"
 	}
 	got = regexp.MustCompile(`\w+ ago`).ReplaceAllString(got, "TIME ago")
-	got = regexp.MustCompile(`(DUE|ago) +`).ReplaceAllString(got, "$1  ") // its width varies too
+	got = regexp.MustCompile(`(DUE|ago) +`).ReplaceAllString(got, "$1  ") // the column's width varies with the time
 	golden.Compare(t, want, []byte(got))
 }
 

@@ -75,20 +75,18 @@ subscriptions:`, filepath.Join(t.TempDir(), "dead.ss"))
 	}
 }
 
-// The form as the documentation shows it runs.
-func TestDocumentedForm(t *testing.T) {
+func TestSamplePipeServiceFileRuns(t *testing.T) {
 	r := run(t, "internal/config/testdata/good/pipe.yaml", "[orders] one\n[returns] two\nthree\n")
 	if r.status != 0 {
 		t.Fatalf("got status %d:\n%s", r.status, r.err)
 	}
 	if got := payloadsByKey(t, r.out); len(got) != 1 || !slices.Equal(got["checked"], []string{"one", "three"}) {
-		t.Errorf("got %q, want what orders and everybody got on checked", got)
+		t.Errorf("got %q, want the orders line and the line without a key, on checked", got)
 	}
 }
 
-// At log level debug, with a handler that fails, standard output holds
-// nothing but message lines.
-func TestOutputHoldsMessagesAlone(t *testing.T) {
+// Even with debug logging and a failing handler, standard output contains only message lines.
+func TestStandardOutputContainsOnlyMessages(t *testing.T) {
 	file := service(t, execService(`echo noise >&2; read -r x; [ "$x" != bad ] || exit 65; echo "$x"`, ""))
 	r := run(t, file, "[orders] one\n[orders] bad\n[orders] two\n", "--log-level", "debug")
 	if r.status != 0 {
@@ -104,8 +102,8 @@ func TestOutputHoldsMessagesAlone(t *testing.T) {
 	}
 }
 
-// Services stand behind one another, and the end goes through all of them.
-func TestChain(t *testing.T) {
+// Two services are joined by a pipe. Every message passes through both, and both exit at the end of the input.
+func TestPipelineOfTwoServices(t *testing.T) {
 	t.Parallel()
 	second := service(t, strings.NewReplacer("orders", "checked", "checked", "final").Replace(forwardingService))
 	first := command(t, "run", service(t, forwardingService))
@@ -134,12 +132,11 @@ func TestChain(t *testing.T) {
 		t.Fatalf("got %v and status %d:\n%s%s", err, r.status, errs.String(), r.err)
 	}
 	if got := payloadsByKey(t, r.out); len(got["final"]) != 500 || len(got) != 1 {
-		t.Errorf("got %d lines on final and keys %d, want 500 on one", len(got["final"]), len(got))
+		t.Errorf("got %d lines on final and %d keys, want 500 lines and one key", len(got["final"]), len(got))
 	}
 }
 
-// The reader of standard output is gone: the service ends with its own status,
-// and says why.
+// When the reader of standard output goes away, the service exits with status 4 and names the failed endpoint.
 func TestBrokenPipe(t *testing.T) {
 	cmd := command(t, "run", service(t, forwardingService))
 	read, write, err := os.Pipe()
@@ -159,7 +156,7 @@ func TestBrokenPipe(t *testing.T) {
 	read.Close()
 	for range 1000 {
 		if _, err := feed.Write([]byte("[orders] x\n")); err != nil {
-			break // it has ended
+			break // the service has exited
 		}
 	}
 	err = cmd.Wait() // standard input stays open
@@ -167,13 +164,12 @@ func TestBrokenPipe(t *testing.T) {
 		t.Fatalf("got %v, want status 4:\n%s", err, errs.String())
 	}
 	if !strings.Contains(errs.String(), "longshore: endpoint pipe") {
-		t.Errorf("it does not say why:\n%s", errs.String())
+		t.Errorf("the error does not name the endpoint:\n%s", errs.String())
 	}
 	checkPluginsExited(t, errs.String())
 }
 
-// Exit statuses of commands become outcomes.
-func TestCommandStatus(t *testing.T) {
+func TestExitStatusesBecomeOutcomes(t *testing.T) {
 	script := `read -r x
 case $x in
 ack) echo "acked at $LONGSHORE_ATTEMPT" ;;
@@ -199,7 +195,7 @@ esac`
 	}
 	for outcome, n := range map[string]int{"drop": 1, "dead-letter": 1} {
 		if c := len(regexp.MustCompile(`code=L-ERR .*outcome=`+outcome+` `).FindAllString(r.err, -1)); c != n {
-			t.Errorf("the log tells %d times of %s, want %d:\n%s", c, outcome, n, r.err)
+			t.Errorf("got %d log lines with outcome %s, want %d:\n%s", c, outcome, n, r.err)
 		}
 	}
 }
@@ -215,11 +211,11 @@ func containsPayload(payloads []string, text string) bool {
 	return false
 }
 
-// A command that hangs is ended with its group, and its message is tried again.
+// When a command times out, its process group is killed and its message is retried.
 func TestCommandTimeout(t *testing.T) {
 	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	// On a machine that is slow other attempts are cut off as well.
+	// Allow many attempts, because the retries may time out too on a slow machine.
 	script := fmt.Sprintf(`[ -s %[1]s ] && echo again && exit; sleep 600 & echo $! > %[1]s; wait`, pidFile)
 	text := strings.Replace(execService(script, "    max_attempts: 100\n"), "timeout: 100s", "timeout: 300ms", 1)
 	r := run(t, service(t, text), "[orders] x\n")
@@ -227,15 +223,15 @@ func TestCommandTimeout(t *testing.T) {
 		t.Fatalf("got status %d, %q:\n%s", r.status, r.out, r.err)
 	}
 	if !strings.Contains(r.err, "timed out after 300ms") {
-		t.Errorf("the log does not tell of the timeout:\n%s", r.err)
+		t.Errorf("the log does not mention the timeout:\n%s", r.err)
 	}
 	pid := awaitPID(t, pidFile)
 	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
-// A start that is refused names the line, the field and the fix, has a status of
-// its own, and leaves nothing.
-func TestRefusedStart(t *testing.T) {
+// When startup fails, the error names the line, the field and the fix. The exit status is 3, and standard
+// output is empty.
+func TestStartupErrors(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{
@@ -244,13 +240,13 @@ func TestRefusedStart(t *testing.T) {
 			"service.yaml:4:5: subscription orders of endpoint in: retry_to: there is no destination for copies",
 		},
 		{
-			"dead letter that comes back",
+			"dead letters loop back to the subscription",
 			"endpoints:\n  in: {transport: pipe, stdio: true, settings: {loopback: true}}\nsubscriptions:\n" +
 				"  - from: in\n    name: orders\n    forward: {to: in, name: x}\n    max_attempts: 2\n    dead_letter: {to: in, name: orders}\n",
 			"service.yaml:8:5: subscription orders of endpoint in: dead_letter: ",
 		},
 		{
-			"two at once",
+			"two errors",
 			"endpoints:\n  in: {transport: pipe, stdio: true, settings: {loopback: maybe}}\n  away: {transport: nowhere}\nsubscriptions:\n" +
 				"  - {from: in, name: orders, forward: {to: in, name: x}}\n",
 			"service.yaml:3:10: endpoint away: transport: locate: not found: ",
@@ -275,13 +271,13 @@ func TestRefusedStart(t *testing.T) {
 				t.Errorf("got status %d and output %q, want 3 and none", r.status, r.out)
 			}
 			if !strings.Contains(r.err, "longshore: the service cannot start\n") || !strings.Contains(r.err, tt.want) {
-				t.Errorf("got:\n%s\nwant it to say:\n%s", r.err, tt.want)
+				t.Errorf("got:\n%s\nwant it to contain:\n%s", r.err, tt.want)
 			}
 		})
 	}
 }
 
-// This follows the advice of the error for a subscription that is declared twice.
+// This is the setup that the error about a subscription declared twice recommends.
 func TestTwoEndpointsReadOneTopicInTwoGroups(t *testing.T) {
 	endpoints := fmt.Sprintf(`
 endpoints:
@@ -304,8 +300,7 @@ subscriptions:`, filepath.Join(t.TempDir(), "orders.ss"))
 	}
 }
 
-// One mistake is told once.
-func TestOneMistakeOneFinding(t *testing.T) {
+func TestEachMistakeIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, text, want string }{
 		{
@@ -324,16 +319,15 @@ func TestOneMistakeOneFinding(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			file := service(t, tt.text)
 			r := run(t, file, "[orders] x\n")
-			_, said, _ := strings.Cut(r.err, "longshore: the service cannot start\n")
-			if got := strings.TrimPrefix(said, filepath.Dir(file)+"/"); r.status != 3 || got != tt.want {
+			_, reported, _ := strings.Cut(r.err, "longshore: the service cannot start\n")
+			if got := strings.TrimPrefix(reported, filepath.Dir(file)+"/"); r.status != 3 || got != tt.want {
 				t.Errorf("got status %d and:\n%s\nwant 3 and:\n%s", r.status, got, tt.want)
 			}
 		})
 	}
 }
 
-// A log that nobody reads does not end a service.
-func TestClosedStandardError(t *testing.T) {
+func TestClosedStandardErrorDoesNotStopTheService(t *testing.T) {
 	read, write, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -349,8 +343,7 @@ func TestClosedStandardError(t *testing.T) {
 	}
 }
 
-// Secrets and settings from the environment reach the plugin and no message.
-func TestSettingFromTheEnvironment(t *testing.T) {
+func TestDestinationNameFromTheEnvironment(t *testing.T) {
 	text := strings.Replace(forwardingService, "name: checked", "name: \"${env:LONGSHORE_TEST_KEY}\"", 1)
 	cmd := command(t, "run", service(t, text))
 	cmd.Env = append(cmd.Env, "LONGSHORE_TEST_KEY=other")

@@ -23,7 +23,8 @@ import (
 
 const oddName = "a/b, 'c' $(d)\t\x1b[2J"
 
-// addScheduled stores the message 1 without a name, and three named ones. The last has a removed endpoint.
+// addScheduled stores an unnamed scheduled message with ID 1, and three named ones. The last one's endpoint
+// is not in the service file.
 func addScheduled(t *testing.T, j *journal.Journal) {
 	t.Helper()
 	to := core.Destination{Endpoint: "in", Name: "shipped"}

@@ -57,7 +57,7 @@ func TestRetriedMessageReachesItsDeviceAndSecretsStayOutOfTheLog(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)
 	broker := mochi.New(&mochi.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
-	defer l.Close() // the client disconnects by itself
+	defer l.Close() // closing the listener is enough, because the client disconnects on exit
 	check(broker.AddHook(new(auth.Hook), &auth.Options{Ledger: &auth.Ledger{Auth: auth.AuthRules{{Password: "hush-hush", Allow: true}}}}))
 	check(broker.AddListener(listeners.NewNet("test", l)))
 	check(broker.Serve())

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// background starts longshore and waits until it logs ready. The returned function waits
-// for a successful exit, after SIGTERM if stop is set, and returns the output.
+// background starts longshore and waits until its log contains ready. The returned function sends SIGTERM if
+// stop is true, waits for a successful exit, and returns standard output.
 func background(t *testing.T, ready string, args ...string) func(stop bool) string {
 	t.Helper()
 	var out, errs log
@@ -99,7 +99,7 @@ func TestShellToolsLeaveTheMQTTSessionAlone(t *testing.T) {
 	broker.AddHook(new(auth.AllowHook), nil)
 	broker.AddListener(listeners.NewNet("test", l))
 	broker.Serve()
-	defer l.Close() // every client disconnects by itself
+	defer l.Close() // closing the listener is enough, because every client disconnects on exit
 	file := service(t, `
 endpoints:
   m: {transport: mqtt, settings: {url: "mqtt://`+l.Addr().String()+`", client_id: svc, clean_start: false, session_expiry: 1h}}

@@ -35,7 +35,7 @@ func start(t *testing.T, file string, args ...string) *runningService {
 	if err := s.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // it has ended unless the test failed
+	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // needed only if the test fails
 	s.log.waitFor(t, "host is ready")
 	return s
 }
@@ -99,11 +99,11 @@ func TestSignalWaitsForCommands(t *testing.T) {
 	}
 	s.wantExit(t, 0)
 	if _, err := os.Stat("finished"); err != nil {
-		t.Error("the command was cut off")
+		t.Error("the command was killed before it finished")
 	}
 }
 
-// A second signal ends at once, commands included.
+// A second signal makes the service exit immediately and kills its running commands.
 func TestSecondSignalEndsAtOnce(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	script := fmt.Sprintf(`sleep 600 & echo $! > %s; wait`, pidFile)
@@ -117,9 +117,8 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }
 
-// At the drain limit a stop cuts off the command that still
-// runs and what has not begun, says how much that is, and has its own status.
-// Nothing is dead-lettered for a stop.
+// When the drain limit expires, shutdown kills the running command, reports the unfinished work and exits
+// with status 5. The interrupted message is not dead-lettered.
 func TestDrainLimit(t *testing.T) {
 	t.Parallel()
 	pidFile := filepath.Join(t.TempDir(), "pid")
@@ -130,15 +129,14 @@ func TestDrainLimit(t *testing.T) {
 	s.signal(t, syscall.SIGTERM)
 	s.wantExit(t, 5)
 	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
-		t.Errorf("it does not say what was cut off:\n%s", s.log.String())
+		t.Errorf("the log does not report the unfinished work:\n%s", s.log.String())
 	}
 	if strings.Contains(s.log.String(), "L-CAP-DL") {
-		t.Errorf("a stop made a dead letter:\n%s", s.log.String())
+		t.Errorf("shutdown dead-lettered a message:\n%s", s.log.String())
 	}
 }
 
-// Copies that wait longer than the drain limit are listed, with a status of
-// their own.
+// Retry copies that are not due before the drain limit are reported at shutdown, and the exit status is 5.
 func TestAbandonedCopies(t *testing.T) {
 	t.Parallel()
 	s := start(t, service(t, execService(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
@@ -151,7 +149,7 @@ func TestAbandonedCopies(t *testing.T) {
 	}
 }
 
-// Kill -9 leaves neither plugin nor command.
+// After the service is killed with SIGKILL, its plugins and commands exit too.
 func TestKillLeavesNothing(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	s := start(t, service(t, execService(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))

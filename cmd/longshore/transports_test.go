@@ -20,15 +20,15 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// transportSetup is a configuration with its own retry behavior.
+// transportSetup is one configuration of a transport. Each one is a row in the capability table.
 type transportSetup struct {
 	label             string
-	suffix            string // of the subscription's name
+	suffix            string // appended to the subscription's name
 	settings, options string // JSON
-	retryTo           bool   // it has no address of its own
-	uncounted         bool   // it refuses attempt limits
+	retryTo           bool   // the subscription has no address for copies, so it needs RetryTo
+	uncounted         bool   // the subscription does not support attempt limits
 
-	model *core.Capabilities // hosttest's profile, if one is named after the transport
+	model *core.Capabilities // the hosttest profile that must match this setup, if any
 }
 
 const (
@@ -80,7 +80,7 @@ func (s transportSetup) limitedPolicy() []host.Rule {
 	return []host.Rule{backoff, host.MaxAttempts(3), host.DeadLetterTo(core.Destination{Endpoint: "disk", Name: "dead"})}
 }
 
-// explain describes a subscription on the real plugin. Nothing is connected.
+// explain returns the host's Explain table for one subscription on the real plugin. It does not connect.
 func (s transportSetup) explain(t *testing.T, transport string, rules []host.Rule, opts ...host.Option) core.Table {
 	t.Helper()
 	built := func(name string) host.Plugin {
@@ -159,7 +159,7 @@ func checkSummaries(t *testing.T, out string) {
 		if line == "" {
 			continue
 		}
-		if line[0] != ' ' || strings.HasPrefix(line, "  Memory ") { // a budget follows the 25 lines
+		if line[0] != ' ' || strings.HasPrefix(line, "  Memory ") { // the memory budget does not count towards the 25 lines
 			title = i
 		}
 		if i-title >= 25 || len(line) > 100 || strings.Contains(line, "not shown") {

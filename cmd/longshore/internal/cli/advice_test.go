@@ -26,11 +26,11 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// remedies has, for each command that the host advises, a problem that the command must end.
+// remedies maps each command that the host recommends to a problem that the command must fix.
 var remedies = map[string]struct {
 	stage func(t *testing.T)
 	args  string
-	sent  int // how many messages the destination then gets
+	sent  int // messages published after the fix
 }{
 	"retries park":     {stage: func(t *testing.T) { forwardOrders(t, 0, "orders", "large", "a", "b") }, args: "1", sent: 2},
 	"retries move":     {stage: func(t *testing.T) { forwardOrders(t, 0, "old", "a") }, args: "--subscription old --to orders", sent: 1},
@@ -38,16 +38,16 @@ var remedies = map[string]struct {
 	"scheduled cancel": {stage: scheduleForOldEndpoint, args: "--endpoint old --yes"},
 }
 
-// controls are the advised commands that need a running service. TestAdvisedPauseAndResumeTakeEffect tries them.
+// controls are the recommended commands that need a running service. See TestAdvisedPauseAndResumeTakeEffect.
 var controls = []string{"pause", "resume"}
 
 func scheduleForOldEndpoint(t *testing.T) {
 	writeJournal(t, "store", host.JournalBatch{Add: []host.JournalEntry{{Copy: host.Copy{To: core.Destination{Endpoint: "old", Name: "next"}}}}})
 }
 
-// forwardOrders runs a service on the journal "store" for five minutes, starting at an hour of fake
-// time. Its destination has no room for the payload "large", and a subscription named "old" fails. It
-// returns the advice in the service's problems and log.
+// forwardOrders runs a service on the journal "store" for five minutes of fake time, starting at the given
+// hour. The destination refuses the payload "large", and the handler fails if the subscription is named "old".
+// It returns the service's log and problem advice, and the number of messages published.
 func forwardOrders(t *testing.T, hour int, subscription string, payloads ...string) (advice string, sent int) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Duration(hour) * time.Hour)
@@ -83,7 +83,7 @@ func forwardOrders(t *testing.T, hour int, subscription string, payloads ...stri
 	return advice, sent
 }
 
-func TestAdvisedCommandEndsItsProblem(t *testing.T) {
+func TestAdvisedCommandFixesItsProblem(t *testing.T) {
 	for command, r := range remedies {
 		t.Run(command, func(t *testing.T) {
 			t.Chdir(t.TempDir())

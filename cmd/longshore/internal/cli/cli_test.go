@@ -43,7 +43,7 @@ func TestHelp(t *testing.T) {
 			}
 			golden.Compare(t, filepath.Join("testdata/help", name+".golden"), []byte(out))
 			if strings.Contains(out, "\x1b") {
-				t.Error("got colours off a terminal")
+				t.Error("got colour codes although the output is not a terminal")
 			}
 		})
 	}
@@ -64,13 +64,13 @@ func TestUsageErrors(t *testing.T) {
 		want string
 	}{
 		{"unknown command", []string{"rnu", "x.yaml"}, `unknown command "rnu" for "longshore": did you mean run?; see longshore --help`},
-		{"unknown command like none", []string{"frobnicate"}, `unknown command "frobnicate" for "longshore"; see longshore --help`},
+		{"unknown command without a suggestion", []string{"frobnicate"}, `unknown command "frobnicate" for "longshore"; see longshore --help`},
 		{"swapped letters", []string{"explian", "x.yaml"}, "did you mean explain?"},
-		{"an argument too many", []string{"version", "1"}, `longshore version takes no arguments, got "1"`},
+		{"extra argument", []string{"version", "1"}, `longshore version takes no arguments, got "1"`},
 		{"unknown flag", []string{"run", "--drain", "1s", "x.yaml"}, "unknown flag: --drain; see longshore run --help"},
 		{"no file", []string{"run"}, "FILE is missing; see longshore run --help"},
 		{"two files", []string{"explain", "a.yaml", "b.yaml"}, "expected one FILE, got 2 arguments"},
-		{"output form", []string{"explain", "-o", "xml", "a.yaml"}, `--output cannot be "xml": use text, json or markdown`},
+		{"output format", []string{"explain", "-o", "xml", "a.yaml"}, `--output cannot be "xml": use text, json or markdown`},
 		{"brief JSON", []string{"explain", "--brief", "-o", "json", "a.yaml"}, "--brief is for --output text"},
 		{"log level", []string{"version", "--log-level", "loud"}, `--log-level cannot be "loud": use debug, info, warn or error`},
 		{"log format", []string{"version", "--log-format", "xml"}, `--log-format cannot be "xml": use text or json`},
@@ -100,7 +100,7 @@ func TestUsageErrors(t *testing.T) {
 				t.Errorf("got status %d and output %q, want %d and none", status, out, ExitUsage)
 			}
 			if !strings.HasPrefix(errs, "longshore: ") || !strings.Contains(errs, tt.want) {
-				t.Errorf("got %q, want it to say %q", errs, tt.want)
+				t.Errorf("got %q, want it to contain %q", errs, tt.want)
 			}
 		})
 	}
@@ -136,18 +136,18 @@ func TestVersion(t *testing.T) {
 		t.Fatalf("got status %d, %q: %v", status, out, err)
 	}
 	if b.Version == "" || b.Go == "" || b.Platform == "" || b.Protocol != 1 {
-		t.Errorf("got %+v, want all of it", b)
+		t.Errorf("got %+v, want every field set", b)
 	}
 	_, out, _ = call(t, "version")
 	if !strings.HasPrefix(out, "longshore "+b.Version) {
 		t.Errorf("got %q, want the version first", out)
 	}
 	if status, flag, _ := call(t, "--version"); status != ExitOK || flag != out {
-		t.Errorf("got status %d and %q, want what the command says", status, flag)
+		t.Errorf("got status %d and %q, want the output of the version command", status, flag)
 	}
 }
 
-func TestBuiltFrom(t *testing.T) {
+func TestVersionComesFromBuildInfo(t *testing.T) {
 	info := &debug.BuildInfo{
 		Main: debug.Module{Version: "v1.2.3"},
 		Settings: []debug.BuildSetting{
@@ -165,8 +165,7 @@ func TestBuiltFrom(t *testing.T) {
 	}
 }
 
-// What is printed and cannot be written is no usage error.
-func TestUnwritableOutput(t *testing.T) {
+func TestUnwritableOutputIsNotAUsageError(t *testing.T) {
 	readOnly, err := os.Open(os.DevNull)
 	if err != nil {
 		t.Fatal(err)
@@ -181,7 +180,7 @@ func TestUnwritableOutput(t *testing.T) {
 	}
 }
 
-func TestPluginThatIsNotThere(t *testing.T) {
+func TestMissingPluginErrorSuggestsPluginList(t *testing.T) {
 	status, _, errs := call(t, "plugin", "describe", "no-such-transport")
 	if status != ExitStart || !strings.Contains(errs, "run longshore plugin list to see the installed plugins") {
 		t.Errorf("got status %d and %q", status, errs)

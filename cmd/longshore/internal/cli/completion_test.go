@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// complete returns what the shell is offered for the last of args.
+// complete returns the shell completions for the last of args.
 func complete(t *testing.T, args ...string) (offers []string, directive cobra.ShellCompDirective) {
 	t.Helper()
 	_, out, _ := call(t, append([]string{cobra.ShellCompRequestCmd}, args...)...)
@@ -29,7 +29,7 @@ func complete(t *testing.T, args ...string) (offers []string, directive cobra.Sh
 	return lines[:last], directive
 }
 
-// The help of each flag says which values it takes, so the completion must agree with it.
+// Each flag's help text lists the values that it takes. The completions must match that list.
 func TestFlagValuesAreCompleted(t *testing.T) {
 	var (
 		listsValues    = regexp.MustCompile(`: ([a-z]+(?:(?:, | or )[a-z]+)*)(?: \(comma-separated\))?$`)

@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-func TestWords(t *testing.T) {
+func TestSplitWords(t *testing.T) {
 	for in, want := range map[string][]string{
 		"a b":                 {"a", "b"},
 		"  a\t 'b c'  \n":     {"a", "b c"},
@@ -35,18 +35,18 @@ func TestWords(t *testing.T) {
 		`"it's"`:              {"it's"},
 	} {
 		if got, err := splitWords(in); err != nil || !cmp.Equal(want, got) {
-			t.Errorf("words(%q) = %q, %v; want %q", in, got, err, want)
+			t.Errorf("splitWords(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
 	for in, want := range map[string]string{"": "the command is empty", "  ": "the command is empty", "a 'b": "unterminated", `a\`: "unterminated", `"a\"`: "unterminated"} {
 		if got, err := splitWords(in); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("words(%q) = %q, %v; want an error that says %q", in, got, err, want)
+			t.Errorf("splitWords(%q) = %q, %v; want an error containing %q", in, got, err, want)
 		}
 	}
 }
 
-// A call that cannot end well is refused before anything runs: nothing is there
-// to start at this path.
+// Invalid arguments are rejected before the plugin starts. The plugin's path does not exist, so an attempt
+// to start it would give a different error.
 func TestConformUsage(t *testing.T) {
 	dir := t.TempDir()
 	bad := filepath.Join(dir, "bad.yaml")
@@ -58,23 +58,23 @@ func TestConformUsage(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no path":            {nil, "PATH is missing; see longshore conform --help"},
-		"path with list":     {[]string{"--list", path}, "takes no argument"},
-		"output form":        {[]string{path, "-o", "xml"}, `--output cannot be "xml": use text, json or markdown`},
-		"list as page":       {[]string{"--list", "-o", "markdown"}, "--list supports only --output text or json"},
-		"pattern":            {[]string{path, "--run", "("}, "--run: error parsing regexp"},
-		"no such case":       {[]string{path, "--run", "^nothing$"}, `--run: no case matches "^nothing$"; --list shows them`},
-		"none at a time":     {[]string{path, "--parallel", "0"}, "--parallel: must be at least 1, got 0"},
-		"no wait":            {[]string{path, "--wait", "0s"}, "--wait: 0s is too short; use a longer duration"},
-		"duration":           {[]string{path, "--max-hold", "5"}, "use a duration such as 5s or 1m30s"},
-		"card of no form":    {[]string{path, "--card", "card.txt"}, "write report card.txt: unknown format; end it with .json or .md"},
-		"card in no folder":  {[]string{path, "--card", dir + "/none/card.md"}, dir + "/none" + " does not exist"},
-		"injector":           {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: executable file not found in $PATH; install it or use its full path"},
-		"quote":              {[]string{path, "--collect", "cat 'x"}, "--collect: unterminated quote or backslash"},
-		"settings":           {[]string{path, "--settings", bad}, bad + ":2:1: a: is already defined"},
-		"options":            {[]string{path, "--options", bad}, bad + ":2:1: a: is already defined"},
-		"no settings file":   {[]string{path, "--settings", dir + "/none.yaml"}, "read settings file: open " + dir + "/none.yaml: no such file or directory"},
-		"empty disconnecter": {[]string{path, "--disconnect", " "}, "--disconnect: the command is empty"},
+		"no path":                  {nil, "PATH is missing; see longshore conform --help"},
+		"path with list":           {[]string{"--list", path}, "takes no argument"},
+		"output format":            {[]string{path, "-o", "xml"}, `--output cannot be "xml": use text, json or markdown`},
+		"list as markdown":         {[]string{"--list", "-o", "markdown"}, "--list supports only --output text or json"},
+		"pattern":                  {[]string{path, "--run", "("}, "--run: error parsing regexp"},
+		"no such case":             {[]string{path, "--run", "^nothing$"}, `--run: no case matches "^nothing$"; --list shows them`},
+		"zero parallel":            {[]string{path, "--parallel", "0"}, "--parallel: must be at least 1, got 0"},
+		"no wait":                  {[]string{path, "--wait", "0s"}, "--wait: 0s is too short; use a longer duration"},
+		"duration":                 {[]string{path, "--max-hold", "5"}, "use a duration such as 5s or 1m30s"},
+		"unknown report format":    {[]string{path, "--card", "card.txt"}, "write report card.txt: unknown format; end it with .json or .md"},
+		"missing report directory": {[]string{path, "--card", dir + "/none/card.md"}, dir + "/none" + " does not exist"},
+		"injector":                 {[]string{path, "--inject", "no-such-injector x"}, "--inject: find command no-such-injector: executable file not found in $PATH; install it or use its full path"},
+		"quote":                    {[]string{path, "--collect", "cat 'x"}, "--collect: unterminated quote or backslash"},
+		"settings":                 {[]string{path, "--settings", bad}, bad + ":2:1: a: is already defined"},
+		"options":                  {[]string{path, "--options", bad}, bad + ":2:1: a: is already defined"},
+		"no settings file":         {[]string{path, "--settings", dir + "/none.yaml"}, "read settings file: open " + dir + "/none.yaml: no such file or directory"},
+		"empty disconnecter":       {[]string{path, "--disconnect", " "}, "--disconnect: the command is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, out, errs := call(t, append([]string{"conform"}, tt.args...)...)
@@ -82,14 +82,14 @@ func TestConformUsage(t *testing.T) {
 				t.Errorf("got status %d and output %q, want %d and none", status, out, ExitUsage)
 			}
 			if !strings.HasPrefix(errs, "longshore: ") || !strings.Contains(errs, tt.want) || strings.Count(errs, "\n") != 1 {
-				t.Errorf("got %q, want one line that says %q", errs, tt.want)
+				t.Errorf("got %q, want one line containing %q", errs, tt.want)
 			}
 		})
 	}
 }
 
-// What is no plugin has a status of its own, one line, and no card.
-func TestConformNoPlugin(t *testing.T) {
+// If the path is not a plugin, conform exits with ExitNotPlugin, prints one error line and writes no report.
+func TestConformRejectsAPathThatIsNotAPlugin(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string, mode fs.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -100,10 +100,10 @@ func TestConformNoPlugin(t *testing.T) {
 	}
 	for name, tt := range map[string]struct{ path, want string }{
 		"missing":        {filepath.Join(dir, "longshore-transport-none"), "no such file"},
-		"folder":         {dir, "the file must be named longshore-transport-"},
+		"directory":      {dir, "the file must be named longshore-transport-"},
 		"not executable": {write("longshore-transport-plain", "x", 0o600), "chmod +x"},
-		"no program":     {write("longshore-transport-text", "x\n", 0o700), "exec: the file is neither"},
-		"other name":     {write("plugin", "#!/bin/sh\n", 0o700), "the file must be named longshore-transport-"},
+		"not a program":  {write("longshore-transport-text", "x\n", 0o700), "exec: the file is neither"},
+		"wrong name":     {write("plugin", "#!/bin/sh\n", 0o700), "the file must be named longshore-transport-"},
 		"other program":  {write("longshore-transport-sh", "#!/bin/sh\necho hello\n", 0o700), "the plugin exited with status 0 before its handshake"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestConformNoPlugin(t *testing.T) {
 				t.Errorf("got status %d and output %q, want %d and none", status, out, ExitNotPlugin)
 			}
 			if !strings.HasPrefix(errs, "longshore: start plugin ") || !strings.Contains(errs, tt.want) || strings.Count(errs, "\n") != 1 {
-				t.Errorf("got %q, want one line that says %q", errs, tt.want)
+				t.Errorf("got %q, want one line containing %q", errs, tt.want)
 			}
 			if left, err := os.ReadDir(cards); err != nil || len(left) > 0 {
 				t.Errorf("got files %v, %v; want none", left, err)
@@ -126,7 +126,7 @@ func TestListCases(t *testing.T) {
 	status, out, _ := call(t, "conform", "--list", "--output", "json")
 	var all []listedCase
 	if err := json.Unmarshal([]byte(out), &all); err != nil || status != ExitOK || len(all) != len(conform.Cases()) {
-		t.Fatalf("got status %d, %d cases, %v; want the %d there are", status, len(all), err, len(conform.Cases()))
+		t.Fatalf("got status %d, %d cases, %v; want %d cases", status, len(all), err, len(conform.Cases()))
 	}
 	status, out, _ = call(t, "conform", "--list", "--run", "^"+all[0].ID+"$")
 	if !strings.HasPrefix(out, all[0].ID) || !strings.HasSuffix(out, "  "+all[0].Claim+"\n") || strings.Count(out, "\n") != 1 || status != ExitOK {
@@ -153,7 +153,7 @@ func TestProgress(t *testing.T) {
 	golden.Compare(t, "testdata/progress.golden", b.Bytes())
 }
 
-// What the plugin says of a field is said of the line that holds it.
+// The plugin's error about a field is reported at that field's line in the settings file.
 func TestSettingsError(t *testing.T) {
 	file, err := config.ParseSettings("s.yaml", []byte("queue:\n  bogus: x\nport: 1\n"), nil)
 	if err != nil {
@@ -167,10 +167,10 @@ func TestSettingsError(t *testing.T) {
 		step string
 		want string
 	}{
-		"settings":  {suiteRun{settings: file}, "settings", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
-		"options":   {suiteRun{subscriptionOptions: file}, "subscription", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
-		"no file":   {suiteRun{}, "settings", "plugin x refuses the settings: refused: queue.bogus: unknown field; remove it\nplugin x refuses the settings: refused: port: is too small"},
-		"another's": {suiteRun{settings: file}, "destination", "plugin x refuses the destination: refused: queue.bogus"},
+		"settings":   {suiteRun{settings: file}, "settings", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
+		"options":    {suiteRun{subscriptionOptions: file}, "subscription", "s.yaml:2:3: queue.bogus: unknown field; remove it\ns.yaml:3:1: port: is too small"},
+		"no file":    {suiteRun{}, "settings", "plugin x refuses the settings: refused: queue.bogus: unknown field; remove it\nplugin x refuses the settings: refused: port: is too small"},
+		"other step": {suiteRun{settings: file}, "destination", "plugin x refuses the destination: refused: queue.bogus"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			refused.Step = tt.step
@@ -189,7 +189,7 @@ func TestExplainErrors(t *testing.T) {
 		t.Errorf("got status %d, %q; want %q", exitStatus(start), got, want)
 	}
 	if got := exitStatus(p.rewordError(&process.StartError{Stage: process.StageDirectory})); got != ExitStart {
-		t.Errorf("got status %d for a folder that cannot be made, want %d: that is no plugin's fault", got, ExitStart)
+		t.Errorf("got status %d when the directory cannot be created, want %d: the plugin is not at fault", got, ExitStart)
 	}
 	lacking := p.rewordError(&conform.SubjectError{Field: "destination", Reason: "is none", Fix: "give one"})
 	if got, want := lacking.Error(), "--to: is none; give one; see longshore conform --help"; got != want || exitStatus(lacking) != ExitUsage {
@@ -197,7 +197,7 @@ func TestExplainErrors(t *testing.T) {
 	}
 	other := errors.New("x")
 	if got := p.rewordError(other); !errors.Is(got, other) {
-		t.Errorf("got %v, want it as it is", got)
+		t.Errorf("got %v, want the error unchanged", got)
 	}
 }
 

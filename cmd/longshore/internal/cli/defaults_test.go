@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
-// parse returns the command that a line names, with its flags set, and its arguments.
+// parse parses a command line. It returns the command, with its flags set, and the positional arguments.
 func parse(t testing.TB, line ...string) (*cobra.Command, []string) {
 	t.Helper()
 	cmd, rest, err := new(App).root().Find(line)
@@ -49,10 +49,10 @@ func TestWhichCommandLinesUseADefault(t *testing.T) {
 			// The journal or address is given.
 			"dlq list store", "dlq export 7", "dlq replay 7 9", "dlq show 7 9", "scheduled show 7 --name a", "scheduled cancel name:file --all",
 			"find store x", "find 7 --key k", "find db:9090 --text x", "dlq import store store", "pause db:9090 orders",
-			// It is mistyped, or an unset shell variable.
+			// The journal or address is mistyped, or is empty because a shell variable is unset.
 			"dlq list 9", "erase 9 --key k", "dlq delete stroe --all", "retries cancel stroe 9", "retries cancel outbox-old.db 9",
 			"retries park stroe", "dlq delete '' 9", "dlq delete '' --all", "find stroe --key k", "find ''", "pause ''", "dlq import ''",
-			// It is given, and what follows is missing.
+			// The journal or address is given, but the argument after it is missing.
 			"retries cancel 7", "dlq show store", "find store", "find srvice.yaml", "find lost.db", "find postgres://u:p@db/shop", "find host=db",
 			"find 127.0.0.1:9090", "find https://shop.example", "dlq import service.yaml", "journal import postgres://db/shop",
 			"dlq import u:p@db/shop", "pause localhost:9090", "pause db:9090#token=t",

@@ -15,8 +15,8 @@ import (
 
 const schema7 = "\x00\x00\x00\x00\x07"
 
-// storeEvents creates the journal "store" with three dead letters: framed JSON that holds a key,
-// framed Avro and a tombstone.
+// storeEvents creates the journal "store" with three dead letters: JSON that blocks its ordering key, Avro,
+// and a tombstone. The first two have a schema registry frame.
 func storeEvents(t *testing.T) {
 	t.Chdir(t.TempDir())
 	order := core.Message{Payload: []byte(schema7 + `{"id":1}`), Headers: core.Headers{{Name: "partition-key", Value: []byte("ann")}}}

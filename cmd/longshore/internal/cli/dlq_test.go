@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// step is a command line, its exit status, and a part of its output.
+// step is a command line with its expected exit status and a substring of its expected output.
 type step struct {
 	args   string
 	status int
@@ -197,7 +197,7 @@ func TestReplayChecksItsTargetAgainstTheServiceFile(t *testing.T) {
 		step{"dlq replay service.yaml 2 --to a@b/c", 0, "Replay 1 to a@b/c@in: 0 succeeded"},
 	)
 	if _, _, errs := call(t, "dlq", "replay", "service.yaml", "1"); errs != "" {
-		t.Errorf("a letter whose subscription exists got the note %q", errs)
+		t.Errorf("got the note %q, want none because the subscription exists", errs)
 	}
 }
 

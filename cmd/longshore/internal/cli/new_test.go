@@ -24,7 +24,7 @@ func TestNewHelp(t *testing.T) {
 	}
 }
 
-// What is printed are the steps that lead on, for each kind of build.
+// "new transport" prints different next steps for a release, a checkout and a development build.
 func TestNextSteps(t *testing.T) {
 	var all strings.Builder
 	for _, tt := range []struct {
@@ -51,13 +51,13 @@ func TestNewTransport(t *testing.T) {
 		t.Fatalf("got status %d, standard error %q", status, errs)
 	}
 	if want := "cd a/b\n  go mod tidy\n"; !strings.Contains(out, want) {
-		t.Errorf("got %q, want it to say %q", out, want)
+		t.Errorf("got %q, want it to contain %q", out, want)
 	}
 	mod, err := os.ReadFile("a/b/go.mod")
 	if err != nil || !strings.Contains(string(mod), "=> "+root) {
 		t.Errorf("got %q, %v", mod, err)
 	}
-	// A second time there is something already.
+	// A second run fails because the directory is no longer empty.
 	status, out, errs = call(t, "new", "transport", "harbour", "--dir", "a/b")
 	if status != ExitUsage || out != "" || !strings.Contains(errs, `--dir cannot be "a/b": it already contains`) {
 		t.Errorf("got status %d, %q and %q, want %d", status, out, errs, ExitUsage)
@@ -89,7 +89,7 @@ func TestNewTransportUsage(t *testing.T) {
 				t.Errorf("got status %d and output %q, want %d and none", status, out, tt.status)
 			}
 			if !strings.HasPrefix(errs, "longshore: ") || !strings.Contains(errs, tt.want) {
-				t.Errorf("got %q, want it to say %q", errs, tt.want)
+				t.Errorf("got %q, want it to contain %q", errs, tt.want)
 			}
 		})
 	}
@@ -97,12 +97,12 @@ func TestNewTransportUsage(t *testing.T) {
 		t.Errorf("got status %d and %q", status, errs)
 	}
 	if entries, err := os.ReadDir("."); err != nil || len(entries) != 1 {
-		t.Errorf("%v: got %v in the folder, want the file alone", err, entries)
+		t.Errorf("%v: got %v in the directory, want only the file", err, entries)
 	}
 }
 
-// Only what others can fetch is required.
-func TestReleaseOf(t *testing.T) {
+// The generated go.mod may require only a longshore version that other users can download.
+func TestReleaseVersionOf(t *testing.T) {
 	const here = scaffold.Longshore
 	for _, tt := range []struct {
 		name string
@@ -112,10 +112,10 @@ func TestReleaseOf(t *testing.T) {
 		{"no version", debug.Module{Path: here}, ""},
 		{"go build", debug.Module{Path: here, Version: "(devel)"}, ""},
 		{"a tag", debug.Module{Path: here, Version: "v1.2.3"}, "v1.2.3"},
-		{"a tag before a release", debug.Module{Path: here, Version: "v1.2.3-rc.1"}, "v1.2.3-rc.1"},
+		{"a pre-release tag", debug.Module{Path: here, Version: "v1.2.3-rc.1"}, "v1.2.3-rc.1"},
 		{"a tag with changes", debug.Module{Path: here, Version: "v1.2.3+dirty"}, ""},
 		{"a commit of a checkout", debug.Module{Path: here, Version: "v0.0.0-20261130104524-8d831b5aaaaa"}, ""},
-		{"a commit behind a tag", debug.Module{Path: here, Version: "v1.2.4-0.20261130104524-8d831b5aaaaa"}, ""},
+		{"a commit after a tag", debug.Module{Path: here, Version: "v1.2.4-0.20261130104524-8d831b5aaaaa"}, ""},
 		{"a commit that go install fetched", debug.Module{Path: here, Version: "v0.0.0-20261130104524-8d831b5aaaaa", Sum: "h1:x"}, "v0.0.0-20261130104524-8d831b5aaaaa"},
 		{"a tool of a module that replaces it", debug.Module{Path: here, Version: "v1.2.3", Replace: &debug.Module{Path: "../longshore"}}, ""},
 		{"another module", debug.Module{Path: "example.com/fork", Version: "v1.2.3"}, ""},

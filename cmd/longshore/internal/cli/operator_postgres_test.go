@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-// The shops share a database, so a command that reaches beyond its own service fails too.
+// All subtests share one database, so this also catches a command that changes another service's data.
 func TestOperationsOnPostgres(t *testing.T) {
 	url := postgres.New(t, "fsync=off").Database(t)
 	testOperations(t, func(*testing.T) storage.Config {

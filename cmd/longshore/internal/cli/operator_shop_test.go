@@ -42,10 +42,10 @@ subscriptions:
   - {from: in, name: orders, exec: cat, retry: local, max_attempts: 5, dead_letter: {store: true}, on_undecodable: drop}
 `
 
-// payloadPrefix is followed by the message's name.
+// A test message's payload is payloadPrefix followed by the message's name.
 const payloadPrefix = "order "
 
-// places says where each message is, by its name.
+// places maps a message's name to its location, such as "dead_letter orders@in".
 type places map[string]string
 
 const (
@@ -53,16 +53,16 @@ const (
 	handled = "handled"
 )
 
-// shop is a service with a message in each place where one can wait. Its handler always succeeds.
+// shop is a test service with one message in every place where messages can wait. Its handler always succeeds.
 type shop struct {
 	*testing.T
 	store                storage.Config
 	dir, plugin, address string
 	broker               queuebroker.Broker
 	deployed             deployment
-	ids                  map[string]string // by the message's name
+	ids                  map[string]string // message IDs by name
 
-	// Each start replaces these.
+	// These fields are replaced each time the service starts.
 	service   *servicetest.Service
 	orders    *host.Subscription
 	publisher *host.Publisher[[]byte]
@@ -127,7 +127,7 @@ func (s *shop) serveBroker() {
 	s.Cleanup(func() { listener.Close() })
 	s.address = listener.Addr().String()
 	go func() {
-		for { // server.Accept would log the end of the listener
+		for { // not server.Accept, which logs an error when the listener closes
 			conn, err := listener.Accept()
 			if err != nil {
 				return
@@ -224,7 +224,7 @@ func (s *shop) enqueue(queue, name string) {
 	s.check(s.broker.Send(queuebroker.Request{Queue: queue, Messages: []queuebroker.Message{{Payload: payload(name)}}}, new(queuebroker.Reply)))
 }
 
-// commitMistyped adds an outbox message for an endpoint that the shop lacks.
+// commitMistyped commits an outbox message whose endpoint name is misspelled.
 func (s *shop) commitMistyped() {
 	ctx := s.Context()
 	conn, err := pgx.Connect(ctx, s.store.Postgres)
@@ -248,7 +248,7 @@ func (s *shop) changeWithoutMove() {
 	s.longshore("doctor", "--strict", ExitStart, "hosttest")
 }
 
-// holdRetryInMove makes a retry due, which only the end of a move lets run.
+// holdRetryInMove begins a broker move and makes a retry due. The retry cannot run until the move ends.
 func (s *shop) holdRetryInMove() {
 	s.longshore("move begin", "", ExitOK, "is moving")
 	s.awaitDrain()
@@ -289,12 +289,12 @@ func (s *shop) longshore(command, args string, status int, want string) string {
 
 func singleSpaced(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// places looks into the journal, the broker and the handler's calls. It also notes the messages' IDs.
+// places locates every message in the journal, the broker and the handler's calls. It also updates s.ids.
 func (s *shop) places() places {
 	all := make(places)
 	add := func(payload, place string) {
 		name := strings.TrimPrefix(payload, payloadPrefix)
-		all[name] = singleSpaced(all[name] + " " + place) // a duplicate has two places
+		all[name] = singleSpaced(all[name] + " " + place) // a duplicate is listed with both locations
 	}
 	var found search.Page
 	for more := true; more; more = found.NextAfter != "" {
@@ -314,7 +314,7 @@ func (s *shop) places() places {
 		}
 	}
 	for _, run := range s.service.Runs() {
-		add(strings.SplitN(run, " ", 3)[2], handled) // it follows the subscription and the attempt
+		add(strings.SplitN(run, " ", 3)[2], handled) // a run is "subscription attempt payload"
 	}
 	return all
 }

@@ -14,18 +14,18 @@ import (
 	"github.com/longshore-go/longshore/internal/app/storage"
 )
 
-// operation is one use of a command on a new shop. It is tried while the shop runs, and while it is stopped.
+// operation is a test case for one operator command. It runs against a running service and a stopped one.
 type operation struct {
 	command string
-	args    string // those after the service file; see shop.longshore
-	want    string // a part of the output
-	effect  places // once the shop runs again; all other messages must stay where they are
+	args    string // the arguments after the service file; see shop.longshore
+	want    string // a substring of the output
+	effect  places // new message locations, checked with the service running; other messages must not move
 
-	before, after         func(*shop) // the shop runs during both
+	before, after         func(*shop) // called while the service is running
 	onSQLite, whenStopped *refusal
 }
 
-// refusal is the answer of a command that changes nothing.
+// refusal is the exit status and output of a command that is rejected and changes nothing.
 type refusal struct {
 	status int
 	want   string
@@ -143,7 +143,7 @@ var operations = []operation{
 	},
 }
 
-// otherCommands lists the commands that are not among the operations, by the reason.
+// otherCommands lists the commands that operations does not cover, grouped by the reason.
 var otherCommands = map[string][]string{
 	"it is the service itself":         {"run", "demo"},
 	"it asks the service over HTTP":    {"status", "pause", "resume"},

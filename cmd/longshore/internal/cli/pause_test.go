@@ -25,7 +25,7 @@ const (
 )
 
 // adminService is a running service with the subscriptions orders@in, mail@in, mail@other and
-// a@b@other. Its handler of orders always fails.
+// a@b@other. The handler for orders always fails.
 type adminService struct {
 	*servicetest.Service
 	broker  *hosttest.Broker
@@ -110,7 +110,7 @@ func TestPauseNeedsExactlyOneSubscription(t *testing.T) {
 
 func TestPauseNeedsTheFullToken(t *testing.T) {
 	s := startAdminService(t)
-	// The default link's token is not sent to an address on the command line.
+	// The token in LONGSHORE_ADMIN is not sent to an address given on the command line.
 	t.Setenv(adminVariable, s.address+"#token="+fullToken)
 	line := "pause " + s.address + " orders"
 	runSteps(t, step{line, ExitInternal, "the admin token is missing"})

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// shell returns a command that runs script, and the log that it writes.
+// shell returns a Command that runs script with sh, and the buffer that receives its log.
 func shell(t *testing.T, script string) (*Command, *bytes.Buffer) {
 	t.Helper()
 	path, err := Find("sh")
@@ -43,7 +43,7 @@ func shell(t *testing.T, script string) (*Command, *bytes.Buffer) {
 	}, &log
 }
 
-// input is a message with a payload.
+// input returns an Input with the given payload.
 func input(payload string) Input {
 	return Input{
 		Endpoint: "in", Subscription: "orders", Attempt: 2,
@@ -51,7 +51,7 @@ func input(payload string) Input {
 	}
 }
 
-func TestStatus(t *testing.T) {
+func TestFailedCommandReturnsAnExitError(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         ExitError
@@ -77,8 +77,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-func TestPayloadGoesThrough(t *testing.T) {
-	// More than a pipe holds, with every byte.
+func TestLargeBinaryPayloadIsUnchanged(t *testing.T) {
+	// The payload is larger than a pipe's buffer, and contains newlines, NULs and invalid UTF-8.
 	payload := bytes.Repeat([]byte("0123456789abcdef\n\x00\xff"), 50_000)
 	c, _ := shell(t, "cat")
 	got, err := c.Run(t.Context(), input(string(payload)))
@@ -90,10 +90,10 @@ func TestPayloadGoesThrough(t *testing.T) {
 	}
 }
 
-func TestUnreadPayloadIsNoFailure(t *testing.T) {
+func TestUnreadPayloadIsNotAFailure(t *testing.T) {
 	c, _ := shell(t, "exit 0")
 	if _, err := c.Run(t.Context(), input(strings.Repeat("x", 1<<20))); err != nil {
-		t.Errorf("got %v, want that the command need not read", err)
+		t.Errorf("got %v, want success although the command did not read its input", err)
 	}
 }
 
@@ -170,7 +170,7 @@ func TestManyHeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, _ := strconv.Atoi(strings.TrimSpace(string(got.Payload))); n < 1000 || n > 2000 {
-		t.Errorf("got %s headers, want what fits %d bytes", got.Payload, maxTotalHeaderBytes)
+		t.Errorf("got %s headers, want as many as fit in %d bytes", got.Payload, maxTotalHeaderBytes)
 	}
 }
 
@@ -208,19 +208,18 @@ func TestTimeoutEndsACommandThatHangs(t *testing.T) {
 	}
 }
 
-// What a command leaves running in the background neither holds the message up
-// nor outlives it.
-func TestLeftBehindIsEnded(t *testing.T) {
+// A background process that the command leaves behind does not delay the result, and is killed.
+func TestBackgroundProcessIsKilled(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	c, _ := shell(t, `sleep 3600 & echo $! > `+pidFile+`; echo done`)
 	got, err := c.Run(t.Context(), input(""))
 	if err != nil || string(got.Payload) != "done\n" {
 		t.Errorf("got %q, %v; want its output", got.Payload, err)
 	}
-	gone(t, pidFile)
+	awaitExit(t, pidFile)
 }
 
-// A timeout ends the process group in the same way.
+// Cancellation kills the command's whole process group. A timeout uses the same mechanism.
 func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
 	for name, trap := range map[string]string{"exits on SIGTERM": "exit 0", "ignores SIGTERM": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -238,7 +237,7 @@ func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
 			if err := waittest.Receive(t, ended); !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v, want %v", err, context.Canceled)
 			}
-			gone(t, pidFile)
+			awaitExit(t, pidFile)
 		})
 	}
 }
@@ -254,8 +253,8 @@ func awaitPID(t *testing.T, file string) (pid int) {
 	return pid
 }
 
-// gone waits until the process named in a file has exited.
-func gone(t *testing.T, pidFile string) {
+// awaitExit waits until the process whose ID is in pidFile has exited.
+func awaitExit(t *testing.T, pidFile string) {
 	t.Helper()
 	pid := awaitPID(t, pidFile)
 	waittest.Until(t, "the process has exited", func() bool { return !alive(pid) })
@@ -289,14 +288,14 @@ func TestFind(t *testing.T) {
 			}
 		})
 	}
-	t.Run("current folder", func(t *testing.T) {
+	t.Run("current directory", func(t *testing.T) {
 		t.Chdir(dir)
 		t.Setenv("PATH", ".")
 		if err := os.Chmod(plain, 0o700); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := Find("plain"); err == nil || !strings.Contains(err.Error(), "use ./plain") {
-			t.Errorf("got %v, want the way out", err)
+			t.Errorf("got %v, want the advice to use ./plain", err)
 		}
 	})
 }

@@ -51,7 +51,7 @@ func FuzzFindReply(f *testing.F) {
 	f.Fuzz(func(t *testing.T, line []byte) {
 		if _, text, _ := findReply("a", line); text != nil {
 			if !bytes.Contains(line, text) || text[0] != '{' {
-				t.Errorf("got %q, which is no object in the line", text)
+				t.Errorf("got %q, want a JSON object from the line", text)
 			}
 			decodeReply(text)
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// kill -9 of this process ends the command that it runs.
+// When the host is killed with SIGKILL, the command that it was running exits too.
 func TestDeathEndsTheCommand(t *testing.T) {
 	if pidFile := os.Getenv("LONGSHORE_TEST_DEATH"); pidFile != "" {
 		c, _ := shell(t, `echo $$ > `+pidFile+`; exec sleep 600`)
@@ -28,5 +28,5 @@ func TestDeathEndsTheCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = host.Wait()
-	gone(t, pidFile)
+	awaitExit(t, pidFile)
 }

@@ -58,7 +58,7 @@ func TestWorkersRunConcurrently(t *testing.T) {
 	wg.Wait()
 }
 
-func TestWorkerThatExitsBetweenMessagesFailsNone(t *testing.T) {
+func TestWorkerThatExitsBetweenMessagesFailsNoMessage(t *testing.T) {
 	p := pool(t, `next; reply`)
 	if first, second := workerPID(t, p), workerPID(t, p); first == second {
 		t.Errorf("got process %s twice", first)
@@ -109,7 +109,7 @@ func TestCloseEndsAWorkersChildren(t *testing.T) {
 	p := pool(t, `sleep 600 2>`+os.DevNull+` & echo $! >`+pidFile+`; while next; do reply; done`)
 	workerPID(t, p)
 	p.Close()
-	gone(t, pidFile)
+	awaitExit(t, pidFile)
 }
 
 func TestReplyIsFoundAfterProgressOutput(t *testing.T) {

@@ -22,7 +22,7 @@ func environment(name string) (string, bool) {
 		"LONGSHORE_TEST_DIR":        "/opt/longshore",
 		"LONGSHORE_TEST_SECRET":     "hush-hush",
 		"LONGSHORE_TEST_EMPTY_NAME": "",
-		"REDIS_ADDRESS":             "127.0.0.1:6379", // of examples
+		"REDIS_ADDRESS":             "127.0.0.1:6379", // used by the examples
 	}[name]
 	return v, ok
 }
@@ -44,8 +44,7 @@ func TestCommonMistakesNameTheirFix(t *testing.T) {
 	}
 }
 
-// Each bad file is refused with an error that names the line, the field
-// and the fix, all of them together.
+// Each bad file is rejected with one error that lists every problem, each with its line, field and fix.
 func TestBadFiles(t *testing.T) {
 	files, err := filepath.Glob("testdata/bad/*.yaml")
 	if err != nil || len(files) < 20 {
@@ -67,7 +66,7 @@ func TestBadFiles(t *testing.T) {
 			for _, p := range bad.Problems {
 				all = append(all, p.Format(name)+"\n"...)
 				if p.Fix == "" || p.Line < 1 || p.Column < 1 {
-					t.Errorf("problem without fix or place: %+v", p)
+					t.Errorf("problem without a fix or position: %+v", p)
 				}
 			}
 			golden.Compare(t, strings.TrimSuffix(path, ".yaml")+".golden", all)
@@ -75,7 +74,7 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-func TestEverything(t *testing.T) {
+func TestLoadDecodesEveryField(t *testing.T) {
 	got, err := Load("testdata/good/everything.yaml", environment)
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +170,7 @@ func TestPositions(t *testing.T) {
 	}
 }
 
-func TestLoadRefuses(t *testing.T) {
+func TestLoadErrorNamesAnUnreadableFile(t *testing.T) {
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large.yaml")
 	if err := os.WriteFile(large, make([]byte, maxFileBytes+1), 0o600); err != nil {
@@ -186,8 +185,7 @@ func TestLoadRefuses(t *testing.T) {
 	}
 }
 
-// What a variable holds never shows in an error.
-func TestSecretsStayOut(t *testing.T) {
+func TestErrorsNeverShowAVariablesValue(t *testing.T) {
 	text := "endpoints:\n  in: {transport: pipe, settings: {a: '${env:LONGSHORE_TEST_SECRET}', b: '${env:NONE}'}}\n" +
 		"subscriptions: [{from: '${env:LONGSHORE_TEST_SECRET}', name: '${env:LONGSHORE_TEST_SECRET}'}]\n"
 	_, err := Parse("x.yaml", []byte(text), environment)
@@ -196,7 +194,7 @@ func TestSecretsStayOut(t *testing.T) {
 	}
 }
 
-// A few bytes of aliases must not grow without end.
+// Nested YAML aliases must not expand a small file without limit (the "billion laughs" attack).
 func TestAliasesAreBounded(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("endpoints:\n  in:\n    transport: pipe\n    settings:\n      a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n")
@@ -211,7 +209,7 @@ func TestAliasesAreBounded(t *testing.T) {
 	b.WriteString("subscriptions: [{from: in, name: a, forward: {to: in, name: b}}]\n")
 	_, err := Parse("x.yaml", []byte(b.String()), environment)
 	if err == nil || !strings.Contains(err.Error(), "too large") {
-		t.Errorf("got %.200v, want that it is too large", err)
+		t.Errorf("got %.200v, want an error that the file is too large", err)
 	}
 }
 
@@ -232,11 +230,11 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		file, err := Parse("x.yaml", text, environment)
 		if (file == nil) == (err == nil) {
-			t.Errorf("got file %v and error %v, want one of them", file, err)
+			t.Errorf("got file %v and error %v, want exactly one of them", file, err)
 		}
 		settings, err := ParseSettings("x.yaml", text, environment)
 		if (settings == nil) == (err == nil) {
-			t.Errorf("got settings %v and error %v, want one of them", settings, err)
+			t.Errorf("got settings %v and error %v, want exactly one of them", settings, err)
 		}
 	})
 }

@@ -34,17 +34,17 @@ func compiled(t *testing.T) *jsonschema.Schema {
 	return s
 }
 
-// The schema that is checked in is the one that the structs give.
+// The checked-in config.schema.json matches the schema generated from the structs.
 func TestSchemaIsFresh(t *testing.T) {
 	golden.Compare(t, "../../config.schema.json", Schema())
 }
 
-// Every service file of this repository fits the schema and loads.
+// Every service file in the repository loads and is valid against the schema.
 func TestServiceFilesFitTheSchema(t *testing.T) {
 	schema := compiled(t)
 	files := serviceFiles(t)
 	if len(files) < 2 {
-		t.Fatalf("got %v, want at least the two of testdata", files)
+		t.Fatalf("got %v, want at least the two in testdata", files)
 	}
 	for _, path := range files {
 		t.Run(path, func(t *testing.T) {
@@ -105,8 +105,8 @@ func serviceFiles(t *testing.T) []string {
 	return files
 }
 
-// What the schema refuses is what the loader refuses, but for what one field
-// says of another, for repeated keys, aliases and the environment.
+// The JSON schema rejects the same files as the loader, except for errors that a schema cannot express, such
+// as conflicts between fields, duplicate keys, aliases and environment variables.
 func TestSchemaRefusesBadFiles(t *testing.T) {
 	schema := compiled(t)
 	loaderAlone := []string{
@@ -129,10 +129,10 @@ func TestSchemaRefusesBadFiles(t *testing.T) {
 			}
 			var v any
 			if err := yaml.Unmarshal(text, &v); err != nil {
-				return // refused before any schema
+				return // invalid YAML never reaches the schema
 			}
 			if err := schema.Validate(asJSON(v)); err == nil {
-				t.Errorf("the schema takes %s, which the loader refuses", path)
+				t.Errorf("the schema accepts %s, which the loader rejects", path)
 			}
 		})
 	}

@@ -47,9 +47,9 @@ func TestSettingsRefused(t *testing.T) {
 	for name, tt := range map[string]struct{ text, want string }{
 		"empty":          {"", "x.yaml:1:1: the file is empty; use a mapping, or {} for none"},
 		"a list":         {"[a]", "x.yaml:1:1: is a list; use a mapping, or {} for none"},
-		"twice":          {"a: 1\na: 2\n", "x.yaml:2:1: a: is already defined on line 1; remove one, or rename it"},
+		"duplicate key":  {"a: 1\na: 2\n", "x.yaml:2:1: a: is already defined on line 1; remove one, or rename it"},
 		"two documents":  {"a: 1\n---\nb: 1\n", "multiple YAML documents are not supported; merge them into one document"},
-		"no YAML":        {"a: [1\n", "x.yaml:1:1: did not find expected ',' or ']'; fix the YAML on or before this line"},
+		"invalid YAML":   {"a: [1\n", "x.yaml:1:1: did not find expected ',' or ']'; fix the YAML on or before this line"},
 		"tabs":           {"a: 1\nb:\n\tc: 1\n", "x.yaml:3:1: found character that cannot start any token; indent with spaces, not tabs"},
 		"star":           {"a: 1\nbind: *:5600\n", `x.yaml:2:1: did not find expected alphabetic or numeric character; quote strings that start with * or &, as in "*:5555"`},
 		"star in a map":  {"a: {b: 1, bind: *:5600}\n", `quote strings that start with * or &`},
@@ -61,11 +61,11 @@ func TestSettingsRefused(t *testing.T) {
 			_, err := ParseSettings("x.yaml", []byte(tt.text), environment)
 			var bad *Error
 			if !errors.As(err, &bad) || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("got %v, want an *Error that says %q", err, tt.want)
+				t.Errorf("got %v, want an *Error containing %q", err, tt.want)
 			}
 		})
 	}
 	if _, err := LoadSettings(filepath.Join(t.TempDir(), "none.yaml"), environment); err == nil || !strings.HasPrefix(err.Error(), "read settings file: open ") {
-		t.Errorf("got %v, want that no such file", err)
+		t.Errorf("got %v, want an error from opening the file", err)
 	}
 }

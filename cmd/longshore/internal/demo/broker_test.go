@@ -11,7 +11,6 @@ import (
 	"github.com/mochi-mqtt/server/v2/packets"
 )
 
-// Nobody but the demo is let in by its broker.
 func TestBrokerRequiresItsPassword(t *testing.T) {
 	b, err := newBroker()
 	if err != nil {

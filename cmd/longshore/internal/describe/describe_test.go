@@ -75,7 +75,7 @@ func TestText(t *testing.T) {
 	}
 }
 
-// The JSON holds what the text holds, with the schemas as they are.
+// The JSON output has the same capabilities as the text output, and includes the schemas unchanged.
 func TestJSON(t *testing.T) {
 	b, err := json.Marshal(From(response()))
 	if err != nil {
@@ -101,7 +101,7 @@ func TestJSON(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	if got.Schemas.Settings["type"] != "object" || got.Schemas.Subscription != nil {
-		t.Errorf("got schemas %+v, want that of the settings alone", got.Schemas)
+		t.Errorf("got schemas %+v, want only the settings schema", got.Schemas)
 	}
 }
 

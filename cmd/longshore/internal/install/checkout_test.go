@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// TestAnotherCheckoutReproducesTheLockedBuild runs the real Makefile on empty programs, because
-// -trimpath would compile all dependencies of a real plugin again.
+// This test runs the real Makefile on empty programs. With a real plugin, -trimpath would recompile all of
+// its dependencies.
 func TestAnotherCheckoutReproducesTheLockedBuild(t *testing.T) {
 	root, err := programtest.ModuleRoot()
 	check(t, err)

@@ -47,7 +47,7 @@ func TestConcurrentEditsKeepEveryEntryAndLeaveNoOtherFile(t *testing.T) {
 }
 
 func TestCommandsWaitForEachOtherForTenMinutes(t *testing.T) {
-	// A command holds its locks for d.
+	// Each command holds its file locks for the duration d.
 	type command func(ctx context.Context, project, store string, progress io.Writer, d time.Duration) error
 	commands := map[string]command{
 		"install": func(ctx context.Context, _, store string, progress io.Writer, d time.Duration) error {

@@ -57,7 +57,7 @@ func read(t *testing.T, path string) string {
 
 type entry struct {
 	name, content, link string
-	size                int64 // claimed, if larger than the content
+	size                int64 // the size in the tar header, if larger than the content
 }
 
 func tarball(t *testing.T, entries ...entry) string {
@@ -77,7 +77,7 @@ func tarball(t *testing.T, entries ...entry) string {
 	return b.String()
 }
 
-// response is a download. Its zero fields are those of a correct server.
+// response is what the test server returns for a download. Fields left zero get correct values.
 type response struct {
 	body, sum      string
 	length, status int
@@ -161,7 +161,7 @@ func TestCancelStopsAStalledDownload(t *testing.T) {
 	}
 }
 
-func TestInstallDiscardsTheFilesOfAKilledOne(t *testing.T) {
+func TestInstallDiscardsTheFilesOfAKilledInstall(t *testing.T) {
 	s := open(t)
 	check(t, os.MkdirAll(filepath.Join(s.dir, stagingDir, "download"), 0o700))
 	check(t, response{body: wrapper(t, "1")}.install(t, s))
@@ -196,7 +196,7 @@ func TestResolveRefusesBadArguments(t *testing.T) {
 func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	lock, plugins := lockfile.New(), []process.Options{{Name: "file", Path: filePlugin(t)}}
 	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
-	// Editing the build information is much cheaper than cross-compiling.
+	// Fake another platform's binary by editing the build information, which is much faster than cross-compiling.
 	foreign := filepath.Join(t.TempDir(), fileName)
 	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(read(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
 	platform := strings.Replace(lockfile.Platform, "/a", "/x", 1)

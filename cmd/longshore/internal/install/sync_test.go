@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// release is a server with one archive of the plugins a and b, and a Sync that is locked to them.
+// release serves one archive with the plugins a and b. Its Sync has a lock file that pins both.
 type release struct {
 	Sync
 	url, archive string
@@ -34,7 +34,7 @@ func digest(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]by
 func newRelease(t *testing.T) *release {
 	t.Setenv("XDG_DATA_HOME", t.TempDir())
 	r := &release{onRequest: func() {}}
-	// These plugins cannot be started.
+	// The plugins are dummy files that cannot be executed.
 	r.archive = tarball(t, entry{name: "longshore-transport-a", content: "a"}, entry{name: "longshore-transport-b", content: "b"},
 		entry{name: "longshore-transport-unlocked", content: "c"})
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -218,7 +218,7 @@ func TestLockedPluginStartsAgainAfterAnUpgrade(t *testing.T) {
 		if overwritten {
 			check(t, Locker{Versions: store.versions(), Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, os.WriteFile(store.path("file"), []byte(upgrade), 0o700))
-		} else { // an earlier release kept no copy when it locked
+		} else { // earlier longshore releases stored no copy of a locked plugin
 			check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, response{body: upgrade}.install(t, store))
 		}
@@ -251,7 +251,7 @@ func TestDownloadAsksForTheFileAndHidesItsURLFromTheNextServer(t *testing.T) {
 		io.WriteString(w, plugin)
 	}))
 	defer storage.Close()
-	// GitHub's asset API answers like this.
+	// Like GitHub's asset API, this server redirects only if the Accept header asks for the file.
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Accept") != "application/octet-stream" {
 			io.WriteString(w, `{"id": 1}`)

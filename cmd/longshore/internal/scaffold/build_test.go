@@ -76,16 +76,16 @@ func writeModule(t *testing.T, root string) string {
 	return dir
 }
 
-// What is written is vetted, built, described, run by a service, and passes the
-// conformance suite, as it stands.
-func TestWrittenModule(t *testing.T) {
+// Without any edits, the generated module builds, passes go vet, works in a service and passes the
+// conformance suite.
+func TestGeneratedModuleWorks(t *testing.T) {
 	root, err := filepath.Abs("../../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := writeModule(t, root)
 	bin := filepath.Join(dir, "bin")
-	output(t, command(t, dir, "go", "build", "-o", "bin/", ".")) // named by the module's path
+	output(t, command(t, dir, "go", "build", "-o", "bin/", ".")) // the binary is named after the module path
 	if err := programtest.BuildInto(bin, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"); err != nil {
 		t.Fatal(err)
 	}
@@ -105,8 +105,8 @@ func TestWrittenModule(t *testing.T) {
 	t.Run("conformance", func(t *testing.T) { passSuite(t, dir) })
 }
 
-// inapplicableCases need features that the queue lacks: a stalled destination, delivery
-// identities, a source lookup, permissions, or a connection to break.
+// inapplicableCases are the conformance cases that need features which the template's queue lacks: a stalled
+// destination, delivery identities, a source lookup, permissions, or a connection to break.
 var inapplicableCases = []string{"publish/stalled", "settle/identity", "setup/find-source", "stats/problem", "unsettled/disconnect", "unsettled/void"}
 
 // passSuite runs the module's own test and checks that every applicable case passes.
@@ -123,12 +123,11 @@ func passSuite(t *testing.T, dir string) {
 		}
 	}
 	if passed < 20 {
-		t.Errorf("%d cases have passed, which cannot be all:\n%s", passed, out)
+		t.Errorf("only %d cases passed, want at least 20:\n%s", passed, out)
 	}
 }
 
-// writeReport runs the workflow's command that writes the conformance report, on a few
-// cases.
+// writeReport runs the conformance command from the generated CI workflow on a few cases, and checks its reports.
 func writeReport(t *testing.T, dir string) {
 	workflow, err := os.ReadFile(filepath.Join(dir, ".github", "workflows", "ci.yml"))
 	if err != nil {
@@ -136,12 +135,12 @@ func writeReport(t *testing.T, dir string) {
 	}
 	line := regexp.MustCompile(`(?m)- run: go (tool longshore conform .*)$`).FindSubmatch(workflow)
 	if line == nil {
-		t.Fatalf("the workflow writes no card:\n%s", workflow)
+		t.Fatalf("the workflow writes no conformance report:\n%s", workflow)
 	}
 	output(t, command(t, dir, "go", append(strings.Fields(string(line[1])), "--run", "^describe/")...))
 	for _, card := range []string{"card.json", "card.md"} {
 		if text, err := os.ReadFile(filepath.Join(dir, card)); err != nil || !strings.Contains(string(text), "describe/stable") {
-			t.Errorf("%s: %v, or without its cases:\n%s", card, err, text)
+			t.Errorf("%s: got error %v, want a report that lists the cases:\n%s", card, err, text)
 		}
 	}
 }
@@ -170,12 +169,12 @@ func runService(t *testing.T, dir, longshore string) {
 	for lines := bufio.NewScanner(out); len(got) < 3 && lines.Scan(); {
 		got = append(got, lines.Text())
 	}
-	// The queue is open as long as the service: a stop ends it.
+	// The queue's subscription never ends, so the service has to be stopped with a signal.
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Error(err)
 	}
 	if rest, err := io.ReadAll(out); err != nil || len(rest) > 0 {
-		t.Errorf("got %q, %v behind them", rest, err)
+		t.Errorf("got %q, %v after the three lines, want no more output", rest, err)
 	}
 	if err := cmd.Wait(); err != nil {
 		t.Errorf("run: %v\n%s", err, log.String())
@@ -205,7 +204,7 @@ func checkInvalidSettings(t *testing.T, dir, longshore string) {
 		cmd := command(t, dir, longshore, "run", file)
 		out, err := cmd.CombinedOutput()
 		if err == nil {
-			t.Errorf("%s: the service runs", tt.name)
+			t.Errorf("%s: the service started, want a startup error", tt.name)
 		}
 		for _, want := range tt.want {
 			if !strings.Contains(string(out), want) {

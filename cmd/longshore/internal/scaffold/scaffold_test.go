@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
-// The module as it is written, whole.
+// Every generated file is well formed and matches the golden file.
 func TestModule(t *testing.T) {
 	files, err := Module{Name: "harbour", Path: "github.com/somebody/longshore-transport-harbour", Version: "v1.2.3"}.Files()
 	if err != nil {
@@ -30,12 +30,12 @@ func TestModule(t *testing.T) {
 	for _, f := range files {
 		fmt.Fprintf(&all, "-- %s --\n%s", f.Name, f.Text)
 		if strings.Contains(string(f.Text), "[[") || !bytes.HasSuffix(f.Text, []byte("\n")) {
-			t.Errorf("%s has a mark that is not filled in, or no end of its last line", f.Name)
+			t.Errorf("%s has an unexpanded placeholder, or lacks a final newline", f.Name)
 		}
 		switch path.Ext(f.Name) {
 		case ".go":
 			if tidy, err := format.Source(f.Text); err != nil || !bytes.Equal(tidy, f.Text) {
-				t.Errorf("%s is not as gofmt has it: %v", f.Name, err)
+				t.Errorf("%s is not formatted by gofmt: %v", f.Name, err)
 			}
 		case ".yml", ".yaml":
 			var tree map[string]any
@@ -97,7 +97,7 @@ func TestGoMod(t *testing.T) {
 	}
 }
 
-// The version of Go is that of longshore itself.
+// The template's go.mod requires the same Go version as longshore's.
 func TestGoVersion(t *testing.T) {
 	own, err := os.ReadFile("../../../../go.mod")
 	if err != nil {
@@ -114,7 +114,7 @@ func TestGoVersion(t *testing.T) {
 	}
 }
 
-func TestArguments(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	other := t.TempDir()
 	if err := os.WriteFile(filepath.Join(other, "go.mod"), []byte("module example.com/other\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -128,16 +128,16 @@ func TestArguments(t *testing.T) {
 		{"dots", Module{Name: "kafka.v2"}, ArgumentError{"NAME", `cannot be "kafka.v2"`, "use kafka-v2"}},
 		{"begins with a dash", Module{Name: "-x"}, ArgumentError{"NAME", `cannot be "-x"`, "use x"}},
 		{"a path", Module{Name: "../x"}, ArgumentError{"NAME", `cannot be "../x"`, "use x"}},
-		{"nothing", Module{Name: ""}, ArgumentError{"NAME", `cannot be ""`, "choose one like"}},
-		{"no letter at all", Module{Name: "ж"}, ArgumentError{"NAME", `cannot be "ж"`, "choose one like"}},
-		{"a line", Module{Name: "x\n"}, ArgumentError{"NAME", `cannot be "x\n"`, "use x"}},
+		{"empty", Module{Name: ""}, ArgumentError{"NAME", `cannot be ""`, "choose one like"}},
+		{"no ASCII letter", Module{Name: "ж"}, ArgumentError{"NAME", `cannot be "ж"`, "choose one like"}},
+		{"a newline", Module{Name: "x\n"}, ArgumentError{"NAME", `cannot be "x\n"`, "use x"}},
 		{"too long", Module{Name: strings.Repeat("x", 65)}, ArgumentError{"NAME", "has 65 characters, and the limit is 64", "choose one like"}},
 		{"the program's name", Module{Name: "longshore-transport-x"}, ArgumentError{"NAME", "the prefix longshore-transport- is added automatically", "use x"}},
 		{"module with a space", Module{Name: "x", Path: "a b"}, ArgumentError{"--module", `cannot be "a b"`, "use one like github.com/you/longshore-transport-x"}},
 		{"module with an empty part", Module{Name: "x", Path: "a//longshore-transport-x"}, ArgumentError{"--module", "invalid module path", "use one like"}},
-		{"module of another end", Module{Name: "x", Path: "github.com/me/x"}, ArgumentError{"--module", `cannot be "github.com/me/x"`, "use github.com/me/x/longshore-transport-x"}},
-		{"replace nothing", Module{Name: "x", Replace: "no-such-folder"}, ArgumentError{"--replace", "no readable go.mod", "go.mod of github.com/longshore-go/longshore"}},
-		{"replace another", Module{Name: "x", Replace: other}, ArgumentError{"--replace", "declares module example.com/other", "go.mod of github.com/longshore-go/longshore"}},
+		{"module with the wrong last element", Module{Name: "x", Path: "github.com/me/x"}, ArgumentError{"--module", `cannot be "github.com/me/x"`, "use github.com/me/x/longshore-transport-x"}},
+		{"replace with a missing directory", Module{Name: "x", Replace: "no-such-folder"}, ArgumentError{"--replace", "no readable go.mod", "go.mod of github.com/longshore-go/longshore"}},
+		{"replace with another module", Module{Name: "x", Replace: other}, ArgumentError{"--replace", "declares module example.com/other", "go.mod of github.com/longshore-go/longshore"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -150,7 +150,7 @@ func TestArguments(t *testing.T) {
 				t.Errorf("got %q, want %+v", got, tt.want)
 			}
 			if left, err := os.ReadDir("."); err != nil || len(left) > 0 {
-				t.Errorf("%v: %v is left", err, left)
+				t.Errorf("%v: got the files %v, want none", err, left)
 			}
 		})
 	}

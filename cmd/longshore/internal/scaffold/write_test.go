@@ -28,15 +28,15 @@ func names(t *testing.T, dir string) []string {
 func TestWrite(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		make  []string // folders that are there
+		make  []string // directories to create first
 		dir   string
 		want  string
-		alone bool // beside it nothing is in the working directory
+		alone bool // the working directory must end up with a single entry
 	}{
 		{"by default", nil, "", "longshore-transport-x", true},
-		{"a new folder", nil, "new", "new", true},
-		{"a new folder in new ones", nil, "a/b/new", "a/b/new", true},
-		{"an empty folder", []string{"old"}, "old", "old", true},
+		{"a new directory", nil, "new", "new", true},
+		{"a new directory with new parents", nil, "a/b/new", "a/b/new", true},
+		{"an empty directory", []string{"old"}, "old", "old", true},
 		{"the working directory", nil, ".", ".", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -53,23 +53,23 @@ func TestWrite(t *testing.T) {
 			for _, f := range files {
 				got, err := os.ReadFile(filepath.Join(tt.want, f.Name))
 				if err != nil || string(got) != string(f.Text) {
-					t.Errorf("%s: %v, or other bytes", f.Name, err)
+					t.Errorf("%s: got error %v or the wrong content", f.Name, err)
 				}
 			}
 			if left := names(t, "."); tt.alone && len(left) != 1 {
-				t.Errorf("got %v beside it", left)
+				t.Errorf("got %v in the working directory, want one entry", left)
 			}
 			if left := names(t, tt.want); slices.ContainsFunc(left, func(s string) bool { return strings.HasPrefix(s, ".longshore") }) {
-				t.Errorf("got %v in it", left)
+				t.Errorf("got %v in the module, want no temporary files", left)
 			}
 			if info, err := os.Stat(tt.want); err != nil || tt.make == nil && tt.dir != "." && info.Mode().Perm()&0o050 == 0 {
-				t.Errorf("%v: got mode %v, want that of any new folder", err, info.Mode())
+				t.Errorf("%v: got mode %v, want the usual mode of a new directory", err, info.Mode())
 			}
 		})
 	}
 }
 
-// A folder that holds something stays as it is.
+// Write refuses a non-empty directory, a file and a broken symlink, and leaves the directory unchanged.
 func TestWriteRefuses(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "mine.txt")
@@ -90,11 +90,11 @@ func TestWriteRefuses(t *testing.T) {
 		}
 	}
 	if got := names(t, dir); !slices.Equal(got, []string{"mine.txt"}) {
-		t.Errorf("got %v in the folder", got)
+		t.Errorf("got %v in the directory, want only mine.txt", got)
 	}
 }
 
-// What cannot be written is an error of another kind, and leaves nothing.
+// A file system error is not reported as an ArgumentError, and leaves no files behind.
 func TestWriteFails(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "file"), nil, 0o600); err != nil {
@@ -103,15 +103,15 @@ func TestWriteFails(t *testing.T) {
 	_, err := Module{Name: "x", Dir: filepath.Join(dir, "file", "new")}.Write()
 	var wrong *ArgumentError
 	if err == nil || errors.As(err, &wrong) {
-		t.Errorf("got %v, want the system's own error", err)
+		t.Errorf("got %v, want the operating system's error", err)
 	}
 	if got := names(t, dir); len(got) != 1 {
 		t.Errorf("got %v", got)
 	}
 }
 
-// Somebody else writes into the empty folder at the same time: what has been
-// moved so far goes, theirs stays.
+// If another process has created a file of the same name in the target directory, moveAll removes the files
+// that it already moved and keeps the other process's file.
 func TestMoveAllUndoes(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{filepath.Join(from, "a"), filepath.Join(from, "b"), filepath.Join(to, "b")} {
@@ -123,7 +123,7 @@ func TestMoveAllUndoes(t *testing.T) {
 		t.Error("got no error")
 	}
 	if got, err := os.ReadFile(filepath.Join(to, "b")); err != nil || string(got) != filepath.Join(to, "b") {
-		t.Errorf("got %q, %v in place of their file", got, err)
+		t.Errorf("got %q, %v for the existing file, want it unchanged", got, err)
 	}
 	if got := names(t, to); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("got %v", got)

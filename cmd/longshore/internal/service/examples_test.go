@@ -17,14 +17,13 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The service files of the examples run on a broker in the test: their commands
-// and policies are real, their transports are not.
+// The examples' service files run with their real commands and policies, but on an in-memory broker.
 func TestServiceFilesOfTheExamples(t *testing.T) {
 	for _, tt := range []struct {
 		file, subscription string
 		source             core.Capabilities
 		in                 []string
-		out, dead          string // names
+		out, dead          string // destination names
 		wantOut, wantDead  []string
 	}{
 		{

@@ -40,8 +40,8 @@ func load(t *testing.T, text string) *config.File {
 	return f
 }
 
-// Whatever a host finds is told with the line and in the words of the file.
-func TestDescribe(t *testing.T) {
+// A finding is formatted with its position in the service file, and with YAML field names instead of Go names.
+func TestFormatFinding(t *testing.T) {
 	f := load(t, strings.Replace(sampleService, "    name: orders\n    forward", "    name: returns\n    forward", 1))
 	for _, tt := range []struct {
 		name string
@@ -56,25 +56,25 @@ func TestDescribe(t *testing.T) {
 			"service.yaml:11:5: subscription orders of endpoint in: max_attempts: max_attempts is too high; lower it, or declare dead_letter",
 		},
 		{
-			"setting that connecting found wrong", host.Finding{
+			"setting rejected on connect", host.Finding{
 				Endpoint: "in", Option: "Connect.limits.bytes", Message: "7 is below the 8 that are there", Fix: "raise it",
 			},
 			"service.yaml:5:41: endpoint in: settings.limits.bytes: 7 is below the 8 that are there; raise it",
 		},
 		{
-			"option that subscribing found wrong", host.Finding{
+			"option rejected on subscribe", host.Finding{
 				Endpoint: "in", Subscription: "orders", Option: "Subscription.from_start", Message: "there is no start", Fix: "leave it out",
 			},
 			"service.yaml:9:15: subscription orders of endpoint in: options.from_start: there is no start; leave it out",
 		},
 		{
-			"option that the transport's inspection found wrong", host.Finding{
+			"option rejected by Inspect", host.Finding{
 				Endpoint: "in", Subscription: "orders", Option: "from_start", Message: "there is no start", Fix: "leave it out",
 			},
 			"service.yaml:9:15: subscription orders of endpoint in: options.from_start: there is no start; leave it out",
 		},
 		{
-			"setting that subscribing found wrong", host.Finding{
+			"setting rejected on subscribe", host.Finding{
 				Endpoint: "in", Subscription: "orders", Option: "Subscription.settings.limits.bytes", Message: "is too low", Fix: "use 8",
 			},
 			"service.yaml:5:41: subscription orders of endpoint in: settings.limits.bytes: is too low; use 8",
@@ -116,8 +116,8 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// What a subscription has from defaults is told where it stands.
-func TestDescribeDefaults(t *testing.T) {
+// A finding about an inherited field points to the line of the defaults section that sets it.
+func TestFormatFindingPointsToDefaults(t *testing.T) {
 	f := load(t, `endpoints:
   in:
     transport: pipe
@@ -131,12 +131,12 @@ subscriptions:
 		in   host.Finding
 		want string
 	}{
-		{"own", host.Finding{Endpoint: "in", Subscription: "orders", Option: "MaxElapsed"}, "service.yaml:7:54: subscription orders of endpoint in: max_elapsed"},
-		{"endpoint's", host.Finding{Endpoint: "in", Subscription: "orders", Option: "Workers"}, "service.yaml:4:16: subscription orders of endpoint in: workers"},
-		{"file's", host.Finding{Endpoint: "in", Subscription: "orders", Option: "MaxAttempts"}, "service.yaml:5:24: subscription orders of endpoint in: max_attempts"},
-		{"nobody's", host.Finding{Endpoint: "in", Subscription: "orders", Option: "RetryTo"}, "service.yaml:7:5: subscription orders of endpoint in: retry_to"},
-		{"of the endpoint by itself", host.Finding{Endpoint: "in", Option: "Workers"}, "service.yaml:4:16: endpoint in: workers"},
-		{"of the file by itself", host.Finding{Option: "Workers"}, "service.yaml:5:12: host: workers"},
+		{"set on the subscription", host.Finding{Endpoint: "in", Subscription: "orders", Option: "MaxElapsed"}, "service.yaml:7:54: subscription orders of endpoint in: max_elapsed"},
+		{"endpoint default", host.Finding{Endpoint: "in", Subscription: "orders", Option: "Workers"}, "service.yaml:4:16: subscription orders of endpoint in: workers"},
+		{"file default", host.Finding{Endpoint: "in", Subscription: "orders", Option: "MaxAttempts"}, "service.yaml:5:24: subscription orders of endpoint in: max_attempts"},
+		{"not set", host.Finding{Endpoint: "in", Subscription: "orders", Option: "RetryTo"}, "service.yaml:7:5: subscription orders of endpoint in: retry_to"},
+		{"finding about the endpoint", host.Finding{Endpoint: "in", Option: "Workers"}, "service.yaml:4:16: endpoint in: workers"},
+		{"finding about the host", host.Finding{Option: "Workers"}, "service.yaml:5:12: host: workers"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if diff := cmp.Diff(tt.want, FormatFinding(f, tt.in)); diff != "" {
@@ -146,8 +146,7 @@ subscriptions:
 	}
 }
 
-// What a host logs at start is told in the words of the file too; all else stays
-// as it is.
+// Startup findings in the log (code L-CHECK) use YAML field names too. Other log records are unchanged.
 func TestLoggedFindings(t *testing.T) {
 	var b bytes.Buffer
 	plain := slog.NewTextHandler(&b, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {

@@ -68,24 +68,25 @@ func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core
 	return handlerService{hosttest.Start(t, h, b), b, h}
 }
 
-func (s handlerService) published(t *testing.T, name string, want ...string) {
+func (s handlerService) wantPublished(t *testing.T, name string, want ...string) {
 	t.Helper()
 	if got := texts(s.broker.Published(name)); !slices.Equal(got, want) {
 		t.Errorf("%s: got %q, want %q", name, got, want)
 	}
 }
 
-func (s handlerService) settledNothing(t *testing.T) {
+func (s handlerService) wantNothingSettled(t *testing.T) {
 	t.Helper()
-	s.published(t, "dead")
+	s.wantPublished(t, "dead")
 	for _, v := range s.broker.Verdicts("in") {
-		if v.Kind != core.VerdictRelease { // a release returns the message without an attempt
+		if v.Kind != core.VerdictRelease { // a release returns the message without using up an attempt
 			t.Errorf("got verdict %v, want the message unsettled", v)
 		}
 	}
 }
 
-// statusServer answers a first attempt with the status in its body, and later ones with 200.
+// statusServer responds to a first attempt with the status code given in the request body, and to retries
+// with 200.
 func statusServer(t *testing.T, retryAfter string) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -110,8 +111,8 @@ func TestHTTPStatusOutcomes(t *testing.T) {
 		fields := fmt.Sprintf("max_attempts: 2, http: {url: %q, on_status: {%s}}", statusServer(t, ""), tt.onStatus)
 		s := startHandler(t, hosttest.Group(), fields, strings.Fields("200 202 204 302 401 403 404 407 408 409 429 500 503")...)
 		s.Wait()
-		s.published(t, "out", strings.Fields(tt.out)...)
-		s.published(t, "dead", strings.Fields(tt.dead)...)
+		s.wantPublished(t, "out", strings.Fields(tt.out)...)
+		s.wantPublished(t, "dead", strings.Fields(tt.dead)...)
 	}
 }
 
@@ -136,8 +137,8 @@ func TestExpiredTokenOpensTheBreakerAndLosesNothing(t *testing.T) {
 	waittest.Until(t, "the breaker opens", func() bool { return s.host.Health().Endpoints[0].Subscriptions[0].State == host.SubscriptionTripped })
 	rotate("new")
 	s.Wait()
-	s.published(t, "out", all...)
-	s.published(t, "dead")
+	s.wantPublished(t, "out", all...)
+	s.wantPublished(t, "dead")
 }
 
 func TestTemporaryStatusesDependOnTheLimitAndTheClass(t *testing.T) {
@@ -217,15 +218,15 @@ func TestPersistentCommandOutcomes(t *testing.T) {
 		*snooze*) if [ "$seen" ]; then reply ',"payload":"snoozed"'; else seen=1; reply ',"outcome":"snooze","delay":"1ms"'; fi;;`),
 		"silent", "drop", "dead", "fail", "crash", "snooze")
 	s.Wait()
-	s.published(t, "out", "retried", "retried", "snoozed")
-	s.published(t, "dead", "dead")
+	s.wantPublished(t, "out", "retried", "retried", "snoozed")
+	s.wantPublished(t, "dead", "dead")
 }
 
 func TestSplitLinesForwardsZeroOrMoreMessages(t *testing.T) {
 	s := startHandler(t, hosttest.Group(), shellHandler("cat", "split_lines: true"), "", "a\n", "b\r\n\nc")
 	s.Wait()
-	s.published(t, "out", "a", "b", "c")
-	s.published(t, "dead")
+	s.wantPublished(t, "out", "a", "b", "c")
+	s.wantPublished(t, "dead")
 }
 
 func TestFatalCommandFailuresUseUpNoMessages(t *testing.T) {
@@ -242,7 +243,7 @@ func TestFatalCommandFailuresUseUpNoMessages(t *testing.T) {
 		if err := s.Ended(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %q, want %s", err, want)
 		}
-		s.settledNothing(t)
+		s.wantNothingSettled(t)
 	}
 }
 
@@ -250,11 +251,11 @@ func TestCommandKilledOutsideShutdownFails(t *testing.T) {
 	t.Parallel()
 	s := startHandler(t, hosttest.Group(), shellHandler("kill $$", ""), "x")
 	s.Wait()
-	s.published(t, "dead", "x")
+	s.wantPublished(t, "dead", "x")
 }
 
 func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
-	// Each handler creates "begun", and dies when "stop" exists.
+	// Each handler creates the file "begun", and dies once the file "stop" exists.
 	const wait = `touch begun; until [ -e stop ]; do sleep 0.02; done; `
 	exists := func(name string) func() bool {
 		return func() bool { _, err := os.Stat(name); return err == nil }
@@ -295,11 +296,11 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 			if err := s.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			s.published(t, "out", tt.out...)
+			s.wantPublished(t, "out", tt.out...)
 			if tt.name == "failed rerun" {
-				s.published(t, "dead", "x")
+				s.wantPublished(t, "dead", "x")
 			} else if tt.out == nil {
-				s.settledNothing(t)
+				s.wantNothingSettled(t)
 			}
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// deliver delivers a payload with headers, given as names and values in turn.
+// deliver delivers a payload. headers alternates between header names and values.
 func (s handlerService) deliver(payload string, headers ...string) {
 	m := hosttest.Text(payload)
 	for i := 0; i < len(headers); i += 2 {
@@ -41,8 +41,8 @@ func TestEachTypeReachesItsHandler(t *testing.T) {
 	}
 	s.deliver("", core.NullHeader, "true")
 	s.Wait()
-	s.published(t, "out", "command $(a)", "command 1", "command null", "command true", "server %C3%A9", "w", typed(`"kept"`))
-	s.published(t, "dead", typed(`"unknown"`))
+	s.wantPublished(t, "out", "command $(a)", "command 1", "command null", "command true", "server %C3%A9", "w", typed(`"kept"`))
+	s.wantPublished(t, "dead", typed(`"unknown"`))
 }
 
 func TestUnknownTypesCanBeIgnored(t *testing.T) {
@@ -50,8 +50,8 @@ func TestUnknownTypesCanBeIgnored(t *testing.T) {
 	s.deliver("known", "t", "a")
 	s.deliver("unknown", "t", "b")
 	s.Wait()
-	s.published(t, "out", "known")
-	s.published(t, "dead", "untyped")
+	s.wantPublished(t, "out", "known")
+	s.wantPublished(t, "dead", "untyped")
 }
 
 func TestEachTypeHasItsOwnOutcomes(t *testing.T) {
@@ -62,7 +62,7 @@ func TestEachTypeHasItsOwnOutcomes(t *testing.T) {
 		s.deliver("409", "t", name)
 	}
 	s.Wait()
-	s.published(t, "out", "409@2")
+	s.wantPublished(t, "out", "409@2")
 	dead := ""
 	for _, m := range s.broker.Published("dead") {
 		dead += m.Headers.Value("t")
@@ -78,8 +78,8 @@ func TestCommandsGetAnEventsDataAndAttributes(t *testing.T) {
 		s.deliver("data", "ce_specversion", "1.0", "ce_source", "/s", "ce_id", "7", "ce_type", name)
 	}
 	s.Wait()
-	s.published(t, "out", ",7,data", ",7,data", "a,7,data")
-	s.published(t, "dead", "no event")
+	s.wantPublished(t, "out", ",7,data", ",7,data", "a,7,data")
+	s.wantPublished(t, "dead", "no event")
 }
 
 func TestHTTPHandlersExchangeEventsInBinaryMode(t *testing.T) {
@@ -100,7 +100,7 @@ func TestHTTPHandlersExchangeEventsInBinaryMode(t *testing.T) {
 	crowd := strings.Fields(strings.Repeat("name value ", 70))
 	s.deliver(`{"specversion":"1.0","id":"7","source":"/s","type":"a","note":"\"x y\"\r\n%","data":[1]}`, crowd...)
 	s.Wait()
-	s.published(t, "out", `{"data":[2],"datacontenttype":"application/json","id":"7","note":"\"x y\"\r\n%","source":"/s","specversion":"1.0","type":"é"}`)
+	s.wantPublished(t, "out", `{"data":[2],"datacontenttype":"application/json","id":"7","note":"\"x y\"\r\n%","source":"/s","specversion":"1.0","type":"é"}`)
 }
 
 func TestFindingsAboutRoutingUseTheFilesNames(t *testing.T) {
@@ -143,8 +143,8 @@ func TestFirstListedTypeReachesItsHandler(t *testing.T) {
   "urn:message:Shop:Sale": {exec: [sh, -c, 'printf %s "$LONGSHORE_TYPE"']}}`,
 		`{"messageType":["urn:message:Shop:CashSale","urn:message:Shop:Sale"]}`, `{"messageType":["urn:message:Shop:Refund"]}`)
 	s.Wait()
-	s.published(t, "out", "urn:message:Shop:Sale")
-	s.published(t, "dead")
+	s.wantPublished(t, "out", "urn:message:Shop:Sale")
+	s.wantPublished(t, "dead")
 }
 
 func TestCommandGetsTheTraceOfAnEventsAttribute(t *testing.T) {
@@ -152,7 +152,7 @@ func TestCommandGetsTheTraceOfAnEventsAttribute(t *testing.T) {
 	s := startHandler(t, hosttest.Group(), `cloudevents: true, exec: [sh, -c, 'printf %s "$TRACEPARENT"']`)
 	s.deliver("7", "ce_specversion", "1.0", "ce_source", "/s", "ce_id", "7", "ce_type", "a", "ce_traceparent", parent)
 	s.Wait()
-	s.published(t, "out", parent)
+	s.wantPublished(t, "out", parent)
 }
 
 func TestForwardedEventHasTheEndpointsPrefix(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The fake clock stands still while a command runs, so only the policy takes time.
+// The fake clock does not advance while a command runs, so the elapsed time comes only from the policy.
 func TestTimingFieldsReachTheHost(t *testing.T) {
 	const failing = `exec: {command: ["false"]}, `
 	for _, tt := range []struct {
@@ -46,7 +46,7 @@ func TestPausedSubscriptionHandlesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startHandler(t, hosttest.Group(), "paused: true", "x")
 		time.Sleep(time.Minute)
-		s.published(t, "out")
+		s.wantPublished(t, "out")
 	})
 }
 

@@ -21,8 +21,8 @@ import (
 // poolSize is the number of idle connections that fillPool leaves.
 const poolSize = 3
 
-// fillPool returns a client with idle connections. Later requests go to handler, which is told
-// whether they came on one of those.
+// fillPool returns a client with poolSize idle connections. handler serves all later requests; pooled
+// reports whether a request arrived on one of those connections.
 func fillPool(t *testing.T, handler func(w http.ResponseWriter, r *http.Request, pooled bool)) *Client {
 	t.Helper()
 	var (
@@ -111,17 +111,17 @@ type muteFirst struct {
 func (l *muteFirst) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err == nil && !l.accepted.Swap(true) {
-		conn = mutable{conn, &l.muted}
+		conn = mutedConn{conn, &l.muted}
 	}
 	return conn, err
 }
 
-type mutable struct {
+type mutedConn struct {
 	net.Conn
 	muted *atomic.Bool
 }
 
-func (c mutable) Write(p []byte) (int, error) {
+func (c mutedConn) Write(p []byte) (int, error) {
 	if c.muted.Load() {
 		return len(p), nil
 	}
@@ -142,7 +142,7 @@ func TestPingsReplaceASilentHTTP2Connection(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := newClient(t, Config{URL: server.URL, TLS: files, Timeout: 3 * minPing})
-	c.config.Timeout = time.Minute // keeps the short pings, and gives a slow machine time
+	c.config.Timeout = time.Minute // the ping interval stays short, but a slow machine cannot time out
 	for range 3 {
 		if got, err := c.Post(t.Context(), withHeaders()); err != nil || string(got.Payload) != "HTTP/2.0" {
 			t.Fatalf("got %q, %v", got.Payload, err)

@@ -54,8 +54,8 @@ func TestTokenFileIsReadAgainAndOutlastsAHalfDoneRotation(t *testing.T) {
 	}
 }
 
-// mutualTLS starts a server that trusts, and has a certificate from, the current authority.
-// It responds with the client's name.
+// mutualTLS starts a mutual TLS server that uses the current value of ca for both server and client
+// certificates. It responds with the client's common name.
 func mutualTLS(t *testing.T, ca *atomic.Pointer[certtest.Certificate]) *httptest.Server {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.WriteString(w, r.TLS.PeerCertificates[0].Subject.CommonName)

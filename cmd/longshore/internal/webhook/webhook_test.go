@@ -94,7 +94,7 @@ func TestRequestHeadersStayWithinServerLimits(t *testing.T) {
 	}
 }
 
-func TestOnlyAValidMediaTypeBecomesTheRequestsOwn(t *testing.T) {
+func TestOnlyAValidMediaTypeBecomesTheRequestsContentType(t *testing.T) {
 	for value, valid := range map[string]bool{
 		"application/xml": true, "application/cloudevents+json; charset=UTF-8": true, `multipart/mixed; boundary="a b"`: true,
 		"": false, "xml": false, "*/*": false, "text/csv, text/html": false, "text/csv\r\nEvil: 1": false, "text/csv; a=\"\x00\"": false,
