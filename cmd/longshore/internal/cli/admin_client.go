@@ -61,7 +61,7 @@ func hasHTTPScheme(arg string) bool {
 	return found && (scheme == "http" || scheme == "https")
 }
 
-// isAdminAddress tells an ADDRESS from a JOURNAL, for a command that takes either.
+// isAdminAddress reports whether arg is an ADDRESS rather than a JOURNAL, for a command that takes either.
 func isAdminAddress(arg string) bool {
 	if hasHTTPScheme(arg) {
 		return true
@@ -73,12 +73,12 @@ func isAdminAddress(arg string) bool {
 	if err != nil || base.Port() == "" {
 		return false
 	}
-	// A login with a path is a database's URL without its scheme. Its password must not be sent over HTTP.
+	// user:password@host/path is a database URL without its scheme. Its password must not be sent over HTTP.
 	return base.User == nil || strings.Trim(base.Path, "/") == ""
 }
 
-// resemblesAdminAddress tells an ADDRESS from a name or a search term. A host name with a port does
-// not count, because keys such as user:42 have that form too.
+// resemblesAdminAddress reports whether arg looks like an ADDRESS rather than a name or a search term.
+// A plain host:port does not count, because keys such as user:42 have that form too.
 func resemblesAdminAddress(arg string) bool {
 	if hasHTTPScheme(arg) || strings.Contains(arg, tokenFragment) {
 		return true
@@ -102,8 +102,8 @@ func checkAdminTimeout(timeout time.Duration) error {
 	return nil
 }
 
-// get requests a route, decodes the response into result, and returns it. isComplete then tells
-// whether the response is longshore's.
+// get requests a route, decodes the response into result, and returns the raw JSON. It then calls
+// isComplete to check that the response came from longshore and not from some other server.
 func (c adminClient) get(ctx context.Context, path, query string, result any, isComplete func() bool) (json.RawMessage, error) {
 	route := c.base.JoinPath(path)
 	route.RawQuery = cmp.Or(query, route.RawQuery)
@@ -134,7 +134,7 @@ func (c adminClient) send(request *http.Request, result any, isComplete func() b
 	case c.token == "":
 	case c.base.User != nil: // the client sends a proxy's user and password as Authorization
 		request.Header.Set("Longshore-Token", c.token)
-	default: // services of earlier releases read only this header
+	default: // older longshore services read only this header
 		request.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	request.Close = true

@@ -62,8 +62,8 @@ func installedTransports(*cobra.Command, []string, string) ([]string, cobra.Shel
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeOtherFlags covers the remaining flags of cmd and its subcommands. The shell offers files or
-// directories if the flag's help says that it takes one, and otherwise nothing.
+// completeOtherFlags sets the completion for all flags of cmd and its subcommands that have none yet. The
+// shell offers files or directories if the flag's help asks for one, and otherwise nothing.
 func completeOtherFlags(cmd *cobra.Command) {
 	complete := func(f *pflag.Flag) {
 		if _, done := cmd.GetFlagCompletionFunc(f.Name); done {

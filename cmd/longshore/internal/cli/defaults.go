@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// This file decides when the environment names the service in place of a command's first argument.
+// This file decides when an environment variable supplies a command's first argument, JOURNAL or ADDRESS.
 
-// The variables that name a service. A service never reads them, so they cannot change how it runs.
+// These variables select the service that an operator command acts on. The service itself ignores them.
 const (
 	journalVariable = "LONGSHORE_JOURNAL"
 	serviceVariable = "LONGSHORE_SERVICE"
@@ -59,7 +59,7 @@ var replacingFlags = map[operand][]string{
 }
 
 // allowDefaults makes the first argument optional in each command whose usage line starts with
-// [JOURNAL] or [ADDRESS]. The command's own checks and body always get that argument.
+// [JOURNAL] or [ADDRESS]. It fills in an omitted argument before the command's Args and RunE see it.
 func (a *App) allowDefaults(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		a.allowDefaults(child)
@@ -68,7 +68,7 @@ func (a *App) allowDefaults(cmd *cobra.Command) {
 	if first != "[JOURNAL]" && first != "[ADDRESS]" {
 		return
 	}
-	var variable string // set if it supplies the first argument
+	var variable string // the environment variable that supplies the first argument, if any
 	check, run := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) (err error) {
 		if omitsFirstArgument(cmd, next, args) {
@@ -98,8 +98,8 @@ func usageArguments(cmd *cobra.Command) (first string, next operand) {
 	return first, operands[second]
 }
 
-// omitsFirstArgument reports whether args lack the journal or address. It is never true of a command
-// line that works without the variables, or of one whose journal is only mistyped.
+// omitsFirstArgument reports whether args lack the journal or address. It returns false if the command line
+// is complete without the environment variables, or if its journal is merely mistyped.
 func omitsFirstArgument(cmd *cobra.Command, next operand, args []string) bool {
 	if len(args) == 0 {
 		return flagValue(cmd, "sql") != "true" // journal migrate --sql needs no journal
@@ -163,7 +163,7 @@ func (a *App) chooseVariable(cmd *cobra.Command, first string, next operand) (st
 		return "", errors.New("ADDRESS is missing: give the service's --admin address or console link first, or set " + adminVariable)
 	case a.getenv(journalVariable) != "":
 		return journalVariable, nil
-	case next == searchTerm && hasAdmin && flagValue(cmd, "service") == "": // find also searches through a service
+	case next == searchTerm && hasAdmin && flagValue(cmd, "service") == "": // find can also search through the admin API
 		return adminVariable, nil
 	}
 	return "", errors.New("JOURNAL is missing: give it first, or set " + journalVariable)
@@ -199,7 +199,7 @@ func (a *App) useDefaultJournal(cmd *cobra.Command) error {
 	}
 	a.note(fmt.Sprintf("Using the journal %s from %s.\n", escapeStatusText(journalName(c)), journalVariable))
 	if c.Postgres == "" {
-		return nil // a SQLite journal has one service, and a service file names its own
+		return nil // a SQLite journal has only one service, and a service file contains the name
 	}
 	return a.useDefaultService(cmd)
 }
@@ -229,7 +229,7 @@ func journalName(c storage.Config) string {
 	return net.JoinHostPort(conn.Host, strconv.Itoa(int(conn.Port))) + "/" + conn.Database
 }
 
-// journalPlaceholder returns what stands for the journal in a suggested command, with its leading space.
+// journalPlaceholder returns the JOURNAL placeholder for suggested commands, with a leading space, or "".
 func (a *App) journalPlaceholder() string {
 	if a.shortHints {
 		return ""

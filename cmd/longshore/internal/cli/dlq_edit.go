@@ -116,7 +116,7 @@ func (a *App) applyEdit(cmd *cobra.Command, e editFlags, m *core.Message) error 
 	return err
 }
 
-// keepFrame returns payload in the frame of old, if that is framed JSON.
+// keepFrame prepends the schema registry frame of old to payload, if old is framed JSON.
 func (a *App) keepFrame(cmd *cobra.Command, old, payload []byte) ([]byte, error) {
 	p, wasFramed := framed.Parse(old)
 	switch {

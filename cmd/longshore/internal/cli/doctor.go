@@ -76,7 +76,7 @@ and risk.`,
 	return cmd
 }
 
-// diagnose checks the service file at path. It completes s, which holds the flags.
+// diagnose checks the service file at path. s holds the flag values, and diagnose fills in the rest.
 func (a *App) diagnose(ctx context.Context, path string, s doctor.Service, strict bool) (*doctor.Report, error) {
 	report := &doctor.Report{}
 	f, err := config.Load(path, a.Lookup)

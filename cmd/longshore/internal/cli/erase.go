@@ -95,7 +95,7 @@ func (a *App) erase(cmd *cobra.Command, s *retries.Store, c eraseArgs) error {
 		err = &statusError{ExitIncomplete, err}
 	}
 	text := s.EraseResult(r)
-	if c.yes || retries.Erasable(r) == 0 { // otherwise the question has shown it
+	if c.yes || retries.Erasable(r) == 0 { // otherwise the confirmation prompt has already shown the list
 		text = retries.EraseList(r) + text
 	}
 	return errors.Join(err, a.print(c.output, r, text))

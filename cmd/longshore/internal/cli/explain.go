@@ -73,7 +73,7 @@ func (a *App) explain(ctx context.Context, log *slog.Logger, path, output string
 	for _, fd := range findings { // only warn, because these findings do not affect the tables
 		log.Warn(service.FormatFinding(f, fd), "code", core.LogCheck.String())
 	}
-	if output != "markdown" { // that is committed, so it must not depend on the machine
+	if output != "markdown" { // Markdown output gets committed, so it must not depend on this machine
 		ctx = serve.WithMemoryLimits(ctx, log)
 	}
 	tables, err := h.Explain(ctx)

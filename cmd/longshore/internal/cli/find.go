@@ -36,7 +36,7 @@ func storePages(s *retries.Store, q search.Query) pageFunc {
 	}
 }
 
-// searchFlags is the flags that find and queue list share.
+// searchFlags holds the flags that find and queue list share.
 type searchFlags struct {
 	output, after string
 	limit         int
@@ -136,7 +136,7 @@ func (a *App) printSearch(ctx context.Context, pages pageFunc, f searchFlags, te
 	return errors.Join(err, a.print(f.output, found, text(found, time.Now())))
 }
 
-// collect joins pages until it has limit matches or the last page. It reports its progress meanwhile.
+// collect fetches pages until it has limit matches or reaches the last page, and prints its progress.
 func (a *App) collect(ctx context.Context, pages pageFunc, after string, limit int) (search.Page, error) {
 	all, reported := search.Page{Items: []search.Match{}, Places: []queue.Place{}, NextAfter: after}, time.Now()
 	for {
@@ -155,11 +155,11 @@ func (a *App) collect(ctx context.Context, pages pageFunc, after string, limit i
 	}
 }
 
-// listQueued returns the queued messages that belong to the first page of a journal's list, or nil for
-// a later page or a lookup by name.
+// listQueued returns the messages in broker queues that match f, for the first page of a list command. It
+// returns nil for later pages, for a lookup by ID, and for a state that queues do not have.
 func (a *App) listQueued(ctx context.Context, s *retries.Store, f journal.Filter, after string, limit int) (*search.Page, error) {
 	if after != "" || len(f.IDs) > 0 || queue.CheckState(f.State) != nil {
-		return nil, nil //nolint:nilnil,nilerr // the list has no such part
+		return nil, nil //nolint:nilnil,nilerr // the list has no section for queues
 	}
 	q := retries.QueuedQuery(f)
 	q.Queued.Own = f.State != journal.StateScheduled // the service may have scheduled a message for any group

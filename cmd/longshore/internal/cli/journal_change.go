@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// This file holds the changes that the retries and scheduled commands share.
+// This file implements the changes, such as cancel, that the retries and scheduled commands share.
 
-// cancelFlags is the flags of a cancel command, apart from its selection.
+// cancelFlags holds the flags of a cancel command, except those that select messages.
 type cancelFlags struct {
 	output      string
 	dryRun, yes bool
@@ -34,19 +34,19 @@ func addQueuedFlag(cmd *cobra.Command) {
 	cmd.Flags().Bool("queued", false, "also select the matches in the service's own groups at its brokers")
 }
 
-// change is the messages that a command's arguments select.
+// change describes the messages that a command such as cancel or run-now acts on.
 type change struct {
 	journal.Filter
 	queued []string // the IDs that --queued adds, newest first
 	noun   retries.Noun
 }
 
-// apply calls f for the queued messages, which are the later ones of their keys, and then for the others.
+// apply calls f for the queued messages first, because they are the newest of their keys, and then for the rest.
 func (c change) apply(ctx context.Context, f func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
 	return retries.ApplyAll(ctx, append(retries.Batches(c.queued), c.Filter), f)
 }
 
-// prepareChange fails on an unknown ID, and reports the messages and places that f leaves out.
+// prepareChange checks that the IDs in f exist, and prints a note about the messages and queues that f omits.
 func (a *App) prepareChange(cmd *cobra.Command, s *retries.Store, f journal.Filter) (change, error) {
 	ctx, c := cmd.Context(), change{Filter: f}
 	if err := s.CheckIDs(ctx, f); err != nil {

@@ -84,11 +84,11 @@ func requireSelection(cmd *cobra.Command, items, exampleFilter string, ids *[]st
 	}
 }
 
-// takesOutboxID is the annotation of a command whose ID may also be that of an outbox message.
+// takesOutboxID is a cobra annotation that marks a command which also accepts the IDs of outbox messages.
 const takesOutboxID = "takes-outbox-id"
 
-// takesNamedID is the annotation of a command whose subcommands take IDs such as name:reminder-17,
-// and those of queued messages.
+// takesNamedID is a cobra annotation that marks a command whose subcommands also accept IDs such as
+// name:reminder-17, and the IDs of queued messages.
 const takesNamedID = "takes-named-id"
 
 func checkID(cmd *cobra.Command, id string) error {
@@ -139,7 +139,7 @@ func flagValue(cmd *cobra.Command, name string) string {
 	return ""
 }
 
-// usageIfInvalid gives the exit status for invalid arguments to an error about the user's input.
+// usageIfInvalid converts an error caused by invalid input to one with the exit status for usage errors.
 func usageIfInvalid(err error) error {
 	if errors.Is(err, fs.ErrInvalid) || errors.Is(err, retries.ErrUnknownTarget) {
 		return &statusError{ExitUsage, err}

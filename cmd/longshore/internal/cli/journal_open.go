@@ -120,7 +120,7 @@ func (a *App) chooseService(cmd *cobra.Command, c storage.Config) (string, error
 	case c.Service == "":
 		err = errors.New("the database holds several services: add --service with one of " + list)
 	case len(known) == 0 || slices.Contains(known, c.Service) || slices.Contains(others, c.Service):
-	case cmd.Name() == "import": // the database does not know a stopped service that has stored nothing
+	case cmd.Name() == "import": // allow a new name, because a stopped service with no data is not listed
 		a.note(fmt.Sprintf("The service %q is new to this database. Known services: %s.\n", c.Service, list))
 	default:
 		err = fmt.Errorf("the service %q is not running and has stored nothing: use --service with one of %s", c.Service, list)

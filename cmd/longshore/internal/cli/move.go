@@ -158,7 +158,8 @@ delayed message is left, and add --assume-drained. All other checks still apply.
 	return cmd
 }
 
-// confirmFinish asks what only the operator can know. Warnings alone do not stop a script.
+// confirmFinish asks the operator to confirm that all readers have subscribed at the new broker. It asks
+// about warnings too, but only on a terminal, so that warnings do not block a script.
 func (a *App) confirmFinish(cmd *cobra.Command, p *sources.Progress) error {
 	if len(p.Warnings) > 0 && term.IsTerminal(a.In) {
 		if err := a.confirm("Finish despite the warnings", "the move continues"); err != nil {
@@ -174,7 +175,7 @@ func (a *App) confirmFinish(cmd *cobra.Command, p *sources.Progress) error {
 	return a.confirm("Have all readers subscribed at the new broker", "the move continues")
 }
 
-// listBlockers prints the reasons of a sources.BlockedError, and returns err.
+// listBlockers prints the reasons if err is a sources.BlockedError. It returns err.
 func (a *App) listBlockers(err error) error {
 	if blocked, ok := errors.AsType[*sources.BlockedError](err); ok {
 		a.note(retries.ListText("Before the move can finish:", blocked.Blockers))

@@ -35,7 +35,7 @@ type pauseResult struct {
 	Endpoint     string `json:"endpoint"`
 	Subscription string `json:"subscription"`
 	Paused       bool   `json:"paused"`
-	AllReplicas  bool   `json:"all_replicas"` // the journal is shared, so it stores the change
+	AllReplicas  bool   `json:"all_replicas"` // true if the journal is shared, so the change reaches every replica
 }
 
 func (a *App) pauseCommand() *cobra.Command {
@@ -68,7 +68,7 @@ journal, this applies to every replica. It does not close an open circuit breake
 	})
 }
 
-// pauseOrResumeCommand makes cmd call the admin route that has its name.
+// pauseOrResumeCommand completes cmd, which is pause or resume. It calls the admin route of the same name.
 func (a *App) pauseOrResumeCommand(cmd *cobra.Command) *cobra.Command {
 	var p pauseArgs
 	cmd.Args = func(cmd *cobra.Command, args []string) error {

@@ -25,7 +25,7 @@ type listedPlugin struct {
 	Found  string `json:"found"`            // why this directory was searched
 	Hidden bool   `json:"hidden,omitempty"` // a service without a lock file does not use this file
 
-	// Only stored versions have these.
+	// These fields are set only for stored versions.
 	Version  string `json:"version,omitempty"`
 	Checksum string `json:"checksum,omitempty"`
 }

@@ -19,7 +19,7 @@ import (
 // retryFilters are the flags that select retries and have no meaning for the outbox.
 var retryFilters = []string{"all", "subscription", "message-id", "key", "state", "queued"}
 
-// outboxSelection is the arguments with which a command selects outbox messages instead of retries.
+// outboxSelection holds the arguments that select outbox messages instead of retries.
 type outboxSelection struct {
 	selected             bool
 	service, destination string
@@ -36,7 +36,7 @@ func (s *outboxSelection) addFlags(cmd *cobra.Command, verb string) {
 // filtered reports whether a flag that only applies to the outbox is set.
 func (s *outboxSelection) filtered() bool { return s.destination != "" || s.service != "" }
 
-// checkFlags refuses filters that do not fit the kind of the selected messages.
+// checkFlags rejects outbox filters for retries, and retry filters for outbox messages.
 func (s *outboxSelection) checkFlags(cmd *cobra.Command) error {
 	switch {
 	case !s.selected && s.filtered():
@@ -47,13 +47,13 @@ func (s *outboxSelection) checkFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// addToList adds the flags to retries list, which must already check its other arguments.
+// addToList adds the outbox flags to retries list. Call it after cmd.Args has been set.
 func (s *outboxSelection) addToList(cmd *cobra.Command) {
 	s.addFlags(cmd, "list")
 	cmd.Args = cobra.MatchAll(cmd.Args, func(cmd *cobra.Command, _ []string) error { return s.checkFlags(cmd) })
 }
 
-// addToCancel adds the flags to retries cancel, which must already check its selection of retries.
+// addToCancel adds the outbox flags to retries cancel. Call it after cmd.Args has been set.
 func (s *outboxSelection) addToCancel(cmd *cobra.Command) {
 	s.addFlags(cmd, "delete")
 	checkRetries := cmd.Args
@@ -126,8 +126,8 @@ that the service is publishing at that moment may be sent twice.`,
 	return cmd
 }
 
-// cancelOutbox deletes the matching outbox messages, except those stored after it has counted them.
-// ids, if there are any, select the messages without a confirmation.
+// cancelOutbox counts the matching outbox messages and deletes them. Messages stored after the count are
+// kept. If ids is not empty, it deletes those messages without asking for confirmation.
 func (a *App) cancelOutbox(cmd *cobra.Command, s *retries.Store, f operator.OutboxFilter, ids []string, flags cancelFlags) error {
 	outbox, err := s.Outbox()
 	if err != nil {

@@ -153,7 +153,7 @@ func writeLocalRetries(text *strings.Builder, s admin.Status) {
 	}
 }
 
-// writeStored writes what the service has read from its journal and its queues.
+// writeStored prints the counts of messages in the service's journal and queues.
 func writeStored(text *strings.Builder, s admin.Status) {
 	waiting, scheduled := s.Waiting, s.Scheduled
 	for _, e := range s.Endpoints {
@@ -279,7 +279,7 @@ func replicaName(name string, self bool) string {
 	return escapeStatusText(name)
 }
 
-// age is never negative, although the service's clock may be ahead.
+// age returns the time since t. It is never negative, even if the service's clock is ahead of ours.
 func age(t time.Time) time.Duration { return max(time.Since(t), 0).Round(time.Second) }
 
 func escapeStatusText[T ~string](text T) string { return term.Escape(string(text), maxStatusText) }

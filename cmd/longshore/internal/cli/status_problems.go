@@ -70,7 +70,7 @@ func (a *App) listCommand(p host.Problem) string {
 		return " --" + name + " " + term.ShellQuote(value)
 	}
 	endpoint, subscription := flag("endpoint", p.Endpoint), flag("subscription", p.Subscription)
-	// A retry matches an endpoint by its destination, which may not be on its subscription's endpoint.
+	// Prefer --subscription. For retries, --endpoint matches the destination's endpoint, which may differ.
 	retryFilter := cmp.Or(subscription, endpoint)
 	list := " list" + a.journalPlaceholder()
 	switch p.Messages {
@@ -88,7 +88,7 @@ func (a *App) listCommand(p host.Problem) string {
 	return ""
 }
 
-// subscriptionState does not call a subscription open while a problem holds it up.
+// subscriptionState returns the state to print: "failing" or "blocked" if an open subscription has a problem.
 func subscriptionState(s host.SubscriptionHealth) string {
 	switch {
 	case s.Problem == "" || s.State != host.SubscriptionOpen && s.State != host.SubscriptionCaughtUp:

@@ -51,7 +51,7 @@ func environment(inherited []string, in Input) (env, omitted []string) {
 		envName+"="+strings.ReplaceAll(in.Message.Name, "\x00", ""),
 		envAttempt+"="+strconv.FormatUint(in.Attempt, 10),
 	)
-	// An event's producer chooses its type, and must not be able to keep the command from starting.
+	// The producer controls the type, so omit a value that would stop the command from starting.
 	if in.Type != "" && len(in.Type) <= maxHeaderBytes && !strings.Contains(in.Type, "\x00") {
 		env = append(env, envType+"="+in.Type)
 	}

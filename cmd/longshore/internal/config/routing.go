@@ -14,7 +14,7 @@ import (
 
 var typesPath = regexp.MustCompile(`^subscriptions\[[0-9]+\]\.types$`)
 
-// Routing says where a message's type is, and which handler each type has.
+// Routing configures where to find a message's type, and which handler gets each type.
 type Routing struct {
 	CloudEvents bool   `json:"cloudevents" doc:"Read each message as a CloudEvent. Handlers get its data, and its attributes as ce- headers."`
 	TypeHeader  string `json:"type_header" doc:"The header that holds a message's type. Requires types." like:"^[!-~]+$" as:"the name of a header"`

@@ -23,7 +23,7 @@ import (
 type broker struct {
 	server   *server.Server
 	address  string
-	password string // the password
+	password string
 }
 
 func newBroker() (*broker, error) {

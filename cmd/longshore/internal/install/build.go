@@ -55,8 +55,8 @@ func checkoutBuild(dir string, env ...string) fetcher {
 	return goInstall{workDir: dir, pkg: ".", env: append(env, noCgo)}.fetch
 }
 
-// FromCheckout reports whether a build of the named plugin is unpublished, but can be reproduced from
-// its source directory. That excludes builds from archives, which have linker flags that Go does not record.
+// FromCheckout reports whether a build of the named plugin is unpublished, but can be reproduced from its
+// source directory. Builds from release archives cannot, because Go does not record their linker flags.
 func FromCheckout(name string, o lockfile.Origin) bool {
 	return !o.Remote() && goRelease.MatchString(o.Go) && (o.File == "" || o.File == handshake.FilePrefix+name)
 }
@@ -99,8 +99,8 @@ func rebuild(o lockfile.Origin) (fetcher, error) {
 	return reproducibleBuild(o.Package, "GOTOOLCHAIN="+toolchain), nil
 }
 
-// explainCheckoutMismatch is like explainMismatch, for a build from a checkout. Go takes the version
-// in its source from git.
+// explainCheckoutMismatch is like explainMismatch, for a build from a checkout. For such a build, Go derives
+// the version in source from the state of the git repository.
 func explainCheckoutMismatch(source string, locked lockfile.Origin, built goBuild) string {
 	switch {
 	case built.source != source:
@@ -126,7 +126,7 @@ func explainMismatch(locked, built lockfile.Origin) string {
 		"check go env GOFLAGS, or lock a build from: longshore plugin install " + locked.Package
 }
 
-// goBuild is what a Go executable records about itself. It is empty for any other file.
+// goBuild is the build information embedded in a Go executable. It is empty for any other file.
 type goBuild struct {
 	source   string // PACKAGE@VERSION
 	platform string

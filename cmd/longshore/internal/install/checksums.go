@@ -21,7 +21,7 @@ import (
 // maxChecksumFile is the size of a checksum file with about ten thousand lines.
 const maxChecksumFile = 1 << 20
 
-// checksumLines has the forms that sha256sum prints: "SUM  NAME" or "SUM *NAME", and with --tag or on BSD.
+// checksumLines matches the line formats of sha256sum: "SUM  NAME", "SUM *NAME", and the BSD format of --tag.
 var checksumLines = []*regexp.Regexp{
 	regexp.MustCompile(`^(?P<sum>[[:xdigit:]]{64})[ \t]+\*?(?P<name>.+)$`),
 	regexp.MustCompile(`^SHA256 \((?P<name>.+)\) = (?P<sum>[[:xdigit:]]{64})$`),

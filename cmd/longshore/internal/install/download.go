@@ -22,7 +22,7 @@ const (
 	maxRedirects    = 10 // as in package http
 )
 
-// parseHTTPS does not quote the URL in its error, because it may hold a token.
+// parseHTTPS parses an https URL. Its error does not quote the URL, which may contain a token.
 func parseHTTPS(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Host == "" {
@@ -47,8 +47,8 @@ func usedOnlyHTTPS(resp *http.Response) bool {
 	return true
 }
 
-// withoutReferer returns a copy of client that does not tell the target of a redirect the previous
-// URL, which may hold a token.
+// withoutReferer returns a copy of client that sends no Referer header after a redirect, because the
+// previous URL may contain a token.
 func withoutReferer(client *http.Client) *http.Client {
 	private := *client
 	private.CheckRedirect = func(req *http.Request, via []*http.Request) error {

@@ -135,7 +135,7 @@ func precedes(a, b string) bool {
 	return semver.IsValid(a) && semver.IsValid(b) && semver.Compare(a, b) < 0
 }
 
-// releaseName returns what tells p from other.
+// releaseName returns p's version for use in a message, or its source if other has the same version.
 func releaseName(p, other lockfile.Plugin) string {
 	if p.Version != other.Version {
 		return p.Version
@@ -144,7 +144,7 @@ func releaseName(p, other lockfile.Plugin) string {
 }
 
 // locateForLock returns the plugin that an unlocked service would use. If there is none, as on a
-// machine that has only run Sync, the locked build stays.
+// machine that has only run Sync, it returns the build that is already locked.
 func locateForLock(o process.Options, old lockfile.Plugin) (string, error) {
 	path, err := process.Locate(o.Name, o.Path)
 	if err != nil && o.Path == "" {
@@ -171,7 +171,8 @@ func describeBuild(ctx context.Context, o process.Options, path string) (entry l
 	}, sum, nil
 }
 
-// withBuild returns a copy of p with one platform's build. An unchanged build does not lose its origin.
+// withBuild returns a copy of p with the build for platform set. If the checksum is unchanged and origin is
+// empty, the old origin is kept.
 func withBuild(p lockfile.Plugin, platform, sum string, origin lockfile.Origin) lockfile.Plugin {
 	if strings.EqualFold(p.Checksums[platform], sum) {
 		origin = origin.Or(p.Origins[platform])

@@ -58,9 +58,9 @@ func (r Resolver) AddPlatform(ctx context.Context, lock *lockfile.File, arg stri
 	return nil
 }
 
-// AddRelease is like AddPlatform for each archive in a checksum file. The archives must be beside
-// that file and have its checksums. It keeps the installed build for this platform, and the first
-// build for any other.
+// AddRelease is like AddPlatform for each archive listed in a checksum file. The archives must be in the
+// same directory and match their checksums. For this platform it keeps the installed build, and for any
+// other platform the first one listed.
 func (r Resolver) AddRelease(ctx context.Context, lock *lockfile.File, arg string, progress io.Writer) error {
 	file, err := r.releaseFile(arg)
 	if err != nil {
@@ -150,7 +150,7 @@ func (f releaseFile) inspect(ctx context.Context, sum []byte, progress io.Writer
 func (f releaseFile) checksums(ctx context.Context, progress io.Writer) (listed []listedFile, _ error) {
 	err := f.inspect(ctx, nil, progress, func(dir string, origin lockfile.Origin) error {
 		file, err := os.Open(filepath.Join(dir, cmp.Or(origin.File, downloadName)))
-		if errors.Is(err, fs.ErrNotExist) { // inspect has unpacked it
+		if errors.Is(err, fs.ErrNotExist) { // f was an archive, and inspect replaced it with its contents
 			return errors.New("it is an archive; give the release's checksum file, or use --add")
 		}
 		if err != nil {
@@ -208,8 +208,8 @@ func (b platformBuild) replacesInstalled(lock *lockfile.File) bool {
 	return ok && old != b.sum && b.platform == lockfile.Platform
 }
 
-// rivals reports whether both are builds of one plugin for the same foreign platform, such as for two
-// versions of Arm.
+// rivals reports whether b and other are builds of the same plugin for the same platform, other than this
+// machine's. An example is two builds for different Arm versions.
 func (b platformBuild) rivals(other platformBuild) bool {
 	return b.name == other.name && b.platform == other.platform && b.platform != lockfile.Platform
 }

@@ -25,15 +25,15 @@ type Source struct {
 	fetch   fetcher
 }
 
-// A fetcher puts candidate executables, and nothing else, into an empty directory. It returns
-// the origin of a file or download. That of a build is in the executable.
+// A fetcher puts candidate executables, and nothing else, into an empty directory. It returns the origin of
+// a file or download. A Go build needs none, because the executable records its own.
 type fetcher func(ctx context.Context, dir string, progress io.Writer) (lockfile.Origin, error)
 
 // Resolver turns install arguments into sources.
 type Resolver struct {
 	Client *http.Client
 
-	// The remaining fields say where to look for bundled transports, in order.
+	// The remaining fields are the places to look for bundled transports, in search order.
 	ExecutableDir string
 	Checkout      string // the clone that this program was built in
 	Release       string // this program's published version, or "" for a development build

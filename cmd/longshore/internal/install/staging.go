@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// staging collects the builds of a Sync, which it recognizes only by their checksums.
+// staging collects the builds for a Sync in a temporary directory. It identifies them only by checksum.
 type staging struct {
 	dir            string
 	progress       io.Writer
@@ -22,7 +22,8 @@ type staging struct {
 
 func (s *staging) lacks(b Build) bool { return slices.Contains(s.missing, b) }
 
-// take runs fetch, and keeps the files that are missing builds. It describes the last other file.
+// take runs fetch, and keeps each fetched file whose checksum matches a missing build. It returns the build
+// information of the last file that matched none.
 func (s *staging) take(ctx context.Context, fetch fetcher) (rejected goBuild, _ error) {
 	incoming := filepath.Join(s.dir, ".incoming")
 	if err := makeEmptyDir(incoming); err != nil {
@@ -46,7 +47,7 @@ func (s *staging) take(ctx context.Context, fetch fetcher) (rejected goBuild, _ 
 			rejected = readGoBuild(path)
 			continue
 		}
-		// Flush it now, so that the renames of commit follow each other quickly.
+		// Flush the file now, so that commit only has to rename, and finishes quickly.
 		if err := moveInto(filepath.Join(s.dir, s.missing[i].Name), path); err != nil {
 			return rejected, err
 		}

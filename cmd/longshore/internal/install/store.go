@@ -116,7 +116,7 @@ func makeEmptyDir(dir string) error {
 	return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700))
 }
 
-// keepBoth stores a staged plugin and the one that it replaces, to which a service may be locked.
+// keepBoth stores copies of a staged plugin and of the version that it replaces, which a service may have locked.
 func (s *Store) keepBoth(staged Plugin, origin lockfile.Origin) error {
 	name := staged.Description.GetName()
 	if err := s.versions().keep(name, s.path(name), record{}); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -28,8 +28,8 @@ import (
 // syncStagingDir has an unusual name, because it may be in a directory with the user's files.
 const syncStagingDir = ".longshore-sync"
 
-// Sync installs the builds that a lock file names for this platform. It starts none of them, and
-// changes nothing until it has all that are not optional.
+// Sync installs the builds that a lock file names for this platform. It never starts them, and it changes
+// nothing until it has fetched every required build.
 type Sync struct {
 	Lock     *lockfile.File
 	Client   *http.Client
@@ -50,7 +50,7 @@ type Synced struct {
 func (s Sync) IntoStore(ctx context.Context, store *Store) ([]Synced, error) {
 	builds, err := s.run(ctx, store.dir, func(b Build) string { return process.VersionPath(store.dir, b.Name, b.Checksum) })
 	for _, b := range builds {
-		// The record can end up in other lock files, so it must not get a token that was added by hand.
+		// Strip any token that a user added to the URL, because the stored origin can be copied to other lock files.
 		origin := s.origin(b.Name)
 		if u, err := parseHTTPS(origin.URL); err == nil {
 			origin.URL = publicURL(u)

@@ -21,8 +21,8 @@ const (
 	shortDigits = 12
 )
 
-// Versions are the builds that a plugin directory keeps for locked services. Files appear in it
-// by a rename, so it can be read and added to without a lock.
+// Versions are the builds that a plugin directory keeps for locked services. Files are added by an atomic
+// rename, so reading and adding need no lock.
 type Versions struct {
 	Dir string // the plugin directory
 }
@@ -57,7 +57,7 @@ func (b Build) Remove() error { return os.RemoveAll(filepath.Dir(b.Path)) }
 
 // All returns the stored builds, sorted by name.
 func (v Versions) All() (builds []Build) {
-	names, _ := os.ReadDir(filepath.Join(v.Dir, process.VersionsDir)) // a service cannot use an unreadable one either
+	names, _ := os.ReadDir(filepath.Join(v.Dir, process.VersionsDir)) // ignore the error: a service could not read it either
 	for _, name := range names {
 		builds = append(builds, v.Of(name.Name())...)
 	}
@@ -91,7 +91,7 @@ func (v Versions) read(name, sum string) (r record) {
 	return r
 }
 
-// keep stores a copy of an executable. A link would not do, because cp overwrites a file in place.
+// keep stores a copy of an executable. A link would not be safe, because cp overwrites files in place.
 func (v Versions) keep(name, executable string, r record) error {
 	sum, err := process.Checksum(executable)
 	if err != nil {

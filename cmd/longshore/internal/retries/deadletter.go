@@ -60,7 +60,7 @@ func NewLetter(l journal.DeadLetter) Letter { return Letter{letterfile.New(l), n
 
 func newLetterFacts(l journal.DeadLetter) (f letterFacts) {
 	if key, ok := l.Message.Headers.Get(letterfile.KeyHeader); ok {
-		f.Key = new(letterfile.NewBytes(slices.Clone(key))) // a list must not retain the messages
+		f.Key = new(letterfile.NewBytes(slices.Clone(key))) // clone, so that a list does not keep whole messages in memory
 	}
 	if l.HeldKey != "" {
 		f.HeldKey, f.Held = new(letterfile.NewBytes([]byte(l.HeldKey))), l.Held

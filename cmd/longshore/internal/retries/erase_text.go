@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-// shownErased is how many messages the text of an erasure lists.
+// shownErased is the maximum number of messages that the text output of erase lists.
 const shownErased = 200
 
 // EraseList formats the messages that an erasure has listed.
@@ -35,7 +35,7 @@ func EraseList(r erase.Report) string {
 	return align(b.String())
 }
 
-// ErasePreview formats what an erasure would delete, and what it would not reach.
+// ErasePreview formats the messages that erase would delete, and those that it cannot reach.
 func ErasePreview(r erase.Report) string { return EraseList(r) + reachText(r) }
 
 // Erasable counts the listed messages that an erasure would delete.

@@ -12,7 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-// failingHandlers returns the problems of failing handlers, whose retries may not be in the journal.
+// failingHandlers returns the running service's problems about failing handlers. Their retries may not be in
+// the journal.
 func (s *Store) failingHandlers(ctx context.Context) ([]host.Problem, error) {
 	problems, err := s.Builtin.Problems(ctx)
 	return slices.DeleteFunc(problems, func(p host.Problem) bool { return p.Kind != "handlers_failing" }), err

@@ -96,7 +96,7 @@ func continueText(after string) string {
 	return "There may be more. Continue with --after " + term.ShellQuote(after) + "\n"
 }
 
-// PlacesText says where a command has looked, and where it has not.
+// PlacesText lists the places that a command has searched, and those that it has not.
 func PlacesText(places []queue.Place) string {
 	var searched, pending []string
 	var others strings.Builder

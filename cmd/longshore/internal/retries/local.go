@@ -43,7 +43,7 @@ type HeldKey struct {
 	Retry        string           `json:"retry,omitempty"`
 	Due          time.Time        `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string           `json:"dead_letter,omitempty"`
-	Awaits       string           `json:"awaits,omitempty"` // that of Retry
+	Awaits       string           `json:"awaits,omitempty"` // the destination that Retry waits for
 }
 
 func (s *Store) localTotals(ctx context.Context) ([]LocalTotal, error) {

@@ -54,7 +54,8 @@ func (m Moved) Text() string {
 // Empty reports whether nothing was moved.
 func (m Moved) Empty() bool { return m.Retries+m.Scheduled+m.DeadLetters+m.Outbox == 0 }
 
-// Move gives stored messages a new name. After an error, the result counts those moved so far.
+// Move reassigns stored messages to another endpoint or subscription. After an error, the result counts the
+// messages moved so far.
 func (s *Store) Move(ctx context.Context, m operator.Move) (Moved, error) {
 	if m.Subscription != "" && m.Endpoint == "" {
 		endpoints, err := s.endpointsOf(ctx, m.Subscription)
@@ -93,8 +94,8 @@ func (s *Store) checkMoveTarget(to core.Destination) error {
 	return nil
 }
 
-// unservedNote returns a note if replicas are running, but none has the new name. That is no error,
-// because its replica may start later.
+// unservedNote returns a note if replicas are running, but none has the target endpoint or subscription.
+// This is not an error, because such a replica may start later.
 func (s *Store) unservedNote(ctx context.Context, to core.Destination) (string, error) {
 	if !s.hasRunningReplicas {
 		return "", nil

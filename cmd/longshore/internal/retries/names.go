@@ -56,7 +56,7 @@ func (s *Store) UnknownNames(ctx context.Context, endpoint, subscription string)
 		}
 	}
 	err = cmp.Or(groupsErr, localErr, copiesErr, outboxErr, sourcesErr)
-	// Copies are not counted by subscription, so look for this one, and then sample the others.
+	// The journal does not count copies by subscription. Search for this name, then sample a page for others.
 	for _, f := range []journal.Filter{{Subscription: subscription}, {}} {
 		if err == nil && len(copies) > 0 && subscription != "" && !subscriptions[subscription] {
 			var page []journal.Entry
@@ -102,7 +102,7 @@ func (s *Store) CheckTargets(ctx context.Context, f journal.DeadLetterFilter, o 
 	return text + "\n", nil
 }
 
-// unknownTarget says that the service file lacks a subscription, and lists the flags for the others.
+// unknownTarget returns the message for a subscription that the service file lacks, with the valid flags.
 func (s *Store) unknownTarget(command string, missing core.Destination) string {
 	var known []string
 	for _, sub := range s.file.Subscriptions {

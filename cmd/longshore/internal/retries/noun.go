@@ -12,14 +12,14 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Noun is what the output calls the selected entries, in the plural.
+// Noun is the plural word that the output uses for the selected entries, such as "retries".
 type Noun string
 
 // The nouns for entries.
 const (
 	Retries   Noun = "retries"
 	Scheduled Noun = "scheduled messages"
-	Messages  Noun = "messages" // may be of either kind
+	Messages  Noun = "messages" // retries or scheduled messages
 
 	OutboxMessages Noun = "outbox messages"
 	QueuedMessages Noun = "queued messages"
@@ -37,7 +37,7 @@ func (noun Noun) Count(n int) string {
 	return "1 " + strings.TrimSuffix(string(noun), "s")
 }
 
-// Skipped counts the entries that a change has skipped, and says why.
+// Skipped returns a note with the number of entries that a change skipped, and the reason.
 func (noun Noun) Skipped(n int) string {
 	if noun == Retries {
 		return noun.Count(n) + " that the service is running or publishing"
@@ -67,5 +67,5 @@ func (s *Store) Noun(ctx context.Context, f journal.Filter) (Noun, error) {
 	return Retries, err
 }
 
-// namesMessages reports whether f selects scheduled messages without asking for their state.
+// namesMessages reports whether f selects by ID or message ID, and so can also match scheduled messages.
 func namesMessages(f journal.Filter) bool { return len(f.IDs) > 0 || f.MessageID != "" }

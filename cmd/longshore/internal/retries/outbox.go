@@ -17,8 +17,8 @@ type OutboxTotal struct {
 	Endpoint       string              `json:"endpoint"`
 	Waiting        int                 `json:"waiting"`
 	Orphaned       bool                `json:"orphaned"`        // the service lacks the endpoint, or is unknown
-	UnknownService bool                `json:"unknown_service"` // another service, of which the database has no other record
-	Destinations   []OutboxDestination `json:"destinations"`    // the few with the oldest messages
+	UnknownService bool                `json:"unknown_service"` // the database has no other record of this service
+	Destinations   []OutboxDestination `json:"destinations"`    // only the few destinations with the oldest messages
 
 	placeholder string // see Store.Placeholder
 }
@@ -27,8 +27,8 @@ type OutboxTotal struct {
 type OutboxDestination struct {
 	Name      string `json:"name"`
 	Waiting   int    `json:"waiting"`
-	MessageID string `json:"message_id,omitempty"` // of the oldest message
-	ID        string `json:"id"`                   // likewise, for the retries commands
+	MessageID string `json:"message_id,omitempty"` // the message ID of the oldest message
+	ID        string `json:"id"`                   // the oldest message's ID for the retries commands
 
 	preview string
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// QueuedQuery returns the query for f in the service's groups. Without a state it selects retries, but
-// any message of a key or with an ID. Other held and ready messages are just the backlog.
+// QueuedQuery converts f to a query on the queues of the service's consumer groups. If f has no state, key or
+// message ID, the query selects only retries, because other queued messages are the ordinary backlog.
 func QueuedQuery(f journal.Filter) search.Query {
 	q := search.Queued(queue.Filter{QueueName: stored.QueueName{Endpoint: f.Endpoint, Topic: f.Subscription}, Own: true, State: f.State, Key: f.OrderKey})
 	q.MessageID = f.MessageID
@@ -24,8 +24,8 @@ func QueuedQuery(f journal.Filter) search.Query {
 	return q
 }
 
-// QueuedIDs returns the IDs that QueuedQuery selects, newest first, and where it has looked. As in the
-// journal, a key alone selects no scheduled message.
+// QueuedIDs returns the IDs that QueuedQuery selects, newest first, and the places searched. As in the
+// journal, a filter with only a key does not select scheduled messages.
 func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, places []queue.Place, _ error) {
 	q := QueuedQuery(f)
 	scanner, err := s.Scan(ctx, q.Scope, "")
@@ -47,7 +47,7 @@ func (s *Store) QueuedIDs(ctx context.Context, f journal.Filter) (ids []string, 
 	return ids, places, cmp.Or(err, queue.Failure(places))
 }
 
-// QueuesLeftOut returns the brokers that a change of the journal alone does not reach. It connects to none.
+// QueuesLeftOut lists the brokers whose queues a command skips without --queued. It does not connect to them.
 func (s *Store) QueuesLeftOut(ctx context.Context, endpoint string) (places []queue.Place, _ error) {
 	brokers, err := s.Recorded(ctx)
 	if len(brokers) == 0 {
@@ -61,7 +61,7 @@ func (s *Store) QueuesLeftOut(ctx context.Context, endpoint string) (places []qu
 	return places, err
 }
 
-// Purgeable is the messages that one queue has now.
+// Purgeable describes the messages that are currently in one queue.
 type Purgeable struct {
 	Queue  stored.QueueName
 	Newest string // the ID of the newest message
@@ -75,7 +75,7 @@ func (s *Store) Purgeable(ctx context.Context, name stored.QueueName) (p Purgeab
 		return p, err
 	}
 	found, missed := set.Select(queue.Filter{QueueName: name})
-	found = slices.DeleteFunc(found, func(q *queue.Queue) bool { return q.Group != name.Group }) // an empty one selects all
+	found = slices.DeleteFunc(found, func(q *queue.Queue) bool { return q.Group != name.Group }) // Select treats an empty group as "any group"
 	switch {
 	case len(found) == 0:
 		return p, cmp.Or(queue.Failure(missed), stored.Invalid("the topic %q has no group %q: see longshore queue list", name.Topic, name.Group))

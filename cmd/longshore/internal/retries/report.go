@@ -31,7 +31,7 @@ type Page struct {
 
 	Queued *search.Page `json:"queued,omitempty"` // the matches at the brokers; only on the first page
 
-	leftOut int // the scheduled messages that the filter would match if they were retries
+	leftOut int // scheduled messages that match the filter, but are not listed as retries
 	noun    Noun
 }
 
@@ -56,12 +56,12 @@ type Summary struct {
 	Subscription string            `json:"subscription"`
 	Attempt      uint64            `json:"attempt"`
 	Failures     int               `json:"publish_failures"`
-	Error        string            `json:"error,omitempty"` // why its publish failed, or else why its handler did
+	Error        string            `json:"error,omitempty"` // the last publish error, or else the last handler error
 	Size         int               `json:"payload_bytes"`
 	Orphaned     bool              `json:"orphaned"`      // the service file no longer has its endpoint or subscription
 	Key          *letterfile.Bytes `json:"key,omitempty"` // the ordering key, for a local retry with keep_order
 	ScheduleName string            `json:"schedule_name,omitempty"`
-	// Publishes are what the handler of a local retry has published. A list leaves out their content.
+	// Publishes are the messages that a local retry's handler published. Lists omit their content.
 	Publishes []Publish `json:"publishes,omitempty"`
 	// Awaits is the endpoint or topic that must accept publishes first. If it is set, Due does not apply.
 	Awaits string `json:"awaits,omitempty"`

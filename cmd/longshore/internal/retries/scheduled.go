@@ -87,8 +87,8 @@ func (s *Store) LeftOutNote(ctx context.Context, f journal.Filter) (string, erro
 	return leftOutText(n), err
 }
 
-// countLeftOut counts the scheduled messages with the endpoint and the subscription of f. Only those that
-// a move has stored have a subscription.
+// countLeftOut counts the scheduled messages that match f's endpoint and subscription. A scheduled message
+// has a subscription only if it was stored during a broker move.
 func (s *Store) countLeftOut(ctx context.Context, f journal.Filter, stats []host.JournalStats) (int, error) {
 	if all := countScheduled(stats, f.Endpoint); all == 0 || f.Subscription == "" {
 		return all, nil

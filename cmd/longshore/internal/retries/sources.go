@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	// movePoll is how often a command that waits reads a move's progress.
+	// movePoll is how often a waiting command polls a move's progress.
 	movePoll = 200 * time.Millisecond
-	// minCheckWait is the least that finish waits for a replica to check the stored publishes.
+	// minCheckWait is the minimum time that "move finish" waits for a replica to check the stored publishes.
 	minCheckWait = time.Minute
-	// countWait is how long finish waits for the backlogs of the new sources. Some transports never report one.
+	// countWait is how long "move finish" waits for the new broker's backlog counts. Some transports report none.
 	countWait = 10 * time.Second
 )
 
 var errNotShared = stored.Invalid("a move needs the PostgreSQL journal: stop the publishers instead, " +
 	"deploy once the broker has no messages left, and run longshore move dismiss")
 
-// Forget calls sources.State.Forget.
+// Forget removes the record of a subscription's or an endpoint's former sources. See sources.State.Forget.
 func (s *Store) Forget(ctx context.Context, at core.Destination) error {
 	_, err := sources.Update(ctx, s.Builtin.Sources(), func(state *sources.State) error { return state.Forget(at) })
 	return err
 }
 
-// Moves begins, follows and ends the moves of a service.
+// Moves starts, monitors and ends a service's moves from one broker to another.
 type Moves struct {
-	// Endpoint is empty until a method has needed one and found the only candidate, unless the user gave it.
+	// Endpoint is the endpoint to move. If it is empty, a method that needs it picks the only candidate.
 	Endpoint string
 	// AssumeDrained makes PrepareFinish and Finish use sources.State.AssumeDrained.
 	AssumeDrained bool
@@ -55,10 +55,10 @@ type MoveStatus struct {
 	Changes []sources.Notice    `json:"changes"`
 	Unread  []sources.Notice    `json:"unread"`
 
-	endpoint string // the only one that it covers, if set
+	endpoint string // if set, the status covers only this endpoint
 }
 
-// Status returns the moves and the notices.
+// Status returns the moves in progress, and the notices about changed or unread sources.
 func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
 	s, err := sources.Read(ctx, m.store)
 	if err != nil {
@@ -76,7 +76,7 @@ func (m *Moves) Status(ctx context.Context) (*MoveStatus, error) {
 	}, nil
 }
 
-// Begin calls sources.State.Begin.
+// Begin starts a move, or changes its limit. See sources.State.Begin.
 func (m *Moves) Begin(ctx context.Context, limit int) (*sources.Progress, error) {
 	if !m.shared {
 		return nil, errNotShared
@@ -97,7 +97,8 @@ func (m *Moves) Begin(ctx context.Context, limit int) (*sources.Progress, error)
 	return s.Progress(m.Endpoint)
 }
 
-// choose sets m.Endpoint if that is empty. none is the error if there is no candidate.
+// choose sets m.Endpoint to the only candidate, unless it is already set. none is the error text if there
+// are no candidates.
 func (m *Moves) choose(candidates []string, none string) error {
 	slices.Sort(candidates)
 	candidates = slices.Compact(candidates)
@@ -113,7 +114,7 @@ func (m *Moves) choose(candidates []string, none string) error {
 	return nil
 }
 
-// requireMove chooses the endpoint, and fails unless that is moving.
+// requireMove chooses the endpoint, and returns an error if no move is in progress on it.
 func (m *Moves) requireMove(s *sources.State) error {
 	if !m.shared {
 		return errNotShared
@@ -133,7 +134,7 @@ func (m *Moves) vouch(s *sources.State) []string {
 	return s.AssumeDrained(m.Endpoint)
 }
 
-// await returns the progress once it meets a condition, or the wait is over.
+// await polls the move's progress until done returns true or wait has passed, and returns the last progress.
 func (m *Moves) await(ctx context.Context, wait time.Duration, done func(*sources.Progress) bool) (*sources.Progress, error) {
 	for deadline := time.Now().Add(wait); ; backoff.Sleep(ctx, movePoll) {
 		s, err := sources.Read(ctx, m.store)
@@ -150,7 +151,7 @@ func (m *Moves) await(ctx context.Context, wait time.Duration, done func(*source
 	}
 }
 
-// update changes the record, provided that the endpoint is moving.
+// update applies change to the stored state. It fails if no move is in progress on the endpoint.
 func (m *Moves) update(ctx context.Context, change func(*sources.State) error) error {
 	_, err := sources.Update(ctx, m.store, func(s *sources.State) error {
 		if err := m.requireMove(s); err != nil {
@@ -161,7 +162,7 @@ func (m *Moves) update(ctx context.Context, change func(*sources.State) error) e
 	return err
 }
 
-// AwaitDrain fails unless the move is drained in time.
+// AwaitDrain waits until the old broker is drained. It returns an error if that takes longer than wait.
 func (m *Moves) AwaitDrain(ctx context.Context, wait time.Duration) error {
 	p, err := m.await(ctx, wait, func(p *sources.Progress) bool { return p.Drained })
 	if err == nil && !p.Drained {
@@ -170,8 +171,8 @@ func (m *Moves) AwaitDrain(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
-// PrepareFinish waits for the deploy, and then has a replica check the stored publishes again, because
-// the old replicas may have added some. Its error can be a *sources.BlockedError, unless force is set.
+// PrepareFinish waits for the deploy. It then asks a replica to check the stored publishes again, because
+// the old replicas may have added some. Unless force is set, the error can be a *sources.BlockedError.
 func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force bool) (*sources.Progress, error) {
 	p, err := m.await(ctx, wait, func(p *sources.Progress) bool { return p.Deployed })
 	if err != nil || force {
@@ -195,7 +196,7 @@ func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force boo
 	return p, p.Err()
 }
 
-// Finish calls sources.State.Finish, and returns the subscriptions that it has assumed to be drained.
+// Finish ends the move after the deploy, and returns the subscriptions that it assumed to be drained.
 func (m *Moves) Finish(ctx context.Context, force bool) (assumed []string, err error) {
 	err = m.update(ctx, func(s *sources.State) error {
 		assumed = m.vouch(s)
@@ -204,7 +205,8 @@ func (m *Moves) Finish(ctx context.Context, force bool) (assumed []string, err e
 	return assumed, err
 }
 
-// Abort calls sources.State.Abort, and returns the move's direct publishes.
+// Abort ends the move before the deploy. It returns the number of publishes that bypassed the outbox during
+// the move, by destination.
 func (m *Moves) Abort(ctx context.Context, force bool) (direct map[string]int, err error) {
 	err = m.update(ctx, func(s *sources.State) error {
 		direct = s.Moves[m.Endpoint].Direct
@@ -213,7 +215,7 @@ func (m *Moves) Abort(ctx context.Context, force bool) (direct map[string]int, e
 	return direct, err
 }
 
-// Dismiss calls sources.State.Dismiss.
+// Dismiss clears the matching notices, and returns their headlines. See sources.State.Dismiss.
 func (m *Moves) Dismiss(ctx context.Context, subscription string) (headlines []string, err error) {
 	_, err = sources.Update(ctx, m.store, func(s *sources.State) (err error) {
 		headlines, err = s.Dismiss(core.Destination{Endpoint: m.Endpoint, Name: subscription})

@@ -14,10 +14,10 @@ import (
 	"github.com/longshore-go/longshore/internal/text/term"
 )
 
-// maxLine bounds a line with text from the record of sources.
+// maxLine is the maximum length of a printed line that quotes the journal's record of sources.
 const maxLine = 1000
 
-// Text returns the output for people.
+// Text formats the status for a terminal.
 func (s *MoveStatus) Text() string {
 	var parts []string
 	for _, p := range s.Moves {
@@ -57,7 +57,7 @@ func progressText(p *sources.Progress) string {
 	}, "")
 }
 
-// DirectText lists a move's direct publishes, if there are any.
+// DirectText lists the publishes that bypassed the outbox during a move, if there are any.
 func DirectText(heading string, direct map[string]int) string {
 	var lines []string
 	for _, name := range slices.Sorted(maps.Keys(direct)) {
@@ -92,7 +92,7 @@ func checkText(c *sources.Check) string {
 	return ListText(fmt.Sprintf("Stored publishes: the new transport would refuse %d, such as:", c.Refused), lines)
 }
 
-// OutlookText says what an operator must know about the new broker before finishing.
+// OutlookText lists the new broker's backlogs, destinations and warnings, for review before "move finish".
 func OutlookText(p *sources.Progress) string {
 	var backlogs, names []string
 	for _, d := range p.Subscriptions {

@@ -33,7 +33,7 @@ const batchSize = stored.PageEntries
 type Store struct {
 	*operator.Journal
 	io.Closer
-	// Placeholder stands for the journal in suggested commands. Unless it is empty, it starts with a space.
+	// Placeholder replaces the journal argument in suggested commands. It is empty or starts with a space.
 	Placeholder string
 
 	file *config.File // nil without a service file
@@ -128,7 +128,7 @@ func (s *Store) summarize(entries iter.Seq2[journal.Entry, error], limit int) (p
 	return page, "", nil
 }
 
-// Detail returns a message with its content. If state is that of scheduled messages, it finds only those.
+// Detail returns a message with its content. With state StateScheduled, it finds only scheduled messages.
 func (s *Store) Detail(ctx context.Context, id string, state journal.State) (Detail, error) {
 	get := s.Get
 	if state == journal.StateScheduled {
@@ -165,7 +165,7 @@ func (s *Store) Preview(ctx context.Context, f journal.Filter) (r journal.Result
 	return r, err
 }
 
-// count adds an entry to the result that a change would have.
+// count adds e to r, as a dry run of a change.
 func count(r *journal.Result, e *journal.Entry) {
 	if stored.InUse(e) {
 		r.Publishing++

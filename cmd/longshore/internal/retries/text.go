@@ -29,7 +29,7 @@ func orphanedNote(missing string, noun Noun) string {
 	return fmt.Sprintf("not in the service file; add the %s again, or move or cancel its %s", missing, noun)
 }
 
-// nextPageText has no final period, which could be copied as part of a schedule name.
+// nextPageText returns the hint for the next page. It has no final period, which a user might copy with the ID.
 func nextPageText(noun Noun, after string) string {
 	if after == "" {
 		return ""
@@ -163,7 +163,7 @@ func (b *detailBuilder) add(name string, value any) {
 	_, _ = fmt.Fprintf(b, "%s\t%s\n", name, term.Escape(fmt.Sprint(value), valueLimit))
 }
 
-// addID adds an ID in the form that a shell passes on unchanged.
+// addID adds the ID line. The ID is quoted, so that it can be pasted into a shell.
 func (b *detailBuilder) addID(id string) {
 	b.WriteString("ID\t" + term.ShellQuote(id) + "\n")
 }
@@ -178,7 +178,7 @@ func (b *detailBuilder) addHistory(history []dlq.Attempt) {
 	}
 }
 
-// publishesNote says what a handled message still has to publish, if anything.
+// publishesNote describes the publishes that are still pending for a handled message, if any.
 func (s Summary) publishesNote() string {
 	if len(s.Publishes) == 0 {
 		return ""

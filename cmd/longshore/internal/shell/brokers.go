@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// brokerTimeout is short, because a broker that is down delays a list of the journal.
+// brokerTimeout is short, because an unreachable broker delays commands such as retries list by this long.
 const brokerTimeout = 5 * time.Second
 
 var (
@@ -69,7 +69,7 @@ func (b *Brokers) Close() {
 	}
 }
 
-// openFile returns the endpoints of the service file.
+// openFile returns a broker for each endpoint in the service file, and connects to those that may have queues.
 func (b *Brokers) openFile(ctx context.Context, recorded []queue.Broker) (all []queue.Broker) {
 	if b.File == nil {
 		return nil
@@ -82,7 +82,7 @@ func (b *Brokers) openFile(ctx context.Context, recorded []queue.Broker) (all []
 			source = recorded[i].Source
 		}
 		source.Searchable = source.Searchable || e.Transport == postgres.Name
-		if e.Stdio || i >= 0 && !source.Searchable { // so there is no need to start its plugin
+		if e.Stdio || i >= 0 && !source.Searchable { // no queues to search, so do not start the plugin
 			all = append(all, queue.Broker{Source: source})
 			continue
 		}
@@ -95,13 +95,13 @@ func (b *Brokers) openFile(ctx context.Context, recorded []queue.Broker) (all []
 	return all
 }
 
-// mayUse reports whether an endpoint of the service file can have a transport. e may be nil, and its
-// variables are not expanded.
+// mayUse reports whether endpoint e may be configured with the given transport. e may be nil. A transport
+// name with an unexpanded variable matches any transport.
 func mayUse(e *config.Endpoint, transport string) bool {
 	return e != nil && (e.Transport == transport || e.Transport == "" || strings.Contains(e.Transport, "$"))
 }
 
-// openEndpoint connects to an endpoint of the service file. It adds what the plugin says to source.
+// openEndpoint connects to an endpoint of the service file, and updates source from the plugin's description.
 func (b *Brokers) openEndpoint(ctx context.Context, source *stored.Source) (queue.Broker, error) {
 	if info, err := os.Stat(b.File.Name()); err != nil || !info.Mode().IsRegular() {
 		return queue.Broker{}, errors.New("the service file cannot be read again for its settings: give a regular file")
@@ -128,7 +128,8 @@ func (b *Brokers) openEndpoint(ctx context.Context, source *stored.Source) (queu
 	return b.open(ctx, c)
 }
 
-// openRecorded connects a broker that only the journal knows, if its queues are in the journal's database.
+// openRecorded connects to a broker that the journal records but the service file lacks. That is possible only
+// if the broker's queues are in the journal's own database.
 func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	isPostgres := recorded.Transport == postgres.Name
 	recorded.Searchable = recorded.Searchable || isPostgres // even if the service has an older plugin
@@ -152,8 +153,8 @@ func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	}
 }
 
-// openUnrecorded adds the queue in the journal's database, if there is one, for a service whose release
-// records no brokers. None of its groups counts as the service's own.
+// openUnrecorded handles services from older releases, which record no brokers. It adds the PostgreSQL queue
+// in the journal's database, if there is one. None of its groups is treated as the service's own.
 func (b *Brokers) openUnrecorded(ctx context.Context) {
 	live, err := b.openPostgres(ctx, postgres.Name, map[string]any{"url": b.Database, "skip_migration": true})
 	if fault, ok := errors.AsType[*core.Fault](err); ok && fault.Code == core.FaultNotFound {
@@ -191,7 +192,7 @@ func (b *Brokers) open(ctx context.Context, c *Client) (queue.Broker, error) {
 	case <-ready:
 		return operator.BrokersOf(ctx, h)[0], nil
 	case <-ended:
-		if errors.Is(err, context.DeadlineExceeded) { // Explain would advise a flag that these commands lack
+		if errors.Is(err, context.DeadlineExceeded) { // Explain would suggest --timeout, which these commands lack
 			return queue.Broker{}, fmt.Errorf("not connected after %v: check the broker and its address", brokerTimeout)
 		}
 		return queue.Broker{}, c.Explain(cmp.Or(err, context.Canceled))

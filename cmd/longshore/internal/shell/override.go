@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// objectSchema is the part of a JSON Schema that says which settings hold other settings.
+// objectSchema is the subset of JSON Schema needed to tell which settings are nested objects.
 type objectSchema struct {
 	Type       any
 	Properties map[string]objectSchema

@@ -94,8 +94,8 @@ func (t Target) resolve(e config.Endpoint, d *transportpb.DescribeResponse) (set
 	return settings, options, nil
 }
 
-// addWatchOptions adds the options with which a subscription takes no messages from other
-// consumers. If there are none for the name, only Consume may go ahead.
+// addWatchOptions adds the options that let a subscription read without taking messages from other
+// consumers. If the transport has none for this name, only the mode Consume is allowed.
 func (t Target) addWatchOptions(options map[string]any, d *transportpb.DescribeResponse) error {
 	tools := d.GetTools()
 	for _, w := range tools.GetWatches() {
