@@ -49,7 +49,7 @@ func (f *flood) Settle(_ context.Context, vs []Verdict) []Result { return f.resu
 
 func (f *flood) Close(context.Context) error { return nil }
 
-// The SDK alone: deliveries and acks through a local link, one verdict each.
+// BenchmarkDeliverAndAck measures the SDK alone: it receives deliveries in process and acks each one.
 func BenchmarkDeliverAndAck(b *testing.B) {
 	for _, size := range []int{1, 16, 256} {
 		for _, window := range []uint64{64, 1024} {

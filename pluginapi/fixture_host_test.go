@@ -56,7 +56,7 @@ func serveWithTimeout(tb testing.TB, t Transport, limit time.Duration) *testHost
 	return b
 }
 
-// connect brings the endpoint up.
+// connect configures and connects the endpoint.
 func (b *testHost) connect() *testHost {
 	b.tb.Helper()
 	if r, err := b.link.Configure(b.ctx, &transportpb.ConfigureRequest{Endpoint: "e", Generation: 1}); err != nil || r.GetFault() != nil {
@@ -99,7 +99,7 @@ type stream struct {
 	mu       sync.Mutex
 	started  *transportpb.Started
 	items    []frame.Delivery
-	frames   []int // messages of each frame
+	frames   []int // the number of deliveries in each frame
 	settled  []frame.SettleResult
 	voids    []*transportpb.Void
 	reports  []*transportpb.Report
@@ -107,7 +107,7 @@ type stream struct {
 	order    []string
 	caughtUp int
 	ended    []*transportpb.Ended
-	err      error // after io.EOF: io.EOF
+	err      error // the error that ended the stream; io.EOF for a normal end
 	changed  chan struct{}
 
 	handovers  []*transportpb.Handover
@@ -122,7 +122,6 @@ func (b *testHost) subscribe(name string) *stream {
 	return st
 }
 
-// open opens a subscription.
 func (b *testHost) open(r *transportpb.Registration) *stream {
 	b.tb.Helper()
 	return b.start(&transportpb.SubscribeStart{Registration: r})

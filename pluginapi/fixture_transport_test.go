@@ -17,7 +17,7 @@ import (
 type queueTransport struct {
 	spec   Spec
 	caps   []core.Capabilities // profiles of every queue
-	offers []core.Capabilities // what Profiles returns, nil = caps
+	offers []core.Capabilities // what Profiles returns; nil means caps
 
 	configure func(s Settings) (Endpoint, error)
 	inspect   func(u Usage, in *Inspection)
@@ -46,7 +46,7 @@ func newQueueTransport(caps ...core.Capabilities) *queueTransport {
 	}
 }
 
-// The capabilities that tests start from.
+// fullCapabilities returns the default capabilities of the test transport.
 func fullCapabilities() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 1 << 40, MaxHold: 1 << 40, Extend: true,
@@ -171,18 +171,18 @@ type queue struct {
 	name string
 	wake chan struct{}
 
-	uncounted bool // says that it counts, and does not
+	uncounted bool // leave Attempt at 0, although the profile declares a delivery count
 
 	mu        sync.Mutex
 	ready     []Delivery
-	events    Batch // voids, reports and caught up to report
+	events    Batch // voids, reports and CaughtUp for the next Receive
 	end       error
 	next      int
 	unsettled map[any]Delivery
 	verdicts  []Verdict
 	rooms     []Room
 	sought    []Position
-	open      int // subscriptions
+	open      int // the number of open subscriptions
 	closes    int
 }
 

@@ -22,7 +22,7 @@ func (c abortingConn) AbortPublishes(context.Context) error {
 	return nil
 }
 
-func TestAbortCoversAPublishThatItHasOvertaken(t *testing.T) {
+func TestAbortWaitsForAnEarlierPublishThatArrivesAfterIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var published, aborted atomic.Bool
 		tr := newQueueTransport(fullCapabilities())

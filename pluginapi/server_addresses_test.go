@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// listener is a transport whose connections say where they listen.
+// listener is a transport whose connections report their listening addresses.
 type listener struct {
 	*queueTransport
 	addresses func() []string
@@ -39,7 +39,7 @@ type listenerConn struct {
 
 func (c listenerConn) Addresses() []string { return c.l.addresses() }
 
-func TestConnectSaysWhereItListens(t *testing.T) {
+func TestConnectReturnsTheListeningAddresses(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
 		addresses func() []string
@@ -47,7 +47,7 @@ func TestConnectSaysWhereItListens(t *testing.T) {
 	}{
 		{"two", func() []string { return []string{"tcp://127.0.0.1:40913", "ipc:///tmp/a"} }, []string{"tcp://127.0.0.1:40913", "ipc:///tmp/a"}},
 		{"none", func() []string { return nil }, nil},
-		{"no text for people", func() []string { return []string{"\xff", "tcp://h:1", "a\nb"} }, []string{"tcp://h:1"}},
+		{"unprintable addresses are dropped", func() []string { return []string{"\xff", "tcp://h:1", "a\nb"} }, []string{"tcp://h:1"}},
 		{"a panic", func() []string { panic("nowhere") }, nil},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

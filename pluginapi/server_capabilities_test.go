@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-func TestWider(t *testing.T) {
+func TestWiderFieldNamesTheCapabilityThatExceedsTheCeiling(t *testing.T) {
 	top := core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 100, MaxHold: 50, Reject: core.RejectDrops,
 		Address: "*", Unsettled: core.UnsettledOnTimeout, Order: core.OrderPerScope,
@@ -50,11 +50,11 @@ func TestWider(t *testing.T) {
 	named := top
 	named.Address = "orders"
 	if got := widerField(named, top, true); got != "address" {
-		t.Errorf("another address than Inspect's: %q", got)
+		t.Errorf("address that differs from Inspect's: got %q, want address", got)
 	}
 }
 
-func TestPublishesMore(t *testing.T) {
+func TestWiderPublishingFieldNamesTheFieldThatExceedsTheCeiling(t *testing.T) {
 	top := core.Publishing{
 		Confirms: core.ConfirmQueued, Retains: core.RetainProcess, MaxDelay: 10, Headers: core.HeadersNativeText,
 		MaxBytes: 100, MaxHeaders: 5,
@@ -84,9 +84,8 @@ func TestPublishesMore(t *testing.T) {
 	}
 }
 
-// Lying within is an order: a set lies within itself, and what lies within what
-// lies within a ceiling lies within the ceiling.
-func TestWithinIsAnOrder(t *testing.T) {
+// Capabilities never exceed themselves. If a fits within b and b fits within c, then a fits within c.
+func TestFittingWithinACeilingIsReflexiveAndTransitive(t *testing.T) {
 	set := rapid.Custom(func(t *rapid.T) core.Capabilities {
 		limit := rapid.Int64Range(0, 3)
 		c := core.Capabilities{
@@ -115,7 +114,7 @@ func TestWithinIsAnOrder(t *testing.T) {
 				t.Fatalf("a set is wider than itself in %s", f)
 			}
 			if widerField(a, b, named) == "" && widerField(b, c, named) == "" && widerField(a, c, named) != "" {
-				t.Fatalf("a within b within c, and not within c: %s", widerField(a, c, named))
+				t.Fatalf("a fits within b and b within c, but a exceeds c: %s", widerField(a, c, named))
 			}
 		}
 	})

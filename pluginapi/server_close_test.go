@@ -15,9 +15,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Close lets given verdicts through and answers with the resume bytes; verdicts
-// that come later fail.
-func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
+// Close applies the verdicts that it has already received, and returns the resume state. Later verdicts fail.
+func TestCloseAppliesQueuedVerdicts(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	in, gate := make(chan struct{}, 9), make(chan struct{})
 	tr.settle = func(_ context.Context, q *queue, vs []Verdict) []Result {
@@ -68,8 +67,7 @@ func TestCloseCarriesOutGivenVerdicts(t *testing.T) {
 	st.finish()
 }
 
-// A Close that hangs is given up at its limit.
-func TestCloseThatHangs(t *testing.T) {
+func TestCloseThatHangsTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
 		free := make(chan struct{})
@@ -84,8 +82,7 @@ func TestCloseThatHangs(t *testing.T) {
 	})
 }
 
-// A host that dies during Close does not cut the flush short.
-func TestHostDiesDuringClose(t *testing.T) {
+func TestHostExitDuringCloseDoesNotInterruptTheFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
 		in, free := make(chan struct{}), make(chan struct{})
@@ -106,36 +103,35 @@ func TestHostDiesDuringClose(t *testing.T) {
 		time.AfterFunc(time.Second, func() { close(free) })
 		b.server.closeAfterHostExit(t.Context())
 		if cut != nil {
-			t.Errorf("the flush was cut: %v", cut)
+			t.Errorf("the flush was interrupted: %v", cut)
 		}
 	})
 }
 
-// The transport is told whether a host has closed the endpoint, or is gone.
-func TestHostGone(t *testing.T) {
+func TestHostGoneDistinguishesAHostExitFromClose(t *testing.T) {
 	for name, end := range map[string]func(b *testHost){
 		"closed": func(b *testHost) { _, _ = b.link.Close(b.ctx, &transportpb.CloseRequest{}) },
 		"gone":   func(b *testHost) { b.server.closeAfterHostExit(b.ctx) },
 	} {
 		tr := newQueueTransport(fullCapabilities())
-		told := make(chan bool, 1)
+		hostGone := make(chan bool, 1)
 		tr.closed = func(ctx context.Context) ([]byte, error) {
-			told <- HostGone(ctx)
+			hostGone <- HostGone(ctx)
 			return nil, nil
 		}
 		end(serve(t, tr).connect())
-		if got := <-told; got != (name == "gone") {
+		if got := <-hostGone; got != (name == "gone") {
 			t.Errorf("%s: HostGone is %v", name, got)
 		}
 	}
 }
 
-// A Close that is cut by its own limit still hands over what the next life needs.
-func TestCloseAtItsLimit(t *testing.T) {
-	synctest.Test(t, testCloseAtItsLimit)
+// If the transport's Close times out, the host still gets the resume state for the next plugin process.
+func TestCloseThatTimesOutReturnsTheResumeState(t *testing.T) {
+	synctest.Test(t, testCloseThatTimesOut)
 }
 
-func testCloseAtItsLimit(t *testing.T) {
+func testCloseThatTimesOut(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.closed = func(ctx context.Context) ([]byte, error) {
 		<-ctx.Done()

@@ -24,7 +24,7 @@ func hugeFault() *core.Fault {
 	return f
 }
 
-func TestFaultsAreCut(t *testing.T) {
+func TestOversizedFaultsAreTruncated(t *testing.T) {
 	f := truncateFault(hugeFault())
 	if len(f.Message) > maxFaultText || len(f.Diagnostics) != maxDiagnostics || len(f.Diagnostics[0].Path) != maxFieldText {
 		t.Errorf("cut to %d bytes and %d diagnostics of %d bytes", len(f.Message), len(f.Diagnostics), len(f.Diagnostics[0].Path))
@@ -34,15 +34,15 @@ func TestFaultsAreCut(t *testing.T) {
 	}
 	small := newFault(core.FaultInternal, "small")
 	if truncateFault(small) != small || truncateFault(nil) != nil {
-		t.Error("what fits is copied")
+		t.Error("a small or nil fault was not returned as it is")
 	}
 	if d := cmp.Diff([]string{"abc", "a...", "...", ""}, []string{truncate("abc", 3), truncate("aäbcde", 5), truncate("äbcdef", 4), truncate("", 0)}); d != "" {
 		t.Errorf("cut (-want +got):\n%s", d)
 	}
 }
 
-// Whatever texts and bytes an author returns, results and receipts get through.
-func TestHugeAnswers(t *testing.T) {
+// Results and receipts reach the host even if the transport puts oversized faults and positions in them.
+func TestOversizedFaultsAndPositionsDoNotBreakTheStreams(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.settle = func(_ context.Context, _ *queue, vs []Verdict) []Result {
 		return failedResults(len(vs), hugeFault())
@@ -90,8 +90,7 @@ func (d failingPublishStream) Recv() (*frame.Publishes, error) {
 	}
 }
 
-// A publish stream on which receipts cannot be sent ends with the reason.
-func TestReceiptsThatCannotBeSent(t *testing.T) {
+func TestPublishStreamEndsWithTheErrorOfSendingAReceipt(t *testing.T) {
 	b := serve(t, newQueueTransport(fullCapabilities())).connect()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -104,7 +103,7 @@ func TestReceiptsThatCannotBeSent(t *testing.T) {
 	if !errors.As(err, &fault) || fault.Code != core.FaultTooLarge {
 		t.Errorf("stream ended with %v", err)
 	}
-	b.publish().send(to("n", "1")) // there can be another one
+	b.publish().send(to("n", "1")) // the host can open a new publish stream
 }
 
 // failingSubscribeStream fails every Send after Started.
@@ -134,7 +133,7 @@ func (r failingSubscribeStream) Recv(m *frame.SubscribeRequest) error {
 	}
 }
 
-func TestDeliveriesThatCannotBeSent(t *testing.T) {
+func TestSubscribeStreamEndsWithTheErrorOfSendingADelivery(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	tr.queue("q").fill(1, 1)
@@ -153,9 +152,8 @@ func TestDeliveriesThatCannotBeSent(t *testing.T) {
 	}
 }
 
-// Handles that cannot be compared end a subscription whose wrapper needs it,
-// and hang nothing.
-func TestWrappersOfHandlesThatCannotBeCompared(t *testing.T) {
+// Held and Cumulative need comparable handles. Any other handle ends the subscription with a fault.
+func TestWrappersFailOnUncomparableHandles(t *testing.T) {
 	for name, wrap := range map[string]func(Subscription) Subscription{
 		"held": func(s Subscription) Subscription { return Held(s, 0) }, "cumulative": Cumulative,
 	} {

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-func TestHostThatBreaksTheProtocol(t *testing.T) {
+func TestProtocolViolationEndsOnlyItsOwnStream(t *testing.T) {
 	start := &frame.SubscribeRequest{Start: &transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "q"}}}
 	many := make([]frame.VerdictRun, 4096)
 	for _, tc := range []struct {

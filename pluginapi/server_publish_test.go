@@ -54,8 +54,7 @@ func TestPublishInOrder(t *testing.T) {
 	}
 }
 
-// Whatever a transport does with done, every message has one receipt, and none
-// after Close is missing.
+// Every message has exactly one receipt after Close, whether the transport calls done late, twice or never.
 func TestReceiptsExactlyOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		type call struct {
@@ -80,22 +79,22 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 				case 1:
 					done(i, confirmed)
 					done(i, Receipt{Status: ReceiptRefused})
-				case 2: // from another goroutine, later
+				case 2: // done is called after Publish returns
 					mu.Lock()
 					later = append(later, call{i, done})
 					mu.Unlock()
-				case 3: // later and twice
+				case 3: // done is called twice after Publish returns
 					mu.Lock()
 					later = append(later, call{i, done}, call{i, done})
 					mu.Unlock()
-				case 4: // never
+				case 4: // done is never called
 				case 5:
 					done(-1, confirmed)
 					done(len(msgs), confirmed)
 					done(i, Receipt{})
 				}
 				mu.Lock()
-				next++ // last, so that later is complete once all messages are counted
+				next++ // count the message last, so that the slice later is complete once all are counted
 				mu.Unlock()
 			}
 		}
@@ -160,7 +159,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 		}()
 		read(int(id))
 		must(rt, <-closed)
-		for _, c := range order { // long after
+		for _, c := range order { // calls of done after Close are ignored
 			c.done(c.i, Receipt{Status: ReceiptRefused})
 		}
 		must(rt, s.CloseSend())
@@ -173,8 +172,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 	})
 }
 
-// What cannot go is refused before the transport sees it.
-func TestRefusedBeforeTheTransport(t *testing.T) {
+func TestInvalidPublishIsRefusedBeforeTheTransportSeesIt(t *testing.T) {
 	type options struct {
 		QoS int `json:"qos" min:"0" max:"2"`
 	}
@@ -204,15 +202,15 @@ func TestRefusedBeforeTheTransport(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		m    frame.Outgoing
-		code core.FaultCode // 0 = goes
+		code core.FaultCode // 0 if the publish is confirmed
 	}{
 		{"fits", to("small", "1234567890"), 0},
 		{"over the destination's bytes", to("small", "12345678901"), core.FaultTooLarge},
 		{"headers count", frame.Outgoing{Message: core.Message{Name: "small", Headers: core.Headers{{Name: "abc", Value: []byte("12345678")}}}}, core.FaultTooLarge},
 		{"too many headers", frame.Outgoing{Message: core.Message{Name: "small", Headers: core.Headers{{Name: "a"}, {Name: "b"}}}}, core.FaultTooLarge},
 		{"another destination", to("large", "12345678901"), 0},
-		{"a delay that it cannot", frame.Outgoing{Message: core.Message{Name: "small"}, DeliverAfter: 1}, core.FaultUnsupported},
-		{"a delay that it can", frame.Outgoing{Message: core.Message{Name: "large"}, DeliverAfter: time.Minute - 1}, 0},
+		{"an unsupported delay", frame.Outgoing{Message: core.Message{Name: "small"}, DeliverAfter: 1}, core.FaultUnsupported},
+		{"a supported delay", frame.Outgoing{Message: core.Message{Name: "large"}, DeliverAfter: time.Minute - 1}, 0},
 		{"a delay at the limit", frame.Outgoing{Message: core.Message{Name: "large"}, DeliverAfter: time.Minute}, core.FaultUnsupported},
 		{"options", frame.Outgoing{Message: core.Message{Name: "large"}, Options: []byte(`{"qos":1}`)}, 0},
 		{"an unknown option", frame.Outgoing{Message: core.Message{Name: "large"}, Options: []byte(`{"qso":1}`)}, core.FaultInvalid},
@@ -232,7 +230,7 @@ func TestRefusedBeforeTheTransport(t *testing.T) {
 	}
 }
 
-func TestPublishPanics(t *testing.T) {
+func TestPanicInPublishMakesItsMissingReceiptsUnknown(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.publish = func(_ context.Context, msgs []Outgoing, done func(int, Receipt)) {
 		done(0, Receipt{Status: ReceiptConfirmed})
@@ -252,8 +250,8 @@ func TestPublishPanics(t *testing.T) {
 	}
 }
 
-// A transport that blocks holds up neither the reader nor a Close; what it never
-// got is refused, what it has is unknown.
+// A Publish call that blocks does not block the stream or Close. Its message gets an unknown receipt,
+// and the messages that never reached the transport are refused.
 func TestPublishThatBlocks(t *testing.T) {
 	synctest.Test(t, testPublishThatBlocks)
 }
@@ -285,8 +283,8 @@ func testPublishThatBlocks(t *testing.T) {
 	close(free)
 }
 
-// A host without a window is refused at the SDK's bound, and told so.
-func TestPublishBeyondTheBound(t *testing.T) {
+// If the host has more than maxInFlight publishes in flight, the SDK refuses the excess with a transient fault.
+func TestPublishOverTheInFlightLimitIsRefused(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	var calls []func()
 	tr.publish = func(_ context.Context, msgs []Outgoing, done func(int, Receipt)) {
@@ -319,7 +317,7 @@ func TestPublishBeyondTheBound(t *testing.T) {
 	p.statuses(maxInFlight + 1)
 }
 
-// What was accepted is handed over although the host is gone.
+// Publishes that the SDK has already read still reach the transport after the host exits.
 func TestPublishesAreFlushedWhenTheHostIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
@@ -350,7 +348,7 @@ func TestPublishesAreFlushedWhenTheHostIsGone(t *testing.T) {
 	})
 }
 
-func TestOnePublishStream(t *testing.T) {
+func TestOnlyOnePublishStreamIsOpenAtATime(t *testing.T) {
 	b := serve(t, newQueueTransport(fullCapabilities())).connect()
 	first := b.publish()
 	first.send(to("n", "1"))

@@ -23,12 +23,12 @@ func TestRequest(t *testing.T) {
 	if _, err = ask("nobody"); err == nil || toFault("", err).Code != core.FaultNotFound {
 		t.Errorf("request to nobody: %v", err)
 	}
-	if _, err = ask("large"); err == nil || toFault("", err).Code != core.FaultExhausted { // too large says that nothing was sent
+	if _, err = ask("large"); err == nil || toFault("", err).Code != core.FaultExhausted { // FaultTooLarge would mean that the request was not sent
 		t.Errorf("a reply beyond the limit: %v", err)
 	}
 	tr = newQueueTransport(fullCapabilities())
 	b = serve(t, tr).connect()
 	if _, err = ask("somebody"); err == nil || toFault("", err).Code != core.FaultUnsupported {
-		t.Errorf("request without requests: %v", err)
+		t.Errorf("request on a transport without Requests: %v", err)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// What a host has outstanding before a delivery comes is below its window in
-// both counts, whatever the sizes, the window, and the order of its verdicts.
+// A delivery arrives only while the host's unsettled messages and bytes are both below its window,
+// for any message sizes, window and order of verdicts.
 func TestCreditIsNeverExceeded(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		window := frame.Credit{
@@ -30,7 +30,7 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 		sizes := rapid.SliceOfN(rapid.IntRange(0, 900), 1, 150).Draw(rt, "sizes")
 		tr := newQueueTransport(fullCapabilities())
 		overfill := rapid.Bool().Draw(rt, "overfill")
-		if overfill { // a transport that does not look at its room
+		if overfill { // the transport ignores the room that Receive is given
 			tr.receive = func(ctx context.Context, q *queue, _ Room) (Batch, error) {
 				return q.take(ctx, Room{Messages: 30, Bytes: 1 << 30})
 			}
@@ -68,8 +68,7 @@ func TestCreditIsNeverExceeded(t *testing.T) {
 				bytes += uint64(len(d.Message.Payload))
 				seen++
 			}
-			// Settle some of what is held, in any order and by any verdict: at least
-			// as much as it takes for more to come.
+			// Settle random deliveries with random verdicts, at least until the window has room again.
 			n := rapid.IntRange(0, len(held)).Draw(rt, "settle")
 			for ; len(held) > 0 && (n > 0 || uint64(len(held)) >= window.Messages || bytes >= window.Bytes); n-- {
 				i := rapid.IntRange(0, len(held)-1).Draw(rt, "which")
@@ -99,7 +98,7 @@ func TestZeroWindowPauses(t *testing.T) {
 	q.fill(2, 1)
 	st.got(2)
 	st.credit(0, 0)
-	// The pause is in force once a Receive without room has been asked.
+	// The pause has taken effect once the SDK calls Receive with no room.
 	waittest.Until(t, "Receive is called without room", func() bool {
 		q.mu.Lock()
 		defer q.mu.Unlock()
@@ -116,7 +115,7 @@ func TestZeroWindowPauses(t *testing.T) {
 	st.finish()
 }
 
-func TestShrunkWindowCallsReceiveBack(t *testing.T) {
+func TestShrinkingTheWindowRestartsReceiveWithLessRoom(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
@@ -143,7 +142,7 @@ func TestShrunkWindowCallsReceiveBack(t *testing.T) {
 	st.finish()
 }
 
-func TestVoidsComeThroughAUsedUpWindow(t *testing.T) {
+func TestVoidsArriveWhileTheWindowIsFull(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
@@ -153,7 +152,7 @@ func TestVoidsComeThroughAUsedUpWindow(t *testing.T) {
 	st.got(2)
 	q.putBatch(Batch{Voids: []Void{{Handles: []any{1}, Returns: true}}})
 	st.wait("the void", func() bool { return len(st.voids) == 1 })
-	st.got(3) // its credit is back
+	st.got(3) // the void freed a place in the window
 	st.finish()
 }
 
@@ -174,12 +173,11 @@ func TestReleaseReturnsCredit(t *testing.T) {
 	}
 	st.finish()
 	if len(q.verdicts) != 0 {
-		t.Errorf("the source was told %v", q.verdicts)
+		t.Errorf("the source got the verdicts %v, want none", q.verdicts)
 	}
 }
 
-// One delivery that is held does not keep back those behind it.
-func TestOneHeldDeliveryStarvesNobody(t *testing.T) {
+func TestOneUnsettledDeliveryDoesNotBlockLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
 		b := serve(t, tr).connect()
@@ -198,13 +196,13 @@ func TestOneHeldDeliveryStarvesNobody(t *testing.T) {
 		}
 		st.settle(ack(1))
 		if d := cmp.Diff(map[uint64]frame.SettleStatus{1: frame.SettleDone}, st.results(1)); d != "" {
-			t.Errorf("the held one (-want +got):\n%s", d)
+			t.Errorf("result of the first delivery (-want +got):\n%s", d)
 		}
 		st.finish()
 	})
 }
 
-func TestFrames(t *testing.T) {
+func TestFramesAreLimitedByCountAndSize(t *testing.T) {
 	kib := func(n int) int { return n << 10 }
 	for _, tc := range []struct {
 		name  string
@@ -233,7 +231,7 @@ func TestFrames(t *testing.T) {
 	}
 }
 
-// A message over the limit is one error on that message; the stream stays.
+// An oversized or malformed message is delivered as undecodable, and the stream continues.
 func TestTooLargeAndUnreadableMessages(t *testing.T) {
 	big := make([]byte, frame.MaxPayload-5)
 	for _, tc := range []struct {
@@ -270,8 +268,7 @@ func TestTooLargeAndUnreadableMessages(t *testing.T) {
 	}
 }
 
-// A broken delivery ends the subscription behind those before it.
-func TestDeliveryThatBreaksTheContract(t *testing.T) {
+func TestInvalidDeliveryEndsTheSubscriptionAfterTheEarlierOnes(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		d    Delivery
@@ -294,7 +291,7 @@ func TestDeliveryThatBreaksTheContract(t *testing.T) {
 				t.Errorf("ended with %v, want a diagnostic for %s", f, tc.path)
 			}
 			if n := len(st.got(1)); n != 1 {
-				t.Errorf("%d deliveries, want the one before", n)
+				t.Errorf("%d deliveries, want only the one before the invalid delivery", n)
 			}
 			st.settle(ack(1))
 			st.results(1)
@@ -303,9 +300,8 @@ func TestDeliveryThatBreaksTheContract(t *testing.T) {
 	}
 }
 
-// A source that says that it counts, and does not, ends its subscription: no cap
-// would ever apply.
-func TestCountsNeedAttempts(t *testing.T) {
+// A source that declares a delivery count must set Attempt. Otherwise no attempt limit would ever apply.
+func TestMissingAttemptEndsASubscriptionThatDeclaresCounts(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
@@ -322,15 +318,14 @@ func TestCountsNeedAttempts(t *testing.T) {
 		t.Errorf("ended with (-want +got):\n%s", d)
 	}
 	if n := len(st.got(1)); n != 1 {
-		t.Errorf("%d deliveries, want the one before", n)
+		t.Errorf("%d deliveries, want only the one before the invalid delivery", n)
 	}
 	st.settle(ack(1))
 	st.results(1)
 	st.finish()
 }
 
-// A source that does not count has no attempts.
-func TestAttemptsNeedACount(t *testing.T) {
+func TestAttemptIsClearedIfTheProfileDeclaresNoCount(t *testing.T) {
 	c := fullCapabilities()
 	c.Counts = core.CountNone
 	tr := newQueueTransport(fullCapabilities(), c)
@@ -345,7 +340,7 @@ func TestAttemptsNeedACount(t *testing.T) {
 	}
 }
 
-// A transport that returns at once without a thing is slowed down.
+// More than maxEmptyBatches empty batches in a row make the SDK slow down, but do not fail the subscription.
 func TestReceiveThatDoesNotBlock(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	calls := 0

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 )
 
-// Names of headers are looked at wherever they differ from those before.
-func TestNamesOfHeadersAreLookedAt(t *testing.T) {
+// validHeaderName caches the names that it has checked. The cache must never change its result.
+func TestHeaderNameCheckAgreesWithUTF8Validation(t *testing.T) {
 	var r receiver
 	names := []string{"", "x-a", "x-\xff", "x-a", "\xff", "x-\u00fc", strings.Repeat("n", maxCachedNameLen+1), strings.Repeat("n", maxCachedNameLen) + "\xff"}
 	for round := range 40 {

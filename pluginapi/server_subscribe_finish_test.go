@@ -28,7 +28,7 @@ func (s *finishing) Finish(ctx context.Context, held []any) {
 	_, limited := ctx.Deadline()
 	s.record(fmt.Sprintf("finish %v %v", held, limited))
 	if s.explode {
-		panic("in the works")
+		panic("planned panic")
 	}
 }
 
@@ -41,8 +41,8 @@ func (st *stream) halfClose() {
 	st.wait("end of stream", func() bool { return st.err != nil })
 }
 
-// An end in order is told, once, behind the last verdict; any other end is not.
-func TestFinish(t *testing.T) {
+// Finish is called once, after the last verdict, and only if the subscription ends gracefully.
+func TestFinishIsCalledOnlyOnAGracefulEnd(t *testing.T) {
 	const finish = "finish [] true"
 	settling := make(chan struct{}, 1)
 	for name, c := range map[string]struct {
@@ -86,7 +86,7 @@ func TestFinish(t *testing.T) {
 			},
 			want: []string{"received", "stop", finish, "close"},
 		},
-		"the endpoint closes under it": {
+		"the endpoint closes first": {
 			end: func(b *testHost, st *stream, _ *queue) {
 				if _, err := b.link.Close(b.ctx, &transportpb.CloseRequest{}); err != nil {
 					t.Error(err)
@@ -99,7 +99,7 @@ func TestFinish(t *testing.T) {
 			end:  func(_ *testHost, st *stream, _ *queue) { st.cancel() },
 			want: []string{"received", "stop", "close"},
 		},
-		"cancelled behind a stop": {
+		"cancelled after Stop": {
 			end: func(_ *testHost, st *stream, _ *queue) {
 				st.send(&frame.SubscribeRequest{Stop: true})
 				st.wait("Ended", func() bool { return len(st.ended) == 1 })
@@ -155,7 +155,7 @@ func TestFinish(t *testing.T) {
 				return strings.HasSuffix(strings.Join(s.recorded(), " "), "close")
 			})
 			got := s.recorded()
-			if i := slices.Index(got, "settle"); i > 0 && got[i-1] == "received" { // beside StopIntake
+			if i := slices.Index(got, "settle"); i > 0 && got[i-1] == "received" { // Settle and StopIntake may run in either order
 				got[i], got[i+1] = got[i+1], got[i]
 			}
 			if d := cmp.Diff(c.want, got); d != "" {
@@ -165,8 +165,7 @@ func TestFinish(t *testing.T) {
 	}
 }
 
-// A Receive that does not come back may hand out more: nobody knows what the
-// host has.
+// A Receive that has not returned may still take messages, so the SDK cannot know which ones are unsettled.
 func TestNoFinishWithAReceiveInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
@@ -212,9 +211,8 @@ type finishRecorder struct {
 
 func (s *finishRecorder) Finish(_ context.Context, held []any) { s.held = append(s.held, held) }
 
-// What Held has and what it was about to hand back is told at the end, and
-// nothing else.
-func TestHeldFinishes(t *testing.T) {
+// Held passes Finish the handles of all requeues that it has not sent yet, including those that are due.
+func TestHeldPassesUnsentRequeuesToFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &finishRecorder{source: newSource(requeueNow())}
 		sub := Held(src, 2)
@@ -227,7 +225,7 @@ func TestHeldFinishes(t *testing.T) {
 		})
 		time.Sleep(2 * time.Second)
 		h, _ := sub.(*held)
-		h.sourceLock <- struct{}{} // somebody is in Settle
+		h.sourceLock <- struct{}{} // simulate a Settle call in progress
 		rs, _, _ := h.splitDelayed([]Verdict{requeue("due", time.Second)}, make([]Result, 1))
 		if len(rs) > 0 {
 			t.Fatalf("passed on: %v", rs)
@@ -243,32 +241,32 @@ func TestHeldFinishes(t *testing.T) {
 			slices.SortFunc(held, func(a, b any) int { return strings.Compare(a.(string), b.(string)) })
 		}
 		if d := cmp.Diff([][]any{{"due", "held", "not accepted", "of a wrapper"}}, src.held); d != "" {
-			t.Errorf("told of (-want +got):\n%s", d)
+			t.Errorf("handles passed to Finish (-want +got):\n%s", d)
 		}
 	})
 }
 
-// A hand-back that fails since it is cut off is one that is held.
-func TestHeldFinishesInAHandBack(t *testing.T) {
+// A requeue that fails while Finish stops the wrapper still counts as held.
+func TestHeldPassesAFailedRequeueToFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &finishRecorder{source: newSource(requeueNow())}
 		src.fail = 1
 		sub := Held(src, 0)
 		sub.Profiles()
 		sub.Settle(t.Context(), []Verdict{requeue("a", time.Second)})
-		time.Sleep(time.Second) // its Settle takes a moment
+		time.Sleep(time.Second) // the requeue is now in the source's Settle, which takes a millisecond
 		featuresOf(sub).finisher.Finish(t.Context(), nil)
 		if err := sub.Close(t.Context()); err != nil {
 			t.Error(err)
 		}
 		if d := cmp.Diff([][]any{{"a"}}, src.held); d != "" {
-			t.Errorf("told of (-want +got):\n%s", d)
+			t.Errorf("handles passed to Finish (-want +got):\n%s", d)
 		}
 	})
 }
 
-// Where a hand-back does not return nothing is said: it may be done or not.
-func TestHeldThatCannotFinish(t *testing.T) {
+// If a requeue hangs, its outcome is unknown, so Held does not call the source's Finish.
+func TestHeldSkipsFinishIfARequeueHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})
 		src := &blockedSettler{finishRecorder{source: newSource(requeueNow())}, free}
@@ -280,7 +278,7 @@ func TestHeldThatCannotFinish(t *testing.T) {
 		defer cancel()
 		featuresOf(sub).finisher.Finish(ctx, nil)
 		if len(src.held) > 0 {
-			t.Errorf("told of %v", src.held)
+			t.Errorf("Finish was called with %v, want no call", src.held)
 		}
 		close(free)
 		if err := sub.Close(t.Context()); err != nil {

@@ -25,7 +25,7 @@ func serveWithMemory(t *testing.T, copies bool, credit frame.Credit, rest <-chan
 	for i := range memory {
 		memory[i] = new(countingMemory)
 	}
-	var next int // of the goroutine that receives
+	var next int // used only by the goroutine that calls Receive
 	tr := newQueueTransport(fullCapabilities())
 	tr.receive = func(ctx context.Context, _ *queue, room Room) (Batch, error) {
 		if room.Messages == 0 || next == len(sizes) {
@@ -59,25 +59,24 @@ func releaseCounts(memory []*countingMemory) (n []int32) {
 
 var wide = frame.Credit{Messages: 10_000, Bytes: 1 << 30}
 
-// Memory comes back when the last frame that lies in it is written, and not
-// before.
-func TestMemoryComesBackOnceWritten(t *testing.T) {
+// A batch's Memory is released only after the last frame that refers to it has been sent.
+func TestMemoryIsReleasedAfterItsLastFrameIsSent(t *testing.T) {
 	rest := make(chan struct{})
 	s, x, memory := serveWithMemory(t, true, wide, rest, 1, 3, 2, frame.MaxItems+10)
 	for _, want := range []struct {
 		frame string
-		back  int // batches, while it is written
+		back  int // batches that are released by the time this frame is being sent
 	}{{"1-1", 0}, {"2-257", 1}, {"258-272", 3}} {
 		if got := <-s.sent; got != want.frame {
 			t.Fatalf("sent %s, want %s", got, want.frame)
 		}
 		if want.frame == "1-1" {
 			close(rest)
-			x.waitForIDs(t, 1+frame.MaxItems) // all that fits one frame
+			x.waitForIDs(t, 1+frame.MaxItems) // wait until the next frame is full
 		}
 		for i, m := range memory[want.back:] {
 			if n := m.times.Load(); n != 0 {
-				t.Errorf("memory of batch %d came back while %s was written", want.back+i, want.frame)
+				t.Errorf("memory of batch %d was released while %s was being sent", want.back+i, want.frame)
 			}
 		}
 		s.next <- struct{}{}
@@ -86,14 +85,13 @@ func TestMemoryComesBackOnceWritten(t *testing.T) {
 	waittest.Until(t, "the last buffer is released", func() bool { return memory[3].times.Load() == 1 })
 	for i, n := range releaseCounts(memory) {
 		if n != 1 {
-			t.Errorf("memory of batch %d came back %d times", i, n)
+			t.Errorf("memory of batch %d was released %d times, want once", i, n)
 		}
 	}
 }
 
-// Memory that a host in the same process has does not come back, nor does that
-// of a batch which was not passed on whole at once.
-func TestMemoryThatDoesNotComeBack(t *testing.T) {
+// A batch's Memory is never released if an in-process host shares it, or if the batch exceeds the window.
+func TestMemoryThatMayStillBeInUseIsNotReleased(t *testing.T) {
 	for name, tt := range map[string]struct {
 		copies bool
 		credit frame.Credit
@@ -115,7 +113,7 @@ func TestMemoryThatDoesNotComeBack(t *testing.T) {
 			s.in <- frame.SubscribeRequest{Settle: []frame.VerdictRun{ack(1)}}
 			x.waitUntilGone(t, 1)
 			if n := releaseCounts(memory); n[0] != 0 {
-				t.Errorf("memory came back %d times", n[0])
+				t.Errorf("memory was released %d times, want never", n[0])
 			}
 		})
 	}

@@ -247,7 +247,7 @@ func TestHandoverDoesNotWaitForHeldRequeues(t *testing.T) {
 	}.run(t, func(t *testing.T, g *groupQueue, st *stream) {
 		g.deliver(st, "a", "a")
 		result := g.beginHandover("a")
-		st.settle(frame.VerdictRun{First: 1, Count: 2, Kind: core.VerdictRequeue, Delay: time.Hour}) // one more than Held accepts
+		st.settle(frame.VerdictRun{First: 1, Count: 2, Kind: core.VerdictRequeue, Delay: time.Hour}) // the second requeue exceeds Held's limit of 1
 		wantResult(t, result, nil, 0)
 	})
 }
@@ -284,7 +284,7 @@ func TestOwnershipIsADurationOrAFault(t *testing.T) {
 					if time.Duration(got.GetValidFor()) != tc.want || (got.GetFault() == nil) != (tc.want > 0) {
 						t.Errorf("got %v, want %v or else a fault", got, tc.want)
 					}
-					st.send(&frame.SubscribeRequest{Stop: true}) // a draining host still asks
+					st.send(&frame.SubscribeRequest{Stop: true}) // the host also asks for confirmation during shutdown
 				}
 			})
 		})

@@ -17,7 +17,7 @@ type pauseRecorder struct {
 
 func (s pauseRecorder) SetPaused(paused bool) { s.pauses <- paused }
 
-func TestPauserIsToldOnlyWhenTheWindowClosesAndReopens(t *testing.T) {
+func TestPauserIsCalledOnlyWhenTheWindowClosesAndReopens(t *testing.T) {
 	tr, pauses := newQueueTransport(fullCapabilities()), make(chan bool, 10)
 	tr.wrap = func(s Subscription) Subscription { return pauseRecorder{s, pauses} }
 	st := serve(t, tr).connect().start(&transportpb.SubscribeStart{Registration: &transportpb.Registration{Name: "a"}})

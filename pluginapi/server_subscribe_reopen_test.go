@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A host that cut a stream off may open the registration again at once; the
-// transport sees the second Subscribe once the first one is closed.
-func TestSuccessorOfACancelledStream(t *testing.T) {
+// The host may reopen a registration right after it cancels the stream. The transport gets the second
+// Subscribe only after the first subscription is closed.
+func TestReopeningWaitsForTheCancelledSubscriptionToClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
 		let := make(chan struct{})
@@ -23,7 +23,7 @@ func TestSuccessorOfACancelledStream(t *testing.T) {
 			select {
 			case entered <- struct{}{}:
 				<-ctx.Done()
-				<-let // it takes its time
+				<-let // the first Receive is slow to return
 			default:
 				<-ctx.Done()
 			}
@@ -42,7 +42,7 @@ func TestSuccessorOfACancelledStream(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-opened:
-			t.Error("it was opened before the first one was closed")
+			t.Error("the second subscription opened before the first one was closed")
 		default:
 		}
 		close(let)
@@ -53,9 +53,9 @@ func TestSuccessorOfACancelledStream(t *testing.T) {
 	})
 }
 
-// What was read for a window that is gone and cannot be sent before the end is
-// lost where the source gives nothing twice, and the host hears of it.
-func TestStopTellsWhatIsLost(t *testing.T) {
+// The source does not redeliver, so messages that are still waiting for credit at Stop are lost.
+// The SDK reports their number to the host.
+func TestStopReportsLostMessages(t *testing.T) {
 	caps := core.Capabilities{Order: core.OrderTotal}
 	tr := newQueueTransport(caps)
 	entered := make(chan struct{}, 1)

@@ -9,9 +9,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A seek that has moved some scopes is answered with a fault and a first id; one that has
-// moved none without.
-func TestSeekThatMovesSome(t *testing.T) {
+// A seek that moves only some scopes returns a fault and the next delivery ID. If it moves none, the ID is 0.
+func TestPartialSeekReturnsAFaultAndTheNextID(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Seeks = true
 	b := serve(t, tr).connect()

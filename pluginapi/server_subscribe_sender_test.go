@@ -20,7 +20,7 @@ import (
 type slowStream struct {
 	ctx  context.Context
 	in   chan frame.SubscribeRequest
-	sent chan string // what the SDK begins to send
+	sent chan string // describes each message as its Send begins
 	next chan struct{}
 }
 
@@ -94,7 +94,7 @@ func serveSlowStream(t *testing.T, tr *queueTransport, credit frame.Credit) (s *
 	}
 }
 
-// waitForIDs waits until n deliveries have ids.
+// waitForIDs waits until the SDK has assigned IDs to n deliveries.
 func (sub *subscription) waitForIDs(t *testing.T, n uint64) {
 	t.Helper()
 	waittest.Until(t, fmt.Sprintf("%d deliveries are queued", n), func() bool {
@@ -120,9 +120,9 @@ func receiveOne(ctx context.Context, q *queue, room Room) (Batch, error) {
 	return q.take(ctx, room)
 }
 
-// What Receive returns one at a time while a frame is being sent goes in one
-// frame, in order with all else that is said.
-func TestLoneDeliveriesShareAFrame(t *testing.T) {
+// Single deliveries that arrive during a Send are merged into the next frame. They stay in order with
+// voids, results and Ended.
+func TestSingleDeliveriesShareAFrame(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.receive = receiveOne
 	q := tr.queue("q")
@@ -131,7 +131,7 @@ func TestLoneDeliveriesShareAFrame(t *testing.T) {
 	var got []string
 	took := func() { got = append(got, <-s.sent) }
 	step := func() { s.next <- struct{}{}; took() }
-	took() // the first one waits for nobody
+	took() // the first delivery is sent at once
 	q.fill(5, 1)
 	x.waitForIDs(t, 6)
 	step()
@@ -139,7 +139,7 @@ func TestLoneDeliveriesShareAFrame(t *testing.T) {
 	x.waitForIDs(t, 8)
 	q.putBatch(Batch{Voids: []Void{{Handles: []any{7}}}})
 	x.waitUntilGone(t, 7)
-	step() // with 7, which is void already
+	step() // this frame includes delivery 7, although it is already void
 	step()
 	q.fill(1, 1)
 	step()
@@ -167,13 +167,13 @@ func TestLoneDeliveriesShareAFrame(t *testing.T) {
 	}
 }
 
-// A frame that waits for the stream grows to its bounds and not beyond.
-func TestAnOpenFrameHasItsBounds(t *testing.T) {
+// While the previous frame is being sent, the next one grows only up to its limits on count, size and credit.
+func TestWaitingFrameGrowsOnlyToItsLimits(t *testing.T) {
 	const much = 1 << 30
 	for name, tt := range map[string]struct {
 		messages, size int
 		credit         frame.Credit
-		last           uint64 // of the second frame
+		last           uint64 // the last delivery ID in the second frame
 	}{
 		"messages": {300, 1, frame.Credit{Messages: 1000, Bytes: much}, 257},
 		"bytes":    {4, 50 << 10, frame.Credit{Messages: 1000, Bytes: much}, 3},

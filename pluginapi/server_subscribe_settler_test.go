@@ -17,8 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Of several verdicts on one delivery the first wins, in whatever order
-// and grouping they come; every verdict is answered once.
+// If a delivery gets several verdicts, the first one that settles it wins. Every verdict gets exactly one result.
 func TestEveryVerdictIsAnsweredOnce(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 60).Draw(rt, "deliveries")
@@ -38,7 +37,7 @@ func TestEveryVerdictIsAnsweredOnce(t *testing.T) {
 				r.Deliveries.Release()
 			}
 		}
-		want := make(map[uint64]map[frame.SettleStatus]int) // by id
+		want := make(map[uint64]map[frame.SettleStatus]int) // how often each status is expected, by delivery ID
 		owed := 0
 		gone := make(map[uint64]bool)
 		for range rapid.IntRange(1, 40).Draw(rt, "runs") {
@@ -85,8 +84,8 @@ func TestEveryVerdictIsAnsweredOnce(t *testing.T) {
 	})
 }
 
-// A verdict that the profile does not allow is answered by the SDK: the
-// transport does not see it, and the delivery's credit returns.
+// The SDK rejects a verdict that the profile does not allow, and returns the delivery's credit.
+// The transport never sees the verdict.
 func TestUnsupportedVerdicts(t *testing.T) {
 	none := core.Capabilities{}
 	now := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow}
@@ -104,20 +103,20 @@ func TestUnsupportedVerdicts(t *testing.T) {
 		{"ack", now, frame.VerdictRun{Kind: core.VerdictAck}, true},
 		{"requeue without requeue", rejects, frame.VerdictRun{Kind: core.VerdictRequeue}, false},
 		{"requeue now", now, frame.VerdictRun{Kind: core.VerdictRequeue}, true},
-		{"requeue delayed where it is now only", now, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: 1}, false},
+		{"delayed requeue without support for delays", now, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: 1}, false},
 		{"requeue below the limit", delayed, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Second - 1}, true},
 		{"requeue at the limit", delayed, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: time.Second}, false},
 		{"requeue without a limit", endless, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: math.MaxInt64}, true},
-		{"requeue before now", endless, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: -1}, false},
+		{"requeue with a negative delay", endless, frame.VerdictRun{Kind: core.VerdictRequeue, Delay: -1}, false},
 		{"reject without reject", now, frame.VerdictRun{Kind: core.VerdictReject}, false},
 		{"reject", rejects, frame.VerdictRun{Kind: core.VerdictReject}, true},
 		{"extend without extend", now, frame.VerdictRun{Kind: core.VerdictExtend, Hold: 1}, false},
-		{"extend by nothing", holds, frame.VerdictRun{Kind: core.VerdictExtend}, false},
+		{"extend by zero", holds, frame.VerdictRun{Kind: core.VerdictExtend}, false},
 		{"extend", holds, frame.VerdictRun{Kind: core.VerdictExtend, Hold: 1}, true},
 		{"extend by the limit", holds, frame.VerdictRun{Kind: core.VerdictExtend, Hold: time.Minute}, false},
 		{"release", none, frame.VerdictRun{Kind: core.VerdictRelease}, true},
 		{"none", now, frame.VerdictRun{}, false},
-		{"one that is not known", now, frame.VerdictRun{Kind: 17}, false},
+		{"unknown kind", now, frame.VerdictRun{Kind: 17}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tr := newQueueTransport(tc.c)
@@ -150,25 +149,25 @@ func TestUnsupportedVerdicts(t *testing.T) {
 	}
 }
 
-// What a transport answers, or does not.
-func TestAnswersOfTransports(t *testing.T) {
+// The transport's results reach the host. A missing or invalid result, or a panic, is reported as failed.
+func TestTransportResultsBecomeSettleStatuses(t *testing.T) {
 	fault := newFault(core.FaultUnavailable, "link is down")
 	for _, tc := range []struct {
 		name   string
 		settle func([]Verdict) []Result
 		want   map[uint64]frame.SettleStatus
 	}{
-		{"done", func(vs []Verdict) []Result { return make([]Result, 0, len(vs)) },
+		{"no results", func(vs []Verdict) []Result { return make([]Result, 0, len(vs)) },
 			map[uint64]frame.SettleStatus{1: frame.SettleFailed, 2: frame.SettleFailed, 3: frame.SettleFailed}},
 		{"failed", func([]Verdict) []Result {
 			return []Result{{Status: ResultFailed, Fault: fault}, {Status: ResultDone}, {Status: ResultFailed}}
 		}, map[uint64]frame.SettleStatus{1: frame.SettleFailed, 2: frame.SettleDone, 3: frame.SettleFailed}},
-		{"not said", func(vs []Verdict) []Result { return make([]Result, len(vs)) },
+		{"status not set", func(vs []Verdict) []Result { return make([]Result, len(vs)) },
 			map[uint64]frame.SettleStatus{1: frame.SettleFailed, 2: frame.SettleFailed, 3: frame.SettleFailed}},
 		{"stale and unsupported", func([]Verdict) []Result {
 			return []Result{{Status: ResultStale}, {Status: ResultUnsupported}, {Status: ResultDone}, {Status: ResultDone}}
 		}, map[uint64]frame.SettleStatus{1: frame.SettleStale, 2: frame.SettleUnsupported, 3: frame.SettleDone}},
-		{"not of this package", func([]Verdict) []Result {
+		{"invalid status", func([]Verdict) []Result {
 			return []Result{{Status: resultDeferred}, {Status: 99}, {Status: ResultDone}}
 		}, map[uint64]frame.SettleStatus{1: frame.SettleFailed, 2: frame.SettleFailed, 3: frame.SettleDone}},
 		{"panic", func([]Verdict) []Result { panic("boom") },
@@ -186,7 +185,7 @@ func TestAnswersOfTransports(t *testing.T) {
 			if d := cmp.Diff(tc.want, st.results(3)); d != "" {
 				t.Errorf("results (-want +got):\n%s", d)
 			}
-			st.got(6) // the credit is back, whatever the answer
+			st.got(6) // the credit is returned for every status
 			for _, r := range st.settled {
 				if r.Status == frame.SettleFailed && r.Fault == nil {
 					t.Errorf("FAILED without a fault")
@@ -196,8 +195,8 @@ func TestAnswersOfTransports(t *testing.T) {
 	}
 }
 
-// DONE is told only where it is wanted, everything else always.
-func TestUnwantedResults(t *testing.T) {
+// SettleDone is sent only if the verdict has WantResult. Every other status is always sent.
+func TestDoneIsSentOnlyOnRequest(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	tr.queue("q").fill(3, 1)
@@ -221,8 +220,8 @@ func TestUnwantedResults(t *testing.T) {
 	}
 }
 
-// A run over all ids there can be costs no more than the deliveries it meets.
-func TestEndlessRuns(t *testing.T) {
+// The SDK must not iterate over every ID of a verdict run, because a run can cover the whole uint64 range.
+func TestHugeVerdictRunsAreSettledQuickly(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	tr.queue("q").fill(3, 1)
@@ -266,7 +265,7 @@ func (r *releasing) Release(handles []any) {
 	}
 }
 
-func TestReleaserIsToldInOrder(t *testing.T) {
+func TestReleaseAndSettleAreCalledInVerdictOrder(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	var sub *releasing
 	tr.wrap = func(s Subscription) Subscription {
@@ -293,8 +292,8 @@ func TestReleaserIsToldInOrder(t *testing.T) {
 	}
 }
 
-// What was read before a seek is acked no more: the source gives it again.
-func TestNoLateAckBehindASeek(t *testing.T) {
+// A message that was read before a seek is not acked late, because the source may deliver it again.
+func TestNoLateAckAfterASeek(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Seeks = true
 	var sub *lateAcking
@@ -324,7 +323,7 @@ func TestNoLateAckBehindASeek(t *testing.T) {
 	}
 }
 
-// lateAcking is a subscription whose source takes late acks of even handles.
+// lateAcking is a subscription that accepts late acks for even handles only.
 type lateAcking struct {
 	*queue
 	late []any

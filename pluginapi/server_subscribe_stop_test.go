@@ -57,7 +57,7 @@ func (s *intakeRecorder) Settle(ctx context.Context, vs []Verdict) []Result {
 func (s *intakeRecorder) StopIntake() {
 	s.record("stop")
 	if s.explode {
-		panic("in the works")
+		panic("planned panic")
 	}
 }
 
@@ -66,8 +66,8 @@ func (s *intakeRecorder) Close(ctx context.Context) error {
 	return s.queue.Close(ctx)
 }
 
-// Whatever ends intake is told once, behind the last Receive.
-func TestIntakeStopped(t *testing.T) {
+// However the subscription ends, StopIntake is called exactly once, after the last Receive.
+func TestStopIntakeFollowsTheLastReceive(t *testing.T) {
 	for name, c := range map[string]struct {
 		explode bool
 		end     func(b *testHost, st *stream, q *queue)

@@ -34,7 +34,7 @@ func TestStopDuringABlockedReceive(t *testing.T) {
 	if f := st.ended[0].GetFault(); f != nil {
 		t.Errorf("ended with %v", f)
 	}
-	q.fill(1, 1) // nobody takes it
+	q.fill(1, 1) // this message must stay in the queue
 	st.settle(ack(1), ack(2))
 	if d := cmp.Diff(map[uint64]frame.SettleStatus{1: frame.SettleDone, 2: frame.SettleDone}, st.results(2)); d != "" {
 		t.Errorf("verdicts after the stop (-want +got):\n%s", d)
@@ -45,8 +45,8 @@ func TestStopDuringABlockedReceive(t *testing.T) {
 	}
 }
 
-// What Receive returned when it was stopped goes out as far as there is credit.
-func TestStopKeepsWhatWasReceived(t *testing.T) {
+// If Stop interrupts a Receive that still returns deliveries, those that fit in the window are sent.
+func TestStopSendsTheDeliveriesOfTheLastReceive(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	entered := make(chan struct{}, 1)
 	tr.receive = func(ctx context.Context, _ *queue, room Room) (Batch, error) {
@@ -66,9 +66,8 @@ func TestStopKeepsWhatWasReceived(t *testing.T) {
 	st.finish()
 }
 
-// The last verdicts of a stream are carried out and answered before its end,
-// also without a Stop.
-func TestHalfCloseCarriesOutWhatIsQueued(t *testing.T) {
+// After a half-close without Stop, the queued verdicts are applied and answered before the stream ends.
+func TestHalfCloseAppliesQueuedVerdicts(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	gate := make(chan struct{})
 	tr.settle = func(_ context.Context, q *queue, vs []Verdict) []Result {
@@ -98,8 +97,7 @@ func TestHalfCloseCarriesOutWhatIsQueued(t *testing.T) {
 	}
 }
 
-// A cancelled stream is a host that is gone: verdicts that wait are not carried
-// out, what is unsettled stays so, the subscription is closed.
+// Cancelling the stream acts like a host crash: queued verdicts are dropped and the subscription is closed.
 func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	in := make(chan struct{})
@@ -135,7 +133,7 @@ func TestCancelledStreamLeavesDeliveriesUnsettled(t *testing.T) {
 	st.finish()
 }
 
-func TestEndsOfReceive(t *testing.T) {
+func TestReceiveErrorEndsTheSubscription(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		err  error
@@ -149,7 +147,7 @@ func TestEndsOfReceive(t *testing.T) {
 		{"timeout", context.DeadlineExceeded, &core.Fault{
 			Code: core.FaultTimeout, Message: "receive: context deadline exceeded", Transient: true,
 		}},
-		{"cancelled by nobody", context.Canceled, &core.Fault{
+		{"unexpected cancellation", context.Canceled, &core.Fault{
 			Code: core.FaultCanceled, Message: "receive: context canceled", Transient: true,
 		}},
 	} {
@@ -160,7 +158,7 @@ func TestEndsOfReceive(t *testing.T) {
 			q.fill(5, 1)
 			q.finish(tc.err)
 			st := b.subscribe("q")
-			st.credit(2, 1<<20) // the end waits for credit like the deliveries before it
+			st.credit(2, 1<<20) // Ended is sent only after all five deliveries, which need more credit
 			st.got(2)
 			st.settle(frame.VerdictRun{First: 1, Count: 2, Kind: core.VerdictAck})
 			st.got(4)
@@ -170,7 +168,7 @@ func TestEndsOfReceive(t *testing.T) {
 			if d := cmp.Diff(tc.want, convert.ToFault(st.ended[0].GetFault())); d != "" {
 				t.Errorf("fault (-want +got):\n%s", d)
 			}
-			st.settle(ack(5)) // verdicts are taken until the half-close
+			st.settle(ack(5)) // verdicts are accepted until the half-close
 			st.results(1)
 			st.finish()
 			if n := len(st.ended); n != 1 {
@@ -180,8 +178,7 @@ func TestEndsOfReceive(t *testing.T) {
 	}
 }
 
-// A panic of the author's code ends what it belongs to, not the process.
-func TestAuthorPanics(t *testing.T) {
+func TestPanicInReceiveEndsOnlyItsSubscription(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.receive = func(ctx context.Context, q *queue, room Room) (Batch, error) {
 		if q.name == "bad" {
@@ -206,7 +203,7 @@ func TestAuthorPanics(t *testing.T) {
 	good.finish()
 }
 
-// A transport that ignores its context does not hold up a stop.
+// If Receive ignores its context, Stop abandons the call after AbandonTimeout.
 func TestReceiveThatNeverReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr := newQueueTransport(fullCapabilities())
@@ -226,7 +223,7 @@ func TestReceiveThatNeverReturns(t *testing.T) {
 		if f, took := st.ended[0].GetFault(), time.Since(began); f.GetCode() != transportpb.FaultCode_FAULT_CODE_TIMEOUT || took != defaultAbandonTimeout {
 			t.Errorf("ended with %v after %v, want a timeout after %v", f, took, defaultAbandonTimeout)
 		}
-		close(free) // it returns after all, with a delivery
+		close(free) // the abandoned Receive finally returns a delivery
 		st.finish()
 		if n := len(st.items); n != 0 {
 			t.Errorf("%d deliveries after the end", n)
@@ -234,7 +231,7 @@ func TestReceiveThatNeverReturns(t *testing.T) {
 	})
 }
 
-func TestCaughtUpComesBehindWhatWaitsForCredit(t *testing.T) {
+func TestCaughtUpFollowsTheDeliveriesThatWaitForCredit(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	first := true
 	tr.receive = func(ctx context.Context, q *queue, room Room) (Batch, error) {
@@ -261,8 +258,7 @@ func TestCaughtUpComesBehindWhatWaitsForCredit(t *testing.T) {
 	st.finish()
 }
 
-// Rounds of subscribe and close leave nothing behind.
-func TestSubscribeAndCloseRounds(t *testing.T) {
+func TestRepeatedSubscribeAndCloseLeaksNothing(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
@@ -300,8 +296,7 @@ func TestSubscribeAndCloseRounds(t *testing.T) {
 	}
 }
 
-// Two subscriptions do not wait for each other.
-func TestSlowSubscriptionHoldsUpNoOther(t *testing.T) {
+func TestSlowSubscriptionDoesNotBlockAnother(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	gate := make(chan struct{})
 	tr.settle = func(_ context.Context, q *queue, vs []Verdict) []Result {
@@ -330,12 +325,11 @@ func TestSlowSubscriptionHoldsUpNoOther(t *testing.T) {
 	slow.finish()
 }
 
-// A stop does not wait for the grace of a used up window.
-func TestStopUnderAUsedUpWindow(t *testing.T) {
-	synctest.Test(t, testStopUnderAUsedUpWindow)
+func TestStopIsImmediateWhenTheWindowIsFull(t *testing.T) {
+	synctest.Test(t, testStopWithAFullWindow)
 }
 
-func testStopUnderAUsedUpWindow(t *testing.T) {
+func testStopWithAFullWindow(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	b := serve(t, tr).connect()
 	tr.queue("q").fill(2, 1)

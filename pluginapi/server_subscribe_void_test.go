@@ -43,7 +43,7 @@ func TestVoidsBecomeRuns(t *testing.T) {
 			st.got(6)
 			st.settle(ack(3))
 			st.results(1)
-			// A void, a delivery behind it, and what came of both in order.
+			// The delivery follows the void, so the void has reached the host once the delivery has.
 			q.putBatch(Batch{Voids: []Void{tc.void}})
 			q.put(Delivery{Scope: "c"})
 			st.got(7)
@@ -54,7 +54,7 @@ func TestVoidsBecomeRuns(t *testing.T) {
 			for _, v := range st.voids {
 				voided += v.GetCount()
 			}
-			// Their credit is back: what is left of the window fills up again.
+			// The voided deliveries have returned their credit, so new ones can take their places in the window.
 			q.fill(20, 1)
 			st.credit(7, 1<<20)
 			st.got(8 + int(voided))
@@ -106,9 +106,8 @@ func TestStaleExtensionKeepsItsCreditUntilTheVoid(t *testing.T) {
 	st.finish()
 }
 
-// A verdict that is on its way when its delivery becomes void is answered behind
-// the void with what the transport says, DONE included, and its credit returns
-// once.
+// If a delivery is voided during its Settle call, the host gets the void and then the transport's result,
+// even if that is SettleDone. The delivery's credit is returned only once.
 func TestVoidWhileAVerdictIsInFlight(t *testing.T) {
 	for _, status := range []ResultStatus{ResultDone, ResultStale, ResultFailed} {
 		tr := newQueueTransport(fullCapabilities())
@@ -137,7 +136,7 @@ func TestVoidWhileAVerdictIsInFlight(t *testing.T) {
 			t.Errorf("result %d, want %d", got, want)
 		}
 		q.fill(5, 1)
-		st.got(3) // exactly the window
+		st.got(3) // deliveries 2 and 3 fill the window
 		st.settle(frame.VerdictRun{First: 2, Count: 2, Kind: core.VerdictRelease})
 		st.got(5)
 		st.mu.Lock()
@@ -149,8 +148,8 @@ func TestVoidWhileAVerdictIsInFlight(t *testing.T) {
 	}
 }
 
-// Deliveries that wait in the plugin for credit are dropped when they are void.
-func TestVoidOfWhatWaitsForCredit(t *testing.T) {
+// Deliveries that are still waiting for credit can be voided without stalling the subscription.
+func TestVoidWhileDeliveriesWaitForCredit(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	sent := false
 	tr.receive = func(ctx context.Context, q *queue, room Room) (Batch, error) {
@@ -273,8 +272,7 @@ func (s *slowToSettle) Seek(ctx context.Context, to Position) error {
 	return s.queue.Seek(ctx, to)
 }
 
-// A seek is carried out behind the verdicts that came before it, and those that come
-// while it runs are about deliveries that are void by then.
+// A seek waits for the verdicts that were sent before it. Verdicts that arrive during the seek are stale.
 func TestSeekAndVerdictsTakeTurns(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Seeks = true
@@ -294,11 +292,11 @@ func TestSeekAndVerdictsTakeTurns(t *testing.T) {
 	st.settle(frame.VerdictRun{First: 2, Count: 1, Kind: core.VerdictAck, WantResult: true})
 	st.send(&frame.SubscribeRequest{Seek: &transportpb.Seek{Kind: transportpb.PositionKind_POSITION_KIND_BEGINNING}})
 	close(settling)
-	close(<-slow.settles) // the one that was asked for before the seek
+	close(<-slow.settles) // the second ack, which was sent before the seek
 	seeking := <-slow.seeks
 	st.settle(frame.VerdictRun{First: 3, Count: 1, Kind: core.VerdictAck, WantResult: true})
 	close(seeking)
-	// Nobody takes a further Settle: one that were called would never return.
+	// The third ack must not reach Settle, which would now block forever.
 	st.wait("Sought", func() bool { return len(st.sought) == 1 })
 	st.results(3)
 	want := []frame.SettleResult{

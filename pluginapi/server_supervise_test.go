@@ -73,7 +73,7 @@ func (w *watcher) beat(n uint64) {
 	}
 }
 
-// A transport that hangs in every call still beats: only a hung process does not.
+// Heartbeats are answered even while Connect hangs, so a missed heartbeat means that the process itself hangs.
 func TestHeartbeatsDoNotDependOnTheTransport(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	free := make(chan struct{})
@@ -101,7 +101,7 @@ func TestHeartbeatsDoNotDependOnTheTransport(t *testing.T) {
 func TestLinkStatesAndResumeBytes(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.LinkStates = true
-	b := serve(t, tr).connect() // its resume bytes are in the answer to Connect
+	b := serve(t, tr).connect() // Connect returns the first resume state, so Supervise does not repeat it
 	tr.report(LinkState{Up: false, Reason: "first\xff"})
 	tr.report(LinkState{Up: true})
 	w := b.supervise()
@@ -126,19 +126,19 @@ func TestLinkStatesAndResumeBytes(t *testing.T) {
 	if got := w.next(); got != "end true" {
 		t.Errorf("after the half-close: %s", got)
 	}
-	third := b.supervise() // it hears how things stand
+	third := b.supervise() // a new stream first receives the current link state
 	if got := third.next(); got != "link false gone" {
 		t.Errorf("third stream: %s", got)
 	}
 }
 
-// troubled is a subscription that passes on its report function.
-type troubled struct {
+// problemSubscription gives the test the function that the SDK passes to ReportProblem.
+type problemSubscription struct {
 	Subscription
 	reports chan func(error)
 }
 
-func (s troubled) ReportProblem(report func(error)) { s.reports <- report }
+func (s problemSubscription) ReportProblem(report func(error)) { s.reports <- report }
 
 func TestSubscriptionProblemTakesTheLinkDownOnlyForAnOlderHost(t *testing.T) {
 	for _, test := range []struct {
@@ -152,7 +152,7 @@ func TestSubscriptionProblemTakesTheLinkDownOnlyForAnOlderHost(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			tr, reports := newQueueTransport(fullCapabilities()), make(chan func(error), 1)
 			tr.spec.LinkStates = true
-			tr.wrap = func(s Subscription) Subscription { return troubled{s, reports} }
+			tr.wrap = func(s Subscription) Subscription { return problemSubscription{s, reports} }
 			b := serve(t, tr).connect()
 			w := b.supervise()
 			expect := func(events ...string) {

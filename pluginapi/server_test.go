@@ -16,8 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A call out of order is answered with what is missing.
-func TestOrderOfCalls(t *testing.T) {
+func TestCallsOutOfOrderAreRefused(t *testing.T) {
 	configure := func(b *testHost) error {
 		r, err := b.link.Configure(b.ctx, &transportpb.ConfigureRequest{})
 		if err == nil && r.GetFault() != nil {
@@ -55,7 +54,7 @@ func TestOrderOfCalls(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		calls []func(*testHost) error
-		code  core.FaultCode // of the last call; 0 = it is in order
+		code  core.FaultCode // the fault of the last call; 0 if it succeeds
 	}{
 		{"inspect first", []func(*testHost) error{inspect}, core.FaultConflict},
 		{"connect first", []func(*testHost) error{connect}, core.FaultConflict},
@@ -95,9 +94,8 @@ func TestOrderOfCalls(t *testing.T) {
 	}
 }
 
-// What a transport says of itself is checked where it says it; a breach names
-// the field.
-func TestBreachesOfTheContract(t *testing.T) {
+// The SDK checks each declaration of a transport. A violation is a fault that names the field.
+func TestContractViolationsNameTheField(t *testing.T) {
 	bad := core.Capabilities{Requeue: core.RequeueNow} // requeue without acks
 	weak := core.Capabilities{Ack: core.AckSingle, MaxHold: 1 << 30}
 	strong := fullCapabilities()
@@ -111,7 +109,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 		{"too many ceilings", func(t *queueTransport) { t.spec.Ceilings = make([]core.Capabilities, maxProfiles+1) }, "ceilings"},
 		{"too many profiles", func(t *queueTransport) { t.caps = make([]core.Capabilities, maxProfiles+1) }, "registrations[0].profiles"},
 		{"too many profiles opened", func(t *queueTransport) { t.offers = make([]core.Capabilities, maxProfiles+1) }, "profiles"},
-		{"an address without end", func(t *queueTransport) {
+		{"address too long", func(t *queueTransport) {
 			t.caps = []core.Capabilities{{Ack: core.AckSingle, Address: strings.Repeat("a", maxAddressBytes+1)}}
 		}, "registrations[0].profiles[0].address"},
 		{"publishing", func(t *queueTransport) { t.spec.Publishing.MaxDelay = -1 }, "publishing.max_delay"},
@@ -130,16 +128,16 @@ func TestBreachesOfTheContract(t *testing.T) {
 		{"too many destinations", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Destinations = make([]TargetReport, 9) }
 		}, "destinations"},
-		{"shares with nobody", func(t *queueTransport) {
+		{"shares with an unknown registration", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Registrations[0].Shares = []uint32{7} }
 		}, "registrations[0].shares[0]"},
-		{"finding without a string", func(t *queueTransport) {
+		{"finding without a message", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Registrations[0].Findings = []Finding{{Warning: true}} }
 		}, "registrations[0].findings[0].message"},
 		{"destination is wider", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Destinations[0].Publishing.Dedups = true }
 		}, "destinations[0].publishing.dedups"},
-		{"exactly is not a part", func(t *queueTransport) {
+		{"Exactly is not a subset of ReturnsTo", func(t *queueTransport) {
 			t.inspect = func(_ Usage, in *Inspection) { in.Destinations[0].Exactly = []uint32{0} }
 		}, "destinations[0].exactly"},
 		{"started is wider", func(t *queueTransport) {
@@ -166,7 +164,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 			b := serve(t, tr)
 			f := firstFault(b)
 			if f == nil {
-				t.Fatal("nothing is found")
+				t.Fatal("got no fault")
 			}
 			if f.Code != core.FaultInternal || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != tc.path || f.Diagnostics[0].Fix == "" {
 				t.Errorf("found %+v, want a diagnostic for %s", f, tc.path)
@@ -175,7 +173,7 @@ func TestBreachesOfTheContract(t *testing.T) {
 	}
 }
 
-// firstFault goes through the calls up to Started and returns the first fault.
+// firstFault makes every call from Describe to Subscribe, and returns the first fault.
 func firstFault(b *testHost) *core.Fault {
 	if _, err := b.link.Describe(b.ctx, &transportpb.DescribeRequest{}); err != nil {
 		return toFault("", err)
@@ -224,8 +222,8 @@ type plainConn struct{ Conn }
 
 type plainSubscription struct{ Subscription }
 
-// Wrong options are findings of their own registration; the transport sees and
-// judges the others, under ids of its own.
+// Invalid options become findings of their registration. The transport inspects only the valid
+// registrations, which are renumbered for it.
 func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 	type options struct {
 		Group string `json:"group" required:"true" doc:"the consumer group"`
@@ -291,9 +289,8 @@ func TestOptionsAreCheckedBeforeInspect(t *testing.T) {
 	}
 }
 
-// Wrong settings are answered with the field and the fix, and the
-// transport does not see them.
-func TestWrongSettings(t *testing.T) {
+// Settings that do not match the schema are refused before the transport sees them, with the field and a fix.
+func TestInvalidSettingsAreRefused(t *testing.T) {
 	type settings struct {
 		URL   string      `json:"url" required:"true"`
 		Token core.Secret `json:"token"`
@@ -345,11 +342,11 @@ func TestStdioMustBeAttached(t *testing.T) {
 		t.Errorf("without stdio: %v %v", r, err)
 	}
 	if r, err = b.link.Configure(b.ctx, &transportpb.ConfigureRequest{Stdio: true}); err != nil || r.GetFault() == nil {
-		t.Errorf("with stdio that did not come: %v %v", r, err)
+		t.Errorf("with stdio that was announced but not attached: %v %v", r, err)
 	}
 }
 
-func TestConnectFails(t *testing.T) {
+func TestConnectCanBeRetriedAfterAnErrorOrPanic(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tries := 0
 	var resumes []string

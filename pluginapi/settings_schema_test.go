@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// A transport that stands in for others takes the options that those take, and
-// shows none of them.
+// AnySchema lets a stand-in transport accept another transport's options. It redacts all of their values.
 func TestAnySchemaTakesAnyObject(t *testing.T) {
 	o, wrong := AnySchema().parseOptions([]byte(`{"qos":1,"token":"s3cret"}`))
 	if len(wrong) > 0 || string(o.JSON()) != `{"qos":1,"token":"s3cret"}` {

@@ -23,7 +23,7 @@ type brokerSettings struct {
 	Wait  core.Duration `json:"wait" default:"1s"`
 }
 
-func TestSettingsTravel(t *testing.T) {
+func TestSettingsRoundTrip(t *testing.T) {
 	raw, err := EncodeSettings(brokerSettings{URL: "u", Token: core.NewSecret("s3cret")})
 	if err != nil {
 		t.Fatal(err)
@@ -65,8 +65,7 @@ func TestBindFaults(t *testing.T) {
 	}
 }
 
-// Nothing that prints settings shows a secret.
-func TestSecretsAreNotShown(t *testing.T) {
+func TestPrintedSettingsHideSecrets(t *testing.T) {
 	o, _ := SchemaOf[brokerSettings]().parseOptions([]byte(`{"url":"u","token":"s3cret"}`))
 	s := Settings{Options: o, Endpoint: "e"}
 	unknown := NewOptions([]byte(`{"token":"s3cret"}`))
@@ -137,6 +136,6 @@ func TestOptionsEqual(t *testing.T) {
 		t.Errorf("a copy has become %s", kept.JSON())
 	}
 	if empty := NewOptions([]byte("{}")); !empty.Equal(Options{}) || empty.Equal(o) {
-		t.Error("options without anything are equal to each other, and to no others")
+		t.Error("empty options must equal only other empty options")
 	}
 }

@@ -37,7 +37,7 @@ func rawPipe(t *testing.T, nonblock bool) (r, w int) {
 	return fds[0], fds[1]
 }
 
-// stdioOn returns Stdio over duplicates, as NewStdio does for files.
+// stdioOn returns a Stdio on duplicates of the descriptors, as NewStdio does for files.
 func stdioOn(t *testing.T, in, out int) *Stdio {
 	t.Helper()
 	dup := func(fd int) int {
@@ -90,7 +90,7 @@ func TestStdioReads(t *testing.T) {
 			t.Errorf("got %q, %v", buf[:n], err)
 		}
 		if n, err := s.In.Read(t.Context(), nil); n != 0 || err != nil {
-			t.Errorf("into nothing: got %d, %v", n, err)
+			t.Errorf("read into an empty buffer: got %d, %v", n, err)
 		}
 		time.AfterFunc(20*time.Millisecond, func() { _, _ = unix.Write(out, []byte("later")) })
 		if n, err := s.In.Read(t.Context(), buf); err != nil || string(buf[:n]) != "later" {
@@ -99,11 +99,11 @@ func TestStdioReads(t *testing.T) {
 	})
 }
 
-func TestStdioReadIsCut(t *testing.T) {
+func TestCancelledStdioReadLosesNoInput(t *testing.T) {
 	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		buf := make([]byte, 100)
-		for range 100 { // whether the cut comes before, during or after the wait
+		for range 100 { // repeat, so that cancel runs before, during and after the wait
 			ctx, cancel := context.WithCancel(t.Context())
 			go cancel()
 			if _, err := s.In.Read(ctx, buf); !errors.Is(err, context.Canceled) {
@@ -124,7 +124,7 @@ func TestStdioReadIsCut(t *testing.T) {
 	})
 }
 
-func TestStdioReadIsClosed(t *testing.T) {
+func TestCloseInterruptsAStdioRead(t *testing.T) {
 	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		time.AfterFunc(20*time.Millisecond, func() { _ = s.Close() })
@@ -166,7 +166,7 @@ func TestStdioEndOfInput(t *testing.T) {
 	}
 	for range 2 {
 		if _, err := s.In.Read(t.Context(), buf); !errors.Is(err, io.EOF) {
-			t.Errorf("got %v, want the end", err)
+			t.Errorf("got %v, want io.EOF", err)
 		}
 	}
 	if n, err := s.Out.Write(t.Context(), []byte("away")); n != 4 || err != nil {
@@ -174,7 +174,7 @@ func TestStdioEndOfInput(t *testing.T) {
 	}
 }
 
-// A write larger than the pipe waits for its reader and loses nothing.
+// A write that exceeds the pipe's buffer waits for the reader and loses no data.
 func TestStdioWritesAll(t *testing.T) {
 	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
@@ -200,13 +200,12 @@ func TestStdioWritesAll(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !bytes.Equal(got.Bytes(), want) {
-			t.Error("what was read is not what was written")
+			t.Error("the data read differs from the data written")
 		}
 	})
 }
 
-// A write that nobody reads is cut, and says how much left.
-func TestStdioWriteIsCut(t *testing.T) {
+func TestCancelledStdioWriteReturnsTheBytesWritten(t *testing.T) {
 	inBothBlockingModes(t, func(t *testing.T, in, out int) {
 		s := stdioOn(t, in, out)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -233,7 +232,7 @@ func TestStdioWriteIsCut(t *testing.T) {
 	})
 }
 
-func TestStdioNextStageIsGone(t *testing.T) {
+func TestStdioWriteWithoutAReaderFailsWithEPIPE(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -285,7 +284,7 @@ func TestStdioOnFiles(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if _, err := s.In.Read(t.Context(), buf); !errors.Is(err, io.EOF) {
-		t.Errorf("got %v, want the end", err)
+		t.Errorf("got %v, want io.EOF", err)
 	}
 }
 
@@ -296,15 +295,14 @@ func TestNewStdioOfClosedFiles(t *testing.T) {
 	}
 	_ = f.Close()
 	if _, err := NewStdio(f, f); err == nil {
-		t.Error("a closed file is taken")
+		t.Error("NewStdio accepted a closed file")
 	}
 	if _, err := NewStdio(nil, nil); !errors.Is(err, os.ErrInvalid) {
 		t.Errorf("got %v", err)
 	}
 }
 
-// A private directory is removed even while something is made in it; nothing
-// else is.
+// removeRunDir removes a run directory even while files are being created in it, and ignores other paths.
 func TestRemoveRunDir(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "longshore-run-1")
@@ -328,7 +326,7 @@ func TestRemoveRunDir(t *testing.T) {
 	close(stop)
 	<-stopped
 	if _, err := os.Lstat(dir); !errors.Is(err, os.ErrNotExist) {
-		t.Error("it is still there")
+		t.Error("the run directory still exists")
 	}
 	for _, path := range []string{"", "longshore-run-1", root} {
 		removeRunDir(path)

@@ -21,16 +21,16 @@ func cumulativeCaps() core.Capabilities {
 	return core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnDisconnect, Order: core.OrderPerScope}
 }
 
-// The source is acked exactly up to the last delivery before the first that is
-// not acked, per scope, whatever the order of acks and releases.
-func TestCumulativeMark(t *testing.T) {
+// In each scope, the source is acked up to just before the first unacked delivery, for any order of acks
+// and releases.
+func TestCumulativeAcksUpToTheFirstUnackedDelivery(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		src := &queue{t: newQueueTransport(cumulativeCaps()), unsettled: make(map[any]Delivery), wake: make(chan struct{}, 1)}
-		acked := map[string]int{} // by scope: what the source was told
+		acked := map[string]int{} // the source's ack position, by scope
 		sub := Cumulative(ackRecorder{src, acked}).(*cumulative)
 		scopes := []string{"", "p"}
 		sent := map[string]int{}
-		open := map[any]int{} // handle to number
+		open := map[any]int{} // each unsettled delivery's position in its scope, by handle
 		state := map[string][]byte{"": nil, "p": nil}
 		t.Repeat(map[string]func(*rapid.T){
 			"deliver": func(t *rapid.T) {
@@ -116,7 +116,7 @@ func (m ackRecorder) Settle(_ context.Context, vs []Verdict) []Result {
 		scope, number, _ := strings.Cut(v.Handle.(string), ":")
 		n, err := strconv.Atoi(number)
 		if err != nil || n <= m.acked[scope] {
-			panic("the mark does not move forward")
+			panic("the ack position did not advance")
 		}
 		m.acked[scope] = n
 		rs[i] = Result{Status: ResultDone}
@@ -133,7 +133,7 @@ func TestCumulativeThroughTheSDK(t *testing.T) {
 	st := b.subscribe("q")
 	st.credit(6, 1<<20)
 	st.got(6)
-	told := func() []any {
+	ackedHandles := func() []any {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		var out []any
@@ -144,21 +144,21 @@ func TestCumulativeThroughTheSDK(t *testing.T) {
 	}
 	st.settle(ack(3), ack(2))
 	st.results(2)
-	if d := cmp.Diff([]any(nil), told()); d != "" {
-		t.Errorf("told too early:\n%s", d)
+	if d := cmp.Diff([]any(nil), ackedHandles()); d != "" {
+		t.Errorf("the source was acked too early:\n%s", d)
 	}
 	st.settle(ack(1))
 	st.results(3)
-	if d := cmp.Diff([]any{3}, told()); d != "" {
-		t.Errorf("told (-want +got):\n%s", d)
+	if d := cmp.Diff([]any{3}, ackedHandles()); d != "" {
+		t.Errorf("acked at the source (-want +got):\n%s", d)
 	}
 	st.settle(
 		frame.VerdictRun{First: 5, Kind: core.VerdictRelease, WantResult: true},
 		ack(6), ack(4),
 	)
 	st.results(6)
-	if d := cmp.Diff([]any{3, 4}, told()); d != "" {
-		t.Errorf("told past a pin (-want +got):\n%s", d)
+	if d := cmp.Diff([]any{3, 4}, ackedHandles()); d != "" {
+		t.Errorf("acked at the source after a release (-want +got):\n%s", d)
 	}
 	q.putBatch(Batch{Voids: []Void{{All: true, Returns: true}}, CaughtUp: true})
 	st.wait("caught up", func() bool { return st.caughtUp == 1 })
@@ -166,13 +166,13 @@ func TestCumulativeThroughTheSDK(t *testing.T) {
 	st.got(7)
 	st.settle(ack(7))
 	st.results(7)
-	if d := cmp.Diff([]any{3, 4, 7}, told()); d != "" {
-		t.Errorf("told after a void (-want +got):\n%s", d)
+	if d := cmp.Diff([]any{3, 4, 7}, ackedHandles()); d != "" {
+		t.Errorf("acked at the source after a void (-want +got):\n%s", d)
 	}
 	st.finish()
 }
 
-// A mark that the source does not take fails the verdicts that it stands for.
+// If the source fails a cumulative ack, only the verdict that triggered it fails. A later ack covers it.
 func TestCumulativeAckFails(t *testing.T) {
 	src := newSource(cumulativeCaps())
 	sub := Cumulative(src)
@@ -192,15 +192,15 @@ func TestCumulativeAckFails(t *testing.T) {
 		}
 	}
 	if rs := sub.Settle(t.Context(), []Verdict{{Handle: 2, Kind: core.VerdictAck}}); rs[0].Status != ResultDone {
-		t.Errorf("the next mark: %+v", rs[0])
+		t.Errorf("the next ack: %+v", rs[0])
 	}
-	last := src.notes()[len(src.notes())-1]
+	last := src.recorded()[len(src.recorded())-1]
 	if last.Handle != 3 {
 		t.Errorf("acked up to %v, want 3", last.Handle)
 	}
 }
 
-// A single void that comes back pins the mark; one that is gone lets it pass.
+// A voided delivery that will be redelivered blocks the ack position. One that is gone permanently does not.
 func TestCumulativeSingleVoids(t *testing.T) {
 	for _, returns := range []bool{true, false} {
 		src := newSource(cumulativeCaps())
@@ -218,7 +218,7 @@ func TestCumulativeSingleVoids(t *testing.T) {
 		if returns {
 			want = 1
 		}
-		notes := src.notes()
+		notes := src.recorded()
 		if got := notes[len(notes)-1].Handle; got != want {
 			t.Errorf("returns %v: acked up to %v, want %v", returns, got, want)
 		}

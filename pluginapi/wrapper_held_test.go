@@ -28,7 +28,7 @@ func requeueNow() core.Capabilities {
 type source struct {
 	queue
 	begin time.Time
-	fail  int // verdicts that fail first
+	fail  int // how many of the next verdicts fail
 	mu2   sync.Mutex
 	log   []recordedVerdict
 	inUse int
@@ -55,7 +55,7 @@ func (s *source) Settle(_ context.Context, vs []Verdict) []Result {
 		panic("two calls of Settle at a time")
 	}
 	s.mu2.Unlock()
-	time.Sleep(time.Millisecond) // so that two calls would meet; in a bubble
+	time.Sleep(time.Millisecond) // gives a concurrent call time to overlap; synctest makes this free
 	s.mu2.Lock()
 	defer s.mu2.Unlock()
 	s.inUse--
@@ -71,7 +71,7 @@ func (s *source) Settle(_ context.Context, vs []Verdict) []Result {
 	return rs
 }
 
-func (s *source) notes() []recordedVerdict {
+func (s *source) recorded() []recordedVerdict {
 	s.mu2.Lock()
 	defer s.mu2.Unlock()
 	return slices.Clone(s.log)
@@ -103,7 +103,7 @@ func TestHeldRequeuesInOrderOfDueTime(t *testing.T) {
 			{"a", core.VerdictRequeue, 0, time.Second}, {"b", core.VerdictRequeue, 0, 2 * time.Second},
 			{"b2", core.VerdictRequeue, 0, 2 * time.Second}, {"c", core.VerdictRequeue, 0, 3 * time.Second},
 		}
-		if d := cmp.Diff(want, src.notes()); d != "" {
+		if d := cmp.Diff(want, src.recorded()); d != "" {
 			t.Errorf("verdicts (-want +got):\n%s", d)
 		}
 		if err := sub.Close(t.Context()); err != nil {
@@ -132,8 +132,8 @@ func TestHeldRequeueDoesNotOverwriteTheResultOfAnAck(t *testing.T) {
 		failed := sub.Settle(t.Context(), []Verdict{{Handle: "b", Kind: core.VerdictAck}})
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
-		if len(src.notes()) != 2 || failed[0].Status != ResultFailed {
-			t.Errorf("got %+v for the failed ack, after the verdicts %+v", failed[0], src.notes())
+		if len(src.recorded()) != 2 || failed[0].Status != ResultFailed {
+			t.Errorf("got %+v for the failed ack, after the verdicts %+v", failed[0], src.recorded())
 		}
 		if err := sub.Close(t.Context()); err != nil {
 			t.Error(err)
@@ -141,7 +141,7 @@ func TestHeldRequeueDoesNotOverwriteTheResultOfAnAck(t *testing.T) {
 	})
 }
 
-func TestHeldTriesAgain(t *testing.T) {
+func TestHeldRetriesAFailedRequeue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := newSource(requeueNow())
 		src.fail = 2
@@ -149,8 +149,8 @@ func TestHeldTriesAgain(t *testing.T) {
 		sub.Profiles()
 		sub.Settle(t.Context(), []Verdict{requeue("a", time.Second)})
 		time.Sleep(10 * time.Second)
-		if n := len(src.notes()); n != 3 {
-			t.Errorf("%d tries, want 3: %v", n, src.notes())
+		if n := len(src.recorded()); n != 3 {
+			t.Errorf("%d tries, want 3: %v", n, src.recorded())
 		}
 		src.putBatch(Batch{CaughtUp: true})
 		b, err := sub.Receive(t.Context(), Room{})
@@ -163,7 +163,7 @@ func TestHeldTriesAgain(t *testing.T) {
 	})
 }
 
-func TestHeldDropsWhatIsVoid(t *testing.T) {
+func TestHeldDropsTheRequeuesOfVoidedDeliveries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := newSource(requeueNow())
 		sub := Held(src, 0)
@@ -180,7 +180,7 @@ func TestHeldDropsWhatIsVoid(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		if d := cmp.Diff([]recordedVerdict{{"d", core.VerdictRequeue, 0, time.Second}}, src.notes()); d != "" {
+		if d := cmp.Diff([]recordedVerdict{{"d", core.VerdictRequeue, 0, time.Second}}, src.recorded()); d != "" {
 			t.Errorf("verdicts (-want +got):\n%s", d)
 		}
 		if err := sub.Close(t.Context()); err != nil {
@@ -189,7 +189,7 @@ func TestHeldDropsWhatIsVoid(t *testing.T) {
 	})
 }
 
-func TestHeldCloseHandsNothingBack(t *testing.T) {
+func TestHeldCloseRequeuesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := newSource(requeueNow())
 		sub := Held(src, 0)
@@ -199,18 +199,18 @@ func TestHeldCloseHandsNothingBack(t *testing.T) {
 			t.Error(err)
 		}
 		time.Sleep(5 * time.Second)
-		if n := src.notes(); len(n) != 0 || src.closes != 1 {
+		if n := src.recorded(); len(n) != 0 || src.closes != 1 {
 			t.Errorf("verdicts %v, closed %d times", n, src.closes)
 		}
 	})
 }
 
-// Beyond its bound a requeue is held, and its credit stays until others leave.
-func TestHeldBound(t *testing.T) {
-	synctest.Test(t, testHeldBound)
+// A requeue over Held's limit also waits for its delay, but keeps its place in the window until it is accepted.
+func TestRequeuesOverTheHeldLimitKeepTheirCredit(t *testing.T) {
+	synctest.Test(t, testRequeuesOverTheHeldLimit)
 }
 
-func testHeldBound(t *testing.T) {
+func testRequeuesOverTheHeldLimit(t *testing.T) {
 	tr := newQueueTransport(requeueNow())
 	held := HeldCapabilities(requeueNow())
 	tr.spec.Ceilings = []core.Capabilities{held}
@@ -227,18 +227,18 @@ func testHeldBound(t *testing.T) {
 	if d := cmp.Diff(done, st.results(2)); d != "" {
 		t.Errorf("accepted at once (-want +got):\n%s", d)
 	}
-	st.settle(frame.VerdictRun{First: 4, Kind: core.VerdictAck}) // the first verdict won
+	st.settle(frame.VerdictRun{First: 4, Kind: core.VerdictAck}) // delivery 4 already has a verdict, so this ack is stale
 	if got := st.results(3)[4]; got != frame.SettleStale {
-		t.Errorf("second verdict on what waits: %d, want stale", got)
+		t.Errorf("second verdict on a waiting requeue: %d, want stale", got)
 	}
-	st.got(6) // two credits are back
+	st.got(6) // the two accepted requeues have returned their credit
 	st.mu.Lock()
 	if n := len(st.items); n != 6 {
 		t.Errorf("%d deliveries, want 6: two verdicts are not accepted yet", n)
 	}
 	st.mu.Unlock()
 	st.results(5)
-	st.got(8) // all four have come back to a window that is open again
+	st.got(8) // after the delay, all four requeues have returned their credit
 	st.finish()
 }
 
@@ -263,7 +263,7 @@ func TestHeldReportsAStallWhileRetriesOverItsLimitFillTheWindow(t *testing.T) {
 	})
 }
 
-// A verdict that was not accepted yet is stale when its delivery becomes void.
+// If a delivery is voided while its requeue is over Held's limit, the requeue's result is stale.
 func TestHeldVoidBeforeItIsAccepted(t *testing.T) {
 	tr := newQueueTransport(HeldCapabilities(requeueNow()))
 	tr.offers = []core.Capabilities{requeueNow()}
@@ -294,8 +294,8 @@ func TestHeldVoidBeforeItIsAccepted(t *testing.T) {
 	st.finish()
 }
 
-// A profile that delays by itself is none for Held: the subscription does not
-// open, under another wrapper as well, and is closed.
+// Held must not wrap a source that already delays requeues. The subscription fails to open and is closed,
+// also when it has several wrappers.
 func TestHeldRefusesNativeDelays(t *testing.T) {
 	native := core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: time.Minute}
 	now := requeueNow()
@@ -317,10 +317,10 @@ func TestHeldRefusesNativeDelays(t *testing.T) {
 			tr.offers, tr.wrap = tt.inner, tt.wrap
 			f := firstFault(serve(t, tr))
 			if f == nil {
-				t.Fatal("it opens")
+				t.Fatal("the subscription opened, want a fault")
 			}
 			if f.Code != core.FaultInternal || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != tt.want || f.Diagnostics[0].Fix == "" {
-				t.Errorf("refused with %+v, want a breach at %s", f, tt.want)
+				t.Errorf("refused with %+v, want a contract violation at %s", f, tt.want)
 			}
 			if q := tr.queue("q"); q.closes != 1 {
 				t.Errorf("closed %d times, want 1", q.closes)
@@ -329,8 +329,7 @@ func TestHeldRefusesNativeDelays(t *testing.T) {
 	}
 }
 
-// What cannot be handed back is left as it is.
-func TestHeldKeepsWhatCannotBeHandedBack(t *testing.T) {
+func TestHeldAddsNoRequeueToAProfileWithoutOne(t *testing.T) {
 	none := core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}
 	tr := newQueueTransport(HeldCapabilities(requeueNow()), none)
 	tr.offers = []core.Capabilities{requeueNow(), none}
@@ -347,9 +346,8 @@ func TestHeldKeepsWhatCannotBeHandedBack(t *testing.T) {
 	st.finish()
 }
 
-// The powers of a wrapper are those of what it wraps.
-func TestWrappersKeepPowers(t *testing.T) {
-	src := newSource(requeueNow()) // a Seeker
+func TestWrappersKeepTheOptionalInterfacesOfTheirSource(t *testing.T) {
+	src := newSource(requeueNow()) // implements Seeker
 	for name, sub := range map[string]Subscription{
 		"held": Held(src, 0), "cumulative": Cumulative(src), "both": Held(Cumulative(src), 0),
 	} {
@@ -362,7 +360,7 @@ func TestWrappersKeepPowers(t *testing.T) {
 		}
 	}
 	if p := featuresOf(Held(plainSubscription{src}, 0)); p.seeker != nil {
-		t.Error("a wrapper of what cannot seek can")
+		t.Error("the wrapper can seek, but its source cannot")
 	}
 	late := Held(&lateAcking{queue: &src.queue}, 0)
 	if featuresOf(late).lateAcker == nil {
@@ -378,7 +376,7 @@ type holder struct {
 
 func (h *holder) Hold(handles []any) { h.held = append(h.held, handles...) }
 
-func TestHeldTellsHolders(t *testing.T) {
+func TestHeldCallsHoldForDelayedRequeues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &holder{source: newSource(requeueNow())}
 		sub := Held(src, 0)
@@ -388,7 +386,7 @@ func TestHeldTellsHolders(t *testing.T) {
 		})
 		sub.Settle(t.Context(), []Verdict{requeue("c", time.Second)})
 		if d := cmp.Diff([]any{"a", "b", "c"}, src.held); d != "" {
-			t.Errorf("told of holds (-want +got):\n%s", d)
+			t.Errorf("handles passed to Hold (-want +got):\n%s", d)
 		}
 		if err := sub.Close(t.Context()); err != nil {
 			t.Error(err)

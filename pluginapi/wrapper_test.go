@@ -41,8 +41,7 @@ func (c *fullFeatured) Seek(_ context.Context, to Position) error {
 	return nil
 }
 
-// What a wrapper is not about goes through to what it wraps.
-func TestHeldPassesOn(t *testing.T) {
+func TestHeldForwardsOptionalCallsToItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		src := &fullFeatured{source: newSource(requeueNow())}
 		sub := Held(src, 0)
@@ -58,21 +57,21 @@ func TestHeldPassesOn(t *testing.T) {
 		}
 		sub.Settle(t.Context(), []Verdict{requeue("a", time.Second)})
 		if err := p.seeker.Seek(t.Context(), Position{Kind: PositionEnd}); err == nil {
-			t.Error("a seek that fails does not")
+			t.Error("Seek succeeded, want the source's error")
 		}
 		if err := p.seeker.Seek(t.Context(), Position{Kind: PositionBeginning}); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(5 * time.Second)
-		if n := src.notes(); len(n) != 0 {
-			t.Errorf("handed back after a seek: %v", n)
+		if n := src.recorded(); len(n) != 0 {
+			t.Errorf("requeued after a seek: %v", n)
 		}
 		if d := cmp.Diff([][]any{{"b"}, {"z"}}, [][]any{src.released, src.late}); d != "" {
 			t.Errorf("passed on (-want +got):\n%s", d)
 		}
 		p.stopper.StopIntake()
 		if src.stops != 1 {
-			t.Errorf("told %d times that intake has stopped", src.stops)
+			t.Errorf("StopIntake was called %d times, want once", src.stops)
 		}
 		if err := sub.Close(t.Context()); err != nil {
 			t.Error(err)
@@ -80,7 +79,7 @@ func TestHeldPassesOn(t *testing.T) {
 		gone, cancel := context.WithCancel(t.Context())
 		cancel()
 		h, _ := sub.(*held)
-		h.sourceLock <- struct{}{} // somebody is in Settle
+		h.sourceLock <- struct{}{} // simulate a Settle call in progress
 		if rs := sub.Settle(gone, []Verdict{{Kind: core.VerdictAck}}); rs[0].Status != ResultFailed {
 			t.Errorf("settle with a context that has ended: %+v", rs)
 		}
@@ -90,7 +89,7 @@ func TestHeldPassesOn(t *testing.T) {
 	})
 }
 
-func TestCumulativePassesOn(t *testing.T) {
+func TestCumulativeForwardsOptionalCallsToItsSource(t *testing.T) {
 	src := &fullFeatured{source: newSource(cumulativeCaps())}
 	sub := Cumulative(src)
 	p := featuresOf(sub)
@@ -100,18 +99,18 @@ func TestCumulativePassesOn(t *testing.T) {
 	}
 	p.stopper.StopIntake()
 	if src.stops != 1 {
-		t.Errorf("told %d times that intake has stopped", src.stops)
+		t.Errorf("StopIntake was called %d times, want once", src.stops)
 	}
 	p.finisher.Finish(t.Context(), []any{3})
 	if len(src.ended) != 1 {
-		t.Errorf("told at the end of %v", src.ended)
+		t.Errorf("Finish got %v, want one handle", src.ended)
 	}
 	p.releaser.Release([]any{1})
 	if d := cmp.Diff([]any{1}, src.released); d != "" {
 		t.Errorf("released (-want +got):\n%s", d)
 	}
 	if err := p.seeker.Seek(t.Context(), Position{Kind: PositionEnd}); err == nil {
-		t.Error("a seek that fails does not")
+		t.Error("Seek succeeded, want the source's error")
 	}
 	if err := p.seeker.Seek(t.Context(), Position{Kind: PositionBeginning}); err != nil {
 		t.Error(err)
@@ -121,13 +120,12 @@ func TestCumulativePassesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	rs := sub.Settle(t.Context(), []Verdict{{Handle: 2, Kind: core.VerdictAck}, {Handle: 3, Kind: core.VerdictAck}})
-	if rs[0].Status != ResultStale || rs[1].Status != ResultDone || src.notes()[0].Handle != 3 {
-		t.Errorf("after a seek: %+v, told %v", rs, src.notes())
+	if rs[0].Status != ResultStale || rs[1].Status != ResultDone || src.recorded()[0].Handle != 3 {
+		t.Errorf("after a seek: %+v, the source got %v", rs, src.recorded())
 	}
 }
 
-// A wrapper has no power that what it wraps lacks.
-func TestWrappersOfAPlainSubscription(t *testing.T) {
+func TestWrappersAddNoOptionalInterfacesToAPlainSource(t *testing.T) {
 	for name, s := range map[string]Subscription{
 		"held": Held(newSource(requeueNow()), 0), "cumulative": Cumulative(newSource(cumulativeCaps())),
 	} {
@@ -137,12 +135,12 @@ func TestWrappersOfAPlainSubscription(t *testing.T) {
 	}
 }
 
-// What waits to be accepted is, in its order, as soon as another one leaves.
-func TestHeldAcceptsAsOthersLeave(t *testing.T) {
-	synctest.Test(t, testHeldAcceptsAsOthersLeave)
+// When a held requeue becomes due, Held accepts the oldest requeue that was over its limit.
+func TestHeldAcceptsTheNextRequeueWhenOneIsDue(t *testing.T) {
+	synctest.Test(t, testHeldAcceptsTheNextRequeue)
 }
 
-func testHeldAcceptsAsOthersLeave(t *testing.T) {
+func testHeldAcceptsTheNextRequeue(t *testing.T) {
 	tr := newQueueTransport(HeldCapabilities(requeueNow()))
 	tr.offers = []core.Capabilities{requeueNow()}
 	tr.wrap = func(s Subscription) Subscription { return Held(s, 1) }
@@ -160,17 +158,16 @@ func testHeldAcceptsAsOthersLeave(t *testing.T) {
 	if d := cmp.Diff(want, st.results(2)); d != "" {
 		t.Errorf("accepted (-want +got):\n%s", d)
 	}
-	st.got(4) // the first one again, on one of the credits that are back
+	st.got(4) // the first message is redelivered
 	st.mu.Lock()
 	if n := len(st.settled); n != 2 {
-		t.Errorf("%d answers, want 2: there is room for one", n)
+		t.Errorf("%d answers, want 2: Held accepts one requeue at a time", n)
 	}
 	st.mu.Unlock()
 	st.finish()
 }
 
-// A purpose or enum that is not known reads as none.
-func TestUnknownPurposes(t *testing.T) {
+func TestUnknownPurposeBecomesUnspecified(t *testing.T) {
 	if got := purposeFromWire(99); got != PurposeUnspecified {
 		t.Errorf("purpose %d", got)
 	}

@@ -91,6 +91,6 @@ func TestBufferedDeliveryKeepsItsLeaseUntilTheHostHasRoom(t *testing.T) {
 		b.wantReceive(wide, "a2")
 		b.forget("ack a1", "extend a2")
 		time.Sleep(leased.MaxHold / 2)
-		b.wantCalls() // now the host extends it
+		b.wantCalls() // the driver no longer extends the lease: that is now the host's job
 	})
 }

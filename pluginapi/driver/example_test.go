@@ -23,7 +23,7 @@ var transport = driver.Driver[struct{}]{
 	Dial:         func(context.Context, driver.Endpoint[struct{}]) (driver.Session, error) { return new(session), nil },
 }
 
-type session struct{ queues sync.Map } // a real one holds the broker's client
+type session struct{ queues sync.Map } // a real session would hold the broker's client
 
 func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 	return sub.Poll(func(ctx context.Context, _ pluginapi.Room) error {
@@ -90,7 +90,7 @@ func Example() {
 	})
 	go func() {
 		if h.WaitReady(ctx) == nil {
-			_, _ = jobs.Publish(ctx, []byte("job 1")) // the output shows that it arrived
+			_, _ = jobs.Publish(ctx, []byte("job 1")) // the expected output shows whether the publish worked
 		}
 	}()
 	if err := h.Run(ctx); err != nil {
@@ -115,7 +115,7 @@ const (
 	commitTimeout    = 5 * time.Second
 )
 
-var _ = watchGroup // the guide quotes it
+var _ = watchGroup // watchGroup exists only for the guide to quote
 
 func watchGroup(ctx context.Context, client groupClient, sub *driver.Subscription, logger *slog.Logger) {
 	client.OnRevoking(func(partitions []string) {

@@ -44,7 +44,7 @@ type broker struct {
 	conn    pluginapi.Conn
 	sub     pluginapi.Subscription
 	fetches chan fetch
-	handles map[string]any // the SDK's handle of the latest delivery with each payload
+	handles map[string]any // the latest delivery's handle, by payload
 
 	// Set these before the call that they affect, while the other goroutines are idle.
 	dialErr, readErr, pingErr, settleErr error
@@ -62,14 +62,14 @@ type broker struct {
 	mu       sync.Mutex
 	calls    []string
 	reading  *driver.Subscription
-	receipts []func(pluginapi.Receipt) // of the messages passed to Send
+	receipts []func(pluginapi.Receipt) // a function that sends the receipt, for each message passed to Send
 	link     pluginapi.LinkState
-	problem  error // of the subscription
+	problem  error // the problem that the subscription last reported
 	lost     pluginapi.LossCounter
 	log      servicetest.Log
 }
 
-// fetch is the body of one fetch call.
+// fetch scripts one call of the function that Read passes to Poll.
 type fetch func(*driver.Subscription) error
 
 // run calls test in a synctest bubble, with a connected endpoint and one open subscription.
@@ -252,7 +252,7 @@ func (b *broker) receive(room pluginapi.Room) (events []string) {
 	return events
 }
 
-// deliver passes messages all the way to the SDK.
+// deliver makes the broker return the messages, and checks that Receive passes them on.
 func (b *broker) deliver(payloads ...string) {
 	b.t.Helper()
 	b.fetches <- put(payloads...)
@@ -340,7 +340,7 @@ func wantReceipts(t *testing.T, receipts func() []string, want ...string) {
 	}
 }
 
-// forget removes calls whose order is not fixed.
+// forget removes the given calls from the record, because their order varies.
 func (b *broker) forget(calls ...string) {
 	synctest.Wait()
 	b.mu.Lock()

@@ -141,10 +141,10 @@ func TestDueRedeliveryOfAHeldBackMessageArrivesBeforeTheHostGetsIt(t *testing.T)
 	}
 	runOrdered(t, func(b *broker, unacked *atomic.Int64) {
 		unacked.Store(2)
-		b.fetches <- put("a2") // it was so long on its way that its lease has expired at the broker
+		b.fetches <- put("a2") // a2 arrives so late that its lease has already expired at the broker
 		b.fetches <- redeliver("a1")
 		b.fetches <- redeliver("a2")
-		b.wantReceive(wide, "void , returns true") // of the first a2, which the host never had
+		b.wantReceive(wide, "void , returns true") // voids the first delivery of a2, which the host never saw
 		b.wantReceive(wide, "a1", "a2")
 		b.wantReceive(wide)
 		b.settle(ack, "a1", done)

@@ -101,7 +101,7 @@ func TestSetProblemLastsUntilItIsClearedOrALaterReadSucceeds(t *testing.T) {
 		first.Fail(errBroken)
 		b.wantProblem(noGroup)
 		time.Sleep(time.Second)
-		first.SetProblem(noGroup) // too late
+		first.SetProblem(noGroup) // ignored, because that Read has ended
 		b.wantProblem(nil)
 	})
 }
@@ -172,7 +172,7 @@ func TestUnknownPublishReplacesTheSessionAndAnswersTheRest(t *testing.T) {
 		receipts := b.publish(text("1"), text("2"))
 		b.receipts[0](driver.Receipt(errBroken))
 		time.Sleep(time.Second)
-		b.receipts[1](driver.Receipt(nil)) // too late
+		b.receipts[1](driver.Receipt(nil)) // ignored, because the message already has a receipt
 		const unknown = "unknown unavailable, transient true"
 		wantReceipts(t, receipts, unknown, unknown)
 		b.forget("read ends")

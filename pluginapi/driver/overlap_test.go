@@ -32,7 +32,7 @@ func (q *distantQueue) Read(_ context.Context, sub *driver.Subscription) error {
 }
 
 func TestFetchesOverlapUnlessThatCouldReorderMessages(t *testing.T) {
-	const oneAtATime = 334 // messages a second
+	const oneAtATime = 334 // messages per second without overlap
 	sorted, fifo := leased, leased
 	sorted.Order, fifo.OrdersKeys = core.OrderTotal, true
 	keepOrder := []host.Rule{host.ByKey(), host.KeepOrder()}

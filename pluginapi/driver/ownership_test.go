@@ -17,7 +17,7 @@ import (
 // plainQueue needs no wrapper, so the tests can call the optional interfaces of its subscription.
 var plainQueue = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}
 
-// beginHandover starts a handover of scope a. The host finishes when the test sends the result.
+// beginHandover starts a handover of scope a, which lasts until the test sends its result on host.
 // wait returns the result of HandOver.
 func (b *broker) beginHandover() (host chan<- error, wait func() error) {
 	finished, result := make(chan error), make(chan error, 1)
@@ -50,7 +50,7 @@ func TestHandOverSettlesUntilTheHostIsDoneAndThenRevokes(t *testing.T) {
 			b.settle(ack, "a2", stale)
 			b.settle(ack, "b1", done)
 			b.wantReceive(wide, "void a, returns true")
-			b.deliver("a2") // assigned again
+			b.deliver("a2") // the scope is assigned to this consumer again
 		})
 	}
 }
@@ -90,7 +90,7 @@ func TestHandOverEndsWithItsRead(t *testing.T) {
 			t.Errorf("got %v, want context.Canceled", err)
 		}
 		time.Sleep(time.Minute)
-		b.receive(wide) // the void
+		b.receive(wide) // discard the void
 		b.deliver("a1")
 	})
 }
@@ -161,7 +161,7 @@ func TestLockedKeysAreOwnedUntilTheFirstLeaseCanEnd(t *testing.T) {
 		b.settle(extendByAMinute, "a1", pluginapi.ResultDone)
 		b.wantOwnership(24 * time.Second)
 		b.sub.(pluginapi.Releaser).Release([]any{b.handles["b1"]})
-		b.wantOwnership(50 * time.Second) // from the start of the extension
+		b.wantOwnership(50 * time.Second) // the lease counts from when the extension was requested
 		time.Sleep(50 * time.Second)
 		b.wantOwnership(0)
 	})

@@ -102,7 +102,7 @@ func TestRevokeVoidsOneScopeAndItsBufferedMessages(t *testing.T) {
 		b.settle(ack, "a1", stale) // the host has not seen the void yet
 		b.wantReceive(wide, "void a, returns true", "b2")
 		b.settle(ack, "b1", done)
-		b.deliver("a1") // assigned again
+		b.deliver("a1") // the scope is assigned to this consumer again
 		b.settle(ack, "a1", done)
 		b.wantCalls("ack b1", "ack a1")
 	})
@@ -159,7 +159,7 @@ func TestSourceLostVoidsPermanently(t *testing.T) {
 		b.deliver("a2")
 		b.reading.SourceLost()
 		b.wantReceive(wide, "void all, returns false")
-		b.settle(ack, "a1", stale) // a new stream can reuse its id
+		b.settle(ack, "a1", stale) // a recreated stream could reuse the message's ID
 		b.settle(ack, "a2", stale)
 	})
 }
@@ -176,7 +176,7 @@ func TestFailureVoidsAndStopsCommitsBeforeASlowFetchReturns(t *testing.T) {
 		}
 		b.wantReceive(wide, "void all, returns true")
 		b.wantReceive(wide, "a2")
-		b.settle(ack, "a2", stale) // it would commit a1
+		b.settle(ack, "a2", stale) // committing a2 would also commit a1
 		time.Sleep(time.Minute)
 	})
 }

@@ -114,7 +114,7 @@ func TestHostRetriesAGroupLocallyAndShowsItsUncommittedMessages(t *testing.T) {
 	})
 }
 
-// counter is a session that knows its backlog, unless that is negative. At -2, the request hangs.
+// counter is a session that reports its backlog. The request fails if backlog is -1, and hangs if it is -2.
 type counter struct {
 	session
 	backlog atomic.Int64
@@ -133,7 +133,7 @@ func (c *counter) Read(ctx context.Context, sub *driver.Subscription) error {
 	return c.session.Read(ctx, sub)
 }
 
-func TestHostShowsTheBacklogWhileTheBrokerTellsIt(t *testing.T) {
+func TestHostShowsTheBacklogWhileTheBrokerReportsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := new(counter)
 		h := serve(t, driver.Driver[struct{}]{Capabilities: queue}, c, func(_ *host.Host, e *host.Endpoint) {
@@ -155,7 +155,7 @@ func TestHostShowsTheBacklogWhileTheBrokerTellsIt(t *testing.T) {
 // blockedCounter reports a growing backlog, and delivers none of it.
 type blockedCounter struct {
 	session
-	blocked int // of each 10 new messages
+	blocked int // how many of every 10 new messages are blocked
 }
 
 func (c *blockedCounter) Read(ctx context.Context, sub *driver.Subscription) error {

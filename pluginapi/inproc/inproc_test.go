@@ -30,7 +30,7 @@ type ticker struct {
 
 	mu      sync.Mutex
 	closes  int
-	flushed bool // Close had time left
+	flushed bool // Close was called before its context ended
 	verdict []pluginapi.Verdict
 }
 
@@ -97,7 +97,7 @@ func (s *subscription) Settle(_ context.Context, vs []pluginapi.Verdict) []plugi
 
 func (s *subscription) Close(context.Context) error { return nil }
 
-// start makes a connected generation.
+// start returns a configured and connected generation.
 func start(t *testing.T, tr *ticker) *Generation {
 	t.Helper()
 	g, err := New(tr, Options{Endpoint: "e", Generation: 7})
@@ -141,11 +141,11 @@ func subscribe(t *testing.T, g *Generation) link.SubscribeStream {
 	}
 }
 
-func TestGeneration(t *testing.T) {
+func TestGenerationDeliversSettlesAndExitsCleanly(t *testing.T) {
 	tr := &ticker{name: "ticker"}
 	g := start(t, tr)
 	if g.Description().GetName() != "ticker" || g.Generation() != 7 || g.PID() <= 0 || g.Stderr() != nil {
-		t.Errorf("generation says %v %d %d", g.Description(), g.Generation(), g.PID())
+		t.Errorf("got description %v, generation %d, PID %d", g.Description(), g.Generation(), g.PID())
 	}
 	s := subscribe(t, g)
 	if err := s.Send(&frame.SubscribeRequest{Settle: []frame.VerdictRun{{First: 1, Kind: core.VerdictAck}}}); err != nil {
@@ -178,9 +178,9 @@ func TestGeneration(t *testing.T) {
 	}
 }
 
-// A killed generation breaks like a killed process: streams and calls end with
-// *link.LostError, nothing is flushed, and nothing of it is left.
-func TestCrash(t *testing.T) {
+// A crashed generation behaves like a killed process: its streams and calls fail with
+// *link.LostError, and the transport is closed without time to flush.
+func TestCrashLooksLikeAKilledProcess(t *testing.T) {
 	tr := &ticker{name: "ticker"}
 	g := start(t, tr)
 	s := subscribe(t, g)
@@ -211,14 +211,13 @@ func TestCrash(t *testing.T) {
 	if tr.closes != 1 || tr.flushed || len(tr.verdict) != 0 {
 		t.Errorf("closed %d times, with time left: %v, verdicts %v", tr.closes, tr.flushed, tr.verdict)
 	}
-	g.Kill() // and once more
+	g.Kill() // killing it again is harmless
 	if err := g.End(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-// End without Close flushes and closes the transport.
-func TestEndWithoutClose(t *testing.T) {
+func TestEndWithoutCloseFlushesAndClosesTheTransport(t *testing.T) {
 	tr := &ticker{name: "ticker"}
 	g := start(t, tr)
 	subscribe(t, g)

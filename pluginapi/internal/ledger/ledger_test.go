@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A ledger does what a map would do, whatever is held, removed and grown.
-func TestLedgerIsAMap(t *testing.T) {
+// The ledger must agree with a plain map after any sequence of Add, Remove and Grow calls.
+func TestLedgerAgreesWithAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := New(rapid.Uint64Range(0, 100).Draw(t, "window"))
 		model := map[uint64]Entry{}
@@ -82,7 +82,7 @@ func BenchmarkAddFindRemove(b *testing.B) {
 	for b.Loop() {
 		id := l.Add(Entry{Bytes: 512})
 		if l.Find(id) == nil || !l.Remove(id) {
-			b.Fatal("lost")
+			b.Fatal("the entry was not found")
 		}
 	}
 }

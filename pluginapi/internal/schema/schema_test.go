@@ -117,7 +117,6 @@ func TestBindEverything(t *testing.T) {
 	}
 }
 
-// Each wrong field is named by its path, with what to do.
 func TestAListIsJoinedWithCommasAndNeverLogged(t *testing.T) {
 	const raw = `{"url":"abc","hosts":["a:1","nats://s3cret@b:2"]}`
 	got, ds := bind(t, raw)
@@ -129,7 +128,7 @@ func TestAListIsJoinedWithCommasAndNeverLogged(t *testing.T) {
 	}
 }
 
-func TestDiagnostics(t *testing.T) {
+func TestDiagnosticsNameEachInvalidFieldAndItsFix(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		raw  string
@@ -148,7 +147,7 @@ func TestDiagnostics(t *testing.T) {
 			{Path: "ulr", Message: "is not known", Fix: "did you mean url?"},
 		}},
 		{"not supported", `{"url":"abc","oauth2":{"issuer":"x"}}`, []core.Diagnostic{{Path: "oauth2", Message: "is not supported", Fix: "use token"}}},
-		{"case counts", `{"URL":"abc"}`, []core.Diagnostic{
+		{"names are case-sensitive", `{"URL":"abc"}`, []core.Diagnostic{
 			{Path: "url", Message: "is missing", Fix: "set it: where the broker is"},
 			{Path: "URL", Message: "is not known", Fix: "write url"},
 		}},
@@ -184,7 +183,7 @@ func TestDiagnostics(t *testing.T) {
 			{Path: "wait", Message: "is not a duration", Fix: "write it like 250ms, 1.5s or 2m"},
 			{Path: "addr", Message: `is invalid: ParseAddr("nowhere"): unable to parse IP`, Fix: "see the documentation of addr"},
 		}},
-		{"given in part", `{"url":"abc","proxy":{}}`, []core.Diagnostic{{Path: "proxy.ca_file", Message: "is missing", Fix: "set it: it is a string"}}},
+		{"incomplete object", `{"url":"abc","proxy":{}}`, []core.Diagnostic{{Path: "proxy.ca_file", Message: "is missing", Fix: "set it: it is a string"}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got, ds := bind(t, tc.raw)
@@ -205,7 +204,7 @@ func TestDepthIsBounded(t *testing.T) {
 	}
 }
 
-// Mistakes in the struct itself are found when the schema is derived.
+// An invalid settings struct is rejected when its schema is derived.
 func TestTypesThatCannotBeSettings(t *testing.T) {
 	type self struct {
 		Inner []self `json:"inner"`
@@ -220,7 +219,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		{"an interface", reflect.TypeFor[struct{ A any }](), "field A"},
 		{"a plain duration", reflect.TypeFor[struct{ D time.Duration }](), "core.Duration"},
 		{"keys", reflect.TypeFor[struct{ M map[int]string }](), "keys"},
-		{"itself", reflect.TypeFor[self](), "is recursive"},
+		{"recursive type", reflect.TypeFor[self](), "is recursive"},
 		{"one name twice", reflect.StructOf([]reflect.StructField{
 			{Name: "A", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
 			{Name: "B", Type: reflect.TypeFor[int](), Tag: `json:"x"`},
@@ -237,23 +236,23 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 		{"required with a default", reflect.TypeFor[struct {
 			A int `default:"3" required:"true"`
 		}](), "mutually exclusive"},
-		{"required maybe", reflect.TypeFor[struct {
+		{"required is not a boolean", reflect.TypeFor[struct {
 			A int `required:"yes"`
 		}](), "tag required"},
 		{"a bad bound", reflect.TypeFor[struct {
 			A int `min:"x"`
 		}](), "tag min"},
-		{"bounds that cross", reflect.TypeFor[struct {
+		{"min above max", reflect.TypeFor[struct {
 			A int `min:"3" max:"2"`
 		}](), "above max"},
-		{"a bound on a switch", reflect.TypeFor[struct {
+		{"a bound on a bool", reflect.TypeFor[struct {
 			A bool `min:"3"`
 		}](), "does not apply"},
-		{"unsupported and there", reflect.TypeFor[struct {
+		{"unsupported name that is also a field", reflect.TypeFor[struct {
 			A int      `json:"a"`
 			_ struct{} `unsupported:"a" fix:"b"`
 		}](), `"a"`},
-		{"unsupported and nothing to do", reflect.TypeFor[struct {
+		{"unsupported without a fix", reflect.TypeFor[struct {
 			_ struct{} `unsupported:"a"`
 		}](), "tag unsupported"},
 		{"a list tag on a number", reflect.TypeFor[struct {
@@ -272,7 +271,7 @@ func TestTypesThatCannotBeSettings(t *testing.T) {
 	}
 }
 
-// compiled returns the schema as an independent implementation reads it.
+// compiled compiles t's JSON Schema with a third-party validator.
 func compiled(tb testing.TB, t *Type) *jsonschema.Schema {
 	tb.Helper()
 	raw, err := t.JSON()
@@ -294,7 +293,7 @@ func compiled(tb testing.TB, t *Type) *jsonschema.Schema {
 	return s
 }
 
-// The JSON Schema means what Bind does, as far as JSON Schema has words for it.
+// The JSON Schema accepts and rejects the same input as Bind, for the rules that JSON Schema can express.
 func TestJSONSchemaAgreesWithBind(t *testing.T) {
 	typ := of[settings](t)
 	s := compiled(t, typ)
@@ -414,8 +413,7 @@ func TestEncode(t *testing.T) {
 	}
 }
 
-// What a struct encodes to, Bind reads back.
-func TestEncodeAndBind(t *testing.T) {
+func TestBindReadsBackAnEncodedStruct(t *testing.T) {
 	raw, err := Encode(settings{URL: "abc", Token: core.NewSecret("t"), TLS: tlsSettings{CA: "c"}, Big: 1 << 62})
 	if err != nil {
 		t.Fatal(err)
@@ -426,8 +424,8 @@ func TestEncodeAndBind(t *testing.T) {
 	}
 }
 
-// Whatever comes, Bind neither panics nor changes its target beside an error,
-// and shows no secret; what it accepts the JSON Schema accepts too.
+// FuzzBind checks that Bind and Redact never panic, that a failed Bind leaves its target unchanged,
+// and that the JSON Schema accepts all input that Bind accepts.
 func FuzzBind(f *testing.F) {
 	for _, s := range []string{
 		``, `{}`, `{"url":"abc"}`, `{"url":"abc","token":"s3cret"}`, `{"url":1e999}`, `{"port":1e-99999999}`,
@@ -449,14 +447,14 @@ func FuzzBind(f *testing.F) {
 			return
 		}
 		if len(strings.TrimSpace(string(raw))) == 0 || strings.Contains(string(raw), "null") {
-			return // null is "not given" here, and JSON Schema has no such word
+			return // Bind treats null as unset, which JSON Schema cannot express
 		}
 		v, err := jsonschema.UnmarshalJSON(strings.NewReader(string(raw)))
 		if err != nil {
-			t.Fatalf("accepted, but no JSON: %v", err)
+			t.Fatalf("Bind accepted invalid JSON: %v", err)
 		}
 		if err := s.Validate(v); err != nil {
-			t.Fatalf("accepted, but not by the schema: %v", err)
+			t.Fatalf("Bind accepted input that the schema rejects: %v", err)
 		}
 	})
 }
