@@ -23,10 +23,10 @@ type transportConfig struct {
 	name        string
 	source      settings.Source
 	destination settings.Destination
-	inject      bool // feed messages past the plugin, with each profile in turn
-	collect     bool // read published messages past the plugin
+	inject      bool // write messages directly to the broker, using each profile in turn
+	collect     bool // read published messages directly from the broker
 	shared      bool // all cases use one subscription name
-	idle        bool // a second consumer gets nothing, so a case waits for all of Subject.Late
+	idle        bool // a second consumer receives nothing, so shorten the wait for it (Subject.Late)
 	// cases lists prefixes of the ids of the cases that this configuration affects.
 	cases string
 }
@@ -41,7 +41,7 @@ func source(profiles ...core.Capabilities) settings.Source {
 	return src
 }
 
-// modified returns c as change leaves it.
+// modified returns a copy of c with change applied.
 func modified(c core.Capabilities, change func(c *core.Capabilities)) core.Capabilities {
 	change(&c)
 	return c
@@ -115,8 +115,8 @@ func destinationConfigs() []transportConfig {
 	}
 }
 
-// TestHonest in package faulty and make reports run the whole suite. This test adds the
-// capabilities that those transports lack.
+// This test runs the cases for capabilities that no other tested transport has. The whole suite runs in
+// TestHonest (package faulty) and in "make reports".
 func TestCorrectTransportsPass(t *testing.T) {
 	slots := make(chan struct{}, 4) // more than -parallel, because cases mostly wait
 	var runs sync.WaitGroup

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The text of Digest's comment is what is hashed.
+// Digest hashes exactly the text that its doc comment describes.
 func TestDigestText(t *testing.T) {
 	text := "longshore capabilities 1\n" +
 		"profile ack=single requeue=none max_delay=0 max_hold=0 extend=false reject=drops counts=none address=true unsettled=lost durable=false order=total\n" +
@@ -27,7 +27,7 @@ func TestDigestText(t *testing.T) {
 	}
 }
 
-// Every field of both sets counts, an address by being there.
+// Changing any field of Capabilities or Publishing changes the digest. For Address, only its presence counts.
 func TestDigestFields(t *testing.T) {
 	seen := map[string]string{}
 	add := func(what, digest string) {
@@ -66,7 +66,7 @@ func setNonzero(v reflect.Value) {
 	}
 }
 
-func TestDigestSame(t *testing.T) {
+func TestDigestIgnoresProfileOrderAndAddressNames(t *testing.T) {
 	a := core.Capabilities{Ack: core.AckSingle, Address: "one", MaxHold: time.Second}
 	b := core.Capabilities{Ack: core.AckCumulative}
 	other := a

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The injector expires the leases of the messages that a case already holds, as a
-// starved machine would. No lease expires by itself.
+// On an overloaded machine, leases can expire during a case. The injector simulates this by voiding the
+// messages that the case already holds.
 func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	b := memtest.Start(t)
 	caps := settings.Queue()
@@ -27,7 +27,7 @@ func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The number is how many injections to leave alone: settle/beside begins without credit.
+	// skip is the number of injections that void nothing. settle/beside needs 2, because it begins without credit.
 	for id, skip := range map[string]int{"credit/release": 0, "settle/release": 0, "settle/identity": 0, "settle/beside": 2, "unsettled/after-close": 0} {
 		t.Run(id, func(t *testing.T) {
 			trial := newTrial(t.Context(), subject, Options{}, unsafeNameChars.ReplaceAllString(id, "-"))

@@ -44,8 +44,8 @@ func TestReadUsage(t *testing.T) {
 	}
 }
 
-// TestSpawnedProcesses finds a child in a session of its own, and one whose parent has
-// ended, by the folder in its environment.
+// spawnedProcesses must find a child in a new session, and an orphan. It recognizes the orphan by the run
+// directory in its environment.
 func TestSpawnedProcesses(t *testing.T) {
 	dir := t.TempDir()
 	start := func(script string) (*exec.Cmd, int) {
@@ -89,7 +89,7 @@ func TestSpawnedProcesses(t *testing.T) {
 	all := spawnedProcesses(parent.Process.Pid)
 	for _, pid := range []int{child, orphan} {
 		if !slices.Contains(all, pid) {
-			t.Errorf("the family of %d is %v, without %d", parent.Process.Pid, all, pid)
+			t.Errorf("the processes spawned by %d are %v, want %d among them", parent.Process.Pid, all, pid)
 		}
 		if !isAlive(pid) {
 			t.Errorf("process %d is not alive", pid)

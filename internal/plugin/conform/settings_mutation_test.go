@@ -31,7 +31,7 @@ func TestMutations(t *testing.T) {
 		var all []string
 		for _, w := range ws {
 			all = append(all, w.path)
-			// The schema has to refuse each of them by its path.
+			// The schema must reject each mutation, with a diagnostic for its path.
 			object := decodeObject(mutate(given, w))
 			if !slices.ContainsFunc(s.validate(object), func(d core.Diagnostic) bool { return w.matchesPath(d.Path) }) {
 				t.Errorf("%s %s: the schema says %+v", w.path, w.problem, s.validate(object))

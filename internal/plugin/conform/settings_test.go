@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A report shows neither secrets nor the logins in URLs.
+// A report hides secret settings and the credentials in URLs.
 func TestReportRedactsSecrets(t *testing.T) {
 	schema := []byte(`{"properties":{"url":{"type":"string"},"token":{"type":"string","writeOnly":true},
 		"peers":{"items":{"type":"string"}},"tls":{"properties":{"key":{"type":"string","writeOnly":true}}}}}`)

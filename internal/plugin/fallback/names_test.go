@@ -18,16 +18,16 @@ import (
 // mayNameTransports lists the directories that the test skips.
 var mayNameTransports = []string{"internal/plugin/fallback", "internal/testkit", "cmd/longshore/internal/demo"}
 
-// otherMeanings lists the uses of a name that do not mean the transport.
+// otherMeanings lists, by file, the string literals that equal a transport's name but mean something else.
 var otherMeanings = map[string][]string{
 	"cmd/longshore/internal/cli/shell_flags.go":  {"file"},                             // --file
 	"cmd/longshore/internal/config/schema.go":    {"postgres", "postgres", "postgres"}, // the journal's setting
 	"cmd/longshore/internal/config/variables.go": {"file"},                             // ${file:...}
 	"host/journal/database.go":                   {"file"},                             // SQLite's URL scheme
-	"host/pgjournal/import_source.go":            {"file"},                             // the same
+	"host/pgjournal/import_source.go":            {"file"},                             // SQLite's URL scheme
 }
 
-// ownDatabase is the one file that needs a transport: it opens the queue in a journal's database.
+// ownDatabase lists the one file that may import a transport. It opens the queue in a journal's database.
 var ownDatabase = map[string][]string{"cmd/longshore/internal/shell/brokers.go": {"github.com/longshore-go/longshore/plugins/postgres"}}
 
 func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {

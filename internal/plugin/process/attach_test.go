@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// startManually starts the plugin under test as its author would, and returns the line
-// that it tells to export.
+// startManually starts the test plugin with --listen, as a developer would. It returns the value from the
+// export command that the plugin prints.
 func startManually(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 	t.Helper()
 	cmd = exec.Command(pluginPath(), append([]string{"--listen"}, args...)...)
@@ -37,22 +37,22 @@ func startManually(t *testing.T, args ...string) (cmd *exec.Cmd, line string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	said := bufio.NewScanner(stderr)
-	for said.Scan() {
-		if line, ok := strings.CutPrefix(said.Text(), "export "+handshake.EnvReattach+"="); ok {
+	output := bufio.NewScanner(stderr)
+	for output.Scan() {
+		if line, ok := strings.CutPrefix(output.Text(), "export "+handshake.EnvReattach+"="); ok {
 			go func() {
-				for said.Scan() {
+				for output.Scan() {
 				}
 			}()
 			return cmd, line
 		}
 	}
-	t.Fatal("the plugin tells no address")
+	t.Fatal("the plugin printed no address")
 	return nil, ""
 }
 
-// A plugin started by hand is dialed, watched by no heartbeat and
-// never killed; hosts come and go.
+// The host connects to a manually started plugin, sends it no heartbeats and never kills it, so several
+// hosts can use it in turn.
 func TestReattach(t *testing.T) {
 	cmd, line := startManually(t)
 	t.Setenv(handshake.EnvReattach, "nothing=/x,"+line)
@@ -79,7 +79,7 @@ func TestReattach(t *testing.T) {
 		}
 	}
 
-	// The end of a debugged process is the end of its generation.
+	// When the plugin process exits, its generation ends.
 	p, err := Start(t.Context(), 3, optionsForMode(t, ""))
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +98,7 @@ func TestReattach(t *testing.T) {
 	}
 }
 
-func TestReattachment(t *testing.T) {
+func TestReattachAddressPrefersTheEndpointToTheTransport(t *testing.T) {
 	tests := []struct {
 		env, name, endpoint string
 		want                string
@@ -123,7 +123,7 @@ func TestReattachment(t *testing.T) {
 	}
 }
 
-func TestReattachRefuses(t *testing.T) {
+func TestReattachRefusesUnusableAddresses(t *testing.T) {
 	gone := filepath.Join(tempdir.Short(t), "socket")
 	for _, address := range []string{"relative", "unix:relative", gone, ""} {
 		t.Setenv(handshake.EnvReattach, "test="+address)
@@ -135,7 +135,7 @@ func TestReattachRefuses(t *testing.T) {
 	}
 }
 
-// The link is not encrypted. dialTarget only parses, so nothing is dialed here.
+// Only loopback addresses are allowed, because the link is not encrypted. dialTarget parses without dialing.
 func TestReattachAddressMustBeLoopback(t *testing.T) {
 	for address, want := range map[string]bool{"192.0.2.1:80": false, "example.org:80": false, "localhost:80": true, "[::1]:80": true} {
 		if _, err := dialTarget(address); (err == nil) != want {
@@ -144,8 +144,7 @@ func TestReattachAddressMustBeLoopback(t *testing.T) {
 	}
 }
 
-// A binary that is started by hand says what it is.
-func TestByHand(t *testing.T) {
+func TestPluginRunWithoutAHostPrintsUsageOrItsDescription(t *testing.T) {
 	tests := []struct {
 		name string
 		args []string

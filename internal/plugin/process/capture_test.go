@@ -29,7 +29,7 @@ func (c *capture) String() string {
 	return c.b.String()
 }
 
-// lines returns the lines of a level that hold all of some texts.
+// lines returns the lines at the given level that contain all of texts.
 func (c *capture) lines(level string, texts ...string) []string {
 	var found []string
 next:
@@ -49,7 +49,7 @@ next:
 
 func (c *capture) has(level string, texts ...string) bool { return len(c.lines(level, texts...)) > 0 }
 
-// captureLog lets a plugin log into a capture.
+// captureLog sets o.Logger to a logger that writes to the returned capture.
 func captureLog(o *Options) *capture {
 	c := &capture{}
 	o.Logger = slog.New(slog.NewTextHandler(c, &slog.HandlerOptions{Level: slog.LevelDebug}))

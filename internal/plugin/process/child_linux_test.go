@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// The host and its stdio plugin share the test's process group here. The host's
-// death orphans no group, so only the parent-death signal can wake the plugin.
+// The kernel resumes stopped processes when their group is orphaned. Here the host and its plugin share the
+// test's process group, so only the parent-death signal can wake the stopped plugin.
 func TestStoppedPluginExitsWithItsHostWhenNoGroupIsOrphaned(t *testing.T) {
 	t.Parallel()
 	h := startHost(t, hostSetup{

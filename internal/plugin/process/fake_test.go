@@ -27,7 +27,7 @@ func (l fakeLink) Supervise(ctx context.Context) (link.SuperviseStream, error) {
 }
 
 type fakeSupervise struct {
-	ctx context.Context //nolint:containedctx // a stream's
+	ctx context.Context //nolint:containedctx // the context of the stream
 	g   *fakeGeneration
 }
 
@@ -61,12 +61,12 @@ func (s *fakeSupervise) Recv() (*transportpb.SuperviseResponse, error) {
 type fakeGeneration struct {
 	n            uint64
 	policy       Options
-	deaf         bool // answers no heartbeat
+	deaf         bool // does not answer heartbeats
 	never        bool
 	superviseErr error
 	reports      chan *transportpb.SuperviseResponse
 	levels       chan string
-	broken       chan struct{} // the connection
+	broken       chan struct{} // closed to break the connection
 
 	mu    sync.Mutex
 	once  sync.Once

@@ -30,7 +30,7 @@ import (
 // hostConfig configures a test host process.
 type hostConfig struct {
 	Stdio   bool
-	NoClose bool // End without a Close before
+	NoClose bool // call End without calling Close first
 	Start   time.Duration
 	Close   time.Duration
 	End     time.Duration
@@ -48,16 +48,16 @@ type event struct {
 // deliveries and stops on a signal.
 func hostMain() int {
 	syscall.CloseOnExec(3)
-	tell := json.NewEncoder(os.NewFile(3, "events"))
+	encoder := json.NewEncoder(os.NewFile(3, "events"))
 	var lock sync.Mutex
-	say := func(e event) {
+	emit := func(e event) {
 		lock.Lock()
 		defer lock.Unlock()
-		_ = tell.Encode(e)
+		_ = encoder.Encode(e)
 	}
 	var c hostConfig
 	if err := json.Unmarshal([]byte(os.Getenv(envHost)), &c); err != nil {
-		say(event{Name: "end", Text: err.Error()})
+		emit(event{Name: "end", Text: err.Error()})
 		return 2
 	}
 	stop, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -70,18 +70,18 @@ func hostMain() int {
 	if c.Stdio {
 		o.Stdio = &Stdio{In: os.Stdin, Out: os.Stdout}
 	}
-	h := &host{config: c, say: say}
+	h := &host{config: c, emit: emit}
 	sup := NewSupervisor(func(ctx context.Context, n uint64) (Generation, error) {
 		p, err := Start(ctx, n, o)
 		if err != nil {
 			return nil, err
 		}
-		say(event{Name: "start", Generation: n, PID: p.PID()})
+		emit(event{Name: "start", Generation: n, PID: p.PID()})
 		return p, nil
 	}, RestartPolicy{First: 10 * time.Millisecond}, Hooks{
 		Up: h.up,
 		Down: func(g Generation, cause error) {
-			say(event{Name: "down", Generation: g.Generation(), PID: g.PID(), Text: cause.Error()})
+			emit(event{Name: "down", Generation: g.Generation(), PID: g.PID(), Text: cause.Error()})
 		},
 	})
 	run, end := context.WithCancel(context.Background())
@@ -90,7 +90,7 @@ func hostMain() int {
 	go func() {
 		defer close(first)
 		<-stop.Done()
-		say(event{Name: "stop"})
+		emit(event{Name: "stop"})
 		h.close()
 		end()
 	}()
@@ -99,14 +99,14 @@ func hostMain() int {
 	if err != nil {
 		e.Text = err.Error()
 	}
-	say(e)
+	emit(e)
 	return 0
 }
 
 // host is the endpoint state of a test host.
 type host struct {
 	config hostConfig
-	say    func(event)
+	emit   func(event)
 
 	mu      sync.Mutex
 	current Generation
@@ -151,7 +151,7 @@ func (h *host) up(ctx context.Context, g Generation) error {
 		err = context.Cause(ctx)
 	}
 	if err == nil {
-		h.say(event{Name: "up", Generation: g.Generation(), PID: g.PID()})
+		h.emit(event{Name: "up", Generation: g.Generation(), PID: g.PID()})
 	}
 	return err
 }
@@ -168,7 +168,7 @@ func (h *host) consume(g Generation, s interface {
 		return
 	}
 	started <- s.Send(&frame.SubscribeRequest{Credit: &frame.Credit{Messages: 64, Bytes: 1 << 20}})
-	told := false
+	reported := false
 	for {
 		r = frame.SubscribeResponse{}
 		if err := s.Recv(&r); err != nil {
@@ -183,9 +183,9 @@ func (h *host) consume(g Generation, s interface {
 		if err != nil {
 			return
 		}
-		if first > 2000 && !told {
-			told = true
-			h.say(event{Name: "flow", Generation: g.Generation()})
+		if first > 2000 && !reported {
+			reported = true
+			h.emit(event{Name: "flow", Generation: g.Generation()})
 		}
 	}
 }
@@ -215,17 +215,16 @@ type hostProc struct {
 	waited chan struct{}
 }
 
-// hostSetup is how a host process is started.
+// hostSetup holds the options of startHost.
 type hostSetup struct {
 	config hostConfig
 	mode   string
 	quick  bool // use the plugin built without the race detector, which starts sooner
 	hold   func(step string) bool
-	attach func(*exec.Cmd) // to a terminal, for instance
+	attach func(*exec.Cmd) // adjusts the command, for example to attach it to a terminal
 }
 
-// startHost starts a host process with a folder, an environment and a control
-// server of its own.
+// startHost starts a host process with its own temporary directory, environment and control server.
 func startHost(t *testing.T, s hostSetup) *hostProc {
 	t.Helper()
 	if s.hold == nil {
@@ -329,7 +328,7 @@ func (h *hostProc) next(name string) event {
 	}
 }
 
-// exitsCleanly waits until the host has ended without an error and left nothing.
+// exitsCleanly waits until the host has exited without an error and left no process or file behind.
 func (h *hostProc) exitsCleanly() {
 	h.t.Helper()
 	if e := h.next("end"); e.Text != "" {
@@ -338,7 +337,7 @@ func (h *hostProc) exitsCleanly() {
 	h.waitGone()
 }
 
-// waitAtStep waits for a plugin at a step.
+// waitAtStep waits until a plugin pauses at a step that hostSetup.hold selects.
 func (h *hostProc) waitAtStep() *control.Breakpoint {
 	h.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)

@@ -17,13 +17,13 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/link"
 )
 
-// usage is what a host holds.
+// usage is the resource usage of the test process, which acts as the host.
 type usage struct {
 	goroutines, descriptors int
 	heap                    uint64
 }
 
-// exceeds says that more is held than fifty restarts may add.
+// exceeds reports whether u has grown more since before than fifty restarts can explain.
 func (u usage) exceeds(before usage) bool {
 	return u.goroutines > before.goroutines+3 || u.descriptors > before.descriptors+3 || u.heap > before.heap+400<<10
 }
@@ -37,8 +37,7 @@ func measure(t *testing.T) usage {
 	return usage{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
 }
 
-// A restart leaves nothing in the host.
-func TestRestartsLeaveNothing(t *testing.T) {
+func TestRestartsLeakNoGoroutinesDescriptorsOrMemory(t *testing.T) {
 	const early, late = 10, 60
 	root := privateRoot(t)
 	o := optionsForMode(t, "")
@@ -59,7 +58,7 @@ func TestRestartsLeaveNothing(t *testing.T) {
 			case early:
 				before = measure(t)
 			case late:
-				// What the last ones had may be about to end.
+				// Earlier generations may still be releasing their resources.
 				waittest.Within(waittest.Timeout, func() bool {
 					after = measure(t)
 					return !after.exceeds(before)

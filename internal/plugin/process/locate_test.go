@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// write makes a file in a folder of its own and returns its path.
+// write creates a file in a new temporary directory and returns its path.
 func write(t *testing.T, name string, mode os.FileMode, content []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -37,8 +37,7 @@ func binary(t *testing.T) []byte {
 	return content
 }
 
-// As many right reasons as there are ways to be wrong, each at once.
-func TestWrongFiles(t *testing.T) {
+func TestEachUnusablePluginFileGetsItsOwnReason(t *testing.T) {
 	const file = handshake.FilePrefix + "test"
 	other := foreignBinary()
 	link := filepath.Join(t.TempDir(), file)
@@ -60,7 +59,7 @@ func TestWrongFiles(t *testing.T) {
 		{name: "missing", path: "/nowhere/" + file, stage: StageCheck, want: "no such file"},
 		{name: "link to nothing", path: link, stage: StageCheck, want: "link to /nowhere/at/all"},
 		{name: "directory", path: folder, stage: StageCheck, want: "is a directory"},
-		{name: "behind a file", path: pluginPath() + "/" + file, stage: StageCheck, want: "not a directory"},
+		{name: "below a file", path: pluginPath() + "/" + file, stage: StageCheck, want: "not a directory"},
 		{name: "mode 0644", path: write(t, file, 0o644, other), stage: StageCheck, want: "not executable (mode 0644)"},
 		{name: "text", path: write(t, file, 0o755, []byte("hello\n")), stage: StageExec, want: "neither a binary nor a script"},
 		{name: "empty", path: write(t, file, 0o755, nil), stage: StageExec, want: "is empty"},
@@ -104,7 +103,7 @@ func foreignBinary() []byte {
 	return append([]byte("\x7fELF\x02\x01\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x4b\x00\x01"), make([]byte, 64)...)
 }
 
-// windowsBinary is the beginning of one.
+// windowsBinary is the header of a Windows executable.
 func windowsBinary() []byte {
 	b := make([]byte, 1024)
 	copy(b, "MZ")
@@ -113,7 +112,7 @@ func windowsBinary() []byte {
 	return b
 }
 
-// What was verified is what runs, for scripts too.
+// Checksums work for binaries and scripts. A file that is replaced after its check is never executed.
 func TestChecksum(t *testing.T) {
 	const file = handshake.FilePrefix + "test"
 	script := []byte("#!/bin/sh\nexec " + pluginPath() + "\n")
@@ -158,17 +157,16 @@ func TestChecksum(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer pipes.close()
-		var said string
-		eachLine(pipes.stderr, func(line []byte) { said += string(line) })
+		var output string
+		eachLine(pipes.stderr, func(line []byte) { output += string(line) })
 		<-c.done
-		if !strings.Contains(said, "is a transport plugin") {
-			t.Errorf("it said %q", said)
+		if !strings.Contains(output, "is a transport plugin") {
+			t.Errorf("got stderr %q, want the original plugin's usage message", output)
 		}
 	})
 }
 
-// Search order: a plugin is taken from the first folder that has a
-// usable one.
+// Locate returns the plugin from the first directory that has a usable one.
 func TestLocateOrder(t *testing.T) {
 	const name = "locate-order"
 	const file = handshake.FilePrefix + name
@@ -213,7 +211,7 @@ func TestLocateOrder(t *testing.T) {
 		t.Errorf("PATH is not named once in %v", err)
 	}
 
-	// From the last place to the first, each hides the one before.
+	// Install the plugin in each directory, from last to first. Each new file takes precedence.
 	for i := len(places) - 1; i >= 0; i-- {
 		if err := os.MkdirAll(filepath.Dir(places[i]), 0o755); err != nil {
 			t.Fatal(err)
@@ -250,7 +248,7 @@ func TestLocateOrder(t *testing.T) {
 	}
 }
 
-func TestNamesOfTransports(t *testing.T) {
+func TestLocateValidatesTransportNames(t *testing.T) {
 	for _, name := range []string{"", "../evil", "a/b", "A", "a b", "-x", ".", strings.Repeat("a", 65), "a\x00b"} {
 		var start *StartError
 		if _, err := Locate(name, pluginPath()); !errors.As(err, &start) || start.Stage != StageLocate {
@@ -275,7 +273,7 @@ func FuzzParseHandshake(f *testing.F) {
 			return
 		}
 		if strings.Count(string(line), "|") < 3 || in.network == "" {
-			t.Errorf("%q is taken for an introduction", line)
+			t.Errorf("%q was parsed as a handshake", line)
 		}
 		if in.check() == nil && fmt.Sprintf("%d %d %s %s", in.core, in.version, in.network, in.protocol) != "1 1 unix grpc" {
 			t.Errorf("%q passes", line)
@@ -283,7 +281,7 @@ func FuzzParseHandshake(f *testing.F) {
 	})
 }
 
-// A folder on PATH is named where there is something to be said about it.
+// The error names a directory on PATH only if its reason is something other than a missing file.
 func TestLocateErrorNamesWhatMatters(t *testing.T) {
 	const none = "no such file"
 	for want, places := range map[string][]Candidate{
@@ -304,8 +302,7 @@ func TestLocateErrorNamesWhatMatters(t *testing.T) {
 	}
 }
 
-// The fix ends with how to get the file.
-func TestLocateErrorSaysHowToGetIt(t *testing.T) {
+func TestLocateErrorEndsWithAnInstallCommand(t *testing.T) {
 	for want, e := range map[string]*LocateError{
 		"run: longshore plugin install mqtt":                                       {Name: "mqtt"},
 		"run: longshore plugin install MODULE|PATH":                                {Name: "harbour"},

@@ -21,7 +21,7 @@ func TestLogBridge(t *testing.T) {
 	tests := []struct {
 		name string
 		line string
-		want map[string]any // nil = nothing is logged
+		want map[string]any // nil if nothing is logged
 	}{
 		{
 			"a record", `{"@level":"warn","@message":"slow","@module":"mqtt","@timestamp":"2026-11-30T08:00:00.000001Z","n":3,"f":1.5,"big":123456789012345678901234567890,"o":{"a":1},"t":true}`,
@@ -57,8 +57,8 @@ func TestLogBridge(t *testing.T) {
 	}
 }
 
-// A plugin cannot flood the log, and what was dropped is told.
-func TestOtherLinesAreFew(t *testing.T) {
+// Unstructured stderr lines are rate-limited, and the log reports how many were dropped.
+func TestRawLinesAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
 		l := newLogBridge(slog.New(slog.NewTextHandler(&b, nil)))
@@ -82,7 +82,7 @@ func TestOtherLinesAreFew(t *testing.T) {
 	})
 }
 
-// A stack is longer than what is kept; its beginning is what tells.
+// A stack trace can be longer than the stderr tail. Its first lines are kept too, because they show the cause.
 func TestPanicIsKept(t *testing.T) {
 	l := newLogBridge(slog.New(slog.DiscardHandler))
 	l.stderr([]byte(`{"@level":"info","@message":"before","n":1}`))
@@ -136,8 +136,8 @@ func TestEachLine(t *testing.T) {
 	}
 }
 
-// What is in a pipe whose end does not come is read, and no more than it holds.
-func TestPipeReaderBehindItsDeadline(t *testing.T) {
+// After its deadline, pipeReader still reads the buffered data, but an endless writer cannot keep it reading.
+func TestPipeReaderDrainsThePipeAfterItsDeadline(t *testing.T) {
 	lines := func(r *os.File) (n int) {
 		if err := r.SetReadDeadline(time.Now()); err != nil {
 			t.Fatal(err)
@@ -174,7 +174,7 @@ func FuzzParseRecord(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {
 		if r, ok := parseRecord(line); ok && (!bytes.Contains(line, []byte("@level")) && !bytes.Contains(line, []byte(`\u`)) || r.at.IsZero()) {
-			t.Errorf("%q is taken for a record", line)
+			t.Errorf("%q was parsed as a record", line)
 		}
 		newLogBridge(slog.New(slog.DiscardHandler)).stderr(line)
 	})

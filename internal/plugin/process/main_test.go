@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	envBin  = "LONGSHORE_TEST_BIN"  // folder with the plugin under test
-	envHost = "LONGSHORE_TEST_HOST" // set in a test binary that is to be a host
+	envBin  = "LONGSHORE_TEST_BIN"  // the directory of the test plugin
+	envHost = "LONGSHORE_TEST_HOST" // if set, the test binary runs as a host process
 
 	testPlugin = "github.com/longshore-go/longshore/internal/testkit/testplugin/longshore-transport-test"
 )
@@ -50,15 +50,14 @@ func testMain(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	// The race detector would let every process sleep for a second at its end.
+	// By default, the race detector delays the exit of every process by a second.
 	if errors.Join(os.Setenv(envBin, bin), os.Setenv("GORACE", "atexit_sleep_ms=0")) != nil {
 		return 1
 	}
 	return leaktest.Run(m)
 }
 
-// buildPlugin puts the plugin under test into dir, with the race detector if the
-// tests have it.
+// buildPlugin builds the test plugin into dir, with the race detector if the tests use it.
 func buildPlugin(dir string) error {
 	if !raceEnabled {
 		return programtest.BuildInto(dir, testPlugin)
@@ -95,7 +94,7 @@ func testLogger(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// start starts a plugin that must start, and ends it at the end of the test.
+// start starts a plugin or fails the test. The plugin is ended when the test finishes.
 func start(t *testing.T, o Options) *Process {
 	t.Helper()
 	p, err := Start(t.Context(), 1, o)

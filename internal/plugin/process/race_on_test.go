@@ -4,6 +4,5 @@
 
 package process
 
-// raceEnabled says that the plugin under test is built with the race detector
-// as well.
+// raceEnabled reports whether the tests, and therefore the test plugin, are built with the race detector.
 const raceEnabled = true

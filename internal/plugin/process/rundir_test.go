@@ -14,9 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// A folder that cannot hold a socket is passed over, and named when none
-// can.
-func TestTempFolders(t *testing.T) {
+// newRunDir skips a temporary directory that cannot hold a socket, and makeRunDir reports the reason.
+func TestUnusableTempDirectoriesAreSkipped(t *testing.T) {
 	long := func(n int) string {
 		dir := filepath.Join(tempdir.Short(t), strings.Repeat("d", n))
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -76,7 +75,7 @@ func TestTempFolders(t *testing.T) {
 			}
 			d.remove()
 			if _, err := os.Stat(d.path); !errors.Is(err, os.ErrNotExist) {
-				t.Error("it is still there")
+				t.Error("the run directory still exists")
 			}
 			_ = os.RemoveAll(want + "/nothing")
 			if want != "/tmp" {
@@ -88,9 +87,9 @@ func TestTempFolders(t *testing.T) {
 	})
 }
 
-// Only what is private, the user's own, unlocked and old is swept;
-// what stands in it does not matter, no process is ever looked up by a number.
-func TestSweep(t *testing.T) {
+// A run directory is removed only if it is private, owned by the user, unlocked and old. Its contents,
+// such as a PID file, are ignored.
+func TestOnlyStaleRunDirsAreRemoved(t *testing.T) {
 	root := privateRoot(t)
 	t.Setenv("TMPDIR", root)
 	old := time.Now().Add(-2 * staleAfter)
@@ -99,7 +98,7 @@ func TestSweep(t *testing.T) {
 		if err := os.Mkdir(path, mode); err != nil {
 			t.Fatal(err)
 		}
-		// A pid file, as others leave them, of a process that is ours.
+		// This PID file names a running process, which must not matter.
 		if err := os.WriteFile(filepath.Join(path, "pid"), []byte("1"), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +133,7 @@ func TestSweep(t *testing.T) {
 
 	removeStaleRunDirs(time.Now())
 	if _, err := os.Lstat(stale); !errors.Is(err, os.ErrNotExist) {
-		t.Error("the stale one is still there")
+		t.Error("the stale directory still exists")
 	}
 	for _, path := range kept {
 		if _, err := os.Lstat(path); err != nil {
@@ -143,8 +142,8 @@ func TestSweep(t *testing.T) {
 	}
 }
 
-// The runner takes sockets in its own directory only, links resolved.
-func TestAddressesOutside(t *testing.T) {
+// checkSocket accepts only sockets inside the run directory, after it resolves symlinks.
+func TestSocketsOutsideTheRunDirAreRefused(t *testing.T) {
 	root := privateRoot(t)
 	d, err := makeRunDir(root)
 	if err != nil {
@@ -172,7 +171,7 @@ func TestAddressesOutside(t *testing.T) {
 		outside, linked, folder + "/outside", d.path + "/../outside", "relative", "@abstract", "", d.path, d.path + "/nothing",
 	} {
 		if d.checkSocket(path) == nil {
-			t.Errorf("%q is taken", path)
+			t.Errorf("%q was accepted", path)
 		}
 	}
 }

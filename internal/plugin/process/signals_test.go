@@ -33,13 +33,12 @@ func (s slots) idle(f func()) {
 	f()
 }
 
-// Signals reach the plugin or the host between exec and exit. Nothing hangs,
-// nothing is left, and only a fatal signal ends the plugin.
+// This test signals the plugin or the host at each step between exec and exit. Nothing may hang or be left
+// behind, and only a fatal signal may end the plugin.
 //
-// A plugin that dies up to Describe fails startup. From Configure to load it is
-// restarted. At Close and leash the host is ending it anyway. Each row has a step
-// from each of these phases. A killed host is tried at every step, because each
-// interrupts a different call in the SDK.
+// If a plugin dies by Describe, startup fails. From Configure to "load", it is restarted. At Close and
+// "leash" (End without Close), the host is shutting it down anyway. Each row covers these three phases.
+// The host is killed at every step, because each step interrupts a different SDK call.
 func TestSignalsAtEveryStep(t *testing.T) {
 	t.Parallel()
 	free := make(slots, matrixWorkers)
@@ -68,7 +67,7 @@ func TestSignalsAtEveryStep(t *testing.T) {
 	cases.Wait()
 }
 
-// atStep starts a host and waits until its first plugin is at a step.
+// atStep starts a host and waits until its first plugin pauses at the given step.
 func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release func(), pid int) {
 	t.Helper()
 	visit := step
@@ -79,7 +78,7 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 		setup.config.NoClose = true
 		// The host must not kill the plugin before the test has signaled it.
 		setup.config.End = defaultEndTimeout
-		visit = "Close" // of the transport, which the leash calls
+		visit = "Close" // the SDK closes the transport when the host disconnects
 	}
 	var once atomic.Bool
 	setup.hold = func(s string) bool { return s == visit && once.CompareAndSwap(false, true) }
@@ -94,7 +93,7 @@ func atStep(t *testing.T, setup hostSetup, step string) (h *hostProc, release fu
 
 func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {
 	if signal == syscall.SIGSTOP && isStart(step) {
-		setup.config.Start = defaultStartTimeout // which ends it
+		setup.config.Start = defaultStartTimeout // only the start timeout can end a stopped plugin
 	}
 	h, release, pid := atStep(t, setup, step)
 	// During shutdown, a timeout may end the plugin before the signal is sent.
@@ -113,7 +112,7 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 		}
 		return h.next(name)
 	}
-	// Before Serve a plugin is like any process that is told to terminate.
+	// The plugin ignores SIGTERM only after it has called Serve.
 	dies := signal != syscall.SIGTERM || step == "exec"
 	switch {
 	case isEnd(step):
@@ -132,7 +131,7 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 		}
 		e := next("up")
 		for e.Generation != want && dies {
-			e = next("up") // the one under load was up before
+			e = next("up") // at the step "load", generation 1 has already reported "up"
 		}
 		if e.Generation != want {
 			t.Errorf("up: generation %d, want %d", e.Generation, want)
@@ -146,8 +145,8 @@ func signalPlugin(t *testing.T, setup hostSetup, others slots, step string, sign
 	h.waitGone()
 }
 
-// A plugin that loses its host while it makes its socket races with its own
-// leash: whoever ends the process, the directory is gone.
+// If the host dies while the plugin creates its socket, startup races with parent-death detection.
+// The run directory must be removed whichever of the two ends the process.
 func TestHostIsKilledAtExec(t *testing.T) {
 	t.Parallel()
 	for i := range 10 {
@@ -156,7 +155,7 @@ func TestHostIsKilledAtExec(t *testing.T) {
 }
 
 func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal syscall.Signal) {
-	if signal != syscall.SIGTERM { // then only the test ends Close
+	if signal != syscall.SIGTERM { // Close must not time out before the test resumes the plugin
 		setup.config.Close = time.Hour
 	}
 	h, release, pid := atStep(t, setup, step)
@@ -166,7 +165,7 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 	switch signal {
 	case syscall.SIGKILL:
 		if step == "exec" {
-			release() // nothing of the SDK runs yet: the plugin has to come to Serve
+			release() // the plugin must reach Serve before it can notice that the host died
 		}
 		h.waitGone()
 		release()

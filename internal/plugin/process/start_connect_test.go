@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// How long a mute plugin is waited for is the start limit's matter alone.
-func TestConnectionIsWaitedFor(t *testing.T) {
+// gRPC must not give up on an unresponsive plugin. Only the start timeout limits the wait.
+func TestDialHasNoTimeoutOfItsOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dial := func(context.Context, string) (net.Conn, error) {
 			ours, theirs := net.Pipe()
@@ -31,7 +31,7 @@ func TestConnectionIsWaitedFor(t *testing.T) {
 		conn.Connect()
 		time.Sleep(time.Hour)
 		if got := conn.GetState(); got != connectivity.Connecting {
-			t.Errorf("after an hour it is %v", got)
+			t.Errorf("got state %v after an hour, want CONNECTING", got)
 		}
 		if err := conn.Close(); err != nil {
 			t.Error(err)

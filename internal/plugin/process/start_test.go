@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// privateRoot lets private directories be made in a folder of the test's own.
+// privateRoot makes Start create its run directories in a temporary directory, which it returns.
 func privateRoot(t *testing.T) string {
 	t.Helper()
 	root := tempdir.Short(t)
@@ -45,15 +45,14 @@ func TestStartServesAndEnds(t *testing.T) {
 	pid := p.PID()
 	end(t.Context(), t, p)
 	if alive(pid) {
-		t.Error("the process lives")
+		t.Error("the process is still running")
 	}
 	if exit := p.Exit(); exit.Code != 0 || exit.Signal != nil {
 		t.Errorf("exit: %v", exit)
 	}
 }
 
-// Everything a plugin can do wrong between execution and
-// Describe. Each leaves neither process nor file.
+// Each case is a plugin that fails between exec and Describe. None may leave a process or file behind.
 func TestStartFails(t *testing.T) {
 	tests := []struct {
 		name   string
@@ -61,12 +60,12 @@ func TestStartFails(t *testing.T) {
 		stage  Stage
 		reason string
 		output string
-		waits  bool // for the start limit: nothing else tells
+		waits  bool // only the start timeout reveals the failure
 	}{
 		{"a long line before the handshake", "flood", StageHandshake, "before its handshake", strings.Repeat("x", 200), true},
 		{"no handshake", "garbage", StageHandshake, "before its handshake", strings.Repeat("no handshake ", 16)[:200], true},
 		{"exit before the handshake", "exit", StageHandshake, "the plugin exited with status 3 before its handshake", "no license file", false},
-		{"exit behind the handshake", "gone", StageConnect, "", "", false},
+		{"exit after the handshake", "gone", StageConnect, "", "", false},
 		{"silent", "silent", StageHandshake, "before its handshake", "", true},
 		{"stdout closed", "closes-stdout", StageHandshake, "closed its stdout", "", false},
 		{"another protocol version", "version", StageHandshake, "version 99 of the plugin protocol", "", false},
@@ -74,14 +73,14 @@ func TestStartFails(t *testing.T) {
 		{"another protocol", "netrpc", StageHandshake, `"netrpc"`, "", false},
 		{"another network", "tcp", StageHandshake, "listens on tcp", "", false},
 		{"socket outside the private directory", "outside", StageHandshake, "is outside", "", false},
-		{"mute behind the connection", "mute", StageConnect, "before it accepted the connection", "", true},
+		{"unresponsive after the handshake", "mute", StageConnect, "before it accepted the connection", "", true},
 		{"another transport", "other-name", StageDescribe, `transport "other"`, "", false},
 		{"panic in Describe", "panics", StageDescribe, "", "", false},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			root := privateRoot(t)
-			// Expire the start timeout on command, once the plugin has done all it will do.
+			// Simulate the start timeout as soon as the plugin hangs, instead of waiting for it.
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			exited := watchPlugins(t, func() {
@@ -100,7 +99,7 @@ func TestStartFails(t *testing.T) {
 			if timedOut := errors.Is(err, os.ErrDeadlineExceeded); timedOut != tt.waits {
 				t.Errorf("got %v; want a timeout: %v", err, tt.waits)
 			}
-			if start.Stage != tt.stage && tt.mode != "gone" { // it dies while the host connects
+			if start.Stage != tt.stage && tt.mode != "gone" { // in mode "gone", the exit races with connecting, so the stage varies
 				t.Errorf("stage: got %s, want %s", start.Stage, tt.stage)
 			}
 			if !strings.Contains(start.Reason, tt.reason) {
@@ -163,7 +162,7 @@ func TestStartTimeoutIsExactWhileTheHostRuns(t *testing.T) {
 	})
 }
 
-// What is printed beside the handshake is a warning.
+// Stray output of a plugin is logged as a warning.
 func TestNoiseIsAWarning(t *testing.T) {
 	tests := []struct {
 		name, mode string
@@ -198,9 +197,9 @@ func configure(t *testing.T, p *Process) {
 	}
 }
 
-// A plugin needs the Transport service only; one made with go-plugin alone has
-// its os.Stdout read.
-func TestPluginsOfOthers(t *testing.T) {
+// Plugins need not use the SDK. "bare" serves only the transport service. "chatty" uses go-plugin directly,
+// so the host must read its stdout.
+func TestPluginsWithoutTheSDKWork(t *testing.T) {
 	for _, name := range []string{"bare", "chatty"} {
 		t.Run(name, func(t *testing.T) {
 			p := start(t, optionsForMode(t, name))
@@ -215,8 +214,8 @@ func TestPluginsOfOthers(t *testing.T) {
 	}
 }
 
-// A grandchild that holds the pipes neither hides a death nor outlives
-// it; one that ran away to a session of its own at least does not hide it.
+// The host notices a plugin's exit even if a grandchild keeps its pipes open. The grandchild is killed too,
+// unless it has started a new session ("runaway").
 func TestGrandchildHoldsThePipes(t *testing.T) {
 	for _, name := range []string{"grandchild", "runaway"} {
 		for _, how := range []string{"stop", "kill -9"} {
@@ -288,16 +287,15 @@ func TestRefusedConfigurationLeavesNothing(t *testing.T) {
 	}
 	end(t.Context(), t, p)
 	if alive(p.PID()) {
-		t.Error("the process lives")
+		t.Error("the process is still running")
 	}
 	if left := runDirsIn(t, root); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }
 
-// A transport that is deaf to its context, and a stopped process, are ended by
-// force.
-func TestEndByForce(t *testing.T) {
+// End returns even if the process is suspended or the transport ignores its context.
+func TestEndStopsAnUnresponsivePlugin(t *testing.T) {
 	t.Run("stopped", func(t *testing.T) {
 		o := optionsForMode(t, "")
 		o.EndTimeout = 200 * time.Millisecond
@@ -327,12 +325,12 @@ func TestEndByForce(t *testing.T) {
 		}
 		end(t.Context(), t, p)
 		if p.Exit().Signal != nil {
-			t.Errorf("it did not end by itself: %v", p.Exit())
+			t.Errorf("the plugin did not exit by itself: %v", p.Exit())
 		}
 	})
 }
 
-// The limit is the protocol's in both directions, not gRPC's 4 MiB.
+// Messages may exceed gRPC's default limit of 4 MiB in both directions, up to frame.MaxPayload.
 func TestLargeMessages(t *testing.T) {
 	o := optionsForMode(t, "large")
 	o.Path = noRacePluginPath(t)
@@ -353,7 +351,7 @@ func TestLargeMessages(t *testing.T) {
 	}
 }
 
-// BenchmarkStart is a start until Describe is answered, and the end.
+// BenchmarkStart measures starting a plugin, up to its Describe response, and ending it.
 func BenchmarkStart(b *testing.B) {
 	o := Options{Name: "test", Path: pluginPath()}
 	for b.Loop() {
@@ -367,7 +365,7 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// suspend stops a process and waits until it is.
+// suspend sends SIGSTOP to a process and waits until it has stopped.
 func suspend(t *testing.T, pid int) {
 	t.Helper()
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
@@ -376,8 +374,8 @@ func suspend(t *testing.T, pid int) {
 	waittest.Until(t, "the process is stopped", func() bool { return state(pid) == "T" })
 }
 
-// A plugin sees the allow-list, what is passed on by name, and what the
-// start needs; neither secrets nor proxies.
+// A plugin gets only the allow-listed variables, those named in Options.Env and the handshake's.
+// Secrets and proxy settings are not passed on.
 func TestEnvironment(t *testing.T) {
 	file := filepath.Join(tempdir.Short(t), "env")
 	t.Setenv(control.EnvArg, file)

@@ -20,10 +20,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-const envJob = "LONGSHORE_TEST_JOB" // what envHost is for the shell's job
+const envJob = "LONGSHORE_TEST_JOB" // the value of envHost for the host that shellMain starts
 
-// shellMain is the session leader on a terminal, as a shell is: it starts a
-// host in the background and brings it to the foreground upon SIGUSR1.
+// shellMain imitates a shell on a terminal. It starts a host as a background job, and brings it to the
+// foreground on SIGUSR1.
 func shellMain() int {
 	signal.Ignore(syscall.SIGTTOU)
 	foreground := make(chan os.Signal, 1)
@@ -50,7 +50,7 @@ func shellMain() int {
 	return 0
 }
 
-// terminal is a pseudo-terminal with somebody typing.
+// terminal is a pseudo-terminal that a test can type into and read from.
 type terminal struct {
 	t     *testing.T
 	ptmx  *os.File
@@ -80,20 +80,20 @@ func openTerminal(t *testing.T) *terminal {
 	return m
 }
 
-// attach makes it the controlling terminal of a command's new session.
+// attach makes c run in a new session, with m as its controlling terminal.
 func (m *terminal) attach(c *exec.Cmd) {
 	c.Stdin, c.Stdout = m.tty, m.tty
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 }
 
-func (m *terminal) typed(text string) {
+func (m *terminal) typeText(text string) {
 	m.t.Helper()
 	if _, err := m.ptmx.WriteString(text); err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-// expect waits for a line.
+// expect waits until the terminal shows the line want.
 func (m *terminal) expect(want string) {
 	m.t.Helper()
 	for waittest.Receive(m.t, m.lines) != want {
@@ -109,27 +109,27 @@ func (m *terminal) flags() int {
 	return flags & unix.O_NONBLOCK // macOS also reports whether the file was written to
 }
 
-// In the foreground a stdio plugin reads the terminal, an
-// interrupt ends the host in order, and no flag of the terminal changes.
+// In the foreground, a stdio plugin reads the terminal without changing its flags, and Ctrl-C shuts the
+// host down gracefully.
 func TestTerminalForeground(t *testing.T) {
 	t.Parallel()
 	m := openTerminal(t)
 	before := m.flags()
 	h := startHost(t, hostSetup{config: hostConfig{Stdio: true}, mode: "echo", attach: m.attach})
 	up := h.next("up")
-	m.typed("hello\n")
+	m.typeText("hello\n")
 	m.expect("echo hello")
 	if got := m.flags(); got != before {
 		t.Errorf("flags of the terminal: got %#x, want %#x", got, before)
 	}
-	m.typed("\x03") // to host and plugin alike
+	m.typeText("\x03") // Ctrl-C signals both the host and the plugin
 	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Errorf("the plugin %d died first: %v", up.PID, h.seen)
 	}
 }
 
-// A plugin without the terminal is not in its group.
+// A plugin that does not use stdio has its own process group, so Ctrl-C does not reach it.
 func TestTerminalOfOtherPlugins(t *testing.T) {
 	t.Parallel()
 	m := openTerminal(t)
@@ -139,15 +139,15 @@ func TestTerminalOfOtherPlugins(t *testing.T) {
 		t.Errorf("the plugin's group is %d, %v", group, err)
 	}
 	h.next("flow")
-	m.typed("\x03")
+	m.typeText("\x03")
 	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Error("the plugin died first")
 	}
 }
 
-// In the background reading the terminal stops host and plugin, as it
-// stops any job, and in the foreground both go on.
+// In the background, reading the terminal suspends the host and the plugin, like any job. Both resume in
+// the foreground.
 func TestTerminalBackground(t *testing.T) {
 	t.Parallel()
 	m := openTerminal(t)
@@ -169,23 +169,23 @@ func TestTerminalBackground(t *testing.T) {
 		t.Fatalf("the plugin's group is %d, %v: not the host's", group, err)
 	}
 	t.Cleanup(func() { _ = syscall.Kill(-group, syscall.SIGKILL) })
-	m.typed("hello\n")
+	m.typeText("hello\n")
 	for _, pid := range []int{group, up.PID} {
 		waittest.Until(t, "the job is stopped", func() bool { return state(pid) == "T" })
 	}
 	h.signal(syscall.SIGUSR1)
 	m.expect("echo hello")
-	m.typed("again\n")
+	m.typeText("again\n")
 	m.expect("echo again")
-	m.typed("\x03")
+	m.typeText("\x03")
 	h.exitsCleanly()
 	if strings.Contains(strings.Join(h.seen, " "), "down") {
 		t.Errorf("the plugin was killed: %v", h.seen)
 	}
 }
 
-// A signal to the whole group reaches host and stdio plugin; the plugin
-// outlives the host's drain.
+// A signal to the process group reaches both the host and its stdio plugin. The plugin must keep running
+// until the host has shut down.
 func TestSignalToTheGroup(t *testing.T) {
 	t.Parallel()
 	for name, s := range map[string]syscall.Signal{"TERM": syscall.SIGTERM, "INT": syscall.SIGINT} {
@@ -217,8 +217,7 @@ func pipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// Only the stdio plugin holds the host's stdin, and only as long as the
-// host lives: then the writer before it learns that nobody reads.
+// When the host is killed, its stdio plugin closes stdin too, so the previous command in a pipeline gets EPIPE.
 func TestStdinEndsWithTheHost(t *testing.T) {
 	t.Parallel()
 	inR, inW := pipe(t)

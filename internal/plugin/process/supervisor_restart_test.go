@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A plugin that falls at once opens the breaker, with its last words; an
-// Optional one recovers when a good one is installed.
+// A plugin that keeps crashing opens the circuit breaker, and the error includes its stderr. An Optional
+// plugin recovers once a working version is installed.
 func TestCrashLoop(t *testing.T) {
 	run := func(t *testing.T, p RestartPolicy, o func() Options, up chan<- uint64) error {
 		ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
@@ -34,7 +34,7 @@ func TestCrashLoop(t *testing.T) {
 			return p, nil
 		}, p, Hooks{Up: func(ctx context.Context, g Generation) error {
 			_, err := g.Link().Configure(ctx, &transportpb.ConfigureRequest{Endpoint: "in", Generation: g.Generation(), Settings: []byte("{}")})
-			if err != nil { // it has fallen before it answered
+			if err != nil { // the plugin crashed before it responded
 				return err
 			}
 			if up != nil {
@@ -68,7 +68,7 @@ func TestCrashLoop(t *testing.T) {
 		err := run(t, RestartPolicy{First: time.Millisecond, Crashes: 2, Retry: 10 * time.Millisecond, Optional: true}, func() Options {
 			starts++
 			if starts == 4 {
-				t.Setenv(control.EnvMode, "") // the good one is installed
+				t.Setenv(control.EnvMode, "") // from now on, the plugin works
 			}
 			return bad
 		}, up)
@@ -95,7 +95,7 @@ func TestCrashLoop(t *testing.T) {
 	})
 }
 
-// A killed host leaves no process and no file.
+// Killing the host leaves no plugin process or file behind.
 func TestHostIsKilledUnderLoad(t *testing.T) {
 	t.Parallel()
 	h := startHost(t, hostSetup{})
@@ -142,8 +142,8 @@ func TestTwoHosts(t *testing.T) {
 	}
 }
 
-// Processes are never looked up by a number that a file holds.
-func TestForeignProcessWithThatPID(t *testing.T) {
+// A stale run directory is removed without killing the process that a PID file in it names.
+func TestPIDFileInAStaleRunDirIsIgnored(t *testing.T) {
 	root := privateRoot(t)
 	sleep := exec.Command("sleep", "600")
 	if err := sleep.Start(); err != nil {
@@ -169,11 +169,11 @@ func TestForeignProcessWithThatPID(t *testing.T) {
 		t.Error("the sleep was killed")
 	}
 	if left := runDirsIn(t, root); len(left) > 0 {
-		t.Errorf("not swept: %v", left)
+		t.Errorf("stale directories remain: %v", left)
 	}
 }
 
-// A record of 100 KiB arrives whole, with the attributes of its generation.
+// A 100 KiB log record reaches the host's log intact, with the plugin's name, endpoint, generation and PID.
 func TestLogOfAPlugin(t *testing.T) {
 	o := optionsForMode(t, "logs")
 	o.Endpoint = "in"

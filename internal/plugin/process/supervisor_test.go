@@ -26,8 +26,8 @@ type supervisorFixture struct {
 	starts []time.Duration
 	events []string
 	fakes  []*fakeGeneration
-	change func(f *fakeGeneration) // before it is handed out
-	failed func(n uint64) error    // instead of a generation
+	change func(f *fakeGeneration) // modifies each new generation
+	failed func(n uint64) error    // returning an error makes the start of generation n fail
 	up     func(ctx context.Context, f *fakeGeneration) error
 }
 
@@ -96,7 +96,7 @@ func (s *supervisorFixture) expect(t *testing.T, want ...string) {
 	}
 }
 
-// diesAfter lets every generation die a while after it is up.
+// diesAfter returns an Up hook that makes each generation exit after the given time.
 func diesAfter(after time.Duration) func(context.Context, *fakeGeneration) error {
 	return func(_ context.Context, f *fakeGeneration) error {
 		time.AfterFunc(after, func() { f.die(Exit{Code: 3}) })
@@ -124,7 +124,7 @@ func TestSupervisorEndsWithItsContext(t *testing.T) {
 	})
 }
 
-// Growing pauses, then the breaker.
+// The delay between restarts doubles until the circuit breaker opens.
 func TestCrashLoopOpensTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &supervisorFixture{up: diesAfter(100 * time.Millisecond)}
@@ -157,7 +157,7 @@ func TestCrashLoopOpensTheBreaker(t *testing.T) {
 
 func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &supervisorFixture{up: diesAfter(40 * time.Second)} // three in two minutes
+		s := &supervisorFixture{up: diesAfter(40 * time.Second)} // three crashes in two minutes
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := s.supervisor(RestartPolicy{}).Run(ctx); err != nil {
@@ -174,12 +174,12 @@ func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 	})
 }
 
-// An Optional endpoint goes on with one try a minute, and recovers.
+// With its breaker open, an Optional plugin is restarted once a minute until it recovers.
 func TestOptionalTriesOnceAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &supervisorFixture{}
 		s.up = func(ctx context.Context, f *fakeGeneration) error {
-			if f.n > 8 { // the good one is installed
+			if f.n > 8 { // the plugin works from generation 9 on
 				return nil
 			}
 			return diesAfter(100*time.Millisecond)(ctx, f)
@@ -211,8 +211,7 @@ func TestOptionalTriesOnceAMinute(t *testing.T) {
 	})
 }
 
-// At most 12 starts in 60 s.
-func TestStartsAMinute(t *testing.T) {
+func TestCrashingPluginStartsAtMostTwelveTimesAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &supervisorFixture{up: diesAfter(100 * time.Millisecond)}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -224,7 +223,7 @@ func TestStartsAMinute(t *testing.T) {
 	})
 }
 
-func TestWhatIsNotStartedAgain(t *testing.T) {
+func TestSupervisorGivesUp(t *testing.T) {
 	refused := &StartError{Name: "x", Stage: StageCheck, Reason: "no"}
 	fault := &core.Fault{Code: core.FaultInvalid, Message: "settings"}
 	tests := []struct {
@@ -237,10 +236,10 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 		{"a first start that fails", &supervisorFixture{failed: func(uint64) error { return refused }}, RestartPolicy{}, 1, func(err error) bool {
 			return errors.Is(err, refused) && !errors.As(err, new(*CrashError))
 		}},
-		{"a refusal for good", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fmt.Errorf("configure: %w", fault) }}, RestartPolicy{}, 1, func(err error) bool {
+		{"a permanent refusal", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fmt.Errorf("configure: %w", fault) }}, RestartPolicy{}, 1, func(err error) bool {
 			return errors.Is(err, fault)
 		}},
-		{"a refusal for good, Optional", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fault }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
+		{"a permanent refusal, Optional", &supervisorFixture{up: func(context.Context, *fakeGeneration) error { return fault }}, RestartPolicy{Optional: true}, 1, func(err error) bool {
 			return errors.Is(err, fault)
 		}},
 		{"the policy forbids it", &supervisorFixture{up: diesAfter(time.Second)}, RestartPolicy{Never: true}, 1, func(err error) bool {
@@ -286,7 +285,6 @@ func TestWhatIsNotStartedAgain(t *testing.T) {
 	}
 }
 
-// A hung plugin is found by its heartbeats alone, also while Up waits for it.
 func TestRestartDuringAnOutageKeepsTrying(t *testing.T) {
 	for _, fault := range []*core.Fault{
 		{Code: core.FaultDenied}, {Code: core.FaultUnavailable, Transient: true},
@@ -337,7 +335,7 @@ func TestHungPluginIsKilled(t *testing.T) {
 				} else {
 					s.expect(t, "up 1", "up 2")
 				}
-				// The first tick sends a heartbeat and the next five miss it. The pause has jitter.
+				// The first tick sends a heartbeat, and the next five find it unanswered. The restart delay has jitter.
 				if pause := s.starts[1] - 6*time.Second; !s.fakes[0].exit.Hung || pause < defaultFirst || pause > defaultFirst*5/4 {
 					t.Errorf("%v, second start after %v", s.fakes[0].exit, s.starts[1])
 				}
@@ -346,7 +344,7 @@ func TestHungPluginIsKilled(t *testing.T) {
 	}
 }
 
-// A connection that breaks while the process lives is the end of a generation.
+// If the connection breaks while the process is still running, the plugin is killed and restarted.
 func TestBrokenConnectionEndsTheGeneration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &supervisorFixture{}
@@ -365,8 +363,7 @@ func TestBrokenConnectionEndsTheGeneration(t *testing.T) {
 	})
 }
 
-// An error says whether a plugin died or was killed for what it did.
-func TestTextsOfLosses(t *testing.T) {
+func TestExitAndCrashErrorsDescribeTheCause(t *testing.T) {
 	since := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	killed := &ExitError{Generation: 2, PID: 7, Exit: Exit{Code: -1, Signal: syscall.SIGKILL}, KillReason: io.ErrUnexpectedEOF}
 	for _, tt := range []struct {
@@ -402,8 +399,8 @@ func TestSuperviseThatCannotBeOpened(t *testing.T) {
 	})
 }
 
-// Reports wait for Up, and of several the last one counts.
-func TestReports(t *testing.T) {
+// Link states and resume states that arrive during Up are reported after it, and only the latest of each kind.
+func TestReportsAreDeferredUntilUpReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		linkState := func(up bool, reason string) *transportpb.SuperviseResponse {
 			return &transportpb.SuperviseResponse{Part: &transportpb.SuperviseResponse_Link{Link: &transportpb.LinkState{Up: up, Reason: reason}}}
@@ -437,8 +434,8 @@ func TestReports(t *testing.T) {
 	})
 }
 
-// Only ticks in which the host itself ran count.
-func TestPulse(t *testing.T) {
+// A heartbeat does not count as missed while the host itself is suspended.
+func TestMissedHeartbeatsAreCounted(t *testing.T) {
 	const beat = time.Second
 	steps := func(gaps []time.Duration, answered func(i int, sent uint64) uint64) (missed []int) {
 		now := time.Unix(0, 0)

@@ -11,9 +11,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
-// TestOlderHost executes a plugin as hosts do that speak other versions only: it
-// says so in one line and does not announce itself.
-func TestOlderHost(t *testing.T) {
+// If the host supports only other protocol versions, the plugin prints one line to stderr and exits
+// without a handshake.
+func TestPluginRefusesAnIncompatibleHost(t *testing.T) {
 	for _, spoken := range []string{"0", "2,3", "", "11"} {
 		cmd := exec.CommandContext(t.Context(), pluginPath())
 		dir := t.TempDir()
@@ -26,7 +26,7 @@ func TestOlderHost(t *testing.T) {
 		}
 		var stdout, stderr bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &stdout, &stderr
-		_ = cmd.Run() // the status is looked at
+		_ = cmd.Run() // the exit code is checked below
 		_ = leash.Close()
 		if code := cmd.ProcessState.ExitCode(); code != 1 {
 			t.Errorf("for a host that speaks %q: exit status %d, want 1", spoken, code)

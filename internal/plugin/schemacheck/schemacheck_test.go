@@ -32,20 +32,20 @@ func TestCheckSchemaNamesFieldPaths(t *testing.T) {
 		object string
 		want   []core.Diagnostic
 	}{
-		"right":          {`{"address": "tcp://x", "qos": 1}`, nil},
-		"missing":        {`{}`, []core.Diagnostic{{Path: "address", Message: "is required", Fix: "set it"}}},
-		"unknown":        {`{"address": "tcp://x", "adddress": 1}`, []core.Diagnostic{{Path: "adddress", Message: "is not a known field", Fix: "did you mean address?"}}},
-		"unsupported":    {`{"address": "tcp://x", "oauth": {}}`, []core.Diagnostic{{Path: "oauth", Message: "is not supported", Fix: "use password"}}},
-		"unknown within": {`{"address": "tcp://x", "peers": [{"host": "a"}]}`, []core.Diagnostic{{Path: "peers[0].host", Message: "is not a known field", Fix: "remove it, or use one of name, or/other"}}},
-		"nested":         {`{"address": "tcp://x", "tls": {}}`, []core.Diagnostic{{Path: "tls.ca_file", Message: "is required", Fix: "set it"}}},
-		"in a list":      {`{"address": "tcp://x", "topics": [{"name": "a"}, {"name": 2}]}`, []core.Diagnostic{{Path: "topics[1].name", Message: "has the type number", Fix: "use the type string"}}},
-		"with its doc":   {`{"address": "tcp://x", "start": 7}`, []core.Diagnostic{{Path: "start", Message: "has the type number", Fix: "use the type string: Where to begin, as in sequence 7."}}},
-		"empty":          {`{"address": "tcp://x", "start": ""}`, []core.Diagnostic{{Path: "start", Message: "is empty", Fix: "give it a value"}}},
-		"none of a kind": {`{"address": "tcp://x", "qos": 3}`, []core.Diagnostic{{Path: "qos", Message: "is not an allowed value", Fix: "use one of 0, 1, 2"}}},
-		"too small":      {`{"address": "tcp://x", "limit": 0}`, []core.Diagnostic{{Path: "limit", Message: "is too small", Fix: "use 1 or more"}}},
-		"too large":      {`{"address": "tcp://x", "limit": 11}`, []core.Diagnostic{{Path: "limit", Message: "is too large", Fix: "use 10 or less"}}},
-		"another form":   {`{"address": "tcp://x", "wait": "3"}`, []core.Diagnostic{{Path: "wait", Message: "has an invalid format", Fix: "write it like 3s or 10s"}}},
-		"another type":   {`{"address": "tcp://x", "wait": 3}`, []core.Diagnostic{{Path: "wait", Message: "has the type number", Fix: "write it like 3s or 10s"}}},
+		"right":           {`{"address": "tcp://x", "qos": 1}`, nil},
+		"missing":         {`{}`, []core.Diagnostic{{Path: "address", Message: "is required", Fix: "set it"}}},
+		"unknown":         {`{"address": "tcp://x", "adddress": 1}`, []core.Diagnostic{{Path: "adddress", Message: "is not a known field", Fix: "did you mean address?"}}},
+		"unsupported":     {`{"address": "tcp://x", "oauth": {}}`, []core.Diagnostic{{Path: "oauth", Message: "is not supported", Fix: "use password"}}},
+		"unknown within":  {`{"address": "tcp://x", "peers": [{"host": "a"}]}`, []core.Diagnostic{{Path: "peers[0].host", Message: "is not a known field", Fix: "remove it, or use one of name, or/other"}}},
+		"nested":          {`{"address": "tcp://x", "tls": {}}`, []core.Diagnostic{{Path: "tls.ca_file", Message: "is required", Fix: "set it"}}},
+		"in a list":       {`{"address": "tcp://x", "topics": [{"name": "a"}, {"name": 2}]}`, []core.Diagnostic{{Path: "topics[1].name", Message: "has the type number", Fix: "use the type string"}}},
+		"with its doc":    {`{"address": "tcp://x", "start": 7}`, []core.Diagnostic{{Path: "start", Message: "has the type number", Fix: "use the type string: Where to begin, as in sequence 7."}}},
+		"empty":           {`{"address": "tcp://x", "start": ""}`, []core.Diagnostic{{Path: "start", Message: "is empty", Fix: "give it a value"}}},
+		"not in the enum": {`{"address": "tcp://x", "qos": 3}`, []core.Diagnostic{{Path: "qos", Message: "is not an allowed value", Fix: "use one of 0, 1, 2"}}},
+		"too small":       {`{"address": "tcp://x", "limit": 0}`, []core.Diagnostic{{Path: "limit", Message: "is too small", Fix: "use 1 or more"}}},
+		"too large":       {`{"address": "tcp://x", "limit": 11}`, []core.Diagnostic{{Path: "limit", Message: "is too large", Fix: "use 10 or less"}}},
+		"another form":    {`{"address": "tcp://x", "wait": "3"}`, []core.Diagnostic{{Path: "wait", Message: "has an invalid format", Fix: "write it like 3s or 10s"}}},
+		"another type":    {`{"address": "tcp://x", "wait": 3}`, []core.Diagnostic{{Path: "wait", Message: "has the type number", Fix: "write it like 3s or 10s"}}},
 		"all together": {`{"address": "udp://x", "limit": 0.5}`, []core.Diagnostic{
 			{Path: "address", Message: "has an invalid format", Fix: "write it to match ^tcp://"},
 			{Path: "limit", Message: "has the type number", Fix: "use the type integer"},
@@ -63,7 +63,7 @@ func TestCheckSchemaNamesFieldPaths(t *testing.T) {
 	}
 }
 
-func TestCheckSchemaKeepsValuesToItself(t *testing.T) {
+func TestDiagnosticsNeverShowValues(t *testing.T) {
 	got, err := Check([]byte(testSchema), []byte(`{"address": "hunter2", "password": "hunter2", "qos": "hunter2", "limit": "hunter2"}`))
 	if err != nil || len(got) < 4 {
 		t.Fatalf("got %v, %v; want four diagnostics", got, err)
@@ -75,7 +75,7 @@ func TestCheckSchemaKeepsValuesToItself(t *testing.T) {
 	}
 }
 
-func TestCheckSchemaWithoutOne(t *testing.T) {
+func TestMissingSchemaAllowsNoFields(t *testing.T) {
 	if got, err := Check(nil, []byte(`{}`)); err != nil || len(got) > 0 {
 		t.Errorf("got %v, %v; want nothing", got, err)
 	}
@@ -87,10 +87,10 @@ func TestCheckSchemaWithoutOne(t *testing.T) {
 
 func TestCheckSchemaOfABrokenTransport(t *testing.T) {
 	for name, schema := range map[string]string{
-		"no JSON":         `{`,
-		"no schema":       `{"type": 7}`,
-		"reads a file":    `{"$ref": "file:///etc/passwd"}`,
-		"reads the world": `{"$ref": "https://example.com/x.json"}`,
+		"no JSON":       `{`,
+		"no schema":     `{"type": 7}`,
+		"reads a file":  `{"$ref": "file:///etc/passwd"}`,
+		"fetches a URL": `{"$ref": "https://example.com/x.json"}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Check([]byte(schema), []byte(`{}`)); err == nil {

@@ -43,7 +43,7 @@ func messages() []core.Message {
 	}
 }
 
-// What an injector gets, a collector can print: the form is the same.
+// Injectors and collectors use the same line format, so a collector can print an injector's input unchanged.
 func TestCollectorReadsWhatTheInjectorIsGiven(t *testing.T) {
 	at := conform.Place{Name: "q", Dir: t.TempDir(), Settings: []byte(`{"url":"x y"}`)}
 	inject := Inject(sh(`cat >>"$LONGSHORE_CONFORM_DIR/$LONGSHORE_CONFORM_NAME"; printf %s "$LONGSHORE_CONFORM_SETTINGS" >"$LONGSHORE_CONFORM_DIR/settings"`))
@@ -80,8 +80,7 @@ func collectN(t *testing.T, collect func(context.Context, conform.Place, func(),
 	return got
 }
 
-// Of a plugin that uses standard input and output, descriptor 3 is their other
-// end, and it blocks as programs expect.
+// For a stdio plugin, a command's descriptor 3 is the other end of the plugin's stdin or stdout, in blocking mode.
 func TestStdio(t *testing.T) {
 	stdin := pipe(t)
 	inject := Inject(sh(`cat >&3; echo end >&3`))
@@ -92,7 +91,7 @@ func TestStdio(t *testing.T) {
 			lines = append(lines, s.Text())
 		}
 	})
-	for range 2 { // the end stays open for the next one
+	for range 2 { // the pipe must stay open for the second injector
 		if err := inject(timeoutContext(t), conform.Place{Name: "q", Stdin: stdin.w}, []core.Message{{Payload: []byte("x")}}); err != nil {
 			t.Fatal(err)
 		}
@@ -180,7 +179,7 @@ func TestCollectFails(t *testing.T) {
 	}
 }
 
-// Nothing of a command outlives it, whatever it does with signals.
+// No process of a command survives its end, even if it ignores SIGTERM.
 func TestNoProcessOutlivesItsCommand(t *testing.T) {
 	for name, text := range map[string]string{
 		"one":                `echo '{"ready":true}'; exec sleep 1000`,
@@ -212,7 +211,7 @@ func TestNoProcessOutlivesItsCommand(t *testing.T) {
 		defer r.Close()
 		defer w.Close()
 		go func() {
-			_, _ = r.Read(make([]byte, 1)) // it runs
+			_, _ = r.Read(make([]byte, 1)) // wait until the injector is running
 			cancel(errors.New("time is up"))
 		}()
 		err = Inject(sh("echo waiting >&2; echo x >&3; exec sleep 1000"))(ctx, conform.Place{Stdin: w}, []core.Message{{Payload: make([]byte, 1<<20)}})

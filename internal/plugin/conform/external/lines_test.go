@@ -43,7 +43,7 @@ func TestLines(t *testing.T) {
 				}}
 				_, err := io.CopyBuffer(struct{ io.Writer }{l}, struct{ io.Reader }{strings.NewReader(tt.text)}, make([]byte, chunk))
 				if !errors.Is(err, failed) || (err == nil) != (tt.bad == "") || err != nil && !strings.Contains(err.Error(), tt.bad[:min(len(tt.bad), 20)]) {
-					t.Errorf("chunks of %d: got %v, said %v, want %q", chunk, err, failed, tt.bad)
+					t.Errorf("chunks of %d: got %v, onError got %v, want %q", chunk, err, failed, tt.bad)
 				}
 				if diff := cmp.Diff(tt.want, got); diff != "" {
 					t.Errorf("chunks of %d: lines (-want +got):\n%s", chunk, diff)
@@ -53,8 +53,8 @@ func TestLines(t *testing.T) {
 	}
 }
 
-// Whatever a collector prints, in whatever pieces it comes, the outcome is the
-// same, and a message taken from it is one that the form can hold.
+// FuzzCollector checks that the result does not depend on how a collector's output is split into writes,
+// and that every decoded message survives a round trip.
 func FuzzCollector(f *testing.F) {
 	const ready = "{\"ready\":true}\n"
 	for _, s := range []string{"", ready, "hello\n", ready + "{\"payload\":\"AAE=\",\"headers\":[[\"a\",\"\"],[\"a\",\"eA==\"]],\"name\":\"n\"}\n", ready + "{\"payload\":null}\n", ready + "\n\r\n{\"payload\":\"\"} {}\n"} {
@@ -76,7 +76,7 @@ func FuzzCollector(f *testing.F) {
 		if bad := (*LineError)(nil); o.Err != "" && (!errors.As(l.err, &bad) || bad.Line == 0) {
 			o.Err = "no error of a line"
 		}
-		if i := strings.Index(o.Err, "it is longer than"); i >= 0 { // how much of it had come differs
+		if i := strings.Index(o.Err, "it is longer than"); i >= 0 { // the quoted part of an overlong line depends on the chunk size
 			o.Err = o.Err[i:]
 		}
 		return o

@@ -28,7 +28,7 @@ func TestWrite(t *testing.T) {
 		}
 		got, err := os.ReadFile(path)
 		if err != nil || !bytes.Equal(got, want) {
-			t.Errorf("%s holds %d bytes, %v; want the %d of the card", name, len(got), err, len(want))
+			t.Errorf("%s holds %d bytes, %v; want the %d of the report", name, len(got), err, len(want))
 		}
 		if i, err := os.Stat(path); err != nil || i.Mode() != 0o644 {
 			t.Errorf("%s has mode %v, %v; want 0644", name, i.Mode(), err)
@@ -37,7 +37,7 @@ func TestWrite(t *testing.T) {
 	expectFiles(t, dir, "card.json", "card.md")
 }
 
-// A card that cannot be moved into its place leaves nothing behind.
+// If the report cannot be renamed to its path, the temporary file is removed.
 func TestWriteFails(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "card.md")
@@ -45,7 +45,7 @@ func TestWriteFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := writeAtomically(path, []byte("text")); err == nil {
-		t.Error("a folder was overwritten")
+		t.Error("a directory was overwritten")
 	}
 	expectFiles(t, dir, "card.md")
 }
@@ -62,7 +62,7 @@ func expectFiles(t *testing.T, dir string, want ...string) {
 		got = append(got, e.Name())
 	}
 	if strings.Join(got, " ") != strings.Join(want, " ") {
-		t.Errorf("the folder holds %q, want %q", got, want)
+		t.Errorf("the directory holds %q, want %q", got, want)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// What a run did not share with the next one does not make a stable card differ.
+// Stable removes the fields that vary between runs, such as times and paths, but keeps each case's status.
 func TestStable(t *testing.T) {
 	first, again := fullReport(), fullReport()
 	again.Started, again.Time = time.Now(), time.Second
@@ -90,14 +90,14 @@ func TestStable(t *testing.T) {
 	again.Results[1].Notes, again.Results[2].Log = nil, nil
 	before := From(first)
 	if diff := cmp.Diff(before.Stable(), From(again).Stable()); diff != "" {
-		t.Errorf("stable cards differ:\n%s", diff)
+		t.Errorf("stable reports differ:\n%s", diff)
 	}
 	if diff := cmp.Diff(From(first), before); diff != "" {
-		t.Errorf("Stable changed the card itself:\n%s", diff)
+		t.Errorf("Stable changed the original report:\n%s", diff)
 	}
 	again.Results[1].Status = conform.Failed
 	if cmp.Equal(before.Stable(), From(again).Stable()) {
-		t.Error("a failed case does not show in a stable card")
+		t.Error("a failed case does not show in a stable report")
 	}
 }
 
@@ -114,7 +114,7 @@ func TestReadBack(t *testing.T) {
 				t.Fatal(err)
 			}
 			if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
-				t.Errorf("card (-want +got):\n%s", diff)
+				t.Errorf("report (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -142,8 +142,8 @@ func TestReadRefuses(t *testing.T) {
 	}
 }
 
-// What is read writes, and reads again as the same card; a page of it never
-// breaks a line of the plugin's into a line of its own.
+// FuzzRead checks that any report that Read accepts survives a round trip, and that its Markdown contains
+// no ESC, CR or NUL.
 func FuzzRead(f *testing.F) {
 	for _, r := range []*conform.Report{fullReport(), minimalReport()} {
 		text, err := From(r).JSON()
@@ -171,7 +171,7 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(c, again, cmpopts.EquateEmpty()); diff != "" {
-			t.Errorf("card read again (-want +got):\n%s", diff)
+			t.Errorf("report after a round trip (-want +got):\n%s", diff)
 		}
 	})
 }
