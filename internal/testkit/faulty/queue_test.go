@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// queueSubject starts a broker, and describes a plugin for it with the given defect.
+// queueSubject starts a broker, and returns a conformance subject for its plugin with the given defect.
 func queueSubject(t *testing.T, defect, lease string) conform.Subject {
 	t.Helper()
 	broker, server := new(queuebroker.Broker), rpc.NewServer()
@@ -57,7 +57,7 @@ func queueSubject(t *testing.T, defect, lease string) conform.Subject {
 
 func TestBrokerFailuresExposePlantedBugs(t *testing.T) {
 	t.Parallel()
-	var runs sync.WaitGroup // more than -parallel, because the cases mostly wait
+	var runs sync.WaitGroup // t.Parallel would run too few at once, since the cases mostly wait
 	for _, tt := range []struct {
 		id, defect, lease string
 		countLag          string

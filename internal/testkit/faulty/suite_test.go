@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// subject describes a plugin with the given defect to the conformance suite.
+// subject returns a conformance subject for the plugin with the given defect.
 func subject(t *testing.T, defect faulty.Defect) conform.Subject {
 	t.Helper()
 	set := map[string]any{"dir": conform.DirPlaceholder + "/queues", "stalled": "wall", "token": "keep-this-to-yourself"}
@@ -83,7 +83,7 @@ func run(t *testing.T, s conform.Subject, prepared func(), cases ...string) []co
 func passes(t *testing.T, defect faulty.Defect, cases ...string) {
 	t.Helper()
 	s := subject(t, defect)
-	s.Late = time.Minute // a busy machine is not a fault
+	s.Late = time.Minute // a slow machine must not fail a case
 	for _, r := range run(t, s, func() {}, cases...) {
 		for _, f := range r.Faults {
 			t.Errorf("%s: %s\n%s", r.Case, f, r.Log)
@@ -97,7 +97,7 @@ func TestHonest(t *testing.T) {
 	passes(t, faulty.Defect{})
 }
 
-// The settings of the faulty plugins do not fail a case by themselves.
+// The settings that some defects need must not fail a case by themselves.
 func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 	t.Parallel()
 	passes(t, faulty.Defect{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
@@ -136,7 +136,7 @@ func TestCorrectVariantsPass(t *testing.T) {
 func TestHandoverAndOwnershipCasesPassWhereTheyApply(t *testing.T) {
 	t.Parallel()
 	s := subject(t, faulty.Defect{Name: "group-handover"})
-	s.Late = time.Minute // a busy machine is not a fault
+	s.Late = time.Minute // a slow machine must not fail a case
 	for _, r := range run(t, s, func() {}, "unsettled/living", "unsettled/handover", "unsettled/ownership") {
 		if r.Status != conform.Passed {
 			t.Errorf("%s is %v: %s%s\n%s", r.Case, r.Status, r.Reason, r.Faults, r.Log)

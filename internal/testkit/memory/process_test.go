@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// lines is a log's text.
+// lines collects log output. It is safe for concurrent use.
 type lines struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -62,7 +62,7 @@ func start(ctx context.Context, t *testing.T, b *memtest.Fixture, log *lines) (*
 	return p, nil
 }
 
-// connect configures and connects it.
+// connect configures and connects the plugin.
 func connect(ctx context.Context, t *testing.T, p *process.Process, set settings.Settings) *transportpb.ConnectResponse {
 	t.Helper()
 	raw, err := pluginapi.EncodeSettings(set)
@@ -83,7 +83,7 @@ func connect(ctx context.Context, t *testing.T, p *process.Process, set settings
 	return c
 }
 
-// A plugin can be stopped from its first moment on, by its process id.
+// A test can pause a plugin before its handshake, and learn its PID there.
 func TestPausesBeforeTheHandshake(t *testing.T) {
 	b := memtest.Start(t)
 	t.Setenv(memory.EnvAddress, b.Address)
@@ -118,7 +118,7 @@ func TestPausesBeforeTheHandshake(t *testing.T) {
 		t.Errorf("stopped %d and %d, started %d", first.PID, second.PID, s.p.PID())
 	}
 
-	// One that is killed there fails the start at once.
+	// Killing a paused plugin makes Start fail at once.
 	again := b.PauseAt("", memory.AtExec)
 	go func() {
 		p, err := start(ctx, t, b, &log)
@@ -136,7 +136,7 @@ func TestPausesBeforeTheHandshake(t *testing.T) {
 	}
 }
 
-// The ways a plugin process ends on command, and what is heard of it.
+// A test can make the plugin panic or kill it. The host then sees its exit status and stderr.
 func TestEndsOnCommand(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -183,7 +183,7 @@ func TestEndsOnCommand(t *testing.T) {
 	}
 }
 
-// Noise on every stream reaches the host's log and disturbs nothing.
+// Output on the plugin's stdout, stderr and logger reaches the host's log, and the plugin keeps working.
 func TestNoise(t *testing.T) {
 	b := memtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
@@ -216,7 +216,7 @@ func TestNoise(t *testing.T) {
 	}
 }
 
-// Settings that the plugin refuses name their field.
+// The fault for a refused setting names the field. A fault injected at Connect reaches the host.
 func TestRefusedSettings(t *testing.T) {
 	b := memtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)

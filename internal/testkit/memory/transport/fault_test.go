@@ -53,9 +53,8 @@ func TestSettleFaults(t *testing.T) {
 	}
 }
 
-// A test can stop a plugin at every point of its life, and refuse it at those
-// that can fail.
-func TestPoints(t *testing.T) {
+// A test can pause the plugin at each point of its lifecycle.
+func TestPauseAtEveryPoint(t *testing.T) {
 	b := broker(t)
 	var seen []memory.Point
 	var mu sync.Mutex
@@ -187,7 +186,7 @@ func TestPanicsOnCommand(t *testing.T) {
 				call()
 			}()
 			if where != memory.PanicReceive {
-				call() // once only
+				call() // the second call does not panic
 			}
 		})
 	}
@@ -236,8 +235,7 @@ func TestNoiseAndResume(t *testing.T) {
 	}
 }
 
-// A restart of the broker keeps what is unsettled for durable subscriptions
-// alone.
+// After a broker restart, only durable subscriptions get their unacked messages again.
 func TestBrokerRestart(t *testing.T) {
 	b := broker(t)
 	b.Publish("durable", memory.Text("m"))

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// plenty is a window that no test uses up.
+// plenty is a window that no test fills.
 var plenty = pluginapi.Room{Messages: 1000, Bytes: 1 << 20}
 
 // client is a transport in this process, called directly.
@@ -29,7 +29,7 @@ type client struct {
 	t    *testing.T
 	b    *memory.Broker
 	conn pluginapi.Conn
-	ctx  context.Context //nolint:containedctx // of the test
+	ctx  context.Context //nolint:containedctx // the test's context
 }
 
 // connect configures and connects a transport.
@@ -66,7 +66,7 @@ func configure(b *memory.Broker, set settings.Settings) (pluginapi.Endpoint, err
 	})
 }
 
-// close closes the connection, once.
+// close closes the connection and returns its resume state. Later calls do nothing.
 func (c *client) close() []byte {
 	if c.conn == nil {
 		return nil

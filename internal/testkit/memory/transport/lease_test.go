@@ -21,7 +21,7 @@ func TestDeliveryThatWaitsForRoomKeepsItsLease(t *testing.T) {
 		c := connect(t, b, settings.Settings{}.WithSource("q", settings.Source{Profiles: []settings.Profile{profile}}))
 		s := c.subscribe("q")
 		b.Publish("q", memory.Text("first"))
-		batch, err := s.Receive(c.ctx, plenty) // leaves the broker with credit
+		batch, err := s.Receive(c.ctx, plenty) // the broker keeps the unused credit, and so sends the next message early
 		if err != nil || len(batch.Deliveries) != 1 {
 			t.Fatalf("got %d deliveries, %v; want one", len(batch.Deliveries), err)
 		}
@@ -30,7 +30,7 @@ func TestDeliveryThatWaitsForRoomKeepsItsLease(t *testing.T) {
 		b.Publish("q", memory.Text("late"))
 		time.Sleep(3*lease - lease/10)
 		d := c.receive(s, 1)[0]
-		time.Sleep(lease / 2) // the host has extended the lease by now
+		time.Sleep(lease / 2) // a real host would have extended the lease by now
 		if got := c.ack(s, d); got != pluginapi.ResultDone {
 			t.Errorf("ack: got %v, want done", got)
 		}

@@ -37,7 +37,7 @@ func TestPublishedMessagesCarryEverything(t *testing.T) {
 	}
 }
 
-// Each limit of a destination refuses what exceeds it, and nothing arrives.
+// A message that exceeds a limit of its destination is refused, and does not reach the broker.
 func TestDestinationLimits(t *testing.T) {
 	headers := func(hs ...string) core.Headers {
 		var list core.Headers
@@ -114,7 +114,7 @@ func TestRetention(t *testing.T) {
 		t.Error(diff)
 	}
 
-	// What only its own process reads goes to nobody else, and is lost with it.
+	// With Retains "process", only the publishing plugin can read a message, which is lost when it closes.
 	c.publish(out("process", "m1"), out("process", "m2"))
 	foreign := other.subscribe("process")
 	other.expectNoDelivery(foreign)
@@ -165,8 +165,7 @@ func TestDelayedPublish(t *testing.T) {
 	})
 }
 
-// What a receipt waits for is what the destination confirms: with the broker's
-// receipts held back only a stored one waits.
+// Only a destination with Confirms "stored" waits for the broker's receipt.
 func TestConfirms(t *testing.T) {
 	for confirms, waits := range map[string]bool{"nothing": false, "queued": false, "handed-over": false, "stored": true} {
 		t.Run(confirms, func(t *testing.T) {
@@ -178,7 +177,7 @@ func TestConfirms(t *testing.T) {
 				if err := b.Wait(c.ctx, "a held receipt", func(v memory.View) bool { return v.HeldReceipts("q") == 1 }); err != nil {
 					t.Fatal(err)
 				}
-				if len(done) != 1 { // the mark that Publish has returned
+				if len(done) != 1 { // done holds one extra entry, which marks that Publish has returned
 					t.Errorf("%d receipts before the release", len(done)-1)
 				}
 				release()
@@ -221,8 +220,8 @@ func TestPublishFaults(t *testing.T) {
 	}
 }
 
-// Receipts that are missing when the connection ends are unknown; without a
-// connection publishes are refused for now, until it is back.
+// At a disconnect, publishes in flight get an unknown receipt. New ones are refused with a transient
+// fault until the plugin has reconnected.
 func TestPublishOverADisconnect(t *testing.T) {
 	b := broker(t)
 	c := connect(t, b, settings.Settings{})
@@ -238,7 +237,7 @@ func TestPublishOverADisconnect(t *testing.T) {
 	}
 	b.Down()
 	if r := c.wait(done)[0]; r.Status != pluginapi.ReceiptUnknown || !r.Fault.Transient {
-		t.Errorf("under way: %+v", r)
+		t.Errorf("in flight: %+v", r)
 	}
 	if s := <-links; s.Up || s.Reason == "" {
 		t.Errorf("link %+v", s)

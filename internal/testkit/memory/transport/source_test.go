@@ -20,8 +20,7 @@ func with(c core.Capabilities, change func(*core.Capabilities)) core.Capabilitie
 	return c
 }
 
-// Each verdict does at the broker what the kind says, or is unsupported and
-// does nothing.
+// Each verdict changes the message's state at the broker, unless the source does not support it.
 func TestVerdicts(t *testing.T) {
 	var (
 		ack     = pluginapi.Verdict{Kind: core.VerdictAck}
@@ -37,21 +36,21 @@ func TestVerdicts(t *testing.T) {
 		want    pluginapi.ResultStatus
 		state   string
 	}{
-		{"A acks", settings.Queue(), ack, pluginapi.ResultDone, "m acked"},
-		{"A requeues", settings.Queue(), requeue, pluginapi.ResultDone, "m queued"},
-		{"A cannot delay", settings.Queue(), delayed, pluginapi.ResultUnsupported, "m outstanding"},
-		{"A rejects", settings.Queue(), reject, pluginapi.ResultDone, "m rejected"},
-		{"A cannot extend", settings.Queue(), extend, pluginapi.ResultUnsupported, "m outstanding"},
-		{"D delays", settings.DelayQueue(), delayed, pluginapi.ResultDone, "m queued"},
-		{"D delays below its limit only", with(settings.DelayQueue(), func(c *core.Capabilities) { c.MaxDelay = time.Minute }), delayed, pluginapi.ResultUnsupported, "m outstanding"},
-		{"B cannot reject", settings.CountingTopic(), reject, pluginapi.ResultUnsupported, "m outstanding"},
-		{"K acks", settings.Log(), ack, pluginapi.ResultDone, "m acked"},
-		{"K cannot requeue", settings.Log(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
-		{"M cannot requeue", settings.Session(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
-		{"T cannot extend", settings.Lease(), extend, pluginapi.ResultUnsupported, "m outstanding"},
-		{"T with extend", with(settings.Lease(), func(c *core.Capabilities) { c.Extend = true }), extend, pluginapi.ResultDone, "m outstanding"},
+		{"Queue acks", settings.Queue(), ack, pluginapi.ResultDone, "m acked"},
+		{"Queue requeues", settings.Queue(), requeue, pluginapi.ResultDone, "m queued"},
+		{"Queue cannot delay", settings.Queue(), delayed, pluginapi.ResultUnsupported, "m outstanding"},
+		{"Queue rejects", settings.Queue(), reject, pluginapi.ResultDone, "m rejected"},
+		{"Queue cannot extend", settings.Queue(), extend, pluginapi.ResultUnsupported, "m outstanding"},
+		{"DelayQueue delays", settings.DelayQueue(), delayed, pluginapi.ResultDone, "m queued"},
+		{"DelayQueue delays below its limit only", with(settings.DelayQueue(), func(c *core.Capabilities) { c.MaxDelay = time.Minute }), delayed, pluginapi.ResultUnsupported, "m outstanding"},
+		{"CountingTopic cannot reject", settings.CountingTopic(), reject, pluginapi.ResultUnsupported, "m outstanding"},
+		{"Log acks", settings.Log(), ack, pluginapi.ResultDone, "m acked"},
+		{"Log cannot requeue", settings.Log(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
+		{"Session cannot requeue", settings.Session(), requeue, pluginapi.ResultUnsupported, "m outstanding"},
+		{"Lease cannot extend", settings.Lease(), extend, pluginapi.ResultUnsupported, "m outstanding"},
+		{"Lease with extend", with(settings.Lease(), func(c *core.Capabilities) { c.Extend = true }), extend, pluginapi.ResultDone, "m outstanding"},
 		{"a dead-lettering reject", with(settings.Queue(), func(c *core.Capabilities) { c.Reject = core.RejectDeadLetters }), reject, pluginapi.ResultDone, "m dead-lettered"},
-		{"U settles nothing", settings.Stream(), ack, pluginapi.ResultStale, "m sent"},
+		{"Stream settles nothing", settings.Stream(), ack, pluginapi.ResultStale, "m sent"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			b := broker(t)
@@ -59,7 +58,7 @@ func TestVerdicts(t *testing.T) {
 			c := connect(t, b, settings.Settings{}.With("q", tt.kind))
 			s := c.subscribe("q")
 			d := c.receive(s, 1)[0]
-			b.Pause("q") // what comes back is not delivered again
+			b.Pause("q") // prevent a redelivery after a requeue
 			if got := c.settle(s, d, tt.verdict); got != tt.want {
 				t.Errorf("result %v, want %v", got, tt.want)
 			}
@@ -82,8 +81,8 @@ func TestRejectMovesToTheDeadLetterQueue(t *testing.T) {
 	}
 }
 
-// A delivery that ends with its connection goes as Unsettled says, and comes
-// with a count one higher where it comes again.
+// After a disconnect, the Unsettled capability decides whether an unacked message is redelivered. If the
+// source counts deliveries, the redelivery is attempt 2.
 func TestUnsettledAfterADisconnect(t *testing.T) {
 	lost := with(settings.Queue(), func(c *core.Capabilities) { c.Unsettled = core.UnsettledLost })
 	for _, tt := range []struct {
@@ -139,9 +138,8 @@ func contains(hs []any, h any) bool {
 	return false
 }
 
-// A kept session holds its deliveries until a connection takes it over; another
-// session never sees them.
-func TestSessionIsKeptOverPlugins(t *testing.T) {
+// The unacked messages of a persistent session are redelivered only to a connection that resumes it.
+func TestPersistentSessionSurvivesAPluginRestart(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
 	set := settings.Settings{}.With("q", settings.Session())
@@ -164,7 +162,7 @@ func TestSessionIsKeptOverPlugins(t *testing.T) {
 	}
 }
 
-func TestHoldsEndAndAreProlonged(t *testing.T) {
+func TestExtendedLeaseExpiresLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := memory.New()
 		kind := with(settings.Lease(), func(c *core.Capabilities) { c.Extend = true })
@@ -176,7 +174,7 @@ func TestHoldsEndAndAreProlonged(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		c.ctx = t.Context() // in the bubble 20 s pass at once
+		c.ctx = t.Context() // the default context would time out during the sleep
 		s := c.subscribe("q")
 		d := c.receive(s, 1)[0]
 		time.Sleep(20 * time.Second)
@@ -238,8 +236,7 @@ func TestCumulativeAcksWithinAScope(t *testing.T) {
 	}
 }
 
-// A requeued delivery of an ordered source comes back in its place, of one
-// without order behind the others.
+// A requeued message keeps its position in an ordered source, and goes to the back of an unordered one.
 func TestOrderAfterARequeue(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -262,8 +259,8 @@ func TestOrderAfterARequeue(t *testing.T) {
 	}
 }
 
-// The broker delivers no more than there is room for, and what was never handed
-// on goes back when the subscription is closed, acks or not.
+// Receive returns no more than its room allows. On Close, messages that were fetched but never returned go
+// back to the queue, even if the source has no acks.
 func TestRoom(t *testing.T) {
 	for name, kind := range map[string]core.Capabilities{"acks": settings.Queue(), "no acks": settings.Stream()} {
 		t.Run(name, func(t *testing.T) {
@@ -281,7 +278,7 @@ func TestRoom(t *testing.T) {
 			if err := b.WaitDelivered(c.ctx, "q", 4); err != nil {
 				t.Fatal(err)
 			}
-			// Bytes are overdrawn by one message at most.
+			// The byte limit may be exceeded by at most one message.
 			for i := 0; i < 2; {
 				batch, err = s.Receive(c.ctx, pluginapi.Room{Messages: 100, Bytes: 15 - 10*int64(i)})
 				if err != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-func TestEnds(t *testing.T) {
+func TestCaughtUpReportsAndEndReachReceive(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"))
 	b.CatchUp("q")
@@ -117,10 +117,10 @@ func TestSeek(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := b.Totals("q"); a.Acked != 3 {
-		t.Errorf("behind the end: %v", a)
+		t.Errorf("after seeking to the end: %v", a)
 	}
 	if err := seeker.Seek(c.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("?")}); err == nil {
-		t.Error("a foreign position was taken")
+		t.Error("Seek accepted an invalid position")
 	}
 }
 
@@ -139,8 +139,7 @@ func TestReleaseLeavesTheMessageUnacked(t *testing.T) {
 	}
 }
 
-// The ack of a delivery whose connection is lost under way is stale, and the
-// voids come first.
+// If the connection is lost while an ack is in flight, the delivery is voided and the ack's result is stale.
 func TestVerdictOvertakenByADisconnect(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m"))
@@ -166,8 +165,7 @@ func TestVerdictOvertakenByADisconnect(t *testing.T) {
 	}
 }
 
-// An ack that comes after the void is taken while the message waits
-// to be delivered again.
+// An ack that arrives after the void is accepted, as long as the message has not been redelivered.
 func TestLateAck(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"), memory.Text("m2"))
@@ -195,8 +193,7 @@ func TestLateAck(t *testing.T) {
 	}
 }
 
-// Under Cumulative acks in any order come to the broker as marks, and a release
-// pins its scope.
+// With Cumulative, an out-of-order ack reaches the broker only after the earlier messages are acked.
 func TestCumulativeHelper(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"), memory.Text("m2"), memory.Text("m3"), memory.Text("m4"))
@@ -213,7 +210,7 @@ func TestCumulativeHelper(t *testing.T) {
 	}
 }
 
-// The broker has applied the ack of m1, but the plugin has not seen the result when m2 is taken back.
+// m2 is voided after the broker has applied the ack of m1, but before the plugin has seen that ack's result.
 func TestLogCommitsRedeliveriesAfterAVoidOvertakesAnAcksResult(t *testing.T) {
 	b := broker(t)
 	b.Publish("q", memory.Text("m1"), memory.Text("m2"))
