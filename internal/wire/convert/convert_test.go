@@ -16,7 +16,7 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// full is a T with every field set to something.
+// full returns a T with every field set to a nonzero value.
 func full[T any](t *testing.T) T {
 	var v T
 	r := reflect.ValueOf(&v).Elem()
@@ -39,8 +39,8 @@ func full[T any](t *testing.T) T {
 	return v
 }
 
-// travel marshals and unmarshals.
-func travel[T proto.Message](t *testing.T, m T) T {
+// roundTrip marshals m and unmarshals the result.
+func roundTrip[T proto.Message](t *testing.T, m T) T {
 	t.Helper()
 	b, err := proto.Marshal(m)
 	if err != nil {
@@ -53,17 +53,17 @@ func travel[T proto.Message](t *testing.T, m T) T {
 	return out
 }
 
-func TestEveryFieldTravels(t *testing.T) {
+func TestEveryFieldSurvivesARoundTrip(t *testing.T) {
 	c := full[core.Capabilities](t)
-	if d := cmp.Diff(c, convert.ToCapabilities(travel(t, convert.FromCapabilities(c)))); d != "" {
+	if d := cmp.Diff(c, convert.ToCapabilities(roundTrip(t, convert.FromCapabilities(c)))); d != "" {
 		t.Error(d)
 	}
 	p := full[core.Publishing](t)
-	if d := cmp.Diff(p, convert.ToPublishing(travel(t, convert.FromPublishing(p)))); d != "" {
+	if d := cmp.Diff(p, convert.ToPublishing(roundTrip(t, convert.FromPublishing(p)))); d != "" {
 		t.Error(d)
 	}
 	f := full[core.Fault](t)
-	if d := cmp.Diff(&f, convert.ToFault(travel(t, convert.FromFault(&f)))); d != "" {
+	if d := cmp.Diff(&f, convert.ToFault(roundTrip(t, convert.FromFault(&f)))); d != "" {
 		t.Error(d)
 	}
 	cs := []core.Capabilities{c, {}}
@@ -72,9 +72,8 @@ func TestEveryFieldTravels(t *testing.T) {
 	}
 }
 
-// TestNumbersAreTheProtocols compares the last value of every enum that is cast
-// between core and the protocol.
-func TestNumbersAreTheProtocols(t *testing.T) {
+// Enums are converted between core and the protocol by a cast, so their values must match.
+func TestCoreEnumsMatchTheProtocol(t *testing.T) {
 	tests := map[string][2]int{
 		"ack":       {int(core.AckCumulative), int(pb.AckMode_ACK_MODE_CUMULATIVE)},
 		"requeue":   {int(core.RequeueDelayed), int(pb.RequeueMode_REQUEUE_MODE_DELAYED)},
@@ -137,6 +136,6 @@ func TestNewerValuesReadAsTheWeakest(t *testing.T) {
 		t.Error(d)
 	}
 	if convert.FromFault(nil) != nil || convert.ToFault(nil) != nil {
-		t.Error("no fault became one")
+		t.Error("a nil fault became non-nil")
 	}
 }

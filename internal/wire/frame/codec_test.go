@@ -17,7 +17,7 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// encoder is what all four encoders have.
+// encoder is the interface of the four frame encoders.
 type encoder interface {
 	Next() bool
 	Size() int
@@ -37,7 +37,7 @@ func encode(t interface{ Fatalf(string, ...any) }, e encoder) [][]byte {
 	return out
 }
 
-// Generators of all fields, with the values that varints and lengths turn at.
+// These generators cover every field, and favor the values at which a varint or length gains a byte.
 var (
 	numbers = rapid.OneOf(rapid.Uint64(), rapid.SampledFrom([]uint64{0, 1, 127, 128, 16383, 16384, 1<<32 - 1, 1 << 32, 1<<64 - 1}))
 	texts   = rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"", strings.Repeat("x", 127), strings.Repeat("y", 128)}))
@@ -133,9 +133,9 @@ var (
 	})
 )
 
-// same checks one frame in both directions: the bytes are those of generated
-// code, and what is decoded from them is what generated code decodes.
-func same(t *rapid.T, e encoder, generated proto.Message) []byte {
+// checkEncoding checks that e writes the same bytes as the generated code. It returns those bytes with
+// an unknown field appended, for the caller to decode.
+func checkEncoding(t *rapid.T, e encoder, generated proto.Message) []byte {
 	want, err := proto.MarshalOptions{Deterministic: true}.Marshal(generated)
 	if err != nil {
 		t.Fatalf("marshal: %v", err)
@@ -144,11 +144,11 @@ func same(t *rapid.T, e encoder, generated proto.Message) []byte {
 	if len(got) != 1 || !bytes.Equal(want, got[0]) {
 		t.Fatalf("generated code writes\n%x\nthe codec\n%x", want, got)
 	}
-	// A newer side may send fields that this one does not know.
+	// A newer peer may send fields that this version does not know.
 	return protowire.AppendBytes(protowire.AppendTag(got[0], 77, protowire.BytesType), []byte("newer"))
 }
 
-func TestSubscribeRequestIsGeneratedCode(t *testing.T) {
+func TestSubscribeRequestMatchesGeneratedCode(t *testing.T) {
 	var d SubscribeRequestDecoder
 	rapid.Check(t, func(t *rapid.T) {
 		want := requests.Draw(t, "request")
@@ -156,7 +156,7 @@ func TestSubscribeRequestIsGeneratedCode(t *testing.T) {
 		if f := e.Reset(want); f != nil {
 			t.Fatalf("refused: %v", f)
 		}
-		b := same(t, &e, genRequest(want))
+		b := checkEncoding(t, &e, genRequest(want))
 		var got SubscribeRequest
 		if err := d.Decode(b, &got); err != nil {
 			t.Fatalf("decode: %v", err)
@@ -167,14 +167,14 @@ func TestSubscribeRequestIsGeneratedCode(t *testing.T) {
 	})
 }
 
-func TestSubscribeResponseIsGeneratedCode(t *testing.T) {
+func TestSubscribeResponseMatchesGeneratedCode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := responses.Draw(t, "response")
 		var e SubscribeResponseEncoder
 		if f := e.Reset(want); f != nil {
 			t.Fatalf("refused: %v", f)
 		}
-		b := same(t, &e, genResponse(want))
+		b := checkEncoding(t, &e, genResponse(want))
 		var got SubscribeResponse
 		if err := DecodeSubscribeResponse(slabOf(b), &got); err != nil {
 			t.Fatalf("decode: %v", err)
@@ -188,14 +188,14 @@ func TestSubscribeResponseIsGeneratedCode(t *testing.T) {
 	})
 }
 
-func TestPublishRequestIsGeneratedCode(t *testing.T) {
+func TestPublishRequestMatchesGeneratedCode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(outgoings, 1, 20).Draw(t, "items")
 		var e PublishEncoder
 		if f := e.Reset(want); f != nil {
 			t.Fatalf("refused: %v", f)
 		}
-		b := same(t, &e, genPublish(want))
+		b := checkEncoding(t, &e, genPublish(want))
 		got, err := DecodePublishes(slabOf(b))
 		if err != nil {
 			t.Fatalf("decode: %v", err)
@@ -207,26 +207,26 @@ func TestPublishRequestIsGeneratedCode(t *testing.T) {
 	})
 }
 
-func TestPublishResponseIsGeneratedCode(t *testing.T) {
+func TestPublishResponseMatchesGeneratedCode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(receipts, 1, 20).Draw(t, "receipts")
 		var e ReceiptEncoder
 		if f := e.Reset(want); f != nil {
 			t.Fatalf("refused: %v", f)
 		}
-		b := same(t, &e, genReceipts(want))
+		b := checkEncoding(t, &e, genReceipts(want))
 		got, err := DecodeReceipts(b, nil)
 		if err != nil {
 			t.Fatalf("decode: %v", err)
 		}
-		clear(b) // nothing of it is kept
+		clear(b) // the receipts must not refer to the input
 		if s := diff(want, got); s != "" {
 			t.Fatal(s)
 		}
 	})
 }
 
-func TestPartsAddUpAsProtobufHasIt(t *testing.T) {
+func TestUnusualEncodingsDecodeAsInGeneratedCode(t *testing.T) {
 	join := func(ms ...proto.Message) (b []byte) {
 		for _, m := range ms {
 			b, _ = proto.MarshalOptions{}.MarshalAppend(b, m)
@@ -280,7 +280,7 @@ func TestBrokenBytesAreErrors(t *testing.T) {
 			if err := DecodeSubscribeResponse(slabOf(b), &r); err == nil {
 				t.Errorf("decoded to %+v", r)
 			} else if r.Deliveries != nil {
-				t.Error("a frame is left behind an error")
+				t.Error("got a frame along with the error")
 			}
 		})
 	}

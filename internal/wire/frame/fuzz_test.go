@@ -13,7 +13,7 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// seeds are frames of every part, whole and cut off.
+// seeds adds a frame of every kind to the corpus, both complete and truncated.
 func seeds(f *testing.F) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no", Transient: true, RetryAfter: 5,
 		Diagnostics: []core.Diagnostic{{Path: "tls.ca_file", Message: "missing", Fix: "set it"}}}
@@ -43,8 +43,8 @@ func seeds(f *testing.F) {
 	}
 }
 
-// agree checks the decoder's error against generated code's: what that reads,
-// the codec reads, but for more entries than a frame may have.
+// agree reports whether both decoders succeeded. It fails the test if the codec rejects input that the
+// generated code accepts, unless the frame has too many entries.
 func agree(t *testing.T, err, generated error) bool {
 	if err != nil && generated == nil && !errors.Is(err, errTooMany) {
 		t.Fatalf("generated code reads what the codec refuses: %v", err)
@@ -123,9 +123,8 @@ func FuzzPublishResponse(f *testing.F) {
 	})
 }
 
-// TestFewBytesTakeLittleMemory decodes what costs the most memory for its
-// bytes: entries of two bytes each.
-func TestFewBytesTakeLittleMemory(t *testing.T) {
+// Two-byte entries need the most memory per input byte. A flood of them is rejected before it uses much.
+func TestFloodOfTinyEntriesUsesBoundedMemory(t *testing.T) {
 	const n = 1 << 20
 	flood := make([]byte, 0, 2*n+16)
 	for range n {
@@ -164,7 +163,7 @@ func TestFewBytesTakeLittleMemory(t *testing.T) {
 			if !errors.Is(err, errTooMany) {
 				t.Errorf("got %v, want %v", err, errTooMany)
 			}
-			// The slab itself is 2 MiB; 64 Ki headers grow to 2.5 MiB in steps.
+			// The input buffer takes 2 MiB, and the slice of 64 Ki headers grows to 2.5 MiB in several steps.
 			if got := after.TotalAlloc - before.TotalAlloc; got > 24<<20 {
 				t.Errorf("took %d bytes of memory for %d", got, len(flood))
 			}

@@ -191,7 +191,7 @@ func plainReceipts(g *pb.PublishResponse) (rs []Receipt) {
 	return rs
 }
 
-// slabOf copies b into a buffer of the pool.
+// slabOf copies b into a pooled buffer.
 func slabOf(b []byte) *[]byte {
 	slab := Pool{}.Get(len(b))
 	copy(*slab, b)

@@ -10,8 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Names, scopes, header names and dedup ids may be kept: a map keyed by them must
-// find them again when the frame's memory is used for another one.
+// Callers may keep decoded names and dedup IDs, so these strings must not share the frame's reused buffer.
 func TestStringsOutliveTheirFrame(t *testing.T) {
 	long := strings.Repeat("n", maxInternLength+1)
 	kept := map[string]bool{}
@@ -67,8 +66,8 @@ func TestStringsOfDeliveriesOutliveTheirFrame(t *testing.T) {
 	}
 }
 
-// Words are found whatever stood in their place in the message before.
-func TestWordsOfMessagesThatDiffer(t *testing.T) {
+// intern returns the right string, whichever string the previous message had at the same position.
+func TestInternerHandlesMessagesThatDiffer(t *testing.T) {
 	var w interner
 	for i := range 200 {
 		w.beginMessage()

@@ -40,9 +40,9 @@ func wireOf(t testing.TB, items []Delivery) []byte {
 	return bs[0]
 }
 
-func TestFrameIsReadWithoutMemoryOfItsOwn(t *testing.T) {
+func TestDecodingDeliveriesBarelyAllocates(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector allocates, and sync.Pool forgets on purpose under it")
+		t.Skip("the race detector allocates, and sync.Pool drops items under it")
 	}
 	for _, n := range []int{64, 200} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -61,9 +61,9 @@ func TestFrameIsReadWithoutMemoryOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestFrameIsWrittenWithoutMemoryOfItsOwn(t *testing.T) {
+func TestEncodingDeliveriesBarelyAllocates(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector allocates, and sync.Pool forgets on purpose under it")
+		t.Skip("the race detector allocates, and sync.Pool drops items under it")
 	}
 	items := frameOf(64, 512)
 	var e SubscribeResponseEncoder
@@ -85,7 +85,7 @@ func TestFrameIsWrittenWithoutMemoryOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestVerdictsAreReadWithoutMemoryOfTheirOwn(t *testing.T) {
+func TestDecodingVerdictsDoesNotAllocate(t *testing.T) {
 	runs := make([]VerdictRun, 64)
 	for i := range runs {
 		runs[i] = VerdictRun{First: uint64(i + 1), Count: 1, Kind: core.VerdictAck}
@@ -105,7 +105,7 @@ func TestVerdictsAreReadWithoutMemoryOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestLimitsCutFrames(t *testing.T) {
+func TestFramesAreSplitAtTheirLimits(t *testing.T) {
 	tests := []struct {
 		name  string
 		items []Delivery
@@ -141,7 +141,7 @@ func TestLimitsCutFrames(t *testing.T) {
 	}
 }
 
-func TestManyRunsAreCut(t *testing.T) {
+func TestManyVerdictRunsAreSplitIntoFrames(t *testing.T) {
 	var e SubscribeRequestEncoder
 	if f := e.Reset(&SubscribeRequest{Settle: make([]VerdictRun, 2*MaxEntries+1)}); f != nil {
 		t.Fatal(f)
@@ -160,8 +160,7 @@ func TestManyRunsAreCut(t *testing.T) {
 	}
 }
 
-// Sizes are refused by name before anything is sent.
-func TestLimits(t *testing.T) {
+func TestOversizedOrMalformedMessagesAreRefused(t *testing.T) {
 	header := func(n, size int) core.Headers {
 		hs := make(core.Headers, n)
 		for i := range hs {
@@ -178,9 +177,9 @@ func TestLimits(t *testing.T) {
 		{"one over", core.Message{Payload: make([]byte, MaxPayload+1)}, core.FaultTooLarge},
 		{"headers count", core.Message{Payload: make([]byte, MaxPayload-1), Headers: header(1, 1)}, core.FaultTooLarge},
 		{"too many headers", core.Message{Headers: header(MaxHeaders+1, 0)}, core.FaultTooLarge},
-		{"name is no text", core.Message{Name: "\xff"}, core.FaultInvalid},
-		{"header name is no text", core.Message{Headers: core.Headers{{Name: "\xff"}}}, core.FaultInvalid},
-		{"header value is no text", core.Message{Headers: core.Headers{{Name: "a", Value: []byte{0xff}}}}, core.FaultUnspecified},
+		{"name is not UTF-8", core.Message{Name: "\xff"}, core.FaultInvalid},
+		{"header name is not UTF-8", core.Message{Headers: core.Headers{{Name: "\xff"}}}, core.FaultInvalid},
+		{"header value is not UTF-8", core.Message{Headers: core.Headers{{Name: "a", Value: []byte{0xff}}}}, core.FaultUnspecified},
 		{"name over the wire size", core.Message{Name: strings.Repeat("n", MaxWireSize)}, core.FaultTooLarge},
 	}
 	for _, test := range tests {
@@ -196,13 +195,13 @@ func TestLimits(t *testing.T) {
 			var e PublishEncoder
 			refused := e.Reset([]Outgoing{{}, o})
 			if (refused != nil) != (test.want == core.FaultTooLarge) {
-				t.Errorf("encoder says %v", refused)
+				t.Errorf("the encoder returned %v", refused)
 			}
 		})
 	}
 }
 
-func TestHolders(t *testing.T) {
+func TestFrameIsValidUntilItsLastRelease(t *testing.T) {
 	wire := wireOf(t, frameOf(3, 100))
 	var r SubscribeResponse
 	if err := DecodeSubscribeResponse(slabOf(wire), &r); err != nil {
@@ -213,13 +212,13 @@ func TestHolders(t *testing.T) {
 	d.Release()
 	d.Release()
 	if got := d.Items[2].Message.Name; got != "orders.created" {
-		t.Errorf("held frame says %q", got)
+		t.Errorf("got the name %q from a retained frame", got)
 	}
 	name, payload := d.Items[2].Message.Name, d.Items[2].Message.Payload
 	before := bytes.Clone(payload)
 	d.Release()
 	if raceEnabled && bytes.Equal(payload, before) {
-		t.Error("a use after release does not show")
+		t.Error("the released buffer was not poisoned")
 	}
 	if name != "orders.created" {
 		t.Errorf("a name that was kept became %q", name)
@@ -228,7 +227,7 @@ func TestHolders(t *testing.T) {
 	mustPanic(t, "retained after release", func() { (&Publishes{}).Retain(1) })
 }
 
-func TestCutFramesShareMemory(t *testing.T) {
+func TestSplitFramesShareMemory(t *testing.T) {
 	d := NewDeliveries()
 	d.Items = append(d.Items, frameOf(2*MaxItems+1, 10)...)
 	frames := d.Split()
@@ -241,10 +240,10 @@ func TestCutFramesShareMemory(t *testing.T) {
 		t.Errorf("got frames of %v", got)
 	}
 	if n := d.storage.refs.Load(); n != 0 {
-		t.Errorf("the cut frame has %d holders behind its parts", n)
+		t.Errorf("the split frame has %d references after its parts were released", n)
 	}
 	if got := NewPublishes().Split(); got != nil {
-		t.Errorf("an empty frame was cut into %v", got)
+		t.Errorf("an empty frame was split into %v", got)
 	}
 }
 

@@ -10,13 +10,13 @@ import (
 func TestOptionCache(t *testing.T) {
 	var texts OptionCache
 	if texts.Has(nil) {
-		t.Error("the zero value has a text")
+		t.Error("the zero value has an entry")
 	}
 	text := []byte(`{"qos":0}`)
 	texts.Add(text)
-	text[1] = 'x' // it is the caller's
+	text[1] = 'x' // the caller may reuse its buffer
 	if texts.Has(text) || !texts.Has([]byte(`{"qos":0}`)) {
-		t.Error("a text is remembered as the caller's memory, not as it was")
+		t.Error("the cache kept the caller's buffer instead of a copy")
 	}
 	long := make([]byte, maxCachedSize+1)
 	texts.Add(long)
@@ -35,6 +35,6 @@ func TestOptionCache(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(100, func() { texts.Has(text) }); n > 0 {
-		t.Errorf("%v allocations to ask", n)
+		t.Errorf("Has made %v allocations", n)
 	}
 }

@@ -46,7 +46,7 @@ func TestCalls(t *testing.T) {
 	})
 }
 
-func TestErrorsCrossWhole(t *testing.T) {
+func TestErrorsArriveAsCompleteFaults(t *testing.T) {
 	whole := &core.Fault{Code: core.FaultDenied, Message: "the broker refuses us", Transient: true, RetryAfter: time.Second,
 		Diagnostics: []core.Diagnostic{{Path: "tls.ca_file", Message: "missing", Fix: "set it"}, {Path: "user"}}}
 	tests := []struct {
@@ -92,11 +92,10 @@ func checkFault(t *testing.T, what string, want *core.Fault, err error) {
 	}
 }
 
-// TestSubscription runs a stream from Start to EOF: half-close lets the server
-// answer to the end.
+// This test runs a stream from Start to EOF. The server can still respond after the client's half-close.
 func TestSubscription(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
-		heard := make(chan []frame.VerdictRun, 1)
+		received := make(chan []frame.VerdictRun, 1)
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			var r frame.SubscribeRequest
 			if err := s.Recv(&r); err != nil || r.Start.GetRegistration().GetName() != "orders" {
@@ -121,7 +120,7 @@ func TestSubscription(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				heard <- append([]frame.VerdictRun(nil), r.Settle...)
+				received <- append([]frame.VerdictRun(nil), r.Settle...)
 			}
 			if err := s.Send(&frame.SubscribeResponse{Settled: []frame.SettleResult{{First: 2, Status: frame.SettleStale}}}); err != nil {
 				return err
@@ -159,11 +158,11 @@ func TestSubscription(t *testing.T) {
 		runs := []frame.VerdictRun{{First: 1, Kind: core.VerdictAck}, {First: 2, Kind: core.VerdictReject, Reason: "bad", WantResult: true}}
 		want := append([]frame.VerdictRun(nil), runs...)
 		send(&frame.SubscribeRequest{Settle: runs})
-		clear(runs) // nothing of a request is kept
+		clear(runs) // Send must not keep the caller's slice
 		if err := s.CloseSend(); err != nil {
 			t.Fatal(err)
 		}
-		if d := cmp.Diff(want, <-heard); d != "" {
+		if d := cmp.Diff(want, <-received); d != "" {
 			t.Error(d)
 		}
 		recv()
@@ -275,7 +274,7 @@ func TestSupervision(t *testing.T) {
 	})
 }
 
-func TestWhatWasSentBeforeAnErrorArrives(t *testing.T) {
+func TestMessagesSentBeforeAnErrorArrive(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
 		l, _ := open(t, &server{subscribe: func(s link.ServerSubscribeStream) error {
 			for i := range 5 {
@@ -296,7 +295,7 @@ func TestWhatWasSentBeforeAnErrorArrives(t *testing.T) {
 			}
 		}
 		checkFault(t, "end", &core.Fault{Code: core.FaultConflict, Message: "taken"}, s.Recv(&r))
-		// The sender learns that the stream is over, not why.
+		// Send reports only io.EOF, not the fault that ended the stream.
 		for {
 			if err := s.Send(&frame.SubscribeRequest{Stop: true}); err != nil {
 				if !errors.Is(err, io.EOF) {

@@ -26,8 +26,7 @@ func TestAsFault(t *testing.T) {
 	}
 }
 
-// TestLongFaultsFitAStatus returns a fault that is larger than what trailers
-// can carry.
+// A fault that is too large for gRPC's trailers is truncated, and keeps its code and RetryAfter.
 func TestLongFaultsFitAStatus(t *testing.T) {
 	f := &core.Fault{Code: core.FaultInvalid, Message: strings.Repeat("\xffü", 1<<20), RetryAfter: time.Second}
 	for range 1000 {

@@ -21,8 +21,8 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// foreign is a plugin as another language writes it: generated messages, gRPC's
-// own codec and limits, and nothing but some of the service's methods.
+// foreign imitates a plugin in another language. It uses generated messages and gRPC's default codec and
+// limits, and implements only Describe and Subscribe.
 func foreign(subscribe func(s grpc.ServerStream) error, describe error) *grpc.Server {
 	g := grpc.NewServer()
 	g.RegisterService(&grpc.ServiceDesc{
@@ -89,7 +89,7 @@ func TestPluginOfGeneratedCode(t *testing.T) {
 	if err := s.Recv(&r); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v, want io.EOF", err)
 	}
-	// What a plugin does not serve is unsupported, not a lost plugin.
+	// A method that the plugin does not implement returns FaultUnsupported, not a LostError.
 	_, err = l.Request(t.Context(), &pb.RequestRequest{})
 	if f := (*core.Fault)(nil); !errors.As(err, &f) || f.Code != core.FaultUnsupported {
 		t.Errorf("got %T %v, want a FaultUnsupported", err, err)
@@ -121,11 +121,10 @@ func TestStatusWithoutFault(t *testing.T) {
 	}
 }
 
-// TestForeignBytes sends what is no frame: the stream ends with a fault, the
-// connection goes on.
-func TestForeignBytes(t *testing.T) {
+// A message that cannot be decoded ends its stream with a fault, but the connection stays usable.
+func TestMalformedMessageEndsOnlyItsStream(t *testing.T) {
 	conn := serve(t, foreign(func(s grpc.ServerStream) error {
-		return s.SendMsg(&healthpb.HealthCheckRequest{Service: "\x01\x02"}) // field 1, read as Started
+		return s.SendMsg(&healthpb.HealthCheckRequest{Service: "\x01\x02"}) // its field 1 is decoded as an invalid Started
 	}, nil))
 	l := link.NewClient(conn)
 	s, err := l.Subscribe(t.Context())
@@ -141,7 +140,7 @@ func TestForeignBytes(t *testing.T) {
 	}
 }
 
-// TestOtherServicesWorkAsBefore serves gRPC's health service beside frames.
+// The link's server options must not break other gRPC services, such as the health service.
 func TestOtherServicesWorkAsBefore(t *testing.T) {
 	g := grpc.NewServer(link.ServerOptions()...)
 	link.Register(g, &server{})

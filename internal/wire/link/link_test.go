@@ -140,7 +140,7 @@ func overGRPC(t testing.TB, s link.Server) (link.Link, func()) {
 	return link.NewClient(conn), g.Stop
 }
 
-// serve serves g and connects to it.
+// serve runs g on an in-memory listener and returns a connection to it.
 func serve(t testing.TB, g *grpc.Server) *grpc.ClientConn {
 	t.Helper()
 	l := bufconn.Listen(256 << 10)

@@ -58,7 +58,7 @@ func TestDeadlineEndsACall(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
 		stuck := make(chan struct{})
 		l, _ := open(t, &server{request: func(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) {
-			<-stuck // deaf to its context
+			<-stuck // ignores its context
 			return nil, nil
 		}})
 		t.Cleanup(func() { close(stuck) })
@@ -72,7 +72,7 @@ func TestDeadlineEndsACall(t *testing.T) {
 	})
 }
 
-func TestDeathIsLost(t *testing.T) {
+func TestPluginCrashFailsAllCallsWithLostError(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
 		busy, gone := make(chan struct{}, 3), make(chan struct{}, 3)
 		l, die := open(t, &server{
@@ -130,13 +130,12 @@ func TestDeathIsLost(t *testing.T) {
 		_, err = l.Describe(t.Context(), &pb.DescribeRequest{})
 		lost("after death", err)
 		if err := sub.Send(&frame.SubscribeRequest{Stop: true}); err == nil {
-			t.Error("sent to the dead")
+			t.Error("Send succeeded after the crash")
 		}
 	})
 }
 
-// What is over a limit is refused before it is sent, with
-// size and limit, and the stream goes on.
+// An oversized message is refused with FaultTooLarge before it is sent, and the stream stays usable.
 func TestOverLimit(t *testing.T) {
 	large := make([]byte, frame.MaxPayload+1)
 	forEachLink(t, func(t *testing.T, open opener) {
@@ -200,8 +199,7 @@ func TestOverLimit(t *testing.T) {
 	})
 }
 
-// What a plugin says beside messages has a smaller limit: few bytes of it can be
-// much memory.
+// Control messages have a smaller size limit than deliveries, because they can take much more memory once decoded.
 func TestOverLimitOfControl(t *testing.T) {
 	many := []*pb.Capabilities{{Address: strings.Repeat("a", frame.MaxControl)}}
 	forEachLink(t, func(t *testing.T, open opener) {
@@ -244,8 +242,7 @@ func TestOverLimitOfControl(t *testing.T) {
 	})
 }
 
-// Messages above gRPC's own limit cross in both directions
-// as they are.
+// Messages above gRPC's default size limit arrive unchanged in both directions.
 func TestLargest(t *testing.T) {
 	bytesOf := func(n int) []byte { return bytes.Repeat([]byte("longshore"), n/9+1)[:n] }
 	headers := make(core.Headers, 3000)
@@ -262,7 +259,7 @@ func TestLargest(t *testing.T) {
 	}
 }
 
-// crossBoth sends a message from the plugin and back, small ones around it.
+// crossBoth delivers message between two small ones, and then publishes it.
 func crossBoth(t *testing.T, open opener, message core.Message) {
 	t.Helper()
 	l, _ := open(t, &server{
@@ -323,8 +320,7 @@ func sameMessage(a, b core.Message) bool {
 		slices.EqualFunc(a.Headers, b.Headers, func(a, b core.Header) bool { return a.Name == b.Name && bytes.Equal(a.Value, b.Value) })
 }
 
-// TestBothDirectionsAtOnce sends and receives on one stream from two goroutines
-// a side: no reader waits for its own writer.
+// Each side sends and receives on separate goroutines. Receiving must not be blocked by a pending Send.
 func TestBothDirectionsAtOnce(t *testing.T) {
 	const total = 20_000
 	forEachLink(t, func(t *testing.T, open opener) {
@@ -401,9 +397,8 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 	})
 }
 
-// TestASenderWaits shows that what is not read is bounded, and that the end of
-// the stream frees its sender.
-func TestASenderWaits(t *testing.T) {
+// Send blocks when the receiver does not read, and returns when the stream is cancelled.
+func TestSendBlocksUntilTheReceiverReads(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
 		const most = 1000
 		var sent atomic.Int64
