@@ -26,21 +26,21 @@ func TestFailureIsRetriedUntilALimitGivesItUp(t *testing.T) {
 		c      Case
 		want   Reason
 	}{
-		"below the attempt limit":   {plain, queue, Case{Attempt: 2}, NotGivenUp},
-		"at the attempt limit":      {plain, queue, Case{Attempt: 3}, AttemptLimit},
-		"unknown attempt":           {plain, queue, Case{}, NotGivenUp},
-		"permanent failure":         {plain, queue, Case{Attempt: 1, Blame: BlamePermanent}, NeverRetried},
-		"within the time limit":     {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour - 1}, NotGivenUp},
-		"at the time limit":         {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour}, TimeLimit},
-		"no limit":                  {Rules{}, queue, Case{Attempt: 1000}, NotGivenUp},
-		"dead letters and no limit": {Rules{DeadLetter: true}, queue, Case{Attempt: 1}, NoRetries},
-		"replay without a limit":    {Rules{}, replay, Case{Attempt: 1}, NeverRetried},
-		"too many snoozes":          {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Snoozes: 2}, NotGivenUp},
-		"and on the last attempt":   {plain, queue, Case{Attempt: 3, Blame: BlameNobody, Snoozes: 2}, AttemptLimit},
-		"snoozed for too long":      {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Delay: 1, SnoozeTime: time.Hour}, NotGivenUp},
-		"snooze past ack timeout":   {plain, timedQueue, Case{Attempt: 1, Blame: BlameNobody, Delay: 10 * time.Second, Age: 10 * time.Second}, NotGivenUp},
-		"publish that cannot wait":  {plain, lossy, Case{Attempt: 1, Blame: BlameDestination, Handled: true}, NotGivenUp},
-		"shutdown with no refuge":   {plain, Source{}, Case{Attempt: 3, Blame: BlameConnection, Leaving: true}, AttemptLimit},
+		"below the attempt limit":       {plain, queue, Case{Attempt: 2}, NotGivenUp},
+		"at the attempt limit":          {plain, queue, Case{Attempt: 3}, AttemptLimit},
+		"unknown attempt":               {plain, queue, Case{}, NotGivenUp},
+		"permanent failure":             {plain, queue, Case{Attempt: 1, Blame: BlamePermanent}, NeverRetried},
+		"within the time limit":         {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour - 1}, NotGivenUp},
+		"at the time limit":             {Rules{MaxElapsed: time.Hour}, queue, Case{Elapsed: time.Hour}, TimeLimit},
+		"no limit":                      {Rules{}, queue, Case{Attempt: 1000}, NotGivenUp},
+		"dead letters and no limit":     {Rules{DeadLetter: true}, queue, Case{Attempt: 1}, NoRetries},
+		"replay without a limit":        {Rules{}, replay, Case{Attempt: 1}, NeverRetried},
+		"too many snoozes":              {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Snoozes: 2}, NotGivenUp},
+		"and on the last attempt":       {plain, queue, Case{Attempt: 3, Blame: BlameNobody, Snoozes: 2}, AttemptLimit},
+		"snoozed for too long":          {plain, queue, Case{Attempt: 1, Blame: BlameNobody, Delay: 1, SnoozeTime: time.Hour}, NotGivenUp},
+		"snooze past ack timeout":       {plain, timedQueue, Case{Attempt: 1, Blame: BlameNobody, Delay: 10 * time.Second, Age: 10 * time.Second}, NotGivenUp},
+		"publish that cannot wait":      {plain, lossy, Case{Attempt: 1, Blame: BlameDestination, Handled: true}, NotGivenUp},
+		"shutdown with nowhere to wait": {plain, Source{}, Case{Attempt: 3, Blame: BlameConnection, Leaving: true}, AttemptLimit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want := Fate{Action: Retry}
@@ -106,7 +106,7 @@ func TestWhereAMessageWaits(t *testing.T) {
 		"replay":                        {journaled, replay, Case{Blame: BlameDestination, Refused: time.Hour}, WaitUnacked},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tt.c.Attempt = 3 // the last, so that any attempt would give the message up
+			tt.c.Attempt = 3 // the last attempt, so that counting it would give the message up
 			if got := Decide(&tt.rules, &tt.source, &tt.c); got.Action != tt.want {
 				t.Errorf("got %+v, want the action %d", got, tt.want)
 			}

@@ -154,7 +154,7 @@ func TestPagesAreBoundedByCountAndSize(t *testing.T) {
 	}
 }
 
-// FuzzImport checks that input is refused by line, or gives letters that can be exported again.
+// FuzzImport checks that any input is either refused as invalid, or yields letters that survive another export.
 func FuzzImport(f *testing.F) {
 	line := export(f, sample())
 	for _, seed := range []string{line, "{\n" + line[1:], "\xff\xfe{\x00", strings.Replace(line, `Z","error":"busy"`, `+24:00","error":"busy"`, 1)} {

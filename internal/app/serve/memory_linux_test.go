@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/base/memlimit"
 )
 
-// The library reads fixed paths, so a child process makes the fixture files its root directory.
+// The cgroup library reads fixed paths, so the test runs a child process that chroots into the fixture files.
 func TestDefaultBudgetIsTheContainersLimit(t *testing.T) {
 	const rootVariable = "LONGSHORE_TEST_ROOT"
 	if root := os.Getenv(rootVariable); root != "" {

@@ -38,8 +38,8 @@ func socketOf(conn net.Conn) syscall.RawConn {
 	return socket
 }
 
-// deafen makes conn drop all packets, by requiring a higher time to live than they have.
-func deafen(t *testing.T, conn net.Conn) {
+// dropPackets makes conn drop all incoming packets, by requiring a higher TTL than they have.
+func dropPackets(t *testing.T, conn net.Conn) {
 	t.Helper()
 	socketOf(conn).Control(func(fd uintptr) {
 		if err := unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MINTTL, 255); err != nil {
@@ -61,7 +61,7 @@ func TestUnacknowledgedDataEndsTheConnection(t *testing.T) {
 	t.Parallel()
 	client, server := connect(t, new(net.Dialer))
 	limitRetransmission(socketOf(client), shortTimeout)
-	deafen(t, server)
+	dropPackets(t, server)
 	if err := writeUntilError(client, time.Minute); !errors.Is(err, syscall.ETIMEDOUT) {
 		t.Errorf("got %v, want the kernel's timeout", err)
 	}

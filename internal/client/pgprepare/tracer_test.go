@@ -47,7 +47,7 @@ func connect(t *testing.T, url string, tracer pgx.QueryTracer) client {
 	return client{conn, t}
 }
 
-// newTable returns a preparing client of a new database that has the table t.
+// newTable connects with a Tracer, and creates the table t.
 func newTable(t *testing.T, url string) client {
 	c := connect(t, url, new(Tracer))
 	c.run(createTable)
@@ -95,7 +95,7 @@ func TestWritesArePreparedAfterTheirTransaction(t *testing.T) {
 	c.run("COMMIT")
 	c.wantPrepared(2)
 	c.run(insert, 2)
-	c.try(insert, 2) // a duplicate key leaves it prepared
+	c.try(insert, 2) // the statement stays prepared after a duplicate key error
 	c.want("SELECT sum(generic_plans + custom_plans)::int FROM pg_prepared_statements", 2)
 }
 
@@ -110,7 +110,7 @@ func TestNothingIsPreparedThroughPgBouncer(t *testing.T) {
 	url := server.PgBouncer(t)
 	first, second := newTable(t, url), connect(t, url, new(Tracer))
 	for i := range 5 {
-		first.run("BEGIN") // so that there are two server connections
+		first.run("BEGIN") // the open transaction forces PgBouncer to use two server connections
 		first.run(insert, i)
 		second.run(insert, -1-i)
 		first.run("COMMIT")
@@ -118,7 +118,7 @@ func TestNothingIsPreparedThroughPgBouncer(t *testing.T) {
 	}
 }
 
-// A pooler that passes on real process IDs has started the process before its client connects.
+// A pooler may report real backend PIDs, but its backend was started before the client connected.
 func TestProcessThatIsOlderThanTheConnectionIsNotDirect(t *testing.T) {
 	c := connect(t, server.Database(t), nil)
 	if isDirect(t.Context(), c.Conn, time.Now().Add(time.Minute)) {
@@ -138,7 +138,7 @@ func TestNothingFailsThatWorksWithoutPreparing(t *testing.T) {
 		"DO $$ BEGIN EXECUTE 'DEALLOCATE ALL'; END $$",
 		"DISCARD ALL",
 	} {
-		// failures runs the statements before and after the change.
+		// failures reports which statements fail, in one round before the change and three after it.
 		failures := func(url string, tracer pgx.QueryTracer) (failed [4][4]bool) {
 			c := connect(t, url, tracer)
 			c.run("DROP TABLE IF EXISTS t; " + createTable)
@@ -199,7 +199,7 @@ func TestPlanForAnEmptyTableIsReplaced(t *testing.T) {
 	c.run("ALTER TABLE t SET (autovacuum_enabled = false)")
 	c.run("VACUUM t")
 	const update = "UPDATE t SET s = 'x' WHERE n = $1"
-	for range 10 { // PostgreSQL keeps the sixth plan
+	for range 10 { // PostgreSQL caches a generic plan from the sixth execution on
 		c.run(update, 0)
 	}
 	c.run("INSERT INTO t SELECT generate_series(1, 2000)")

@@ -63,7 +63,7 @@ func TestTextIsFoundInOtherSpellings(t *testing.T) {
 }
 
 func TestTextIsFoundInTheShortestBase64ThatCanHoldIt(t *testing.T) {
-	const text = "al?ce>>@example.com" // its encodings differ between the alphabets
+	const text = "al?ce>>@example.com" // its standard and URL-safe base64 encodings differ
 	for n := 1; n <= len(text); n++ {
 		for _, encoding := range []*base64.Encoding{base64.RawStdEncoding, base64.RawURLEncoding} {
 			run := encoding.EncodeToString([]byte(text[:n]))

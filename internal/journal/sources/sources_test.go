@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// service plays scripts against a record. A script has steps such as "start 1 pg orders/a", which
+// service simulates the replicas of a service from a script. For example, the step "start 1 pg orders/a"
 // starts replica 1 on the transport pg, with the subscription orders in the group a.
 type service struct {
 	State
@@ -28,7 +28,7 @@ func newService(s State) *service {
 	return &service{State: s, reports: map[int64]*Report{}, followers: map[int64]*Follower{}}
 }
 
-// missed shows the record to a replica.
+// missed passes the current record to a replica's Follower, and reports whether the replica missed a move.
 func (s *service) missed(id int64) bool {
 	var own []stored.Source
 	for _, r := range s.reports[id].Readings {
@@ -60,7 +60,7 @@ func (s *service) take(words []string) (err error) {
 	case "vouch":
 		s.AssumeDrained("e")
 		return s.Finish("e", false)
-	case "upgrade": // an earlier release has written the record so far
+	case "upgrade": // make the record look as if an earlier release had written it
 		s.Ends = nil
 		for _, source := range s.Sources {
 			source.Watched, source.Target, source.UnreadDismissed = false, false, false
@@ -160,7 +160,7 @@ const (
 
 type scriptCase struct{ name, script, want string }
 
-// runCases expects a result that contains want, or an empty one if that is empty.
+// runCases plays each script, and checks that its result contains want. An empty want requires an empty result.
 func runCases(t *testing.T, cases []scriptCase, result func(*service, error) string) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

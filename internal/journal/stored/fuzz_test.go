@@ -18,7 +18,7 @@ import (
 
 var sample = core.Message{Name: "orders", Payload: []byte("\x00\xff"), Headers: core.Headers{{Name: "a", Value: []byte{}}, {Name: "b"}}}
 
-// fuzz checks that any bytes with a valid checksum are either damaged or survive a round trip.
+// fuzz checks that any input with a valid checksum is either reported as damaged or survives a round trip.
 func fuzz[T any](f *testing.F, seed T, encode func([]byte, *T) []byte, decode func([]byte) (T, error), damaged error) {
 	whole := encode(nil, &seed)
 	for n := range whole {

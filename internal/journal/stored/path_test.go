@@ -4,7 +4,7 @@ package stored
 
 import "testing"
 
-func TestAddressesAreToldFromPaths(t *testing.T) {
+func TestAddressesAreDistinguishedFromPaths(t *testing.T) {
 	for path, want := range map[string]bool{
 		"host=db user=app dbname=shop":          true,
 		"port=5432 dbname = shop":               true,

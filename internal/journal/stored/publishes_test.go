@@ -31,7 +31,7 @@ func TestPublishesKeepTheirStoredFormat(t *testing.T) {
 		if got := string(EncodePublishes(want).encoded); got != storedPublishes {
 			t.Errorf("got %q, want %q", got, storedPublishes)
 		}
-		// Earlier releases store nothing behind the publishes.
+		// In records from earlier releases, the publishes are the last field.
 		released := "\x01\x02\x01i\x01p\x01c\x01s\x01t\x02!u" + string(rune(len(storedPublishes))) + storedPublishes
 		data := DecodeHostData([]byte(released))
 		got, err := data.Publishes.Decode(data.Carry)

@@ -24,7 +24,7 @@ func in(e encoding.Encoding, text string) string {
 	return encoded
 }
 
-// expect checks a result against want, which is a text, or "error: " and a part of the error.
+// expect checks that got equals want. If want starts with "error: ", err must contain the rest of it.
 func expect(t *testing.T, got string, err error, want string) {
 	t.Helper()
 	cause, fails := strings.CutPrefix(want, "error: ")
