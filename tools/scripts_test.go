@@ -63,12 +63,12 @@ func TestTierFailsIfAnyModuleFails(t *testing.T) {
 
 func TestIntegrationTierLeavesOutPackagesWithoutTaggedTests(t *testing.T) {
 	fakeProgram(t, "go", `case $1 in
-		list) for dir in host internal/text/settingvalue docs; do echo "$PWD/$dir"; done ;;
+		list) for dir in host internal/text/settingvalue test/docs; do echo "$PWD/$dir"; done ;;
 		test) echo "$@" ;;
 		esac`)
 	t.Setenv("GO", "go")
 	t.Setenv("TESTED_MODULES", "")
-	wantRun(t, 0, ` integration \./docs\n`, "./test.sh", "integration")
+	wantRun(t, 0, ` integration \./test/docs\n`, "./test.sh", "integration")
 }
 
 func TestIntegrationTierRunsOnlyTaggedTests(t *testing.T) {

@@ -14,10 +14,10 @@ flags=(-count=1 -timeout 45m -p 4 -toolexec "'$PWD/tools/toolexec.sh'")
 
 # The packages that take longest, or mostly wait, start first so that none is left to run alone.
 if [ "$tier" = default ]; then
-	everything=(./host/test/... ./internal/testkit/faulty ./cmd/longshore ./docs ./plugins/... ./test/... ./...)
+	everything=(./host/test/... ./internal/testkit/faulty ./cmd/longshore ./test/docs ./plugins/... ./test/... ./...)
 	export LINK_CACHE=$PWD/.cache/tests
 else
-	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./examples/... ./test/... ./host/... ./...)
+	everything=(./test/crash ./internal/testkit/faulty ./plugins/... ./host/test/... ./test/examples ./examples/... ./test/... ./host/... ./...)
 	flags+=(-tags integration -short -exec "'$PWD/tools/testexec.sh' $tier")
 fi
 

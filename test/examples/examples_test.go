@@ -79,22 +79,22 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 // compare compares an example's output with its expected.txt.
 func compare(t *testing.T, name, got, log string) {
 	t.Helper()
-	if diff := cmp.Diff(readText(t, filepath.Join(name, "expected.txt")), got); diff != "" {
+	if diff := cmp.Diff(readText(t, filepath.Join("../../examples", name, "expected.txt")), got); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
 	}
 }
 
 // A retry can overtake unread input, so the order of the lines varies.
 func TestFilter(t *testing.T) {
-	out, log := run(t, "..", "filter/words.txt", "longshore", "run", "examples/filter/filter.yaml")
-	want := slices.Sorted(strings.Lines(readText(t, "filter/expected.txt")))
+	out, log := run(t, "../..", "../../examples/filter/words.txt", "longshore", "run", "examples/filter/filter.yaml")
+	want := slices.Sorted(strings.Lines(readText(t, "../../examples/filter/expected.txt")))
 	if diff := cmp.Diff(want, slices.Sorted(strings.Lines(out))); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
 	}
 }
 
 func TestReadmeServiceIsShort(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, "shipping/main.go"), "\n)\n") // after the imports
+	_, code, _ := strings.Cut(readText(t, "../../examples/shipping/main.go"), "\n)\n") // after the imports
 	code, _, _ = strings.Cut(code, "func ship(")
 	if n := strings.Count(code, "\n"); n == 0 || n > 20 {
 		t.Errorf("it has %d lines besides its imports and handler, want 20 at most", n)
@@ -102,15 +102,15 @@ func TestReadmeServiceIsShort(t *testing.T) {
 }
 
 func TestShopWiringIsShort(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, "shop/main.go"), "\n)\n") // after the imports
+	_, code, _ := strings.Cut(readText(t, "../../examples/shop/main.go"), "\n)\n") // after the imports
 	if n := strings.Count(code, "\n"); n == 0 || n > 40 {
 		t.Errorf("it has %d lines besides its imports, want 40 at most", n)
 	}
 }
 
 func TestTestingGuideShowsTheShopsTests(t *testing.T) {
-	tests := readText(t, "shop/main_test.go") + readText(t, "shop/postgres_test.go")
-	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../docs/guides/testing.md"), -1) {
+	tests := readText(t, "../../examples/shop/main_test.go") + readText(t, "../../examples/shop/postgres_test.go")
+	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../../docs/guides/testing.md"), -1) {
 		if m[1] != "diff" && !strings.Contains(tests, m[2]) { // TestDebuggingGuide applies the diff
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
 		}
@@ -119,11 +119,11 @@ func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 
 func TestServiceFileReferenceExampleRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "service.yaml")
-	example := codeBlock.FindStringSubmatch(readText(t, "../docs/reference/service-file.md"))[2]
+	example := codeBlock.FindStringSubmatch(readText(t, "../../docs/reference/service-file.md"))[2]
 	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "longshore", "run", file)
+	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "longshore", "run", file)
 	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
 		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
 	}

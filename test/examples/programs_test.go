@@ -9,13 +9,13 @@ import (
 )
 
 func TestQuickstartProgram(t *testing.T) {
-	out, log := run(t, t.TempDir(), "quickstart/orders.txt", "quickstart") // it creates a journal
+	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "quickstart") // it creates a journal
 	compare(t, "quickstart", out, log)
 }
 
 func TestQueueWorkers(t *testing.T) {
 	t.Parallel()
-	out, log := run(t, "..", "", "queue-workers")
+	out, log := run(t, "../..", "", "queue-workers")
 	compare(t, "queue-workers", out, log)
 }
 
@@ -23,14 +23,14 @@ func TestQueueWorkers(t *testing.T) {
 func TestAuditLog(t *testing.T) {
 	dir := t.TempDir()
 	var got, logs strings.Builder
-	for line := range strings.Lines(readText(t, "audit-log/expected.txt")) {
+	for line := range strings.Lines(readText(t, "../../examples/audit-log/expected.txt")) {
 		command, found := strings.CutPrefix(line, "$ ")
 		if !found {
 			continue
 		}
 		call, input, redirected := strings.Cut(strings.TrimSpace(command), " < ")
 		if redirected {
-			input = filepath.Join("audit-log", input)
+			input = filepath.Join("../../examples/audit-log", input)
 		}
 		out, log := run(t, dir, input, strings.Fields(call)...)
 		got.WriteString(line + out)

@@ -42,7 +42,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 			}
 		case "text": // checked against the output of the sh blocks
 		case "go":
-			if !strings.HasSuffix(readText(t, "shipping/main.go"), body) {
+			if !strings.HasSuffix(readText(t, "../../examples/shipping/main.go"), body) {
 				t.Errorf("%s: the Go example differs from shipping/main.go", page)
 			}
 		default:
@@ -67,11 +67,11 @@ func checkExcerpts(t *testing.T, page, output string) {
 func TestReadmeAndQuickstartRun(t *testing.T) {
 	t.Parallel()
 	dir := tempdir.Short(t)
-	for _, page := range []string{"../README.md", "../docs/guides/quickstart.md"} {
+	for _, page := range []string{"../../README.md", "../../docs/guides/quickstart.md"} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			script, want := pageScript(t, page)
 			cmd := exec.CommandContext(t.Context(), "sh", "-exc", script)
-			cmd.Dir = ".."
+			cmd.Dir = "../.."
 			cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOBIN="+dir, "TMPDIR="+dir, "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=", "GOSUMDB=off")
 			var log strings.Builder
 			cmd.Stderr = &log

@@ -38,7 +38,7 @@ func TestExamplesOverBrokers(t *testing.T) {
 		{"keyed-order", []string{pulsar.URL()}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			out, log := run(t, "..", "", append([]string{tt.name}, tt.args...)...)
+			out, log := run(t, "../..", "", append([]string{tt.name}, tt.args...)...)
 			compare(t, tt.name, out, log)
 		})
 	}
@@ -48,7 +48,7 @@ func TestExamplesOverBrokers(t *testing.T) {
 // pulsarFirstSteps sends an order to the guide's service file.
 func pulsarFirstSteps(t *testing.T, url string) {
 	dir := t.TempDir()
-	guide, err := os.ReadFile("../docs/reference/transports/pulsar.md")
+	guide, err := os.ReadFile("../../docs/reference/transports/pulsar.md")
 	if err != nil {
 		t.Fatal(err)
 	}

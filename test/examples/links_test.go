@@ -21,7 +21,7 @@ var (
 )
 
 func TestMarkdownLinksResolve(t *testing.T) {
-	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -68,21 +68,21 @@ func anchors(t *testing.T, page string) []string {
 }
 
 func TestIndexListsEveryExample(t *testing.T) {
-	entries, err := os.ReadDir(".")
+	entries, err := os.ReadDir("../../examples")
 	if err != nil {
 		t.Fatal(err)
 	}
-	index := readText(t, "README.md")
+	index := readText(t, "../../examples/README.md")
 	for _, e := range entries {
 		if e.IsDir() && !strings.Contains(index, "]("+e.Name()+")") {
-			t.Errorf("README.md does not list %s", e.Name())
+			t.Errorf("examples/README.md does not list %s", e.Name())
 		}
 	}
 }
 
 func TestManualIndexListsEveryPage(t *testing.T) {
-	index := readText(t, "../docs/README.md")
-	err := fs.WalkDir(os.DirFS("../docs"), ".", func(path string, _ fs.DirEntry, err error) error {
+	index := readText(t, "../../docs/README.md")
+	err := fs.WalkDir(os.DirFS("../../docs"), ".", func(path string, _ fs.DirEntry, err error) error {
 		if filepath.Ext(path) == ".md" && path != "README.md" && !strings.Contains(index, "]("+path+")") {
 			t.Errorf("docs/README.md does not list %s", path)
 		}

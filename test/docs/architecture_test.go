@@ -11,8 +11,8 @@ import (
 )
 
 func TestArchitectureTreeMatchesTheFolders(t *testing.T) {
-	children, path := make(map[string][]string), []string{".."}
-	for line := range strings.Lines(codeBlocks(t, readFile(t, "internals/architecture.md"), "text")[0]) {
+	children, path := make(map[string][]string), []string{"../.."}
+	for line := range strings.Lines(codeBlocks(t, readFile(t, "../../docs/internals/architecture.md"), "text")[0]) {
 		indented, _, _ := strings.Cut(line, "/")
 		path = path[:1+strings.Count(indented, "  ")]
 		parent, name := filepath.Join(path...), strings.TrimSpace(indented)

@@ -23,6 +23,6 @@ type OrderCancelled struct{ OrderID string }
 
 var reserve, release func(context.Context, string) error
 `
-	snippets := codeBlocks(t, readFile(t, "reference/events.md"), "go")
+	snippets := codeBlocks(t, readFile(t, "../../docs/reference/events.md"), "go")
 	run(t, newModule(t, declarations+strings.Join(snippets, "")), "go build")
 }

@@ -50,17 +50,17 @@ func TestTutorial(t *testing.T) {
 			"127.0.0.1:8080", api, "127.0.0.1:8081", address(), "127.0.0.1:9090", address(), "127.0.0.1:9091", address(),
 		),
 	}
-	for step := range strings.SplitSeq(readText(t, "../docs/guides/tutorial.md"), "\n## ") {
+	for step := range strings.SplitSeq(readText(t, "../../docs/guides/tutorial.md"), "\n## ") {
 		title, _, _ := strings.Cut(step, "\n")
 		t.Log(title)
 		r.follow(t, step)
 	}
 
 	t.Run("ends with the code of examples/shop", func(t *testing.T) {
-		files, _ := filepath.Glob("shop/*.go")
+		files, _ := filepath.Glob("../../examples/shop/*.go")
 		for _, file := range files {
 			// The example's broker.go chooses between the tutorial's two versions of that file.
-			if strings.HasSuffix(file, "_test.go") || file == "shop/broker.go" {
+			if strings.HasSuffix(file, "_test.go") || file == "../../examples/shop/broker.go" {
 				continue
 			}
 			_, want, _ := strings.Cut(readText(t, file), "package main")
@@ -203,7 +203,7 @@ func (r *reader) run(t *testing.T, commands string) string {
 // shell returns a command that runs a script in the checkout.
 func shell(ctx context.Context, script string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
-	cmd.Dir = ".."
+	cmd.Dir = "../.."
 	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOSUMDB=off", "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=")
 	return cmd
 }

@@ -50,8 +50,8 @@ func TestEmbeddingGuide(t *testing.T) {
 		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
 		dead    = "order has no address"
 	)
-	page := readFile(t, "reference/go-service.md")
-	program := readFile(t, "../examples/quickstart/main.go")
+	page := readFile(t, "../../docs/reference/go-service.md")
+	program := readFile(t, "../../examples/quickstart/main.go")
 	blockUnder := func(t *testing.T, heading, language string) string {
 		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
 		return codeBlocks(t, rest, language)[0]
@@ -76,7 +76,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		dir := newModule(t, program)
 		var snippets []string
 		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry"} {
-			snippets = append(snippets, codeBlocks(t, readFile(t, "reference/"+name+".md"), "go")...)
+			snippets = append(snippets, codeBlocks(t, readFile(t, "../../docs/reference/"+name+".md"), "go")...)
 		}
 		// This one needs GORM, so examples/database-sql tests it.
 		snippets = slices.DeleteFunc(snippets, func(s string) bool { return strings.Contains(s, "gorm.DB") })
@@ -90,14 +90,14 @@ func TestEmbeddingGuide(t *testing.T) {
 func newModule(t *testing.T, program string) string {
 	t.Helper()
 	const module = "github.com/longshore-go/longshore"
-	root, err := filepath.Abs("..")
+	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	writeFile(t, dir, "main.go", program)
-	writeFile(t, dir, "go.mod", readFile(t, "../go.mod"))
-	writeFile(t, dir, "go.sum", readFile(t, "../go.sum"))
+	writeFile(t, dir, "go.mod", readFile(t, "../../go.mod"))
+	writeFile(t, dir, "go.sum", readFile(t, "../../go.sum"))
 	edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-module=example.com/shop",
 		"-require="+module+"@v0.0.0", "-replace="+module+"="+root,
 		"-tool="+module+"/plugins/pipe/longshore-transport-pipe", filepath.Join(dir, "go.mod"))

@@ -68,7 +68,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	dir := newModule(t, transportProgram)
 	programs := []string{"./cmd/longshore"}
 	for i, p := range pages {
-		text := readFile(t, "reference/transports/"+p.name+".md")
+		text := readFile(t, "../../docs/reference/transports/"+p.name+".md")
 		register := fmt.Sprint("register", i)
 		local := strings.NewReplacer("register", register, "kafka.example.com", "127.0.0.1", "/run/secrets/kafka", "password")
 		writeFile(t, dir, p.name+".go", fmt.Sprintf(transportFile, local.Replace(codeBlocks(t, text, "go")[0]), p.name, register))

@@ -16,5 +16,5 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 `
-	run(t, newModule(t, imports+codeBlocks(t, readFile(t, "guides/erase.md"), "go")[0]), "go build")
+	run(t, newModule(t, imports+codeBlocks(t, readFile(t, "../../docs/guides/erase.md"), "go")[0]), "go build")
 }

@@ -31,7 +31,7 @@ import (
 
 func TestDebeziumGuide(t *testing.T) {
 	t.Parallel()
-	blocks := codeBlocks(t, readFile(t, "guides/change-data-capture.md"), "go")
+	blocks := codeBlocks(t, readFile(t, "../../docs/guides/change-data-capture.md"), "go")
 	dir := newModule(t, debeziumImports+strings.Join(blocks, ""))
 	if err := os.CopyFS(dir, os.DirFS("testdata/debezium")); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,6 @@ package examples
 import "testing"
 
 func TestPythonWorker(t *testing.T) {
-	out, log := run(t, "..", "filter/words.txt", "longshore", "run", "examples/python-worker/service.yaml")
+	out, log := run(t, "../..", "../../examples/filter/words.txt", "longshore", "run", "examples/python-worker/service.yaml")
 	compare(t, "python-worker", out, log)
 }

@@ -17,7 +17,7 @@ func TestEveryLogCodeIsDocumented(t *testing.T) {
 	// A row has a code, a level, a meaning and advice.
 	row := regexp.MustCompile("(?m)^\\| `(L-[A-Z-]+)` \\|(?: [^|]+ \\|){3}$")
 	documented := map[string]bool{}
-	for _, m := range row.FindAllStringSubmatch(readFile(t, "reference/log-codes.md"), -1) {
+	for _, m := range row.FindAllStringSubmatch(readFile(t, "../../docs/reference/log-codes.md"), -1) {
 		documented[m[1]] = true
 	}
 	defined := map[string]bool{}

@@ -12,7 +12,7 @@ import (
 
 func TestEveryAlertPointsToItsSectionOfTheOnCallGuide(t *testing.T) {
 	var alerts, sections []string
-	for _, rule := range strings.Split(readFile(t, "../deploy/alerts.yml"), "- alert: ")[1:] {
+	for _, rule := range strings.Split(readFile(t, "../../deploy/alerts.yml"), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
 		alerts = append(alerts, name)
 		runbook := "runbook: docs/guides/on-call.md#" + strings.ToLower(name) + "\n"
@@ -21,7 +21,7 @@ func TestEveryAlertPointsToItsSectionOfTheOnCallGuide(t *testing.T) {
 		}
 	}
 	heading := regexp.MustCompile(`(?m)^## (Longshore\w+)$`)
-	for _, m := range heading.FindAllStringSubmatch(readFile(t, "guides/on-call.md"), -1) {
+	for _, m := range heading.FindAllStringSubmatch(readFile(t, "../../docs/guides/on-call.md"), -1) {
 		sections = append(sections, m[1])
 	}
 	if diff := cmp.Diff(sections, alerts); diff != "" {
