@@ -44,7 +44,7 @@ func (c brokerCase) run(b *testing.B) {
 		variant{"default", func(s *sample) { c.service(s).publish(c.fill(s, 1)) }},
 		variant{"watermill", func(s *sample) { c.watermill(s, c.fill(s, 1), "-publish") }},
 		variant{c.client, func(s *sample) { c.clientPublish(s, c.address, c.fill(s, 1)) }})
-	// A slow handler takes so few messages that even a queue can be reused.
+	// A slow handler consumes so few messages that the backlog can be reused, even in a queue.
 	slow := func(times int) func(*sample) {
 		return func(s *sample) { c.service(s).consumeSlowly(reused(s, times*s.n), c.newGroup())() }
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/schemaregistry"
 )
 
-// BenchmarkRouting gives the same messages to one handler, and to ten by a header.
+// BenchmarkRouting compares a single handler with ten handlers that a header selects.
 func BenchmarkRouting(b *testing.B) {
 	orders := source.Options{Size: payloadSize, Types: 10}
 	compare(b, "json", 100_000,
@@ -51,7 +51,7 @@ func BenchmarkRegistry(b *testing.B) {
 		unframed(order, json.Marshal, "application/json"),
 		framed(order, schemaregistry.JSON, schemaregistry.WithSchema[source.Order](schemaregistry.JSON, `{"title":"Order"}`)))
 
-	// A generated type of about an order's shape.
+	// apipb.Method is a generated protobuf type with fields similar to an order's.
 	method := &apipb.Method{Name: order.ID, RequestTypeUrl: order.Note, RequestStreaming: true, ResponseStreaming: true}
 	compare(b, "protobuf", 400_000,
 		unframed(method, func(any) ([]byte, error) { return proto.Marshal(method) }, "application/protobuf"),

@@ -22,7 +22,7 @@ import (
 
 // BenchmarkFind searches a PostgreSQL queue through a service's plugin, as the console does.
 //
-// One server has 10,000 messages of package workload for a group that nobody reads, and another 1,000,000.
+// One server has a backlog of 10,000 workload messages that no consumer reads, and another has 1,000,000.
 // The ratios divide the large queue's figure by the small one's, except flow-ratio. That is the rate
 // of other traffic during a search for absent text, divided by its mean rate before and after.
 func BenchmarkFind(b *testing.B) {
@@ -54,7 +54,7 @@ func seconds(f func()) float64 {
 	return time.Since(start).Seconds()
 }
 
-// startFinder starts a service beside n queued messages.
+// startFinder starts a service, and adds n messages to a queue that it does not read.
 func (s *sample) startFinder(url string, n int) finder {
 	f, pool := finder{loop: s.startLoop(url)}, postgres.Pool(s, url)
 	f.journal = operator.Of(s.pgJournal(pool).Admin())
@@ -63,7 +63,7 @@ func (s *sample) startFinder(url string, n int) finder {
 	_, err := pool.Exec(f.ctx, `INSERT INTO longshore_queue.messages (xid, published_at, key, slot, topic, headers, payload)
 		SELECT pg_current_xact_id(), now(), i, 0, 'idle', ARRAY['partition-key', i::text]::bytea[], $2 FROM generate_series(1, $1) i`, n, order)
 	f.check(err)
-	// The last two would otherwise start during a measurement.
+	// PostgreSQL would otherwise run the vacuum and the checkpoint during a measurement.
 	for _, statement := range []string{"SELECT longshore_queue.create_group('idle', 'idle')", "VACUUM ANALYZE longshore_queue.messages", "CHECKPOINT"} {
 		_, err = pool.Exec(f.ctx, statement)
 		f.check(err)
@@ -71,7 +71,7 @@ func (s *sample) startFinder(url string, n int) finder {
 	return f
 }
 
-// firstPageRatio divides the time of f's first page by that of another's, and returns the median of some pairs.
+// firstPageRatio divides the time to fetch f's first page by the time for other's. It returns the median of 7 runs.
 func (f finder) firstPageRatio(other finder, q search.Query) float64 {
 	firstPage := func(j *operator.Journal) float64 {
 		return seconds(func() {
@@ -103,14 +103,14 @@ func (f finder) peakHeap(q search.Query) (peak float64) {
 	f.check(f.searchAll(f.ctx, q, func() {
 		var stats runtime.MemStats
 		runtime.GC()
-		runtime.GC() // the second empties the pools
+		runtime.GC() // the second collection empties every sync.Pool
 		runtime.ReadMemStats(&stats)
 		peak = max(peak, float64(stats.HeapAlloc))
 	}))
 	return peak
 }
 
-// flowDuring is like flow, while searches follow each other.
+// flowDuring is like flow, with the search q running repeatedly in the background.
 func (f finder) flowDuring(q search.Query, n int) float64 {
 	ctx, stop := context.WithCancel(f.ctx)
 	var searches sync.WaitGroup

@@ -30,12 +30,12 @@ const (
 	sensorPayloadSize = 200
 	// maxDirect limits the number of messages that measure direct forwarding.
 	maxDirect = 100_000
-	// defaultIdle is the longest time between two tries of a stored publish.
+	// defaultIdle is how long the idle cost is measured. It equals the longest delay between publish retries.
 	defaultIdle = 30 * time.Second
 	idleEnv     = "LONGSHORE_BENCH_IDLE"
 )
 
-// BenchmarkGateway forwards from one Mosquitto to another through a cut of the uplink, with
+// BenchmarkGateway forwards from one Mosquitto to another across an outage of the uplink, with
 // longshore run and a SQLite journal. It reports:
 //
 //   - disk-B/msg: the largest size of the journal, without SQLite's log of up to 35 MB
@@ -65,7 +65,7 @@ func (s *sample) gateway(policy string) {
 	path := filepath.Join(g.Dir, "gateway.db")
 	s.awaitStored(path)
 	drain := s.waitAndDrain(up, g.Process.PID())
-	s.check(g.Process.Stop()) // moves the log into the file, which never shrinks
+	s.check(g.Process.Stop()) // checkpoints SQLite's log into the database file, which never shrinks
 	s.reportDisk(path)
 	s.ReportMetric(direct, "direct-msg/s")
 	s.ReportMetric(drain/direct, "drain/direct")
@@ -101,7 +101,7 @@ func (s *sample) bridge() {
 	s.waitAndDrain(up, server.Process.PID())
 }
 
-// startMosquitto starts a broker whose queues hold any backlog.
+// startMosquitto starts a broker whose queue limit is high enough for any backlog.
 func (s *sample) startMosquitto(lines ...string) *mosquitto.Broker {
 	lines = append([]string{"max_queued_messages 100000000", "set_tcp_nodelay true"}, lines...)
 	return mosquitto.Start(s, mosquitto.Config{Quiet: true, Persistent: true, DefaultLimits: true, Lines: lines})
@@ -166,7 +166,7 @@ func (s *sample) reportDisk(path string) {
 	s.ReportMetric(float64(info.Size())/float64(s.n), "disk-B/msg")
 }
 
-// waitAndDrain measures a process that holds the whole backlog, and returns the rate of the drain.
+// waitAndDrain measures the idle process pid, then restores the uplink and returns the rate of the drain.
 func (s *sample) waitAndDrain(up *uplink, pid int) float64 {
 	s.reportIdle(withPlugins(pid))
 	up.link.Resume()

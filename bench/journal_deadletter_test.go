@@ -32,9 +32,9 @@ type letterJournal struct {
 	log   string // the path of SQLite's write-ahead log
 }
 
-// BenchmarkDeadLetters measures an operator's queries, and what they cost the service.
+// BenchmarkDeadLetters measures an operator's queries, and how much they slow down the service.
 //
-// The search matches a third of the letters, and an erasure 100. Each journal write beside them has 128 KiB.
+// The search matches a third of the dead letters, and an erasure 100. Concurrent journal writes are 128 KiB each.
 func BenchmarkDeadLetters(b *testing.B) {
 	pg := sync.OnceValue(func() pgServer { return newPGServer(b) })
 	open := map[string]func(s *sample) letterJournal{
@@ -120,14 +120,14 @@ func erasePerson(ctx context.Context, j letterJournal) error {
 		return err
 	}
 	r, err := erase.Run(ctx, j.admin, erase.Query{Text: address}, func(erase.Report) error { return nil })
-	if r.Deleted == len(letters) && len(r.Gaps) == 1 && r.Gaps[0].Reason == "files" { // a large SQLite file is in use
+	if r.Deleted == len(letters) && len(r.Gaps) == 1 && r.Gaps[0].Reason == "files" { // the files of a large SQLite journal are still in use
 		return nil
 	}
 	return err
 }
 
-// writeDuring measures the delay of the service's writes, while an operator runs a search again
-// and again. search may be nil. The writes are large, to need checkpoints.
+// writeDuring measures the latency of the service's writes while an operator repeats a search.
+// search may be nil. The writes are large, so that they cause checkpoints.
 func writeDuring(search func(context.Context, letterJournal) error) func(*sample, letterJournal, int) {
 	return func(s *sample, j letterJournal, _ int) {
 		ctx, cancel := context.WithCancel(s.ctx)
@@ -176,8 +176,8 @@ func writeDuring(search func(context.Context, letterJournal) error) func(*sample
 	}
 }
 
-// browseDeadLetters reads the groups and three pages of 50, each time from another position:
-// one of all letters, one of a subscription and one of a group. It reports letters listed.
+// browseDeadLetters repeatedly reads the groups and three pages of 50: unfiltered, by subscription and by
+// group. Each round starts at a different position. It reports the dead letters listed per second.
 func (s *sample) browseDeadLetters(j letterJournal, n int) {
 	const views = 100
 	admin := j.admin

@@ -27,7 +27,7 @@ const storeBatch = 500
 
 // BenchmarkJournal measures the SQLite journal. The baseline for storing is a batched, synced
 // insert through the same driver. The backlog rows store copies, and publish them after a restart.
-// With random delays they come due in another order than they were stored, so each is on another page.
+// With random delays, copies become due out of storage order, so each is read from a different page.
 //
 // The journal's indexes cause most of the cost of storing a retry. That cost rises by about half once
 // the journal outgrows SQLite's page cache, and then stays the same: 400,000 retries run at the rate
@@ -116,8 +116,8 @@ func (s *sample) inserter(indexes string) func([]host.JournalEntry) {
 	}
 }
 
-// backlog lets one host store s.n retries, and a second host publish them. The cost per
-// retry is the sum of both.
+// backlog stores s.n retries with one host, and publishes them with a second. The reported cost
+// per retry covers both steps.
 func backlog(s *sample, jitter time.Duration) {
 	defer s.peakMemory()()
 	dir := s.TempDir()
@@ -180,7 +180,7 @@ func (j futureJournal) Stats(ctx context.Context) ([]host.JournalStats, error) {
 	return stats, err
 }
 
-// peakMemory returns a function that reports this process's peak resident size since.
+// peakMemory resets this process's peak resident size, and returns a function that reports the new peak.
 func (s *sample) peakMemory() (report func()) {
 	if runtime.GOOS != "linux" {
 		return func() { s.Log("resident memory is measured only on Linux") }

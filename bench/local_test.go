@@ -84,7 +84,7 @@ func (c mqttCase) retryCost(s *sample, rules ...host.Rule) {
 }
 
 // waitInBurst reports how long new messages wait for a handler while retries are due, in units
-// of the handler's time. The window of so slow a handler is one message.
+// of the handler's duration. With such a slow handler, the prefetch window is one message.
 func waitInBurst(s *sample, due int) {
 	const work = 20 * time.Millisecond
 	j := s.journal(s.TempDir())
@@ -119,7 +119,7 @@ func waitingLocally(s *sample, rules ...host.Rule) {
 	s.ReportMetric(float64(s.n)/time.Since(start).Seconds(), "msg/s")
 }
 
-// drainOneKey measures how fast messages that waited behind one key are handled.
+// drainOneKey measures the rate of handling a stored backlog whose messages all have the same key.
 func drainOneKey(s *sample) {
 	j, m := s.journal(s.TempDir()), s.meter(payloadSize)
 	held := localretry.Entry{Endpoint: "bench", Subscription: "orders", Message: core.Message{Payload: payload}, Due: time.Now(), OrderKey: "hot"}

@@ -31,8 +31,8 @@ const (
 	slowWork      = 500 * time.Millisecond // lets the windows fill
 )
 
-// BenchmarkMemory measures the peak anonymous memory of a service that starts behind, from its
-// startup to its shutdown. The service has the defaults of package service, a SQLite journal, and 16
+// BenchmarkMemory measures the peak anonymous memory of a service that starts with a backlog, from
+// startup to shutdown. The service has the defaults of package service, a SQLite journal, and 16
 // workers for each subscription. It runs without a limit, with only GOMEMLIMIT=120MiB, and with only a
 // budget of 256 MiB. Run it outside a container with a memory limit, which would set a budget too.
 //
@@ -97,8 +97,8 @@ type memoryBroker func(s *sample, topics []string) memoryEndpoint
 
 type memoryEndpoint struct {
 	transport           string
-	publisher, consumer map[string]any // the settings of each side
-	options             map[string]any // of the subscriptions
+	publisher, consumer map[string]any // endpoint settings
+	options             map[string]any // subscription options
 }
 
 func brokerAt(transport, addressKey, url string) memoryBroker {
@@ -126,8 +126,8 @@ func sqsAt(url string) memoryBroker {
 
 type memoryCase struct {
 	busy, idle int           // subscriptions with and without a backlog
-	size       int           // of a payload
-	work       time.Duration // of a handler call
+	size       int           // payload size in bytes
+	work       time.Duration // duration of a handler call
 	// If retryAfter is set, a first process fails every message and stores its retry. Its
 	// figures start with "store-". A second process starts when all of the retries are due.
 	retryAfter time.Duration
@@ -191,7 +191,7 @@ func (c memoryCase) consume(s *sample, backlogs workload.Backlogs) {
 	s.runBacklogs("", backlogs)
 }
 
-// runBacklogs runs the service to its end. It reports the figures with a prefix on their units.
+// runBacklogs runs the service until it exits. It adds prefix to the name of each reported metric.
 func (s *sample) runBacklogs(prefix string, backlogs workload.Backlogs) {
 	p := s.startConsumer(programtest.Path(s, "./bench/backlogs"), s.asJSON(backlogs))
 	report := s.watchMemory(prefix, p.pid)

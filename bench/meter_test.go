@@ -105,7 +105,7 @@ func (s *sample) reportDelays(delays []time.Duration) {
 
 func measuredPIDs() []int { return withPlugins(os.Getpid()) }
 
-// withPlugins returns a process, then its plugins. Brokers and peers are
+// withPlugins returns the PID of a host, followed by those of its plugins. Brokers and peers are
 // excluded. It returns nil on systems other than Linux.
 func withPlugins(host int) []int {
 	if runtime.GOOS != "linux" {
@@ -149,8 +149,8 @@ func (s *sample) reportMemory(host int) {
 	}
 }
 
-// watchMemory samples the anonymous memory of a process and its only plugin, because Linux keeps no
-// peak of it. report ends the sampling, and reports the peak of each and the peak of their sum.
+// watchMemory samples the anonymous memory of a host and its only plugin, because Linux does not record
+// that peak. report ends the sampling, and reports the peak of each and the peak of their sum.
 func (s *sample) watchMemory(prefix string, host int) (report func()) {
 	const interval = 5 * time.Millisecond
 	if runtime.GOOS != "linux" {
@@ -163,7 +163,7 @@ func (s *sample) watchMemory(prefix string, host int) (report func()) {
 		var plugins []int
 		for ctx.Err() == nil {
 			inHost, inPlugin := anonymousMemory(host), anonymousMemory(plugins...)
-			if inPlugin == 0 { // the search is too slow to repeat while the plugin runs
+			if inPlugin == 0 { // scanning /proc is slow, so do it only until the plugin is found
 				plugins = withPlugins(host)[1:]
 			}
 			hostPeak = max(hostPeak, inHost)
@@ -181,7 +181,7 @@ func (s *sample) watchMemory(prefix string, host int) (report func()) {
 	}
 }
 
-// anonymousMemory returns the resident bytes of some Linux processes that no file backs.
+// anonymousMemory returns the total anonymous resident memory of Linux processes, in bytes.
 func anonymousMemory(pids ...int) (total float64) {
 	for _, pid := range pids {
 		kib, _ := readProcField(pid, "status", "RssAnon") // 0 if the process has exited

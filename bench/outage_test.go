@@ -38,8 +38,8 @@ func BenchmarkOutage(b *testing.B) {
 		}})
 }
 
-// forwardBeside measures forwards while a second subscription forwards from one subject to another.
-// The measurement begins when prepare has returned.
+// forwardBeside measures one subscription's forwarding rate while a second subscription forwards
+// between the subjects from and to. The measurement starts when prepare returns.
 func (c brokerCase) forwardBeside(s *sample, from, to string, prepare func(*host.Host)) {
 	service := s.service(s.plugin(c.transport), map[string]any{c.addressKey: c.address})
 	e := service.endpoint

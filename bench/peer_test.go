@@ -30,8 +30,8 @@ import (
 
 const peerEnv = "LONGSHORE_BENCH_PEER"
 
-// A peer is the other end of a transport, the same for every variant. It runs in
-// a child process so that its CPU time is not counted.
+// A peer publishes the messages that a benchmark consumes, or the reverse. All variants use the same
+// peer. It runs in a child process so that its CPU time is not counted.
 type peer struct {
 	Transport string
 	Settings  any
@@ -39,7 +39,7 @@ type peer struct {
 	Publish   int            // messages to publish; a peer with 0 consumes instead
 	Options   map[string]any // for publishing
 	Orders    bool           // publish the messages of package workload
-	Every     time.Duration  // the time between those; 0 is full speed
+	Every     time.Duration  // the interval between workload messages; 0 is full speed
 	Later     int            // more messages to publish, once the peer is resumed
 }
 

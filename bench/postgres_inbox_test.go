@@ -76,7 +76,7 @@ func numberedInbox() host.Rule {
 	return host.Inbox(host.InboxID(func(core.Message) string { return strconv.FormatInt(next.Add(1), 10) }))
 }
 
-// storeOrdersWithOwnMarks measures the simplest inbox in plain pgx. Its marks never expire.
+// storeOrdersWithOwnMarks measures a minimal hand-written inbox in plain pgx. Its rows never expire.
 func storeOrdersWithOwnMarks(s *sample, url string, rules ...host.Rule) {
 	pool := postgres.Pool(s, url)
 	_, err := pool.Exec(s.ctx, "CREATE TABLE handled (id text PRIMARY KEY)")

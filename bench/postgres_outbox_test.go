@@ -27,7 +27,7 @@ import (
 
 // BenchmarkPostgresOutbox commits transactions with one business row and one message or River job.
 // Nothing consumes them while the rate is measured. The latency comes from 100 commits at random
-// times, five a second. longshore's includes the relay and the broker, which is PostgreSQL or Mosquitto.
+// times, five a second. For longshore it includes the relay and the broker (PostgreSQL or Mosquitto).
 func BenchmarkPostgresOutbox(b *testing.B) {
 	pg := newPGServer(b)
 	for _, clients := range []int{1, 16} {
@@ -50,7 +50,7 @@ func BenchmarkPostgresOutbox(b *testing.B) {
 		}})
 }
 
-// measureCount measures a count's way to s.n. The first tenth is warm-up.
+// measureCount measures the rate at which count rises to s.n. The first tenth is warm-up.
 func (s *sample) measureCount(what string, count func() int) {
 	s.await(what, func() bool { return count() >= s.n/10 })
 	report, first := s.span(measuredPIDs()), count()
@@ -74,7 +74,7 @@ func commitOrder(ctx context.Context, pool *pgxpool.Pool, j *pgjournal.Journal, 
 	})
 }
 
-// commitOrders measures transactions whose messages nothing relays.
+// commitOrders measures the commit rate of outbox transactions, with no relay running.
 func commitOrders(s *sample, url string, clients int) {
 	pool := postgres.Pool(s, url)
 	j, o := s.pgJournal(pool), s.order()
@@ -100,7 +100,7 @@ func commitOrders(s *sample, url string, clients int) {
 }
 
 // commitToHandler measures the time from the start of a commit, through the relay and the
-// broker, to a handler. Commits come at random, on average one in each gap.
+// broker, to a handler. Commits happen at random times, gap apart on average.
 func commitToHandler(s *sample, url string, gap time.Duration, transport string, settings map[string]any, opts ...host.SubscriptionOption) {
 	pool := postgres.Pool(s, url)
 	j, o := s.pgJournal(pool), s.order()

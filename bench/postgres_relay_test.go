@@ -22,12 +22,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
-// relayRoundTrip is the distance of the database and of the broker.
+// relayRoundTrip is the simulated round-trip time to the database and to the broker.
 const relayRoundTrip = time.Millisecond
 
 // BenchmarkPostgresRelay measures how fast a backlog in the outbox is published to one destination.
 func BenchmarkPostgresRelay(b *testing.B) {
-	const serial, pipelined = 700, 30 // messages, and how many times more of them take about as long
+	const serial, pipelined = 700, 30 // the message count, and its multiplier for the faster, pipelined variants
 	pg := newPGServer(b)
 	for _, server := range []struct {
 		transport string
@@ -45,7 +45,7 @@ func BenchmarkPostgresRelay(b *testing.B) {
 		c := brokerCase{transport: "kafka", addressKey: "brokers", address: distantKafka(b, relayRoundTrip)}
 		compare(b, c.transport, serial,
 			variant{"default", c.relay(pg, pipelined)},
-			variant{"one-in-flight", c.relay(pg, 1, host.WithPublishWindow(4, 1<<20))}) // the relay gets a quarter
+			variant{"one-in-flight", c.relay(pg, 1, host.WithPublishWindow(4, 1<<20))}) // the relay may use a quarter of the publish window
 	})
 }
 

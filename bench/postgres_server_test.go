@@ -68,7 +68,7 @@ func (s *sample) replica(url string) *service {
 	return s.synthetic(host.WithJournal(s.pgJournal(postgres.Pool(s, url))))
 }
 
-// shortened returns a duration or a count, or less at a scale that only checks that the benchmarks run.
+// shortened returns v, reduced in proportion if the scale is below 0.1 (a smoke run).
 func shortened[T time.Duration | int](v T) T { return T(float64(v) * min(10**scale, 1)) }
 
 // span starts a measurement of the given processes and the server. The returned function ends it
@@ -98,7 +98,7 @@ func serverCPU() (total time.Duration) {
 			var state string
 			if _, err := fmt.Sscanf(string(stat), "%d (postgres) %s %d", &child, &state, &parent); err == nil && parent == pid {
 				pids = append(pids, child)
-				for _, field := range strings.Fields(string(stat))[15:17] { // of its children that have exited
+				for _, field := range strings.Fields(string(stat))[15:17] { // cutime and cstime: the CPU time of children that have exited
 					ticks, _ := strconv.Atoi(field)
 					total += time.Duration(ticks) * tick
 				}
@@ -114,7 +114,7 @@ func serverCPU() (total time.Duration) {
 	return total
 }
 
-// river runs one benchmark of the program in the directory of that name.
+// river runs one benchmark of the program in bench/river.
 func (pg pgServer) river(s *sample, url string, args ...string) {
 	cmd := exec.CommandContext(s.ctx, s.riverProgram(), slices.Concat([]string{"-url", url, "-n", strconv.Itoa(s.n), "-order", string(payload), "-row", insertRow}, args)...)
 	cmd.Stderr = os.Stderr

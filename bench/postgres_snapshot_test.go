@@ -16,7 +16,7 @@ import (
 )
 
 // BenchmarkPostgresSnapshot relays messages with and without a snapshot that another session holds,
-// as a backup does. It measures the rate of a tenth more, and then the idle relay.
+// as a backup does. After 1,000,000 messages, it measures the rate of 100,000 more, and then the idle load.
 func BenchmarkPostgresSnapshot(b *testing.B) {
 	pg := newPGServer(b)
 	compareOnce(b, "outbox", 1_000_000,
@@ -61,7 +61,7 @@ func relayThenIdle(s *sample, url string) {
 	report := s.span(measuredPIDs())
 	report(relay(s.n / 10))
 
-	for _, housekeeping := range []string{"VACUUM ANALYZE longshore.outbox", "CHECKPOINT"} { // so that it does not count as idle work
+	for _, housekeeping := range []string{"VACUUM ANALYZE longshore.outbox", "CHECKPOINT"} { // run now, to keep them out of the idle measurement
 		_, err = pool.Exec(s.ctx, housekeeping)
 		s.check(err)
 	}

@@ -27,7 +27,7 @@ import (
 
 const (
 	retryDelay = 10 * time.Millisecond
-	// riverWorkers is the number in River's documentation, and manyWorkers that in its own benchmark.
+	// riverWorkers is the worker count in River's documentation. manyWorkers is the count in River's benchmark.
 	riverWorkers, manyWorkers = 100, 2000
 )
 
@@ -55,14 +55,14 @@ func BenchmarkPostgres(b *testing.B) {
 			variant{"default", replicas(1, workers)},
 			variant{"sqlite", func(s *sample) { failOnce(s, workers, s.journaled()) }},
 			variant{"river", func(s *sample) {
-				s.n = min(s.n, s.n*workers/1000) // it fetches ten times a second, so its rate follows its workers
+				s.n = min(s.n, s.n*workers/1000) // River fetches ten times a second, so its rate is proportional to its workers
 				river(s)
 			}},
 			variant{"river-tuned", func(s *sample) { river(s, "-tuned") }})
 	}
 	compare(b, "replicas", 30_000, variant{"default", replicas(1, riverWorkers)}, variant{"3-replicas", replicas(3, riverWorkers)})
 
-	// With a key for each message, no two share a lookup in the database.
+	// Every message has a different key, so no two messages share a database lookup.
 	var next atomic.Int64
 	ordered := handle[[]byte](source.Options{Size: payloadSize}, host.Workers(8), host.KeepOrder(),
 		host.ByKeyFunc(func(core.Message) string { return strconv.FormatInt(next.Add(1), 10) }))
@@ -74,7 +74,7 @@ func BenchmarkPostgres(b *testing.B) {
 		variant{"default", func(s *sample) { idleReplica(s, pg.reset(s), false) }},
 		variant{"relay", func(s *sample) { idleReplica(s, pg.reset(s), true) }})
 
-	// These come last, because autovacuum goes on working on their tables.
+	// These cases run last, because autovacuum keeps working on their tables afterwards.
 	compare(b, "claim", 100_000, variant{"default", pg.claim(1)}, variant{"10x-backlog", pg.claim(10)})
 }
 
@@ -112,7 +112,7 @@ func idleReplica(s *sample, url string, relay bool) {
 	var transactions acquireCounter
 	pool := s.countedPool(url, &transactions)
 	j := s.pgJournal(pool)
-	if relay { // a service polls its outbox only once it has used it
+	if relay { // a service polls its outbox only after the first use
 		s.fillOutbox(pool, j, 1, "orders")
 	}
 	svc := s.synthetic(host.WithJournal(j))
@@ -144,8 +144,8 @@ func (c *acquireCounter) TraceAcquireEnd(context.Context, *pgxpool.Pool, pgxpool
 	c.Add(1)
 }
 
-// claim measures what a replica does to get 100 retries, with times*s.n of them due. The rounds
-// share one backlog, and replace what they claim.
+// claim measures the time that a replica takes to claim 100 retries out of times*s.n due ones. The
+// rounds share one backlog, so claimed entries are replaced with new ones.
 func (pg pgServer) claim(times int) func(*sample) {
 	const batch = 100
 	var url string

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-// BenchmarkHeldSnapshot measures how much of its rate the transport postgres keeps while another
+// BenchmarkHeldSnapshot measures how much the postgres transport slows down while another
 // session holds a snapshot, as a backup does, so that vacuum can remove nothing.
 //
 // One service publishes the messages of package workload and consumes them with a handler that
@@ -69,7 +69,7 @@ func (s *sample) startLoop(url string, rules ...host.Rule) *loop {
 	return l
 }
 
-// flow returns the rate of n messages, of which only a few thousand wait at a time.
+// flow publishes and consumes n messages concurrently, with a small backlog, and returns the rate.
 func (l *loop) flow(n int) float64 {
 	const maxBacklog = 5000
 	start := time.Now()
@@ -99,7 +99,7 @@ func (l *loop) publishOrders(n, maxBacklog int) {
 	}, func([]byte) {}))
 }
 
-// rateSince waits until every message is handled.
+// rateSince waits until every message is handled, and returns the rate of n messages since start.
 func (l *loop) rateSince(start time.Time, n int) float64 {
 	l.await("the handler", func() bool { return int(l.handled.Load()) >= l.published })
 	return float64(n) / time.Since(start).Seconds()

@@ -111,7 +111,7 @@ func (s *sample) runShop(url string, roundTrip time.Duration, ordered bool, star
 	s.checkShipments(db, ordered)
 }
 
-// checkShipments fails unless every order took effect once, and if ordered, after the earlier ones of its customer.
+// checkShipments checks that every order shipped exactly once and, if ordered, in order per customer.
 func (s *sample) checkShipments(db *pgxpool.Pool, ordered bool) {
 	const query = `SELECT count(*), count(DISTINCT number), count(*) FILTER (WHERE number < previous)
 		FROM (SELECT number, lag(number) OVER (PARTITION BY customer ORDER BY id) AS previous FROM shipments) shipped`

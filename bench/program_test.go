@@ -20,7 +20,7 @@ import (
 )
 
 // A consumerProgram runs package workload in a child process, so that its CPU time and memory
-// are its own.
+// can be measured separately.
 type consumerProgram struct {
 	s     *sample
 	pid   int
@@ -66,7 +66,7 @@ func (p *consumerProgram) read(word string) reading {
 	return p.s.read(withPlugins(p.pid))
 }
 
-// finish waits for the last message, and returns the median and 99th percentile waits of the healthy ones.
+// finish waits for the last message. It returns the median and p99 latency of messages that did not fail.
 func (p *consumerProgram) finish(ordered bool) (median, p99 time.Duration) {
 	var overtakes int
 	_, err := fmt.Sscan(p.await(workload.Done), &median, &p99, &overtakes)
@@ -77,7 +77,7 @@ func (p *consumerProgram) finish(ordered bool) (median, p99 time.Duration) {
 	return median, p99
 }
 
-// reportWaits waits for the last message, and reports how long the healthy ones waited.
+// reportWaits waits for the last message, and reports the latency of messages that did not fail.
 func (p *consumerProgram) reportWaits(ordered bool) {
 	median, p99 := p.finish(ordered)
 	p.s.ReportMetric(float64(median), "p50-ns")

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// BenchmarkProxy measures the round trip times that the proxy really gives.
+// BenchmarkProxy measures the actual round-trip times through the delaying proxy.
 func BenchmarkProxy(b *testing.B) {
 	for _, roundTrip := range []time.Duration{time.Millisecond, 10 * time.Millisecond} {
 		compare(b, roundTrip.String(), 50, variant{"default", func(s *sample) { echoThroughProxy(s, roundTrip) }})
@@ -87,7 +87,7 @@ func serveLate(ctx context.Context, listener net.Listener, target string, delay 
 	}
 }
 
-// copyLate keeps reading while earlier bytes wait, so that the delay does not limit the rate.
+// copyLate forwards bytes after a delay. It keeps reading meanwhile, so the delay does not limit throughput.
 func copyLate(to, from net.Conn, delay time.Duration) {
 	type chunk struct {
 		data []byte

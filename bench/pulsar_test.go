@@ -33,12 +33,12 @@ func BenchmarkPulsar(b *testing.B) {
 		variant{"pulsar-client-go", c.libraryConsume})
 	compare(b, "slow-handler", backlog, variant{"default", func(s *sample) { c.service(s).consumeSlowly(c.backlog, fromEarliest())() }})
 	compare(b, "publish", 20_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
-	c.batching = true // on both sides, so the row carries the label
+	c.batching = true // applies to both variants, so "tuned" is in the case's name
 	compare(b, "publish-tuned-batching", 60_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
 }
 
 func startPulsar(b *testing.B) *pulsarbroker.Broker {
-	// With the standalone defaults of a few MiB, the bookie's reads would be all that is measured.
+	// With the standalone default caches of a few MiB, the bookie's disk reads would dominate the result.
 	return pulsarbroker.Start(b, pulsarbroker.Config{Load: true, Lines: []string{
 		"dbStorage_writeCacheMaxSizeMb=256", "dbStorage_readAheadCacheMaxSizeMb=128",
 	}})

@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// BenchmarkSharedRateLimit runs replicas with a backlog under one limit with a burst of 1, for 20
-// seconds. It reports their share of the rate, the most handler calls in any ten seconds, and all
-// transactions of the replica that sends the most.
+// BenchmarkSharedRateLimit runs replicas with a backlog for 20 seconds, under one shared limit with a
+// burst of 1. It reports their combined rate as a fraction of the limit, the most handler calls in any
+// ten seconds, and the transaction rate of the busiest replica.
 func BenchmarkSharedRateLimit(b *testing.B) {
 	pg := newPGServer(b)
 	for _, rate := range []int{10, 1000} {

@@ -112,7 +112,7 @@ func (c postgresCase) watermill(tables int, tuning ...string) library {
 			return s.feed(s.watermillProgram(), n, later, append(flags, "-feed")...)
 		},
 		consume: func(s *sample) *consumerProgram {
-			if c.keepOrder && c.failures > 0 { // after that, the luckiest tables run dry
+			if c.keepOrder && c.failures > 0 { // in the second half, the tables with the fewest failures run empty
 				s.n = max(s.n/2, minMessages)
 			}
 			return s.startConsumer(s.watermillProgram(), slices.Concat(flags, c.flags(s, "orders"), []string{"-orders"})...)
@@ -126,7 +126,7 @@ func (s *sample) feed(program string, n, later int, args ...string) (resume func
 	return s.startPeer(exec.CommandContext(s.ctx, program, append(counts, args...)...))
 }
 
-// backlog measures a library that starts behind, in a database with current statistics.
+// backlog measures a library that starts with a backlog, after the table statistics are updated.
 func (c postgresCase) backlog(l library) variant {
 	return variant{l.name, func(s *sample) {
 		c.pg.reset(s)
@@ -146,7 +146,7 @@ func (c postgresCase) backlog(l library) variant {
 	}}
 }
 
-// paced measures how long healthy messages wait under a light load.
+// paced measures the latency of messages that do not fail, under a light load.
 func (c postgresCase) paced(l library) variant {
 	return variant{l.name, func(s *sample) {
 		c.pg.reset(s)

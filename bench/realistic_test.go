@@ -120,8 +120,8 @@ func (c realisticCase) run(b *testing.B, name string) {
 
 func (c realisticCase) runBacklog(b *testing.B, name string) {
 	variants := c.variants(c.backlog, func(s *sample, topic string) *consumerProgram {
-		// Each retry stops a partition, so the whole backlog would take long, and the luckiest
-		// partitions would run dry. watermill is measured on the start of it.
+		// Each retry blocks a partition, so the whole backlog would take long, and the partitions with
+		// the fewest failures would run empty. watermill is measured on the start of the backlog only.
 		switch {
 		case c.keepOrder && c.failures == workload.Failures:
 			s.n = max(s.n/10, minMessages)
@@ -163,7 +163,7 @@ func (c realisticCase) fill(s *sample) string {
 	return topic
 }
 
-// backlog measures the rate, CPU time and memory of a program that starts behind.
+// backlog measures the rate, CPU time and memory of a program that starts with a backlog.
 func (c realisticCase) backlog(start starter) func(*sample) {
 	return func(s *sample) {
 		topic := c.fill(s)
@@ -175,7 +175,7 @@ func (c realisticCase) backlog(start starter) func(*sample) {
 	}
 }
 
-// paced measures how long healthy messages wait under a light load.
+// paced measures the latency of messages that do not fail, under a light load.
 func (c realisticCase) paced(start starter) func(*sample) {
 	return func(s *sample) {
 		topic := c.newTopic(s)
@@ -190,7 +190,7 @@ func (c realisticCase) paced(start starter) func(*sample) {
 	}
 }
 
-// onlySleep measures the most handler calls that the workers could make.
+// onlySleep measures the upper bound on the rate: workers that do nothing but sleep.
 func onlySleep(s *sample) {
 	var calls atomic.Int64
 	var workers sync.WaitGroup
@@ -206,8 +206,8 @@ func onlySleep(s *sample) {
 	s.ReportMetric(float64(s.n)/time.Since(start).Seconds(), "msg/s")
 }
 
-// withoutBroker measures plain goroutines that decode and handle the messages from memory. Go
-// rounds an idle process's timers up to a millisecond, which any work between sleeps exposes.
+// withoutBroker measures plain goroutines that decode and handle the messages from memory. Any work
+// between sleeps slows them down, because Go rounds an idle process's timers up to a millisecond.
 func withoutBroker(s *sample) {
 	queue := make(chan []byte, s.n) // a failed message goes to the back at once
 	for i := range s.n {

@@ -24,22 +24,22 @@ import (
 
 const (
 	manyTimers = 1_000_000
-	// month is both the delay and the spread of the messages that wait throughout a benchmark.
+	// month is the minimum delay of the messages that stay scheduled throughout, and the range of their due times.
 	month = 30 * 24 * time.Hour
 )
 
-// A timerJournal is a kind of journal to measure scheduled messages in.
+// A timerJournal creates, opens and fills one kind of journal for BenchmarkScheduled.
 type timerJournal struct {
 	create func() (location string)
 	open   func(s *sample, location string) (j host.BatchJournal, closeEarly func() error)
-	// clone copies the message with the name "template" in SQL, because a service would take minutes.
-	// The names are a prefix and the numbers below n. The times are random, from first on.
+	// clone makes n copies of the message named "template". It uses SQL, because a service would take minutes.
+	// Each copy is named prefix plus a number, and is due at a random time between first and first+spread.
 	clone func(s *sample, location, prefix string, n int, first time.Time, spread time.Duration)
 
 	backlogs map[int]string // locations by size; the rounds share them
 }
 
-// BenchmarkScheduled measures named messages, and what 1,000,000 waiting ones cost a service.
+// BenchmarkScheduled measures named scheduled messages, and how much 1,000,000 of them slow a service down.
 //
 // Live traffic fails once and is retried through the journal, as in BenchmarkPostgres. It lasts long
 // enough to include the host's periodic count of the scheduled messages. A burst is due all at once.
@@ -91,7 +91,7 @@ func postgresTimers(b *testing.B) *timerJournal {
 				SELECT service, ($1::text || i)::bytea, endpoint, $3 + (random() * $4::bigint)::bigint, size, body
 				FROM generate_series(0, $2 - 1) i, longshore.scheduled WHERE name = 'template'`, prefix, n, first.UnixNano(), int64(spread))
 			s.check(err)
-			for _, housekeeping := range []string{"VACUUM ANALYZE longshore.scheduled", "CHECKPOINT"} { // so that it is not measured
+			for _, housekeeping := range []string{"VACUUM ANALYZE longshore.scheduled", "CHECKPOINT"} { // run now, to keep them out of the measurement
 				_, err = pool.Exec(s.ctx, housekeeping)
 				s.check(err)
 			}
@@ -105,7 +105,7 @@ func (j *timerJournal) compareBacklogs(b *testing.B, name string) {
 	compare(b, name+"-burst", 50_000, j.with("default", 0, j.burst), j.with("backlog", manyTimers, j.burst))
 }
 
-// with returns a variant that runs beside a backlog. The journal also holds the template.
+// with returns a variant that runs measure on a journal with backlog scheduled messages, plus the template.
 func (j *timerJournal) with(name string, backlog int, measure func(s *sample, location string, backlog int)) variant {
 	backlog = int(math.Ceil(float64(backlog) * *scale))
 	return variant{name, func(s *sample) {
@@ -135,7 +135,7 @@ func (j *timerJournal) fill(s *sample, backlog int) (location string) {
 	return location
 }
 
-// cancel times one cancel after another, of random messages. It schedules each one again.
+// cancel measures the time to cancel a random message. It reschedules each one, so the backlog keeps its size.
 func (j *timerJournal) cancel(s *sample, location string, backlog int) {
 	opened, _ := j.open(s, location)
 	svc := s.synthetic(host.WithJournal(opened))
@@ -199,7 +199,7 @@ func (j *timerJournal) foreignLateness(s *sample, url string, _ int) {
 	})
 }
 
-// lateness schedules one message at a time, at random moments. Half are due at once, and the others soon.
+// lateness measures how late scheduled messages are handled. Half are due at once, the rest within a second.
 func (j *timerJournal) lateness(s *sample, location string, schedule func(*host.Publisher[[]byte], ...host.SendOption) error) {
 	opened, _ := j.open(s, location)
 	pipe := s.plugin("pipe")

@@ -22,7 +22,7 @@ import (
 const inFlight = 256
 
 var (
-	// payload is for cases in which nothing compresses several messages together.
+	// payload is one fixed payload, for cases without batch compression. nextPayload varies its result.
 	payload     = source.Payload(payloadSize, 0)
 	nextPayload = workload.Cycle(func(i int) []byte { return source.Payload(payloadSize, i) })
 )

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/moto"
 )
 
-// BenchmarkSQS counts the requests that a service makes to consume a backlog, from its startup to its
-// shutdown. AWS bills those, and moto's speed says nothing.
+// BenchmarkSQS counts the requests that a service makes to consume a backlog, from startup to
+// shutdown. AWS bills by request, and the speed of the moto emulator would be meaningless.
 func BenchmarkSQS(b *testing.B) {
 	endpoint := daemon.Start(b, moto.Setup).URL
 	measure := func(name, suffix string, work time.Duration, rules ...host.Rule) {
@@ -74,7 +74,7 @@ func (s *sample) countRequests(endpoint string) (string, *atomic.Int64) {
 			requests.Add(1)
 			r.SetURL(target)
 		},
-		// The default would log the polls that the shutdown closes.
+		// The default handler would log the long polls that are cancelled at shutdown.
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	})
 	s.Cleanup(proxy.Close)
