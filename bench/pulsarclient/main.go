@@ -38,7 +38,7 @@ func main() {
 		Topic: *topic, SubscriptionName: *subscription, Type: pulsar.Shared,
 		SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
 		NackRedeliveryDelay:         nackDelay,
-		// The default buffer has 10 places, which is too few to feed all workers at once.
+		// The default buffer holds 10 messages, which is too few to feed all workers at once.
 		MessageChannel: make(chan pulsar.ConsumerMessage, workload.Workers),
 	})
 	check(err)

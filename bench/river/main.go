@@ -3,8 +3,8 @@
 // Command river runs River's side of the PostgreSQL benchmarks. It is a module of its own to
 // keep River out of longshore's dependencies.
 //
-// The caller keeps the time. The program prints a line, waits for a byte of input, runs the timed
-// part and prints any latencies as JSON. It lives until its input closes, so that the caller can
+// The caller does the timing. The program prints a line, waits for a byte of input, runs the timed
+// part and prints any latencies as JSON. It runs until its input closes, so that the caller can
 // read its CPU time. The benchmarks "orders", "feed" and "shop" follow package workload instead.
 package main
 
@@ -127,7 +127,7 @@ func (b *bench) failOnce(ctx context.Context) []time.Duration {
 	return nil
 }
 
-// insert commits jobs that nothing works on.
+// insert measures committing jobs, with no worker running.
 func (b *bench) insert(ctx context.Context) []time.Duration {
 	client := b.client(nil)
 	commit := func(n int) {

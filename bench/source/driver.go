@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// Driver is the default source of [Transport], written on package driver.
+// Driver is [Transport] with its default capabilities, implemented with package driver.
 var Driver = driver.Driver[struct{}]{
 	Name: "benchdriver", Version: "1",
 	Capabilities: requeued, Publishing: publishing, SubscriptionOptions: pluginapi.SchemaOf[Options](),

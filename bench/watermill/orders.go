@@ -129,7 +129,7 @@ func (o *orders) createRetryTopic() string {
 
 // onNATS has the server delay retries, which count against MaxAckPending. That limit is raised only
 // once all workers have subscribed. Otherwise the server pushes a full window of the backlog to the
-// first worker, and the others starve for the seconds that it needs for them.
+// first worker, and the other workers sit idle for seconds.
 func (o *orders) onNATS() {
 	group := rand.Text()
 	s, err := nats.NewSubscriber(nats.SubscriberConfig{

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/bench/workload"
 )
 
-// tablesPerRetryTable leaves the retry tables' subscribers idle for more than half of the time.
+// tablesPerRetryTable is low enough that a retry table's subscriber is idle more than half of the time.
 const tablesPerRetryTable = 8
 
 // retrySchema returns only messages that are due. watermill's delayed subscriber does the same,
@@ -40,7 +40,7 @@ func ordersTopic(table int) string { return fmt.Sprint("orders_", table) }
 
 func retryTopic(table int) string { return fmt.Sprint("retries_", table/tablesPerRetryTable) }
 
-// bytea saves PostgreSQL from parsing payloads as JSON.
+// bytea is the payload column's type. Unlike the default, JSON, it needs no parsing by PostgreSQL.
 func bytea(string) string { return "BYTEA" }
 
 func (t sqlTables) config() sql.SubscriberConfig {
@@ -93,7 +93,7 @@ func (o *orders) onPostgres(t sqlTables) {
 	}, logger)
 	check(err)
 	handle := func(m *message.Message) error {
-		<-o.router.Running() // the router subscribes to one table at a time, and the first would run dry early
+		<-o.router.Running() // wait until all tables are subscribed, or the first would run empty early
 		return decode(m, o.handler.HandleInTurn)
 	}
 	for table := range t.count {

@@ -22,7 +22,7 @@ type Order struct {
 	Note     string  `json:"note"` // padding
 }
 
-// Message returns the payload and the key of the message with a number, from 0.
+// Message returns the payload and key of the message with the given number. Numbers start at 0.
 func Message(number int) (payload []byte, key string) {
 	customer, cents := customerOf(number), mix(uint64(number))/Keys%100_000
 	payload = fmt.Appendf(make([]byte, 0, Size), `{"number":%d,"customer":%d,"amount":%d.%02d,"sent":%d`,
@@ -49,7 +49,7 @@ func Pad(object []byte, size, seed int) []byte {
 	return append(object[:length], end...)
 }
 
-// mix is the SplitMix64 finalizer. Its results look random, but are alike in every run.
+// mix is the SplitMix64 finalizer. Its results look random, but are the same in every run.
 func mix(x uint64) uint64 {
 	x = (x + 1) * 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9

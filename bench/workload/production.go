@@ -51,7 +51,7 @@ func (p *Production) Shipped(o *Order) {
 	}
 }
 
-// complete gives each customer to one client, so that its orders commit in the order of their numbers.
+// complete places the orders in [from, to) and waits until they ship. Each customer has one client, to keep order.
 func (p *Production) complete(from, to int, place PlaceFunc) {
 	p.unshipped.Add(to - from)
 	for client := range Connections {

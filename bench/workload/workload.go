@@ -19,7 +19,7 @@ const (
 	Size    = 512 // bytes of JSON
 	Keys    = 1000
 	Workers = 64
-	Work    = 2 * time.Millisecond // stands for a database call, whether that fails or not
+	Work    = 2 * time.Millisecond // duration of a handler call, standing in for a database call
 	// Failures is the usual share of messages that fail their first attempt.
 	Failures = 0.05
 )
@@ -28,8 +28,8 @@ const (
 const (
 	Ready    = "ready"
 	Warm     = "warm"     // a fifth of the messages have succeeded
-	Measured = "measured" // four fifths; after that the last retries leave the workers idle
-	Done     = "done"     // all of them; followed by the median and 99th percentile waits, and the overtakes
+	Measured = "measured" // four fifths have succeeded; after that, workers idle while the last retries wait
+	Done     = "done"     // all have succeeded; followed by the median wait, the p99 wait and the out-of-order count
 )
 
 var errBusy = errors.New("the database is busy")
@@ -89,7 +89,7 @@ func (h *Handler) Handle(o *Order) error {
 	case float64(mix(uint64(o.Number))) < h.failures*math.MaxUint64:
 		*s = failed
 		return errBusy
-	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // no retry of its own key held it up
+	case c.recovered < o.Sent && h.succeeded >= n/5 && len(h.waits) < maxWaits: // not delayed by a retry of its key
 		h.waits = append(h.waits, time.Duration(start-o.Sent))
 	}
 	if o.Number < c.latest {
