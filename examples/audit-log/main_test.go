@@ -29,7 +29,7 @@ var (
 	moved  = Action{Who: "ben", Did: "moved crane 4"}
 )
 
-func TestActionsAreWrittenDown(t *testing.T) {
+func TestActionsAreRecordedAndPrinted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines, audit, s := recorder(t)
 		lines.Deliver("actions", hosttest.JSON(opened), hosttest.JSON(moved))
@@ -41,21 +41,20 @@ func TestActionsAreWrittenDown(t *testing.T) {
 	})
 }
 
-// An action is not printed while the log is unavailable.
-func TestNothingIsDoneUnrecorded(t *testing.T) {
+func TestActionIsNotPrintedWhileTheLogIsUnavailable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lines, audit, s := recorder(t)
 		audit.FailPublishes("actions", hosttest.Refused, hosttest.Always)
 		lines.Deliver("actions", hosttest.JSON(opened))
 		s.Wait()
 		if done, refused := lines.Published("done"), lines.Published("refused"); len(done) != 0 || len(refused) != 1 {
-			t.Errorf("done %v, refused %v", done, refused)
+			t.Errorf("got printed %v and refused %v, want only one refused", done, refused)
 		}
 		audit.Heal("actions")
 		lines.Deliver("actions", hosttest.JSON(moved))
 		s.Wait()
 		if done := lines.Published("done"); len(done) != 1 {
-			t.Errorf("done %v", done)
+			t.Errorf("got printed %v, want one action", done)
 		}
 	})
 }
@@ -70,8 +69,7 @@ func reader(t *testing.T, audit *hosttest.Broker, out io.Writer) {
 	}
 }
 
-// A restarted reader receives only new entries.
-func TestReadersGoOn(t *testing.T) {
+func TestRestartedReaderReceivesOnlyNewEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		audit := hosttest.NewBroker()
 		audit.Source("actions", hosttest.Group())
@@ -88,13 +86,13 @@ func TestReadersGoOn(t *testing.T) {
 	})
 }
 
-// jammed is a writer whose first writes fail.
-type jammed struct {
+// failingWriter is a writer whose first writes fail.
+type failingWriter struct {
 	strings.Builder
 	times int
 }
 
-func (j *jammed) Write(p []byte) (int, error) {
+func (j *failingWriter) Write(p []byte) (int, error) {
 	j.times--
 	if j.times >= 0 {
 		return 0, errors.New("out of paper")
@@ -102,17 +100,16 @@ func (j *jammed) Write(p []byte) (int, error) {
 	return j.Builder.Write(p)
 }
 
-// An entry is redelivered until it has been printed.
-func TestWhatIsNotPrintedComesAgain(t *testing.T) {
+func TestEntryIsRedeliveredUntilItIsPrinted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		audit := hosttest.NewBroker()
 		audit.Source("actions", hosttest.Group())
 		audit.CatchUp("actions")
 		audit.Deliver("actions", hosttest.JSON(opened))
-		printer := &jammed{times: 3}
+		printer := &failingWriter{times: 3}
 		reader(t, audit, printer)
 		if got := printer.String(); got != "mail: ann opened gate 3\n" {
-			t.Errorf("got %q", got)
+			t.Errorf("got %q, want the entry once", got)
 		}
 	})
 }

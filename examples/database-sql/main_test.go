@@ -60,7 +60,7 @@ func count(t *testing.T, pool *pgxpool.Pool, from string, args ...any) (rows int
 	return rows
 }
 
-// usages has further ways to use the libraries. Each handler must leave one row.
+// usages holds handlers that use the libraries in more ways than the example. Each must insert one row.
 type usages struct {
 	ledger
 	preparing *gorm.DB

@@ -101,7 +101,7 @@ func TestEntCommitsWithTheInboxMark(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		// Neither failure may undo the correction.
+		// Neither of the next two errors may roll back the correction.
 		if err := client.Entry.UpdateOneID(404).AddCents(1).Exec(ctx); !ent.IsNotFound(err) {
 			t.Errorf("update of a missing row: got %v, want not found", err)
 		}

@@ -40,7 +40,7 @@ func setUp(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key.Write([]byte(here)) // the launcher names it
+	key.Write([]byte(here)) // the generated launcher contains this path
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatalf("the Python packages need a folder for caches: %v", err)

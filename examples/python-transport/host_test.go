@@ -30,7 +30,7 @@ func register(h *host.Host, sqlite host.Plugin, database string) *host.Publisher
 	return host.To[string](h, shop.To("orders"))
 }
 
-// The Python process is real; the other endpoint is on a broker in the test.
+// The Python plugin runs as a real process. The other endpoint uses an in-memory broker.
 func TestServiceOnThePlugin(t *testing.T) {
 	path := setUp(t)
 	b := hosttest.NewBroker()

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/plugintest"
 )
 
-// The plugin receives its own publishes, so the suite needs no injector. Set
+// The plugin receives its own publishes, so the suite needs no separate publisher. Set
 // LONGSHORE_CARD to save the conformance report.
 func TestConformance(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
@@ -51,7 +51,7 @@ func subject(t *testing.T, path string) plugintest.Subject {
 			return s.client.ConfigSet(ctx, "maxmemory", "0").Err()
 		},
 		Restart: s.restart,
-		Late:    1500 * time.Millisecond, // below the hold, so an expired hold cannot pass for a requeue
+		Late:    1500 * time.Millisecond, // shorter than hold, so that an expired hold is not mistaken for a requeue
 	}
 }
 

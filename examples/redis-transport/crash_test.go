@@ -16,13 +16,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-func TestNoServer(t *testing.T) {
+func TestUnreachableServerIsATransientFault(t *testing.T) {
 	s := startServer(t)
 	s.kill()
 	_, err := s.configure("").Connect(t.Context(), nil)
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || f.Code != core.FaultUnavailable || !f.Transient || !strings.Contains(f.Message, s.address()) {
-		t.Errorf("%#v", err)
+		t.Errorf("got %#v, want a transient unavailable fault with the address", err)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestServerIsKilled(t *testing.T) {
 
 // If the server loses its data, the deliveries are voided permanently and the group is
 // recreated.
-func TestServerForgets(t *testing.T) {
+func TestServerLosesItsData(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "durable": true`)
 	r := s.subscribe(c, "s", "{}")
@@ -109,8 +109,7 @@ func TestServerForgets(t *testing.T) {
 	}
 }
 
-// Calls time out when the server hangs.
-func TestServerHangs(t *testing.T) {
+func TestCallsTimeOutWhenTheServerHangs(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "timeout": "300ms"`)
 	r := s.subscribe(c, "s", "{}")
@@ -118,7 +117,7 @@ func TestServerHangs(t *testing.T) {
 	s.client.Do(t.Context(), "CLIENT", "PAUSE", time.Hour.Milliseconds(), "ALL")
 	r.receive(time.Millisecond, wide)
 	if got := publish(c, text("s", "x"))[0]; got.Status == pluginapi.ReceiptConfirmed {
-		t.Errorf("receipt %+v", got)
+		t.Errorf("got the receipt %+v, want an unconfirmed one", got)
 	}
 }
 
@@ -136,7 +135,7 @@ func consumers(t *testing.T, s *server, stream string) map[string]int64 {
 }
 
 // A consumer is deleted on close, or after its pending entries are claimed.
-func TestConsumersLeave(t *testing.T) {
+func TestUnusedConsumersAreDeleted(t *testing.T) {
 	s := startServer(t)
 	dead := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(dead, "s", "{}")
@@ -153,7 +152,7 @@ func TestConsumersLeave(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := consumers(t, s, "s"); len(got) != 1 {
-		t.Fatalf("consumers %v, want the one that has something", got)
+		t.Fatalf("consumers %v, want only the one with pending entries", got)
 	}
 	live := s.connect(`, "hold": "10m"`)
 	next := s.subscribe(live, "s", "{}")
@@ -192,8 +191,7 @@ func TestAckedEntriesStayUnlessDeleted(t *testing.T) {
 	}
 }
 
-// Deleting a pending entry is reported.
-func TestPendingEntryIsDeleted(t *testing.T) {
+func TestDeletedPendingEntryIsReported(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	r := s.subscribe(c, "s", "{}")
@@ -201,13 +199,13 @@ func TestPendingEntryIsDeleted(t *testing.T) {
 	d := r.next()
 	r.expire(d)
 	s.client.XDel(t.Context(), "s", string(d.Identity))
-	s.until("the deletion is reported", func() bool { r.receive(100*time.Millisecond, wide); return len(r.said) > 0 })
-	if r.said[0].Position != string(d.Identity) {
-		t.Errorf("report %+v", r.said[0])
+	s.until("the deletion is reported", func() bool { r.receive(100*time.Millisecond, wide); return len(r.reports) > 0 })
+	if r.reports[0].Position != string(d.Identity) {
+		t.Errorf("report %+v", r.reports[0])
 	}
 }
 
-func TestKeyOfAnotherKind(t *testing.T) {
+func TestKeyThatIsNotAStreamIsAConflict(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	s.client.Set(t.Context(), "text", "x", 0)

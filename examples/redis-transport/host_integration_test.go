@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The service runs on a real server, the transport in the test's own process.
+// This test uses a real Redis server, and runs the transport in process.
 func TestBakeryOnRedis(t *testing.T) {
 	s := startServer(t)
 	h := host.New(hosttest.Logger(t))

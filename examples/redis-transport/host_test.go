@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// bakery is a service in Go: the wiring of service.yaml.
+// bakery is the Go equivalent of service.yaml.
 func bakery(h *host.Host, address string) {
 	shop := h.Endpoint("shop", host.Plugin{Name: "redis", InProcess: transport.Transport()},
 		map[string]any{"address": address, "group": "bakery", "hold": "10s"})
@@ -38,11 +38,11 @@ func TestBakeryWithoutRedis(t *testing.T) {
 		h := host.New(b.Replace(), hosttest.Logger(t))
 		bakery(h, "nowhere")
 		s := hosttest.Start(t, h, b)
-		b.Lose("orders", 1) // a consumer died with it
+		b.Lose("orders", 1) // the first delivery goes to a consumer that crashes
 		b.Deliver("orders", hosttest.Text("three loaves"), hosttest.Text("no bread"))
 		s.Wait()
 		if n := len(b.Published("orders.done")); n != 1 {
-			t.Errorf("%d done", n)
+			t.Errorf("got %d messages on orders.done, want 1", n)
 		}
 		if dead := b.Published("orders.dead"); len(dead) != 1 || dead[0].Header("x-longshore-attempts") != "3" {
 			t.Errorf("dead letters %v", dead)

@@ -42,16 +42,16 @@ func TestServerThatRefusesCommandsIsAnOutage(t *testing.T) {
 			var state atomic.Pointer[pluginapi.LinkState]
 			conn.(pluginapi.LinkReporter).ReportLink(func(now pluginapi.LinkState) { state.Store(&now) })
 			r := s.subscribe(conn, "s", "{}")
-			var problem atomic.Pointer[error] // a refused read concerns only its subscription
+			var problem atomic.Pointer[error] // a refused read is reported on the subscription, not on the link
 			r.Subscription.(pluginapi.ProblemReporter).ReportProblem(func(err error) { problem.Store(&err) })
-			receiveUntil := func(what string, so func() bool) {
+			receiveUntil := func(what string, done func() bool) {
 				s.until(what, func() bool {
 					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 					defer cancel()
 					if _, err := r.Receive(ctx, wide); err != nil && !errors.Is(err, context.DeadlineExceeded) {
 						t.Fatalf("the subscription ended: %v", err)
 					}
-					return so()
+					return done()
 				})
 			}
 

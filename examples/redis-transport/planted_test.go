@@ -118,7 +118,7 @@ func writeTemp(t *testing.T, content []byte) string {
 	return path
 }
 
-// The whole suite runs, so that a bug which makes any case hang is noticed too.
+// The whole suite runs for each bug, to also detect a bug that makes another case hang.
 func TestPlantedBugsFailTheSuite(t *testing.T) {
 	if path := os.Getenv(pluginVariable); path != "" {
 		s := subject(t, path)

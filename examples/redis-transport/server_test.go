@@ -23,7 +23,7 @@ import (
 // limit is a generous timeout that only a hung test reaches.
 const limit = time.Minute
 
-// server is a redis-server of a test's own, on a Unix socket.
+// server is a redis-server process for one test, on a Unix socket.
 type server struct {
 	t      *testing.T
 	dir    string
@@ -51,7 +51,7 @@ func startServer(t *testing.T, args ...string) *server {
 func (s *server) socket() string  { return filepath.Join(s.dir, "redis") }
 func (s *server) address() string { return "unix:" + s.socket() }
 
-// start returns when the server answers.
+// start starts the server and waits until it responds.
 func (s *server) start() {
 	s.t.Helper()
 	path, err := exec.LookPath("redis-server")
@@ -79,12 +79,12 @@ func (s *server) kill() {
 	}
 }
 
-// disconnect cuts the connections of all others.
+// disconnect closes every client connection except the test's own.
 func (s *server) disconnect(ctx context.Context, _ plugintest.Place) error {
 	return s.client.ClientKillByFilter(ctx, "TYPE", "normal", "SKIPME", "yes").Err()
 }
 
-// restart kills the server and starts it on what it has written.
+// restart kills the server and starts it again with the same data directory.
 func (s *server) restart(context.Context, plugintest.Place) error {
 	s.kill()
 	s.start()
@@ -92,16 +92,16 @@ func (s *server) restart(context.Context, plugintest.Place) error {
 }
 
 // until waits for a condition.
-func (s *server) until(what string, so func() bool) {
+func (s *server) until(what string, done func() bool) {
 	s.t.Helper()
-	for deadline := time.Now().Add(limit); !so(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(limit); !done(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
 
-// configure returns the endpoint with settings as JSON beside the address.
+// configure returns an endpoint for the server. more is extra JSON settings, with a leading comma.
 func (s *server) configure(more string) pluginapi.Endpoint {
 	s.t.Helper()
 	raw := `{"address": "` + s.address() + `"` + more + `}`
@@ -127,15 +127,15 @@ func (s *server) connect(more string) pluginapi.Conn {
 	return c
 }
 
-// reader is a subscription as the SDK calls it.
+// reader calls a subscription as the SDK would, and records the results.
 type reader struct {
 	pluginapi.Subscription
-	server *server
-	stream string
-	t      *testing.T
-	held   []pluginapi.Delivery // received and not taken yet
-	void   []pluginapi.Void
-	said   []pluginapi.Report
+	server  *server
+	stream  string
+	t       *testing.T
+	held    []pluginapi.Delivery // received, but not yet returned by next
+	void    []pluginapi.Void
+	reports []pluginapi.Report
 }
 
 func (s *server) subscribe(c pluginapi.Conn, stream, opts string) *reader {
@@ -147,14 +147,14 @@ func (s *server) subscribe(c pluginapi.Conn, stream, opts string) *reader {
 	return &reader{Subscription: sub, server: s, stream: stream, t: s.t}
 }
 
-// receive calls Receive once, for at most d, and keeps what comes.
+// receive calls Receive once with the timeout d, and records the deliveries, voids and reports.
 func (r *reader) receive(d time.Duration, room pluginapi.Room) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), d)
 	defer cancel()
 	b, err := r.Receive(ctx, room)
 	r.held = append(r.held, b.Deliveries...)
 	r.void = append(r.void, b.Voids...)
-	r.said = append(r.said, b.Reports...)
+	r.reports = append(r.reports, b.Reports...)
 	return err
 }
 
@@ -176,7 +176,7 @@ func (r *reader) next() pluginapi.Delivery {
 	return d
 }
 
-// none fails when anything is delivered within d.
+// none fails the test if anything is delivered within d.
 func (r *reader) none(d time.Duration) {
 	r.t.Helper()
 	for end := time.Now().Add(d); len(r.held) == 0 && time.Now().Before(end); {
@@ -198,7 +198,7 @@ func (r *reader) pending(d pluginapi.Delivery) redis.XPendingExt {
 	return list[0]
 }
 
-// expire ends the hold of a delivery on the server.
+// expire makes a delivery's ack timeout expire on the server.
 func (r *reader) expire(d pluginapi.Delivery) {
 	r.t.Helper()
 	p := r.pending(d)
@@ -226,7 +226,7 @@ func (s *server) block(ctx context.Context, r *reader) <-chan pluginapi.Batch {
 	return received
 }
 
-// settle carries out one verdict and compares its result.
+// settle sends one verdict and checks its result.
 func (r *reader) settle(d pluginapi.Delivery, v pluginapi.Verdict, want pluginapi.ResultStatus) {
 	r.t.Helper()
 	v.Handle = d.Handle

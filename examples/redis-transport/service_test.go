@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The service file does what its comment says.
+// TestService runs service.yaml and checks the behaviour that the file's comment describes.
 func TestService(t *testing.T) {
 	t.Setenv("CGO_ENABLED", "0") // share the build cache with make build
 	s := startServer(t)
@@ -49,7 +49,7 @@ func TestService(t *testing.T) {
 	}
 	defer func() {
 		if t.Failed() {
-			t.Logf("the service said:\n%s", log.String())
+			t.Logf("service log:\n%s", log.String())
 		}
 	}()
 	done, dead := s.wait("orders.done"), s.wait("orders.dead")
@@ -64,7 +64,7 @@ func TestService(t *testing.T) {
 		t.Errorf("orders.dead has %v", dead)
 	}
 
-	// The tools reach the streams through the service file.
+	// The command line tools reach the streams through the service file.
 	erase := exec.CommandContext(ctx, cmd.Path, "erase", file, "--text", "no bread", "--yes", "--queued", "--group=")
 	erase.Env = cmd.Env
 	if out, err := erase.CombinedOutput(); err != nil || s.client.XLen(ctx, "orders.dead").Val() != 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-func TestMessagesComeAsTheyWent(t *testing.T) {
+func TestPayloadsAndHeadersArriveUnchanged(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	r := s.subscribe(c, "s", "{}")
@@ -43,7 +43,7 @@ func TestMessagesComeAsTheyWent(t *testing.T) {
 	for i, want := range sent {
 		d := r.next()
 		if !bytes.Equal(d.Message.Payload, want.Payload) {
-			t.Errorf("message %d: payload of %d bytes is not the one of %d", i, len(d.Message.Payload), len(want.Payload))
+			t.Errorf("message %d: got a payload of %d bytes that differs from the %d sent", i, len(d.Message.Payload), len(want.Payload))
 		}
 		if diff := cmp.Diff(want.Headers, d.Message.Headers, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("message %d: headers (-want +got):\n%s", i, diff)
@@ -56,7 +56,7 @@ func TestMessagesComeAsTheyWent(t *testing.T) {
 	}
 }
 
-func TestEntriesOfOthersAreUndecodable(t *testing.T) {
+func TestEntriesInOtherFormatsAreUndecodable(t *testing.T) {
 	s := startServer(t)
 	r := s.subscribe(s.connect(""), "s", "{}")
 	for _, fields := range [][]string{{"city", "Kiel"}, {"h:a", "1"}, {"p", "x", "p", "y"}, {"p", "x", "h:\xff", "y"}} {
@@ -112,8 +112,8 @@ func TestRequeueWakesAReceiveThatWaits(t *testing.T) {
 	}
 }
 
-// An expired delivery goes to another consumer, and the first ack wins.
-func TestHoldEndsElsewhere(t *testing.T) {
+// Both consumers then hold the message, and the first ack wins.
+func TestExpiredDeliveryGoesToAnotherConsumer(t *testing.T) {
 	s := startServer(t)
 	const more = `, "hold": "10m"`
 	a, b := s.connect(more), s.connect(more)
@@ -135,7 +135,7 @@ func TestHoldEndsElsewhere(t *testing.T) {
 
 // Within one process, a redelivery voids the old delivery, and a late ack voids the new
 // one.
-func TestHoldEndsHere(t *testing.T) {
+func TestExpiredDeliveryReturnsToTheSameConsumer(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(c, "s", "{}")
@@ -157,7 +157,7 @@ func TestHoldEndsHere(t *testing.T) {
 	r.none(50 * time.Millisecond)
 }
 
-func TestExtendProlongs(t *testing.T) {
+func TestExtendPostponesRedelivery(t *testing.T) {
 	s := startServer(t)
 	c := s.connect(`, "hold": "10m"`)
 	r := s.subscribe(c, "s", "{}")
@@ -206,7 +206,7 @@ func TestInterruptedFetchKeepsItsMessages(t *testing.T) {
 	}
 }
 
-func TestRoomIsKept(t *testing.T) {
+func TestReceiveRespectsMessageAndByteLimits(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	r := s.subscribe(c, "s", "{}")
@@ -228,7 +228,7 @@ func TestRoomIsKept(t *testing.T) {
 	}
 }
 
-func TestGroupsBeginWhereToldAndShareWhatIsOne(t *testing.T) {
+func TestGroupStartPositionsAndSharedSubscriptions(t *testing.T) {
 	s := startServer(t)
 	c := s.connect("")
 	publish(c, text("s", "old"))
