@@ -28,7 +28,7 @@ type consumer struct {
 	hold                time.Duration
 
 	waiter   *redis.Client // waits for new entries
-	waiterID atomic.Int64  // of its connection on the server
+	waiterID atomic.Int64  // the server's ID for the waiter's connection
 	woken    chan struct{} // signaled when a scan is due earlier
 	nextPoll time.Time
 
@@ -69,8 +69,8 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	})
 }
 
-// fetch takes due and new entries, and blocks if there are none. Finding due entries scans the
-// pending list, so it does that only for its own requeues and once per poll interval.
+// fetch takes due and new entries, and blocks if there are none. Finding due entries requires a scan of
+// the pending list, so it scans only when one of its own requeues is due, and once per poll interval.
 func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), replyTimeout)
 	defer cancel()
@@ -80,7 +80,7 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	if err != nil {
 		return err
 	}
-	if scan && !t.full { // otherwise more may be due
+	if scan && !t.full { // after a full batch, more entries may be due
 		c.nextPoll = now.Add(poll)
 	}
 	for _, id := range t.deleted {

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// A message is an entry of a stream: one field for the payload, then one for each
-// header, in order. Entries may repeat a field, and take any bytes.
+// A message is stored as a stream entry: one field for the payload, then one for each
+// header, in order. Fields may repeat, and may contain any bytes.
 const (
 	payloadField = "p"
 	headerPrefix = "h:"

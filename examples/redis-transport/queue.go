@@ -14,12 +14,12 @@ import (
 
 // This file implements pluginapi.QueueChanger, so that find, retries and erase reach the streams.
 
-// queuedStates has the states of queue.lua, apart from "acked".
+// queuedStates maps the states that queue.lua returns, except "acked".
 var queuedStates = map[string]pluginapi.QueuedState{
 	"ready": pluginapi.QueuedReady, "retrying": pluginapi.QueuedRetrying, "leased": pluginapi.QueuedLeased,
 }
 
-// QueueStore is unknown, because a Redis server has no ID that survives a restart.
+// QueueStore returns "" for unknown, because a Redis server has no ID that survives a restart.
 func (*session) QueueStore() string { return "" }
 
 // Queues returns the groups of all streams.
@@ -80,7 +80,7 @@ func queuedOf(stream string, parts []any) (m pluginapi.QueuedMessage, _ error) {
 	state, _ := parts[2].(string)
 	count, _ := parts[3].(int64)
 	dueIn, _ := parts[4].(int64)
-	m.Message, _ = messageOf(stream, fields) // an undecodable entry waits too
+	m.Message, _ = messageOf(stream, fields) // undecodable entries are listed too
 	m.State, m.Attempts, m.PublishedAt = queuedStates[state], uint32(min(count, math.MaxUint32)), timeOf(m.ID)
 	if count > 0 {
 		m.Due = time.Now().Add(time.Duration(dueIn) * time.Millisecond)

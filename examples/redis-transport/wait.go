@@ -14,7 +14,7 @@ import (
 const (
 	// poll is how often a subscription scans for expired holds.
 	poll = time.Second
-	// replyTimeout is the reply timeout. It ends a fetch even if the server hangs.
+	// replyTimeout ends a fetch even if the server hangs.
 	replyTimeout = 3 * time.Second
 	// unblockPause is the delay between CLIENT UNBLOCK attempts.
 	unblockPause = 2 * time.Millisecond
@@ -79,7 +79,7 @@ func (c *consumer) unblock(ctx context.Context, over <-chan struct{}) {
 		}
 		if id := c.waiterID.Load(); id != 0 {
 			if n, err := c.session.client.ClientUnblock(ctx, id).Result(); n == 1 || err != nil {
-				return // without the permission the wait ends at poll
+				return // if CLIENT UNBLOCK is denied, the read ends by its own timeout
 			}
 		}
 		again.Reset(unblockPause)
