@@ -42,7 +42,7 @@ func checkHeldPorts(t *testing.T) {
 		}
 		defer l.Close()
 		if port := l.Addr().(*net.TCPAddr).Port; held[port] {
-			t.Fatalf("port %d is held, and was given to somebody", port)
+			t.Fatalf("port %d is held, but the kernel assigned it to a listener", port)
 		}
 	}
 	for port := range held {
@@ -50,7 +50,7 @@ func checkHeldPorts(t *testing.T) {
 		for range 2 {
 			if c, err := net.Dial("tcp4", address); err == nil {
 				_ = c.Close()
-				t.Errorf("somebody listens on port %d", port)
+				t.Errorf("the held port %d accepts connections without a server", port)
 			}
 			l, err := net.Listen("tcp4", address)
 			if err != nil {
@@ -68,7 +68,7 @@ func checkHeldPorts(t *testing.T) {
 }
 
 // Without SO_REUSEADDR, Linux refuses a second bind as macOS does.
-func TestUnboundPortNeedsNoSharing(t *testing.T) {
+func TestUnboundPortCanBeBoundWithoutReuseAddr(t *testing.T) {
 	t.Setenv(unboundEnv, "1")
 	if err := checkFree(Hold(t)); err != nil {
 		t.Error(err)

@@ -31,7 +31,7 @@ func TestCheckCosts(t *testing.T) {
 		{"a probe goes out of turn", false, two + "probe:a1 probe:a1 probe:a2", Costs{}, "probed again a1"},
 		{"no other message waits", false, two + "a1 probe:a2 probe:a2 pub:a3", Costs{}, ""},
 		{"a held message cannot be a probe", true, two + "probe:a1 probe:a1", Costs{}, ""},
-		{"another key can", true, two + "pub:b1 probe:a1 probe:a1", Costs{}, "probed again a1"},
+		{"a message of another key can be a probe", true, two + "pub:b1 probe:a1 probe:a1", Costs{}, "probed again a1"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -10,9 +10,8 @@ import (
 
 func TestMain(m *testing.M) { Main(m) }
 
-// TestFind leaves a goroutine that ends behind goleak's own first look, and one
-// that does not end.
-func TestFind(t *testing.T) {
+// The goroutine outlasts goleak's own short wait. It is a leak only if it also outlasts the timeout.
+func TestFindLeaksWaitsForGoroutinesToExit(t *testing.T) {
 	others := goleak.IgnoreCurrent()
 	end, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -20,17 +19,17 @@ func TestFind(t *testing.T) {
 		<-end
 	}()
 	if err := goleak.Find(others); err == nil {
-		t.Error("the goroutine is not seen")
+		t.Error("goleak did not find the running goroutine")
 	}
 	if err := findLeaks(0, others); err == nil {
-		t.Error("a goroutine that does not end is not told")
+		t.Error("findLeaks did not report the running goroutine")
 	}
 	go func() {
-		_ = goleak.Find(others) // as long as the first look takes
+		_ = goleak.Find(others) // takes as long as the first check in findLeaks
 		close(end)
 	}()
 	if err := findLeaks(exitTimeout, others); err != nil {
-		t.Errorf("it has ended in time: %v", err)
+		t.Errorf("got %v, want no leak for a goroutine that exits in time", err)
 	}
 	<-ended
 }

@@ -24,9 +24,8 @@ func TestMain(m *testing.M) {
 
 var want string
 
-// The first call counts, and what the command line says before it.
-func TestAtMost(t *testing.T) {
+func TestFirstCallWinsUnlessTheFlagIsGiven(t *testing.T) {
 	if got := flag.Lookup("test.parallel").Value.String(); got != want {
-		t.Errorf("%s tests run side by side, want %s", got, want)
+		t.Errorf("got -test.parallel=%s, want %s", got, want)
 	}
 }

@@ -13,14 +13,12 @@ import (
 // small is a program that builds quickly.
 const small = "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"
 
-// What is up to date is not linked again; what is not of these sources, as after
-// a change of them, is.
-func TestPath(t *testing.T) {
+func TestProgramIsRelinkedOnlyWhenStaleAndOncePerRun(t *testing.T) {
 	out, err := exec.Command("go", "env", "GOCACHE").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("GOCACHE", strings.TrimSpace(string(out))) // which would follow the next one
+	t.Setenv("GOCACHE", strings.TrimSpace(string(out))) // otherwise XDG_CACHE_HOME would move Go's build cache too
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv(runEnv, "first")
 	path := Path(t, small)
@@ -37,7 +35,7 @@ func TestPath(t *testing.T) {
 	}
 	t.Setenv(runEnv, "second")
 	if !os.SameFile(first, again()) {
-		t.Error("it is linked again")
+		t.Error("an up-to-date program was linked again")
 	}
 	linked := filepath.Join(filepath.Dir(path), "linked", filepath.Base(path))
 	old, err := os.Executable()
@@ -56,7 +54,7 @@ func TestPath(t *testing.T) {
 	}
 	t.Setenv(runEnv, "third")
 	if now := again(); os.SameFile(first, now) || os.SameFile(stale, now) || now.Size() != first.Size() {
-		t.Errorf("got %d bytes, want %d of a program that is linked anew", now.Size(), first.Size())
+		t.Errorf("got %d bytes, want %d from a newly linked program", now.Size(), first.Size())
 	}
 	folder := t.TempDir()
 	if err := BuildInto(folder, "./internal/testkit/mosquitto/longshore-mqtt-outside"); err != nil {
@@ -67,11 +65,10 @@ func TestPath(t *testing.T) {
 	}
 }
 
-// What cannot be built is told with what the go command says.
-func TestFolderRefused(t *testing.T) {
+func TestBuildErrorIncludesTheGoCommandsOutput(t *testing.T) {
 	err := BuildInto(t.TempDir(), "./internal/nowhere")
 	if err == nil || !strings.Contains(err.Error(), "build [./internal/nowhere]: ") || !strings.Contains(err.Error(), "directory not found") {
-		t.Errorf("got %v, want what the go command says", err)
+		t.Errorf("got %v, want the go command's output", err)
 	}
 }
 
