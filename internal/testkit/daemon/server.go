@@ -54,7 +54,7 @@ func New(setup Setup) (*Server, error) {
 	return s, nil
 }
 
-// Start starts a server that runs until the test ends. If the test fails, it gets the server's log.
+// Start starts a server that runs until the test ends. If the test fails, the server's output is logged.
 func Start(tb testing.TB, setup Setup) *Server {
 	tb.Helper()
 	s, err := New(setup)
@@ -150,6 +150,6 @@ func (s *Shared) Server(tb testing.TB) *Server {
 // Close ends the server, if it was started. Pass it to leaktest.Run in TestMain.
 func (s *Shared) Close() {
 	if s.server != nil {
-		_ = s.server.Close() // the next run removes a directory that is left
+		_ = s.server.Close() // the next run removes any leftover directory
 	}
 }

@@ -44,7 +44,7 @@ func Reserve() (port int, release func() error, err error) {
 	return port, release, nil
 }
 
-// reserveBound keeps a socket bound to the port. Only Linux lets a server listen beside it.
+// reserveBound keeps a socket bound to the port. Only Linux lets a server listen on the port meanwhile.
 func reserveBound() (port int, release func() error, err error) {
 	s, err := bind(0)
 	if err != nil {

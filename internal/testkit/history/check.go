@@ -11,7 +11,7 @@ import (
 // The zero value allows no loss and no duplicate, and promises no key order.
 // The guarantees of the outbox always apply.
 type Promises struct {
-	// MayLose and MayDuplicate report what the test's faults may do to a message. Nil means never.
+	// MayLose and MayDuplicate report whether the test's faults may lose or duplicate a message. Nil means no.
 	MayLose, MayDuplicate func(message string) bool
 
 	// KeyOrder promises that the messages of a key first finish in the order of their versions.
@@ -24,20 +24,20 @@ type Promises struct {
 	// Unlike KeyOrder, it lets newer messages overtake a retry.
 	FirstRunOrder bool
 
-	// Inbox promises at most one effect for each message. An effect then takes the place of a
-	// successful run, which may have been rolled back. Effects keep KeyOrder without exception.
-	// A message that gave up has no mark in the inbox, so it may give up again at any time.
+	// Inbox promises at most one committed effect for each message. Effects then count instead of
+	// successful runs, which may have been rolled back. Effects keep KeyOrder without exception.
+	// A message that gave up is not recorded in the inbox, so it may give up again at any time.
 	Inbox bool
 
-	// Healthy reports the messages that must not be dead-lettered. Nil means none.
+	// Healthy reports whether a message must not be dead-lettered. If it is nil, any message may be.
 	Healthy func(message string) bool
 
 	// Forwards promises that a message is forwarded unless it is dropped or dead-lettered. With
 	// KeyOrder, the forwards of a key first arrive in the order of their versions.
 	Forwards bool
 
-	// OutboxEndsOnNewest promises that an outbox message arrives again only if the later ones of its
-	// key then do too, so that the destination ends on the newest one.
+	// OutboxEndsOnNewest promises that if an outbox message is sent again, so are the later messages
+	// of its key. The last message of a key at the destination is then always the newest.
 	OutboxEndsOnNewest bool
 }
 
@@ -55,8 +55,8 @@ type message struct {
 	effects   []int
 	letters   []int
 	exhausted []int
-	finishes  []int // those that release the key
-	writes    []int // the finishes that must not be left as the key's value after a newer one
+	finishes  []int // runs or effects after which the key's next message may run
+	writes    []int // finishes that set the key's value, and so are subject to the order check
 	arrivals  []int
 	forwards  []int
 }
@@ -188,7 +188,7 @@ func (c *checker) checkForward(m *message) {
 	}
 }
 
-// abandoned reports whether m has released its key without a success at least once.
+// abandoned reports whether m ever gave up, was dropped or was dead-lettered.
 func (m *message) abandoned() bool { return m.gaveUp || m.dropped || len(m.letters) > 0 }
 
 func allows(may func(string) bool, m *message) bool { return may != nil && may(m.name) }

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// Costs are the work and the time that a history's faults have wasted.
+// Costs measures the repeated work and the delay that a history's faults have caused.
 type Costs struct {
 	// Repeats counts the handler runs after each message's first.
 	Repeats int
 	// Recovery is the time from the last Healed event until every message published before it has
-	// finished. A single idle key therefore prolongs it.
+	// finished. One stalled key is therefore enough to prolong it.
 	Recovery time.Duration
 }
 
 // CheckCosts returns the costs of a complete history, with a violation for each that is over its
-// limit. It also checks that a circuit breaker spreads its probes. With p.KeyOrder, only the oldest
-// unfinished message of each key could be a probe.
+// limit. It also checks that a circuit breaker does not probe with one message twice while another
+// could run. With p.KeyOrder, only the oldest unfinished message of each key can run.
 //
 // Unlike [Check], it needs each Published event to be recorded at the time of the publish.
 func CheckCosts(events []Event, p Promises, limits Costs) (Costs, []Violation) {

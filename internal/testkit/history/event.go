@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package history checks what became of a test's messages against the delivery guarantees.
+// Package history checks a test's recorded message events against the delivery guarantees.
 //
 // A test records events in the order in which they happen. Once its faults have ended and the
 // service is idle, it passes them to [Check]. One history covers one subscription, on any number
@@ -32,8 +32,8 @@ const (
 	Stored Kind = "stored"
 	// Effect is the commit of a handler's work under the inbox. Record these in commit order.
 	Effect Kind = "effect"
-	// Exhausted means that the host gave up a delivery without a run, because it was over the attempt
-	// limit. It is optional, and tells that delivery's dead letter from an earlier run's.
+	// Exhausted means that the host gave up on a delivery without running it, because it was over the
+	// attempt limit. It is optional, and distinguishes that delivery's dead letter from an earlier run's.
 	Exhausted Kind = "exhausted"
 	// DeadLettered is one dead letter. It may be recorded late, when the test reads the letter.
 	DeadLettered Kind = "dead-lettered"
@@ -53,12 +53,12 @@ const (
 	Arrived Kind = "arrived"
 )
 
-// Faults and notes. One without a Message appears in every excerpt that spans it.
+// Faults and notes. If such an event has no Message, it appears in every excerpt that spans it.
 const (
 	// Killed ends the handler runs of a Process. A new process may then use the same name.
 	Killed Kind = "killed"
-	// Frozen and Thawed enclose a time in which a Process stands still. Record Thawed before the
-	// process continues, so that the handlers that it starts afterwards are not excused.
+	// Frozen and Thawed enclose a time in which a Process is suspended. Record Thawed before the
+	// process continues, so that the order check still applies to the handlers that it starts afterwards.
 	Frozen Kind = "frozen"
 	Thawed Kind = "thawed"
 	// Healed is the end of a fault. [CheckCosts] measures the recovery from the last one.

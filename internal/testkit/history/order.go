@@ -18,8 +18,8 @@ type versioned struct {
 	version int
 }
 
-// lines groups the messages by key. For each, place returns the event that has its key and
-// version, or nil to leave it out.
+// lines groups the messages by key. place returns the event that has a message's key and
+// version, or nil to skip the message.
 func (c *checker) lines(place func(*message) *Event) (lines []line) {
 	byKey := map[string]line{}
 	for _, m := range c.messages {
@@ -63,7 +63,7 @@ func (l line) finishesBetween(from, to int) (positions []int) {
 	return positions
 }
 
-// checkOutboxOrder looks at first and last arrivals, because a relay that takes over repeats messages.
+// checkOutboxOrder compares first and last arrivals, because a new relay may resend messages.
 func (c *checker) checkOutboxOrder() {
 	arrived := func(m *message) *Event {
 		if len(m.arrivals) == 0 {
@@ -128,7 +128,7 @@ func (c *checker) first(m *message, kind Kind) int {
 	return len(c.events)
 }
 
-// checkKeyOrder leaves out messages that never finished, because a lost one holds nothing up.
+// checkKeyOrder skips messages that never finished, because a lost message does not block its key.
 func (c *checker) checkKeyOrder() {
 	finished := func(m *message) *Event {
 		if len(m.finishes) == 0 || m.published == nil || m.published.Outcome == Failed {
@@ -180,14 +180,14 @@ func (m *message) lastWrite() int {
 	return m.writes[len(m.writes)-1]
 }
 
-// lastRun returns the position after which m no longer repairs a rewind of its key.
+// lastRun returns the position of m's last run. An older message that finishes after it is out of order.
 func (c *checker) lastRun(m *message) int {
 	if c.Inbox {
 		return m.lastWrite()
 	}
 	last := m.finishes[len(m.finishes)-1]
-	// The host can dead-letter a redelivered message without running it. If a run gave up too,
-	// the letter alone does not show that, because a test may read it long after that run.
+	// The host can dead-letter a redelivered message without running it, which counts as its last run.
+	// If a run also gave up, the dead letter's position proves nothing, because the test may read it late.
 	switch {
 	case len(m.letters) == 0:
 	case !m.gaveUp:

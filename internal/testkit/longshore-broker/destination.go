@@ -26,7 +26,7 @@ import (
 // sizeLimit is the limit in bytes that the conformance suite expects of its --refuse command.
 const sizeLimit = 2 << 10
 
-// hooks are the commands for the conformance suite, by their arguments.
+// hooks maps command line arguments to the commands that the conformance suite runs.
 var hooks = map[string]func(context.Context, destination) error{
 	"nats create":       func(ctx context.Context, d destination) error { return putStream(ctx, d, -1) },
 	"nats refuse":       func(ctx context.Context, d destination) error { return putStream(ctx, d, sizeLimit) },
@@ -84,7 +84,7 @@ func putStream(ctx context.Context, d destination, maxMessageSize int32) error {
 	})
 }
 
-// fillStream limits a stream to the messages that it has, or lifts that limit.
+// fillStream makes a stream refuse further messages, or removes that limit.
 func fillStream(ctx context.Context, d destination, full bool) error {
 	return withJetStream(d, func(js jetstream.JetStream) error {
 		stream, err := js.Stream(ctx, d.name)

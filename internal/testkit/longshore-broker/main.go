@@ -3,8 +3,8 @@
 //go:build integration
 
 // Command longshore-broker runs a NATS, RabbitMQ, Kafka, PostgreSQL or SQS test broker until SIGINT or
-// SIGTERM, and prints its address. With a second argument such as "create", it is instead the
-// command for that flag of "longshore conform".
+// SIGTERM, and prints its address. With a second argument such as "create", it instead implements
+// the hook of that name for "longshore conform", such as --create.
 package main
 
 import (
@@ -27,7 +27,7 @@ var setups = map[string]daemon.Setup{
 	"nats":     natsbroker.Config{}.Setup,
 	"rabbitmq": rabbitmqbroker.Config{}.Setup,
 	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some of them
-	"sqs":      moto.SetupDroppingClosedPolls,           // so that the totals do not vary
+	"sqs":      moto.SetupDroppingClosedPolls,           // so that the conformance report's totals do not vary
 }
 
 func main() {

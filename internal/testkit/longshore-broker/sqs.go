@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/moto"
 )
 
-// maxReceiveCount is more than any case needs, and low enough for the suite to test.
+// maxReceiveCount is high enough for every conformance case, and low enough for the suite to reach.
 const maxReceiveCount = 10
 
 // createSQSQueue creates a queue with a redrive policy, without which the plugin cannot reject.

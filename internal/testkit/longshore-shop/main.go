@@ -106,7 +106,7 @@ func runKafka(ctx context.Context, file string) error {
 	return errors.Join(offerServer(ctx, file, "KAFKA_BROKERS", kafka.URL), kafka.Close())
 }
 
-// offerServer keeps a shell script that exports a server's address, until ctx ends.
+// offerServer writes a shell script that exports a server's address, and removes it when ctx ends.
 func offerServer(ctx context.Context, file, variable, address string) error {
 	if err := os.WriteFile(file, fmt.Appendf(nil, "export %s='%s'\n", variable, address), 0o600); err != nil {
 		return err
@@ -125,7 +125,7 @@ func runShop(ctx context.Context, program, database string) error {
 	address := fmt.Sprint("127.0.0.1:", port)
 
 	shop := exec.CommandContext(ctx, program, "--admin", "127.0.0.1:0")
-	// A temporary shop must not consume from a Kafka that the user's shell names.
+	// The temporary shop must not use a KAFKA_BROKERS that is set in the user's shell.
 	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS=", "SHOP_ADDRESS="+address)
 	shop.Stderr = os.Stderr
 	shop.SysProcAttr = childproc.Attributes() // in its own process group, it gets one signal for one Ctrl-C

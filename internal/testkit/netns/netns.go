@@ -32,7 +32,7 @@ type Host struct {
 	pid     int // of a process in the namespace
 	address string
 	servers *Host
-	lastID  atomic.Int64 // of the links and rule tables; only that of servers is used
+	lastID  atomic.Int64 // numbers the links and rule tables; used only on the servers' Host
 }
 
 // Isolate runs a top-level test in a new process and namespace. Call it first, and return if the
@@ -45,7 +45,7 @@ func Isolate(t *testing.T) *Host {
 		rerun(t)
 		return nil
 	}
-	// Only a new namespace has no address. This check protects the machine's own.
+	// Only a new namespace has no addresses. This check keeps the test from changing the machine's network.
 	if addresses, err := net.InterfaceAddrs(); err != nil || len(addresses) > 0 {
 		t.Fatalf("the network namespace is not new (addresses %v, error %v): unset %s", addresses, err, isolatedEnv)
 	}

@@ -19,14 +19,14 @@ import (
 )
 
 const (
-	// runEnv names the variable that identifies one run of make test. Its test binaries share their builds.
+	// runEnv names the variable that identifies one run of make test. Test binaries of one run share builds.
 	runEnv = "PROGRAMTEST_RUN"
 	// thirdParty is the nested module that has test servers. Build its programs one at a time.
 	thirdParty = "./test/thirdparty/"
 )
 
-// built has the builds of this test binary. Each runs once, because even a go build with nothing
-// to do takes most of a second.
+// built caches this test binary's builds, because even a go build with nothing to do takes most
+// of a second.
 var built sync.Map // import paths -> func() (dir string, err error)
 
 // Path builds a program of this module and returns its path, whose base name is the

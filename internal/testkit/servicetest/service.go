@@ -96,7 +96,7 @@ func (s *Service) Launch() {
 func (s *Service) Start() {
 	s.t.Helper()
 	s.Launch()
-	s.Eventually("the host serves", s.Ready)
+	s.Eventually("the host is ready", s.Ready)
 }
 
 // Eventually waits until ok returns true. It fails the test, with the log, if the
@@ -206,7 +206,7 @@ func (s *Service) RemainingRuns() []string { return s.runs.next(math.MaxInt) }
 func (s *Service) NoMoreRuns() {
 	s.t.Helper()
 	if left := s.RemainingRuns(); len(left) > 0 {
-		s.t.Errorf("%d runs too many, the first one of %s", len(left), left[0])
+		s.t.Errorf("got %d unexpected handler calls, starting with %s", len(left), left[0])
 	}
 }
 
@@ -219,14 +219,14 @@ func (s *Service) ExpectRefused(subscription, option string, texts ...string) {
 	err := s.Wait()
 	e, ok := errors.AsType[*host.StartError](err)
 	if !ok {
-		s.t.Fatalf("ended with %v", err)
+		s.t.Fatalf("got %v, want a StartError", err)
 	}
 	if len(e.Findings) != 1 {
-		s.t.Fatalf("findings %v", e.Findings)
+		s.t.Fatalf("got the findings %v, want one", e.Findings)
 	}
 	f := e.Findings[0]
 	if f.Subscription != subscription || f.Option != option || f.Fix == "" {
-		s.t.Errorf("finding %+v", f)
+		s.t.Errorf("got the finding %+v, want the given subscription and option, and a fix", f)
 	}
 	for _, text := range texts {
 		if !strings.Contains(f.String(), text) {
