@@ -59,7 +59,7 @@ func TestAPIOnlyGrows(t *testing.T) {
 	golden.Compare(t, "testdata/added.txt", []byte(strings.Join(without(current, released), "")))
 }
 
-func TestSnapshotTellsBreakingChangesFromAdditions(t *testing.T) {
+func TestSnapshotDistinguishesBreakingChangesFromAdditions(t *testing.T) {
 	lines := func(source string, released []string) []string {
 		fset := token.NewFileSet()
 		file, err := parser.ParseFile(fset, "p.go", "package p; "+source, 0)

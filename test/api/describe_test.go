@@ -27,7 +27,7 @@ func describe(pkg *types.Package, moved moves) []string {
 // name. Such a type is described under the released name, with all its fields and methods.
 type moves map[string]*types.TypeName
 
-// findMoves returns the aliases that the released lines describe as types of their own.
+// findMoves finds the types that the release defined, and that are now aliases of a type elsewhere.
 func findMoves(packages []*types.Package, released []string) moves {
 	moved := make(moves)
 	for _, pkg := range packages {
