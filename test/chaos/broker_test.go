@@ -15,7 +15,7 @@ import (
 
 const (
 	clusterSize = 3
-	// keys is the number of message keys. On Kafka each has a partition, with a leader of its own.
+	// keys is the number of message keys. On Kafka, each key has its own partition and leader.
 	keys = 3
 	// requestTimeout is short, so that a request lost in an election is soon repeated.
 	requestTimeout = 3 * time.Second
@@ -23,7 +23,7 @@ const (
 
 type object = map[string]any
 
-// broker is what a trial needs of one kind of cluster. It uses only that broker's own client.
+// broker operates one kind of cluster for a trial, using only that broker's native client.
 // A message's payload is its ID.
 type broker interface {
 	String() string
@@ -38,19 +38,19 @@ type broker interface {
 
 	// dial returns a producer for the source.
 	dial(url string, t topics) (producer, error)
-	// read calls found for the messages in the service's destination, until ctx ends or it fails.
-	// It may be repeated, and then skips no message.
+	// read calls found for each message in the service's destination, until ctx ends or reading fails.
+	// It may be called again after a failure, and does not skip messages then.
 	read(ctx context.Context, url string, t topics, found func(id int)) error
 
 	// configure returns the service's endpoint settings, subscription name and subscription options.
 	configure(j job) (settings object, name string, options object)
-	// forward is the bare client. It runs until ctx ends or it fails, and is then called again.
+	// forward does the service's work with the native client. It runs until ctx ends, and is restarted if it fails.
 	forward(ctx context.Context, j job, forwarded func(id int)) error
 
 	orderedBroker
 }
 
-// grace extends the waits for a takeover. Pulsar needs 30 s to replace a silent broker, and up to
+// grace returns extra time to allow for a takeover. Pulsar needs 30 s to replace a silent broker, and up to
 // 60 s to drop a silent consumer.
 func grace(b broker) time.Duration {
 	if b == (pulsarBroker{}) {

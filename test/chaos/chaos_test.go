@@ -58,7 +58,7 @@ func TestServiceSurvivesClusterFaults(t *testing.T) {
 	}
 }
 
-// choice has the faults of each kind that the flag names.
+// choice holds the faults that the -faults flag selects, by kind.
 type choice struct {
 	faults     []fault
 	partitions []partition
@@ -119,7 +119,7 @@ func choose[T fmt.Stringer](t *testing.T, names string, all []T) (chosen []T) {
 	return chosen
 }
 
-// background runs f until the test ends or stop is called. That waits for f to return.
+// background runs f until the test ends or stop is called. stop waits for f to return.
 func background(t *testing.T, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})

@@ -15,7 +15,7 @@ import (
 const (
 	// tolerance is how much longer than the bare client the service may take.
 	tolerance = 15 * time.Second
-	// reportLimit is the minute that makes a stall, and the time between the host's checks.
+	// reportLimit is the host's one-minute stall threshold, plus the interval between its health checks.
 	reportLimit = time.Minute + 5*time.Second
 	// shownViolations limits the output of a failed trial.
 	shownViolations = 5
@@ -41,8 +41,8 @@ func (tr *trial) checkPauses(r *result, from, to time.Time) {
 	}
 }
 
-// checkRecovery finds a replica that is slow to return. The pauses do not show that while the
-// other replica does its work.
+// checkRecovery detects a replica that is slow to recover. checkPauses misses that case, because the
+// other replica keeps forwarding.
 func (tr *trial) checkRecovery(r *result) {
 	for _, took := range tr.recoveries {
 		r.recovery = max(r.recovery, took[serviceTeam])

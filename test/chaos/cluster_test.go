@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// cluster is the running nodes of a broker. It serves one trial after another.
+// cluster is a broker's running nodes. Successive trials reuse it.
 type cluster struct {
 	broker
 	nodes   nodes

@@ -20,18 +20,18 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// everydayBroker is a kind of server, and what the manual promises for its transport.
+// everydayBroker describes a kind of server, and the documented behaviour of its transport.
 type everydayBroker struct {
 	name  string
 	start func(*testing.T) server
 
-	partitioned    bool          // it delivers each key in order, but not the whole topic
-	oneReplica     bool          // it would share a key between replicas
-	interrupts     bool          // it moves a partition without waiting for its handlers
-	refusesOldAcks bool          // after a restart, so prefetched messages run twice
-	forgetsAcks    bool          // in a restart, and can keep newer ones
-	needsSession   bool          // it keeps messages only after the service's first connection
-	ackWait        time.Duration // how long it keeps the unacked messages of a closed connection
+	partitioned    bool          // keeps order per key, but not across the topic
+	oneReplica     bool          // run only one replica, because several would receive the same key
+	interrupts     bool          // reassigns a partition without waiting for its handlers
+	refusesOldAcks bool          // refuses acks from before a restart, so prefetched messages run twice
+	forgetsAcks    bool          // may lose older acks in a restart while keeping newer ones
+	needsSession   bool          // keeps messages only after the service has connected once
+	ackWait        time.Duration // the redelivery delay for the unacked messages of a closed connection
 }
 
 func (b everydayBroker) String() string { return b.name }
@@ -49,7 +49,7 @@ var mqttBroker = everydayBroker{name: "MQTT", start: startMosquitto, oneReplica:
 
 // server is a running broker.
 type server struct {
-	settings    func() object // of a new client
+	settings    func() object // returns the settings for a new client
 	create      func(t *testing.T, topic string) source
 	stop, start func()
 }
@@ -91,7 +91,7 @@ func daemonServer(t *testing.T, b broker, node *daemon.Server) server {
 	return s
 }
 
-// orderedServer has the same kinds of topics and subscriptions as a partition's trial.
+// orderedServer returns a server whose topics and subscriptions are set up as in the partition trials.
 func orderedServer(b broker, url string) server {
 	settings, _, _ := b.configure(job{URLs: []string{url}})
 	return server{

@@ -15,15 +15,15 @@ import (
 const (
 	// slack allows for reports that reach the test late.
 	slack = 3 * time.Second
-	// probes is how many a default breaker makes in outageTime, with the one that succeeds.
+	// probes is the number of probes that a default breaker makes in outageTime, plus the successful one.
 	probes = 8
 	// workTime is how long the replicas work before each step of a restart or a deploy.
 	workTime = 5 * time.Second
-	// beforeRestart lets so many messages finish that repeating them all exceeds the limit.
+	// beforeRestart lets enough messages finish that redelivering all of them would exceed the repeat limit.
 	beforeRestart = 15 * time.Second
 	// ackTime is how long a client or a broker may take to save an ack.
 	ackTime = 5 * time.Second
-	// groupChanges is how often a replica joins or leaves the first one's group in a deploy.
+	// groupChanges is the number of times that a replica joins or leaves the consumer group in a deploy.
 	groupChanges = 5
 	// downTime is the time between a broker's exit and its start.
 	downTime = 2 * time.Second
@@ -70,7 +70,7 @@ func (tr *everydayTrial) awaitLimit() {
 func (tr *everydayTrial) awaitOutage() {
 	tr.awaitHealed(1, outageTime)
 	for f, l := range tr.ledgers {
-		// The last probe is still to come, and a slow broker can delay another.
+		// The successful probe has not run yet, and a slow broker can delay one more.
 		if got := len(l.times(history.Probed)); got < probes-2 || got > probes {
 			tr.Errorf("%s: the breaker made %d probes, want about %d", f, got, probes-1)
 		}
@@ -120,7 +120,7 @@ func (tr *everydayTrial) deploy() {
 	tr.addToAll(history.Event{Kind: history.Healed})
 	tr.hurry()
 	if tr.broker.interrupts {
-		tr.limits.Repeats = groupChanges * 2 * orderedWorkers // of both replicas
+		tr.limits.Repeats = groupChanges * 2 * orderedWorkers // each change can interrupt the workers of both replicas
 	}
 }
 
@@ -146,7 +146,7 @@ func (tr *everydayTrial) checkBacklogs() {
 	}
 }
 
-// checkBacklogAt checks that a fault has not come too late to affect a flow.
+// checkBacklogAt checks that a flow still had a backlog at the given time, so that the fault affected it.
 func (tr *everydayTrial) checkBacklogAt(f flow, at time.Duration) {
 	if runs, _ := slices.BinarySearch(tr.ledgers[f].times(history.Started), at); runs >= tr.sent {
 		tr.Errorf("%s: the backlog did not outlast the fault", f)

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// The flows of an everyday fault are the rows of the order table in docs/reference/guarantees.md.
+// There is one flow for each row of the order table in docs/reference/guarantees.md.
 const (
 	oneWorkerFlow flow = "one-worker"
 	byKeyFlow     flow = "by-key"
@@ -33,7 +33,7 @@ const (
 var everydayFlows = []flow{oneWorkerFlow, byKeyFlow, keepOrderFlow, keyFuncFlow}
 
 const (
-	// crawlTime is how long one replica would take for a backlog, until it gets hurrySignal.
+	// crawlTime is how long one replica takes for a backlog at its slow pace. hurrySignal ends the slow pace.
 	crawlTime   = 2 * time.Minute
 	hurrySignal = syscall.SIGUSR1
 )
@@ -99,7 +99,7 @@ func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {
 }
 
 // faultyHandler handles one flow. It starts most faults itself, because a fast backlog would be
-// finished before the test could.
+// finished before the test process could inject one.
 type faultyHandler struct {
 	child
 	flow  flow
@@ -124,7 +124,7 @@ func (h *faultyHandler) handle(ctx context.Context, m *host.Message[update]) err
 	return ctx.Err()
 }
 
-// isProbe requires a gap before the run, because one can start just as the circuit opens.
+// isProbe detects a breaker's probe. It requires an idle gap, since a normal run can start as the circuit opens.
 func (h *faultyHandler) isProbe() bool {
 	last := h.lastRun.Swap(new(time.Now()))
 	if last == nil || time.Since(*last) < time.Second {
@@ -163,7 +163,7 @@ func (h *faultyHandler) pause(run int) error {
 	return nil
 }
 
-// fail begins while the window is small, so that the probes must come from the broker.
+// fail starts an outage while the prefetch window is still small, so that probes must be fetched from the broker.
 func (h *faultyHandler) fail(run int) error {
 	if run == circuitResults {
 		h.failing.Store(true)
@@ -178,7 +178,7 @@ func (h *faultyHandler) fail(run int) error {
 	return nil
 }
 
-// timeLimit reports when the rate limit should have let the whole backlog through.
+// timeLimit reports the fault as healed when the rate limit should have let the whole backlog through.
 func (h *faultyHandler) timeLimit(run int) error {
 	if run == 1 {
 		time.AfterFunc(limitedTime, h.reportHealed)
@@ -186,8 +186,8 @@ func (h *faultyHandler) timeLimit(run int) error {
 	return nil
 }
 
-// crawl makes the backlog last through a fault that the test injects. Its time varies, or all
-// workers would ack together and a fault could fall between their acks.
+// crawl slows the handler so that the backlog outlasts a fault that the test injects. The delay is
+// random, or all workers would ack together and the fault might find no ack in flight.
 func (h *faultyHandler) crawl(int) error {
 	mean := crawlTime * time.Duration(h.flow.workers()) / backlog
 	select {

@@ -29,25 +29,25 @@ const (
 	// circuitResults and longestCircuitPause are the defaults of [host.Circuit].
 	circuitResults      = 20
 	longestCircuitPause = time.Minute
-	// fewAttempts lets a breaker that repeats its probes cause a dead letter within outageTime.
+	// fewAttempts is low enough that repeated probes with one message would dead-letter it within outageTime.
 	fewAttempts = 3
 	// limitedTime is how long the rate limit takes to let a backlog through.
 	limitedTime = time.Minute
 )
 
-// everydayFault strikes each flow in the middle of its backlog.
+// everydayFault is a fault that hits each flow in the middle of its backlog.
 type everydayFault struct {
 	name  string
 	rules []host.Rule
 	// handle is the handler's work in a replica. The runs of a flow are numbered from 1.
 	handle func(h *faultyHandler, run int) error
-	// run is the test's part. It returns once the fault has ended, and checks that it has struck.
+	// run is the test process's part. It waits for the fault to end, and checks that the fault had an effect.
 	run func(*everydayTrial)
 
-	long     bool // so it runs beside the other faults
-	restarts bool // the broker, so it runs alone
+	long     bool // takes minutes, so it runs concurrently with the other faults
+	restarts bool // restarts the broker, so it runs alone
 	deploys  bool
-	forwards bool // to an uplink
+	forwards bool // the service forwards to an uplink broker
 }
 
 func (f everydayFault) String() string { return f.name }

@@ -25,11 +25,11 @@ import (
 )
 
 const (
-	// everydayKeys leaves keys without a failure when a circuit opens.
+	// everydayKeys is high enough that some keys have not failed yet when a circuit opens.
 	everydayKeys = 32
 	// keyBurst is how many updates in a row have one key, so that even a small window holds several.
 	keyBurst = 4
-	// recoveryLimit is half a default lease, so that waiting for one to expire fails.
+	// recoveryLimit is half a default lease, so a service that waits for a lease to expire fails the test.
 	recoveryLimit = 15 * time.Second
 )
 
@@ -40,16 +40,16 @@ type everydayTrial struct {
 	broker everydayBroker
 	server server
 	uplink *proxy.Proxy  // nil unless the fault forwards
-	limits history.Costs // of each flow; the fault raises them
+	limits history.Costs // per flow; some faults raise them
 
 	job      job
 	reports  *os.File
 	replicas []*replica
 	timeline timeline
 	ledgers  map[flow]*flowLedger
-	sent     int // to each flow
+	sent     int // messages sent to each flow
 
-	worst      history.Costs // of any flow
+	worst      history.Costs // the highest costs of any flow
 	violations int
 	passed     bool
 }
@@ -105,8 +105,8 @@ func (tr *everydayTrial) prepare(journalURL string) {
 	}
 }
 
-// keys returns the number of keys. A restart has fewer than workers, so that it meets prefetched
-// messages that wait behind their keys.
+// keys returns the number of keys. A broker restart uses fewer keys than workers, so that it
+// happens while prefetched messages are waiting for their key.
 func (tr *everydayTrial) keys() int {
 	if tr.fault.restarts {
 		return orderedWorkers - 2
@@ -194,7 +194,7 @@ func (tr *everydayTrial) recordDeadLetters() {
 	}
 }
 
-// promises returns what the manual promises for a flow through this trial's fault.
+// promises returns the documented guarantees for a flow under this trial's fault.
 func (tr *everydayTrial) promises(f flow) history.Promises {
 	always := func(string) bool { return true }
 	redelivers := tr.fault.restarts || tr.fault.deploys
@@ -208,13 +208,13 @@ func (tr *everydayTrial) promises(f flow) history.Promises {
 	}
 }
 
-// limitsOf adds the costs that the manual states for the transport.
+// limitsOf returns the trial's limits, plus the extra costs that the manual states for the transport.
 func (tr *everydayTrial) limitsOf(f flow) history.Costs {
 	limits := tr.limits
 	if tr.fault.restarts && tr.broker.refusesOldAcks && f == byKeyFlow {
-		limits.Repeats = backlog // all of which can wait behind their keys in one window
+		limits.Repeats = backlog // the whole backlog can be prefetched, and then runs twice
 	}
-	// A shutdown with KeepOrder returns its messages at once.
+	// With KeepOrder, a replica returns its unacked messages at shutdown, so there is no ack wait.
 	if tr.fault.restarts || tr.fault.deploys && !tr.promises(f).KeyOrder {
 		limits.Recovery += tr.broker.ackWait
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// uplinkCutTime outlasts the minute after which the journal takes over from RabbitMQ.
+// uplinkCutTime is over a minute, after which waiting messages move from RabbitMQ to the journal.
 const uplinkCutTime = 70 * time.Second
 
 // uplinkJob is an MQTT broker to which a replica forwards each update, on the topic FLOW/KEY.

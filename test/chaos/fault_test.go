@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// holdLimit ends a fault that the bare client does not get around, such as that of its own node.
+// holdLimit ends a fault that the bare client cannot recover from, such as the failure of its own node.
 const holdLimit = 40 * time.Second
 
 // fault is one way to disturb the service. The trial restores the cluster after inject returns.
@@ -28,7 +28,7 @@ func (f fault) String() string { return f.name }
 func (f fault) appliesTo(b broker) bool { return f.only == nil || slices.Contains(f.only, b) }
 
 // replicating lists the brokers whose nodes copy messages to each other, and elect leaders.
-// Pulsar's share their storage instead, and the test promotes PostgreSQL's standby.
+// Pulsar's brokers share their storage instead, and the test promotes PostgreSQL's standby.
 var replicating = []broker{natsBroker{}, kafkaBroker{}, rabbitBroker{}}
 
 var faults = []fault{
@@ -44,7 +44,7 @@ var faults = []fault{
 	{name: "deploy", title: "Rolling deploy", inject: deploy, only: []broker{kafkaBroker{}, postgresBroker{}}, graceful: true},
 }
 
-// hold keeps a fault in place until both teams work again, or the service has missed its time.
+// hold keeps a fault in place until both teams forward messages again, or the wait for them times out.
 func (tr *trial) hold() {
 	tr.Helper()
 	first := tr.load.nextID()
@@ -80,7 +80,7 @@ func cutLeaderOff(tr *trial) {
 	tr.hold()
 }
 
-// loseQuorum spares the leader, which can go on answering as if nothing had happened.
+// loseQuorum kills every node except the leader, which may keep responding as if it had a quorum.
 func loseQuorum(tr *trial) {
 	for i := range tr.cluster.urls(0) {
 		if i != tr.leader {
@@ -97,10 +97,10 @@ func killAllNodes(tr *trial) {
 	tr.awaitStalls()
 }
 
-// awaitStalls keeps a fault in place until every replica reports a stall, and so for over a minute.
+// awaitStalls keeps a fault in place until every replica reports a stall, which takes over a minute.
 func (tr *trial) awaitStalls() {
 	deadline := time.Now().Add(waittest.Timeout)
-	want := health{HasReason: true, Stalled: true} // and neither ready nor with a known backlog
+	want := health{HasReason: true, Stalled: true} // Ready and HasBacklog must be false
 	for _, r := range tr.running() {
 		if r.Team == serviceTeam && !waittest.Within(time.Until(deadline), func() bool { return tr.timeline.health(r.Name) == want }) {
 			tr.Errorf("%s in an outage: got %+v, want %+v", r.Name, tr.timeline.health(r.Name), want)
@@ -117,7 +117,7 @@ func unloadTopics(tr *trial) {
 	}
 }
 
-// freezeReplica lasts until the broker has given the replica's messages to the other one.
+// freezeReplica suspends one replica per team until the broker has redelivered its messages to the other.
 func freezeReplica(tr *trial) {
 	for _, r := range tr.oldestPair() {
 		thaw := r.freeze(tr.T, &tr.timeline)

@@ -25,7 +25,7 @@ const jobEnv = "LONGSHORE_CHAOS_JOB"
 const (
 	serviceName = "chaos"
 	workers     = 4
-	// handlerTime is long enough for most faults and shutdowns to meet a running handler.
+	// handlerTime is long enough that a handler is running during most faults and shutdowns.
 	handlerTime = 50 * time.Millisecond
 )
 

@@ -62,7 +62,7 @@ func (kafkaBroker) leader(ctx context.Context, urls []string, t topics) (int, er
 	return int(coordinator.NodeID), coordinator.Err
 }
 
-// checkReplicas asks every node, because one that was cut off has an old view.
+// checkReplicas queries every node, because a node that was cut off has stale metadata.
 func (kafkaBroker) checkReplicas(ctx context.Context, urls []string, _ topics) error {
 	for _, url := range urls {
 		if err := checkKafkaNode(ctx, url); err != nil {
@@ -114,7 +114,7 @@ func (kafkaBroker) configure(j job) (object, string, object) {
 	return object{"brokers": strings.Join(j.URLs, ",")}, j.Topics.source(), object{"group": j.Topics.group(serviceTeam)}
 }
 
-// forward has the plugin's session timeout. The client's default of 45 s would hide a slow takeover.
+// forward uses the plugin's session timeout. The client's default of 45 s would hide a slow takeover.
 func (kafkaBroker) forward(ctx context.Context, j job, forwarded func(int)) error {
 	client, err := dialKafka(j.URLs,
 		kgo.ConsumeTopics(j.Topics.source()), kgo.ConsumerGroup(j.Topics.group(bareTeam)), kgo.AutoCommitMarks(), kgo.SessionTimeout(15*time.Second))

@@ -26,7 +26,7 @@ type load struct {
 	rounds atomic.Int64
 }
 
-// nextID returns an ID that separates the messages so far from all later ones.
+// nextID returns an ID above those of all messages so far. No later message has a lower ID.
 func (l *load) nextID() int { return int(l.rounds.Load()+1) * keys }
 
 // run publishes until ctx ends.

@@ -41,8 +41,7 @@ func (n *network) route(node int, listener string) string {
 	return n.links[listener].Address()
 }
 
-// isolate holds back all traffic to and from a node. It closes no connection, just as a broken
-// network does not.
+// isolate stalls all traffic to and from a node. Like a real network failure, it closes no connection.
 func (n *network) isolate(node int, p *daemon.Process) {
 	for _, l := range n.all() {
 		if l.node == node {

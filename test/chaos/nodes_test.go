@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 )
 
-// nodes is the servers of a cluster. A node is an index of its URLs.
+// nodes controls the servers of a cluster. A node is identified by its index in urls.
 type nodes interface {
 	urls() []string
 	shutDown(t *testing.T, node int)
@@ -23,7 +23,7 @@ type nodes interface {
 	restore(t *testing.T)
 }
 
-// daemons is nodes that are one process each, and replace a failed leader by themselves.
+// daemons implements nodes for servers that are one process each, and elect a new leader themselves.
 type daemons []*daemon.Server
 
 func (d daemons) urls() (urls []string) {

@@ -38,14 +38,14 @@ type orderedBroker interface {
 	dialOrdered(t *testing.T, url string) orderedClient
 }
 
-// layout is how two replicas share a topic.
+// layout describes how two replicas share a topic.
 type layout struct {
 	shards     int // the parts of a topic, each of which goes to one replica
 	secondRole role
-	keysMove   bool // each key goes to whichever replica asks first, until that has acked its messages
+	keysMove   bool // a key goes to whichever replica polls first, until that replica has acked its messages
 }
 
-// orderedClient uses only the broker's own client.
+// orderedClient publishes and reads with the broker's native client, without longshore.
 type orderedClient interface {
 	create(ctx context.Context, topic string) error
 	// publish waits for the confirmation.
@@ -120,7 +120,7 @@ func (natsBroker) dialOrdered(t *testing.T, url string) orderedClient {
 
 type natsClient struct{ jetstream.JetStream }
 
-// create makes a stream that hardly deduplicates, because that would hide a late publish.
+// create makes a stream with a very short duplicate window, because deduplication would hide a late publish.
 func (c natsClient) create(ctx context.Context, topic string) error {
 	_, err := c.CreateStream(ctx, jetstream.StreamConfig{Name: topic, Duplicates: roundInterval})
 	return err

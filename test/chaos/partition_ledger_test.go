@@ -59,7 +59,7 @@ func newFlowLedger(f flow) *flowLedger {
 	}
 }
 
-// add adds an event that concerns no update.
+// add adds an event that is not about a particular update.
 func (l *flowLedger) add(e history.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +130,7 @@ func (l *flowLedger) audit(t *testing.T, r *partitionResult) {
 	r.messages += l.sent
 	r.lost += len(l.waiting)
 	r.repeated += l.repeated
-	// A handler that was frozen may still finish. Only history.Check can tell that from a stale key.
+	// A frozen handler may finish late, which is allowed. Only history.Check can distinguish that from a stale key.
 	excused := l.flow == plainFlow && slices.ContainsFunc(l.events, func(e history.Event) bool { return e.Kind == history.Frozen })
 	for key, want := range l.newest {
 		if got := l.values[key]; got != want && !excused {

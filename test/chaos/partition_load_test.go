@@ -46,7 +46,7 @@ func (u update) encode() []byte {
 	return data
 }
 
-// keyedLoad sends the same updates into all flows, and records what becomes of them. Its
+// keyedLoad sends the same updates into all flows, and records their results. Its
 // connections are never cut. Only the test's goroutine may call its methods.
 type keyedLoad struct {
 	t       *testing.T
@@ -56,8 +56,8 @@ type keyedLoad struct {
 	journal *pgjournal.Journal
 	ledgers map[flow]*flowLedger
 
-	generation int // of the active keys
-	version    int // the latest
+	generation int // incremented for each new set of active keys
+	version    int // the latest version sent
 	lastRound  time.Time
 }
 
@@ -96,7 +96,7 @@ func (l *keyedLoad) run(deadline time.Time) {
 	l.runUntil(deadline, func() bool { return false })
 }
 
-// sendRound returns the last version that it has sent.
+// sendRound sends one update for each active key, and returns the last version.
 func (l *keyedLoad) sendRound() int {
 	l.lastRound = time.Now()
 	var round []update

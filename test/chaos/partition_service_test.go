@@ -53,7 +53,7 @@ type step struct {
 func (c child) runOrdered(log *slog.Logger) error {
 	return service.Service{
 		Name: serviceName, Journal: c.Journal, Logger: log, Register: c.registerOrdered,
-		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that a cut meets several publishes
+		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that several publishes are in flight at the cut
 	}.Run(context.Background())
 }
 
@@ -88,8 +88,8 @@ func (c child) reporting(f flow, handle host.Handler[update]) host.Handler[updat
 	}
 }
 
-// transact has a statement on each side of the work. A cut then leaves a row locked on the server,
-// and the handler waiting for a reply.
+// transact runs one SQL statement before the work and one after it. A cut then leaves a row locked
+// on the server, and the handler waiting for a reply.
 func (c child) transact(ctx context.Context, m *host.Message[update]) error {
 	u, tx := m.Value, pgjournal.InboxTx(ctx)
 	if _, err := tx.Exec(ctx, setState, u.Key, u.Version); err != nil {
@@ -102,7 +102,7 @@ func (c child) transact(ctx context.Context, m *host.Message[update]) error {
 	return err
 }
 
-// work stops when ctx ends, as the manual asks of handlers.
+// work simulates the handler's work. It returns when ctx ends, as the manual asks of handlers.
 func work(ctx context.Context, m *host.Message[update]) error {
 	u := m.Value
 	takes := handlerTime

@@ -26,13 +26,13 @@ const (
 // partition is one way to cut a replica off.
 type partition struct {
 	name             string
-	broker, database bool // the servers that it loses
+	broker, database bool // which servers the replica is cut off from
 	traffic          netns.Traffic
-	lasts            time.Duration // at least
+	lasts            time.Duration // the minimum duration of the cut
 	// healsEarly ends the cut while Pulsar still has the old connection, and would accept its packets.
 	healsEarly  bool
 	oneDatabase bool   // the topics are in the journal's database
-	freezes     bool   // the replica and its plugin are suspended instead
+	freezes     bool   // suspend the replica and its plugin instead of dropping packets
 	only        broker // nil for all
 }
 

@@ -22,11 +22,11 @@ import (
 const (
 	// resumeLimit is the time that the service has for a takeover, and for a recovery.
 	resumeLimit = time.Minute
-	// quietAfter is how far into a cut its first keys get their last updates.
+	// quietAfter is how long after the cut begins the load switches to new keys.
 	quietAfter = 3 * time.Second
 	// stragglerTime outlasts NATS's ack wait, and the kernel's next retransmission after a cut.
 	stragglerTime = 35 * time.Second
-	// backlogTries allows for the other replica getting all of the slow keys.
+	// backlogTries limits the tries to give the victim a slow key, since the other replica may get them all.
 	backlogTries = 10
 )
 
@@ -67,7 +67,7 @@ func (tr *partitionTrial) run(servers *netns.Host) {
 	tr.load.run(time.Now().Add(stragglerTime))
 	tr.drain()
 
-	// So far, the healthy replica could hide that the victim never works again.
+	// Check that the victim has recovered, which the healthy replica's work could hide until now.
 	tr.note("the healthy replica shuts down")
 	stop(tr.T, []*replica{tr.healthy})
 	tr.expect("the victim's return", time.Now(), resumeLimit, tr.caughtUp(flows))
@@ -105,8 +105,8 @@ func (tr *partitionTrial) addToAll(e history.Event) {
 	}
 }
 
-// occupyVictim makes sure that the cut meets running handlers, prefetched messages, an open inbox
-// transaction and the relay.
+// occupyVictim ensures that, at the cut, the victim has running handlers, prefetched messages and
+// an open inbox transaction, and is the outbox relay.
 func (tr *partitionTrial) occupyVictim() {
 	for tries := 1; !tr.sendBacklog(); tries++ {
 		if tries == backlogTries {
@@ -122,7 +122,7 @@ func (tr *partitionTrial) occupyVictim() {
 
 // sendBacklog sends slow updates, and reports whether the victim is working on them in each flow.
 func (tr *partitionTrial) sendBacklog() bool {
-	tr.load.changeKeys() // the old ones may wait behind retries
+	tr.load.changeKeys() // the old keys may be blocked by retries
 	before, layout := tr.load.version, tr.broker.layout()
 	tr.load.sendBacklog(layout.shards)
 	last := tr.load.version
@@ -173,7 +173,7 @@ func (tr *partitionTrial) movingFlows() []flow {
 	return flows
 }
 
-// condition returns nil once it is met, and otherwise what is missing.
+// A condition returns nil once it is met, and otherwise an error that says what is missing.
 type condition func() error
 
 // await keeps the load running until a condition is met. It ends the trial after a timeout.
@@ -196,7 +196,7 @@ func (tr *partitionTrial) expect(what string, since time.Time, limit time.Durati
 	return time.Since(since)
 }
 
-// caughtUp sends a round. Its condition is that the flows have written that round and all earlier ones.
+// caughtUp sends a round. The returned condition is met once the flows have written all updates so far.
 func (tr *partitionTrial) caughtUp(of []flow) condition {
 	last := tr.load.sendRound()
 	return func() error {

@@ -19,7 +19,7 @@ type postgresPair struct {
 	promoted bool // since the last restore
 }
 
-// urls lists both hosts in each URL, because only the primary is of use.
+// urls lists both hosts in each URL, because clients must find the current primary.
 func (p *postgresPair) urls() []string {
 	return []string{postgres.PairURL(p.servers[0], p.servers[1]), postgres.PairURL(p.servers[1], p.servers[0])}
 }
@@ -54,7 +54,7 @@ func (p *postgresPair) restore(t *testing.T) {
 		primary.Start(t)
 	}
 	if p.promoted {
-		standby.Stop() // if it is frozen
+		standby.Stop() // it may still be frozen
 		standby.Follow(t, primary)
 		primary.Set(t, "synchronous_standby_names", "*")
 	} else if p.down[1-p.primary] {

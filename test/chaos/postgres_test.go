@@ -24,7 +24,7 @@ import (
 // postgresPoll is the average time between the queries of the test's own readers.
 const postgresPoll = 100 * time.Millisecond
 
-// postgresBroker is the transport postgres. The bare client has a plain table as its queue.
+// postgresBroker implements broker for the postgres transport. The bare client uses a plain table as its queue.
 type postgresBroker struct{}
 
 func (postgresBroker) String() string { return "PostgresQueue" }
@@ -72,7 +72,7 @@ func pollPostgres[T any](ctx context.Context, url, query, topic string, found fu
 // create has nothing to do, because a topic keeps its messages for its first group.
 func (postgresBroker) create(context.Context, []string, topics) error { return nil }
 
-// askPrimary runs a query of one row.
+// askPrimary runs a query that returns one row on the primary.
 func askPrimary(ctx context.Context, url, query string, result any) error {
 	conn, err := dialPostgres(ctx, url)
 	if err != nil {
@@ -87,7 +87,7 @@ func (postgresBroker) leader(ctx context.Context, urls []string, _ topics) (int,
 	err := askPrimary(ctx, urls[0], "SELECT inet_server_port()", &port)
 	return slices.IndexFunc(urls, func(url string) bool {
 		config, err := pgconn.ParseConfig(url)
-		return err == nil && config.Port == port // of its first host
+		return err == nil && config.Port == port // config.Port is the port of the URL's first host
 	}), err
 }
 
@@ -130,7 +130,7 @@ func (postgresBroker) configure(j job) (object, string, object) {
 	return object{"url": j.URLs[0]}, j.Topics.source(), object{"group": j.Topics.group(serviceTeam)}
 }
 
-// forward only commits the removal of its messages, which waits for the standby as a publish would.
+// forward only deletes its messages. That commit waits for the standby, as a publish would.
 func (postgresBroker) forward(ctx context.Context, j job, forwarded func(int)) error {
 	const take = `DELETE FROM bare_queue WHERE topic = $1
 		AND id IN (SELECT id FROM bare_queue WHERE topic = $1 FOR UPDATE SKIP LOCKED) RETURNING id`

@@ -46,7 +46,7 @@ func (pulsarBroker) start(t *testing.T, _ daemon.Route) nodes {
 	return daemons{pulsarNode(first), pulsarNode(second)}
 }
 
-// pulsarNode gives a broker one URL for both of its ports. The fragment is the admin API's URL.
+// pulsarNode returns the broker's server, with the admin API's URL appended to its URL as a fragment.
 func pulsarNode(b *pulsarbroker.Broker) *daemon.Server {
 	node := b.Server()
 	node.URL = b.URL() + "#" + b.WebURL()
@@ -68,7 +68,7 @@ func pulsarAdminURL(url string) string {
 	return admin
 }
 
-// askPulsar sends a request to a node's admin API. It is no error if what it creates exists already.
+// askPulsar sends a request to a node's admin API. It ignores "already exists" errors.
 func askPulsar(ctx context.Context, url, method, path, body string) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, method, pulsarAdminURL(url)+path, strings.NewReader(body))
 	if err != nil {
@@ -87,7 +87,7 @@ func askPulsar(ctx context.Context, url, method, path, body string) ([]byte, err
 	return answer, err
 }
 
-// createPulsar creates a partitioned topic with a subscription, without which it would keep nothing.
+// createPulsar creates a partitioned topic with a subscription, because Pulsar keeps no messages without one.
 func createPulsar(ctx context.Context, url, topic, subscription string) error {
 	if _, err := askPulsar(ctx, url, http.MethodPut, pulsarTopicPath+topic+"/partitions", strconv.Itoa(pulsarPartitions)); err != nil {
 		return err
@@ -180,7 +180,7 @@ func (pulsarBroker) leader(ctx context.Context, urls []string, t topics) (int, e
 	return i, nil
 }
 
-// checkReplicas has every broker store and read a message. They have no data to catch up on.
+// checkReplicas runs each broker's health check. Pulsar's brokers store no data, so none can lag behind.
 func (pulsarBroker) checkReplicas(ctx context.Context, urls []string, _ topics) error {
 	for _, url := range urls {
 		if _, err := askPulsar(ctx, url, http.MethodGet, "/admin/v2/brokers/health", ""); err != nil {
@@ -220,7 +220,7 @@ func (pulsarBroker) read(ctx context.Context, url string, t topics, found func(i
 
 func (pulsarBroker) configure(j job) (object, string, object) {
 	settings := object{"url": pulsarServiceURL(j.URLs...)}
-	if j.Role == "" { // a partition would not cut off the admin API's port
+	if j.Role == "" { // not in partition trials, where the admin API's port is not cut off
 		settings["admin_url"] = pulsarAdminURL(j.URLs[0])
 	}
 	return settings, j.Topics.source(), object{"subscription": j.Topics.group(serviceTeam)}

@@ -109,8 +109,8 @@ func (rabbitBroker) create(ctx context.Context, urls []string, t topics) error {
 
 func (rabbitBroker) leader(context.Context, []string, topics) (int, error) { return 0, nil }
 
-// checkReplicas has every node change the cluster's metadata, which needs a majority. AMQP does
-// not show the replicas of a queue.
+// checkReplicas declares a queue through every node, which needs a majority. It cannot check a
+// queue's replicas directly, because AMQP does not expose them.
 func (rabbitBroker) checkReplicas(ctx context.Context, urls []string, _ topics) error {
 	for _, url := range urls {
 		c, err := dialRabbit(ctx, url)

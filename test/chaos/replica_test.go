@@ -20,15 +20,15 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// replica is the process of a job, as the test sees it.
+// replica is the test's handle on a job's process.
 type replica struct {
 	job
 	*daemon.Server
-	stopped bool // by the test
+	stopped bool // the test has shut it down
 }
 
 // startReplica returns without waiting for the replica to connect. command is [exec.Command], or
-// that of a network namespace.
+// [netns.Host.Command] to run in a network namespace.
 func startReplica(t *testing.T, j job, reports *os.File, command func(string, ...string) *exec.Cmd) *replica {
 	t.Helper()
 	config, err := json.Marshal(j)

@@ -14,8 +14,8 @@ import (
 type result struct {
 	cluster, fault                        string
 	messages, lost, dead, repeated, exits int
-	pause, barePause                      time.Duration // the longest of each team
-	recovery, bareRecovery                time.Duration // likewise
+	pause, barePause                      time.Duration // each team's longest pause
+	recovery, bareRecovery                time.Duration // each team's longest recovery
 	unreadyAfter, stalledAfter            time.Duration // within the service's longest pause; 0 if never
 	failed                                bool
 }

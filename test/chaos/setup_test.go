@@ -29,7 +29,7 @@ const (
 	setupTimeout = 5 * time.Minute
 )
 
-// setup is a way in which real databases differ from the advised one.
+// setup is a database configuration that is common in practice, but not the recommended one.
 type setup struct {
 	name string
 	run  func(*setupTrial)
@@ -67,7 +67,7 @@ func TestInboxHasEachEffectOnceInEveryDatabaseSetup(t *testing.T) {
 func crashWithoutSynchronousCommit(tr *setupTrial) {
 	server := postgres.New(tr, "fsync=off", "synchronous_commit=off")
 	tr.publish(server.URL("postgres"), 1500)
-	server.Exec(tr, "CHECKPOINT") // the test's own commits did not wait
+	server.Exec(tr, "CHECKPOINT") // makes the test's own asynchronous commits durable
 	tr.startReplicas(100 * time.Millisecond)
 	for crash := range 3 {
 		tr.awaitRuns(300 * (crash + 1))
@@ -76,8 +76,8 @@ func crashWithoutSynchronousCommit(tr *setupTrial) {
 	}
 }
 
-// failOverToALaggingStandby lets handlers commit while the standby is away, and holds their acks back
-// until it is promoted.
+// failOverToALaggingStandby lets handlers commit while the standby is down. It blocks their acks
+// until the standby, which lacks those commits, is promoted.
 func failOverToALaggingStandby(tr *setupTrial) {
 	primary, standby := postgres.NewPair(tr)
 	tr.publish(postgres.PairURL(primary, standby), 600)
@@ -128,9 +128,9 @@ type setupTrial struct {
 	url       string // of the database
 	pool      *pgxpool.Pool
 	messages  int
-	workers   int // of each replica
+	workers   int // per replica
 	hosts     []*host.Host
-	runs      atomic.Int64 // of the handler
+	runs      atomic.Int64 // handler calls
 	failures  atomic.Int64 // runs that were not a message's first attempt
 	gate      sync.RWMutex // handlers wait while the test holds it
 	atGate    atomic.Int64
@@ -216,6 +216,6 @@ func (tr *setupTrial) checkEffects() {
 		tr.Errorf("%d effects are duplicates", effects-distinct)
 	}
 	if n := tr.failures.Load(); n > 0 {
-		tr.Errorf("%d runs followed one that had used an attempt", n)
+		tr.Errorf("got %d handler calls that were not a first attempt, want none", n)
 	}
 }

@@ -35,7 +35,7 @@ type trial struct {
 	recoveries []recovery // one for each call of restore
 }
 
-// recovery is how long each team took until all its replicas worked.
+// recovery is the time that each team took until all its replicas were forwarding again.
 type recovery map[team]time.Duration
 
 func runTrial(t *testing.T, c *cluster, f fault) {
@@ -139,8 +139,8 @@ func (tr *trial) awaitAllNodes() {
 	})
 }
 
-// awaitAllReplicas waits until both teams work fully. After a timeout the trial goes on, to check
-// the messages.
+// awaitAllReplicas waits until every replica of both teams is forwarding. A timeout fails the test
+// but does not end it, so that the messages are still checked.
 func (tr *trial) awaitAllReplicas() recovery {
 	tr.Helper()
 	began, first := time.Now(), tr.load.nextID()
@@ -162,8 +162,8 @@ func (tr *trial) awaitAllReplicas() recovery {
 	return took
 }
 
-// worksFully reports whether a team has forwarded messages of every key from the ID first on, and
-// each of its replicas has taken part in that and is ready.
+// worksFully reports whether a team has forwarded a message with an ID of at least first for every
+// key. Each of its replicas must also be ready, and have forwarded such a message.
 func (tr *trial) worksFully(of team, first int) bool {
 	for _, r := range tr.running() {
 		ready := r.Team == bareTeam || tr.timeline.health(r.Name).Ready
@@ -188,7 +188,7 @@ func (tr *trial) drain(stopListening func()) {
 	complete := waittest.Within(waittest.Timeout, tr.ledger.isComplete)
 	stop(tr.T, tr.replicas)
 	stopListening()
-	if complete { // an unconfirmed message may have been handled since
+	if complete { // a message whose publish was unconfirmed may have been handled during the shutdown
 		waittest.Within(waittest.Timeout, tr.ledger.isComplete)
 	}
 }
