@@ -4,10 +4,10 @@
 // their nodes fail, and on single nodes while the network drops its packets. README.md describes
 // the faults and the checks.
 //
-// A cluster fault has a trial of its own, with new topics and two teams of two replicas. One team is a
-// service with default timeouts. The other uses only the broker's own client, and so shows how
-// long the cluster itself was unavailable. Both forward the same messages. Every replica is a
-// child process, and what a fault does to a replica of one team it also does to the other's.
+// Each cluster fault runs as one trial, with new topics and two teams of two replicas. One team is a
+// longshore service with default timeouts. The other uses only the broker's native client, and so shows
+// how long the cluster itself was unavailable. Both forward the same messages. Every replica is a
+// child process, and replica faults are applied to both teams alike.
 //
 // The files named partition_* test dropped packets, with key order, the inbox and the outbox.
 // Those named everyday_* test slow handlers, restarts and deploys on single servers, MQTT included.
