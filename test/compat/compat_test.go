@@ -3,7 +3,7 @@
 // Package compat_test checks that today's code reads the files of earlier releases.
 //
 // Each directory in testdata/releases was written by that release's own code; see make
-// baseline. The files in testdata/services are valid since commit 5efd7c5. Neither may
+// baseline. The files in testdata/services have been valid since commit 5efd7c5. Neither may
 // be edited.
 package compat_test
 

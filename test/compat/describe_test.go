@@ -22,7 +22,7 @@ func TestPluginDescriptionsOnlyGrow(t *testing.T) {
 	})
 }
 
-func TestDescriptionCheckTellsChangesFromAdditions(t *testing.T) {
+func TestDescriptionCheckDistinguishesChangesFromAdditions(t *testing.T) {
 	for _, c := range []struct {
 		before, after string
 		breaks        bool
@@ -79,7 +79,7 @@ func changesAt(path string, old, now any) (changes []string) {
 	return changes
 }
 
-// isCompatible reports whether a field that is not an object may go from old to now.
+// isCompatible reports whether changing a non-object field from old to now is backward compatible.
 func isCompatible(field string, old, now any) bool {
 	oldItems, _ := old.([]any)
 	items, _ := now.([]any)

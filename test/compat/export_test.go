@@ -32,7 +32,7 @@ func checkExport(t *testing.T, release string) {
 	j, admin := openSQLite(t, path)
 	inspect(t, path, "dlq import "+export)
 	for _, letter := range want {
-		// An import gives new IDs, and leaves the requests for replays behind.
+		// An import assigns new IDs, and does not carry over replay requests.
 		delete(letter, "id")
 		delete(letter, "replay")
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
-// The inbox looks a mark up by inserting it. So this test also shows that a replica of an earlier
-// release finds those marks when today's code writes them.
+// The inbox detects a duplicate by inserting its mark, so reading and writing use the same format.
+// This test therefore also shows that an earlier release recognizes the marks that today's code writes.
 func TestInboxMarksStillSkipTheirMessages(t *testing.T) {
 	server := postgres.New(t, "fsync=off")
 	each(t, "releases/*/inbox.sql", func(t *testing.T, path string) {
@@ -37,8 +37,8 @@ func (s *shop) handleWithInboxes() {
 	handle("gave-up", host.Inbox(retention), host.Workers(2), host.ByKey(), host.KeepOrder())
 }
 
-// deliverMarked delivers the messages whose marks are stored. They must be a broker's first
-// messages, in this order, because their numbers are their transport identities.
+// deliverMarked delivers the messages that the recorded inbox has marks for. They must be the broker's
+// first messages, in this order, because their sequence numbers are their transport identities.
 func (s *shop) deliverMarked() {
 	s.deliver("transport", sample("no ID"))
 	s.deliver("gave-up", sample("refused").With("partition-key", "carol"))
@@ -62,7 +62,7 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 		t.Errorf("got the dead letters %v, want the refused message", letters)
 	}
 
-	// These duplicates have nothing but the ID in common with the first messages.
+	// These duplicates share only their ID with the original messages.
 	s.deliver("id", sample("duplicate").With(core.IDHeader, "message 2"))
 	s.deliver("inbox-id", sample("duplicate").With("order", "7").With(core.IDHeader, "message 4"))
 	s.deliver("event", sampleEvent("duplicate", "3").With(core.IDHeader, "message 1"))
@@ -79,11 +79,11 @@ func checkInbox(t *testing.T, server *postgres.Server, release string) {
 	s.deliver("inbox-id", sample("order").With("order", "8").With(core.IDHeader, "message 3"))
 	s.wantCalls("inbox-id", "order, attempt 1")
 
-	// This has the source and id of a marked event, but other data.
+	// This event has the source and id of a marked event, but different data, so it is not a duplicate.
 	s.deliver("event", sampleEvent("other data", "2").With(core.IDHeader, "message 7"))
 	s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
 
-	if filepath.Base(release) != "0885b0ed" { // its event marks lack the data, so they skip nothing
+	if filepath.Base(release) != "0885b0ed" { // that release's event marks do not cover the data, so they no longer match
 		s.deliver("event", resentEvent("second send"))
 		s.wantCalls("event", "event, attempt 1", "other data, attempt 1")
 	}

@@ -100,7 +100,7 @@ func (s *shop) resume() {
 	s.wantCalls("alice", "alice 1, attempt 2", "alice 2, attempt 1", "alice 3, attempt 1")
 	s.wantCalls("orders", "order 3, attempt 1") // the replay that was waiting for a host
 
-	// A stored dead letter holds this key, against new messages too.
+	// The key bob is blocked by a stored dead letter, so a new message must wait too.
 	s.deliver("accounts", sample("bob 4").With("partition-key", "bob"))
 	s.wantCalls("bob")
 

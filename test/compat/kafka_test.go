@@ -105,8 +105,8 @@ func newKafkaCluster(t *testing.T) *kafkaCluster {
 	return &kafkaCluster{Cluster: cluster, t: t, ctx: ctx, client: client}
 }
 
-// leaveCommits runs a new group, and returns its commits. Partition 0 gets the commit of an ack,
-// and partition 1 that of its start offset. Partition 2 has no leader, so it gets the start time.
+// leaveCommits runs a new group, and returns its commits. Partition 0 commits an acked offset, and
+// partition 1 its start offset. Partition 2 has no leader, so its commit records the start time.
 func (c *kafkaCluster) leaveCommits() (commits []kafkaCommit) {
 	restore := c.removeLeader(2)
 	member := c.join(kafkaStart.Format(time.RFC3339Nano))
@@ -147,7 +147,7 @@ func (c *kafkaCluster) removeLeader(partition int32) (restore func()) {
 		c.KeepControl()
 		return metadata, nil, !restored.Load()
 	})
-	// A client may ask any broker about such a partition, and this one must not answer as its leader.
+	// A client may ask any broker about a leaderless partition, so this broker must deny being its leader.
 	c.ControlKey(kmsg.ListOffsets.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
 		asked := r.(*kmsg.ListOffsetsRequest).Topics[0].Partitions

@@ -53,7 +53,7 @@ func checkPlugins(t *testing.T, recorded string) {
 	}
 }
 
-// user has a home directory with the CLI and a service file, and no plugins but those in its store.
+// user is a home directory with the CLI and a service file. The only plugins are those in its store.
 type user struct {
 	t                 *testing.T
 	home, store, lock string

@@ -46,7 +46,7 @@ func checkPostgres(t *testing.T, server *postgres.Server, release string) {
 	url := restore(t, server, filepath.Join(release, "postgres.sql"))
 	listing := filepath.Join(release, "postgres.json")
 	wantListing(t, url, listing)
-	// A role that got its privileges before the migration needs no others after it.
+	// Privileges granted before the migration must still be enough after it.
 	writerURL := addWriter(t, url)
 	_, _, err := pgjournal.Migrate(t.Context(), postgres.Pool(t, url))
 	check(t, err)

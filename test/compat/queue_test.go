@@ -47,7 +47,7 @@ func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {
 		t.Run("the documented SQL works", func(t *testing.T) {
 			checkQueueSQL(t, restore(t, server, dump))
 		})
-		// An existing database would never get the change.
+		// Existing databases would never receive a change to a released migration.
 		t.Run("released migrations are unchanged", func(t *testing.T) {
 			got := migrationDigests(t)
 			for i, digest := range want.Migrations {
@@ -65,7 +65,7 @@ func recordQueue(t *testing.T, server *postgres.Server, release string) {
 	q := openQueue(t, url)
 	shipping := q.join("orders", "shipping")
 
-	// The ack of a key's last message leaves a marker row by chance.
+	// Acking a key's last message sometimes leaves a marker row. Repeat until there is one.
 	for q.rows("SELECT count(*) FROM longshore_queue.deliveries WHERE message_id < 0") == "(0)" {
 		q.publish(order("acked", "carol"))
 		q.consume(shipping, "acked, attempt 1")
@@ -85,7 +85,7 @@ func recordQueue(t *testing.T, server *postgres.Server, release string) {
 	q.next(crashed)
 	q.next(crashed)
 
-	// No group has reached the remaining messages.
+	// No group has fetched the remaining messages.
 	q.wantRows("SELECT longshore_queue.create_group('orders', 'billing')", "(t)")
 	unread := order("unread \x00\xff", "carol")
 	unread.DedupID = "from Go"
@@ -116,7 +116,7 @@ func drainQueue(t *testing.T, url string) (all []received) {
 		check(t, sub.Close(q.ctx))
 	}
 
-	// The stored delays and leases still hold their messages and their keys, so "new" overtakes them.
+	// The stored delays and leases still block their messages and keys, so "new" overtakes them.
 	drain("orders", "shipping", "requeued, attempt 2", "unread \x00\xff, attempt 1", "from SQL, attempt 1", "new, attempt 1")
 	drain("orders", "billing", "unread \x00\xff, attempt 1", "from SQL, attempt 1", "new alice, attempt 1", "new, attempt 1")
 	drain("payments", "billing", "new, attempt 1")
@@ -135,7 +135,7 @@ func drainQueue(t *testing.T, url string) (all []received) {
 // checkQueueSQL runs the statements of docs/reference/transports/postgres.md on a restored queue.
 func checkQueueSQL(t *testing.T, url string) {
 	q := openRestoredQueue(t, url)
-	// Roles that got their privileges before the migration need no others after it.
+	// Privileges granted before the migration must still be enough after it.
 	service := addRole(t, url, `GRANT USAGE ON SCHEMA longshore_queue TO %[1]s;
 		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA longshore_queue TO %[1]s`)
 	publisher := addRole(t, url, `GRANT USAGE ON SCHEMA longshore_queue TO %[1]s;
@@ -189,7 +189,7 @@ func delayed(m pluginapi.Outgoing) pluginapi.Outgoing {
 	return m
 }
 
-// queue uses a database through the transport postgres, and with SQL.
+// queue accesses a database both through the postgres transport and with SQL.
 type queue struct {
 	client
 	pool *pgxpool.Pool
@@ -208,7 +208,7 @@ func openRestoredQueue(t *testing.T, url string) queue {
 	return openQueue(t, url)
 }
 
-// shiftTimes moves the times that a queue compares with the clock. No subscription may be open.
+// shiftTimes adds by to the queue's due and expiry times. No subscription may be open.
 func shiftTimes(t *testing.T, pool *pgxpool.Pool, by time.Duration) {
 	columns := map[string]string{"messages": "not_before", "deliveries": "due", "cursors": "due_from", "dedup_ids": "expires_at", "groups": "seen_at"}
 	for table, column := range columns {

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 )
 
-// pluginScript returns a plugin that is small enough to commit. It notes its build, and runs today's pipe.
+// pluginScript returns a stub plugin, small enough to commit. It records its build name and runs the pipe plugin.
 func pluginScript(build string) []byte {
 	return fmt.Appendf(nil, "#!/bin/sh\necho %s >\"$HOME/started\"\nexec \"$HOME/pipe\" \"$@\"\n", build)
 }
@@ -44,7 +44,7 @@ func recordPlugins(t *testing.T, recorded string) {
 	writeJSON(t, filepath.Join(recorded, "list.json"), u.listPlugins())
 	write(t, filepath.Join(recorded, "platform"), []byte(lockfile.Platform))
 
-	// The other kinds of origin go to platforms on which no test runs.
+	// Record the other kinds of origin under platforms on which no test runs.
 	lock := u.readLock()
 	sum := strings.Repeat("a", 64)
 	for platform, origin := range map[string]lockfile.Origin{

@@ -32,7 +32,7 @@ var recordDir = flag.String("record", "", "keep the recorded files in this new `
 // only psql understands, or that PostgreSQL 14 refuses.
 var nonPortable = regexp.MustCompile(`(?m)^(-- Dumped |\\restrict |\\unrestrict |SET transaction_timeout ).*\n`)
 
-// This test is the recorder of make baseline. It also runs with the other tests, so
+// make baseline runs this test to record a release's files. It also runs with the other tests, so
 // that it still works at the next release.
 func TestRecordedJournalsListAndRunTheirStoredWork(t *testing.T) {
 	release := *recordDir
@@ -83,7 +83,7 @@ func recordStream(t *testing.T, release string) {
 			run(t, stream, "append", lines.String())
 		}
 	}
-	// Rotation deletes these records, so only the key index remembers their key.
+	// Rotation deletes these records, so their key remains only in the key index.
 	run(t, stream, "append", "[retired] 1\n[retired] 2\n[retired] 3\n")
 	appendOrders(1, 50)
 	run(t, stream, "group", "")
@@ -146,7 +146,7 @@ func recordPostgres(t *testing.T, server *postgres.Server, release string) {
 	s.leaveWork(func() {
 		s.deliver("payments", sample("payment 1").With(core.IDHeader, "payment 1"))
 		check(t, payments.PauseAll(ctx))
-		// A message that has been sent leaves the endpoint's relay row behind.
+		// Send one outbox message, so that the journal has a relay row for the endpoint.
 		check(t, pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error {
 			return host.PublishTx(ctx, j.Tx(tx), s.bus.To("receipts"), []byte("receipt"))
 		}))

@@ -35,7 +35,7 @@ subscriptions:
   - {from: bus, name: input, forward: {to: bus, name: unused}, max_attempts: 1}
 `
 
-// This test has a build tag of its own, because it compiles a release from the git history.
+// This test needs the history build tag, because it compiles a release from the git history.
 func TestReplicaOfAnEarlierReleaseLeavesNamedMessagesAlone(t *testing.T) {
 	ctx, old := t.Context(), buildRelease(t, releaseWithoutNames, "pipe")
 	url := postgres.New(t, "fsync=off").Database(t)
@@ -102,7 +102,7 @@ func command(t *testing.T, name string, args ...string) {
 }
 
 func startReplica(t *testing.T, programs, service string) *daemon.Server {
-	stdin, keepOpen, err := os.Pipe() // a service on pipes ends with its input
+	stdin, keepOpen, err := os.Pipe() // a service on the pipe transport exits when its input closes
 	check(t, err)
 	t.Cleanup(func() {
 		keepOpen.Close()

@@ -77,7 +77,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 
 	// The previous release creates both schemas, and keeps running while today's build migrates them.
 	previous := startReplica(t, programs, fmt.Sprintf(rolloutFile, url, server.URL+"/previous"))
-	// It holds leases meanwhile, because the handler waits for both replicas.
+	// The previous release holds leases during the migration, because the handler waits for both replicas.
 	handler.startRound(1, 2)
 	q := openQueue(t, url)
 	var want []string
@@ -139,7 +139,7 @@ func checkRollout(t *testing.T, release earlierRelease, programs string) {
 	servicetest.Expect(t, "shipped orders", got, want...)
 }
 
-// An earlier release must not take a retry's stored error for a header, which it would forward.
+// An earlier release must not mistake a retry's stored error for a header, and forward it.
 func checkStoredError(t *testing.T, programs string) {
 	url := postgres.New(t, "fsync=off").Database(t)
 	q := openQueue(t, url)
@@ -162,8 +162,8 @@ func checkStoredError(t *testing.T, programs string) {
 	wantSampleHeaders(t, q.next(q.join("shipped", "test")).Message.Headers)
 }
 
-// roundHandler echoes the orders of the current round, and fails the others. It answers only
-// once each running replica has called it, so that no replica can do a round alone.
+// roundHandler echoes the orders of the current round, and fails the others. It responds only
+// once every running replica has called it, so that no replica can finish a round alone.
 type roundHandler struct {
 	mu       sync.Mutex
 	round    int

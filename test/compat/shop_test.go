@@ -31,13 +31,13 @@ var sampleHeaders = core.Headers{
 	{Name: "Signature", Value: []byte("\x00\xff")},
 }
 
-// The filters for the two lists of a journal's entries.
+// Filters that list a journal's retries and its scheduled messages.
 var retries, scheduled = journal.Filter{}, journal.Filter{State: journal.StateScheduled}
 
 var errOutOfStock = errors.New("item 7 is out of stock")
 
-// shop is the service whose journals are stored with each release. The stored messages
-// belong to the names of its endpoint and subscriptions, so those must not change.
+// shop is the service whose journals are stored with each release. Stored messages are keyed by
+// its endpoint and subscription names, so those must not change.
 type shop struct {
 	t         *testing.T
 	host      *host.Host

@@ -27,7 +27,7 @@ const snsTopic = "arn:aws:sns:us-east-1:123456789012:events.fifo"
 
 type object = map[string]any
 
-// sqsRecord is what a release sent to AWS for a sample, and what it read from that.
+// sqsRecord is the request that a release sent to AWS for a sample, and the delivery that it decoded from it.
 type sqsRecord struct {
 	To       string   `json:"to"`
 	Sent     object   `json:"sent"`
@@ -42,7 +42,7 @@ func TestSQSMessagesReadAsInTheReleaseThatSentThem(t *testing.T) {
 	})
 }
 
-// Earlier releases and other programs read today's messages.
+// Earlier releases and other programs must be able to read the messages that today's code sends.
 func TestSQSMessagesAreSentAsInEarlierReleases(t *testing.T) {
 	eachSQSRecord(t, func(t *testing.T, sample string, r sqsRecord) {
 		if diff := cmp.Diff(sendToSQS(t, sqsSamples()[sample]), r.Sent); diff != "" {
@@ -116,7 +116,7 @@ func receiveFromSQS(t *testing.T, name string, entry object) received {
 // fakeSQS serves one queue, which holds the entries of publish requests to SQS and SNS.
 type fakeSQS chan object
 
-// connect also hides the user's AWS configuration and the metadata service.
+// connect returns a client of the fake. It hides the user's AWS configuration and the metadata service.
 func (q fakeSQS) connect(t *testing.T) client {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
@@ -183,6 +183,6 @@ func (q fakeSQS) serveSNS(w http.ResponseWriter, r *http.Request) {
 }
 
 func (q fakeSQS) add(entry object) {
-	delete(entry, "Id") // it only matches the response to the request
+	delete(entry, "Id") // the ID only pairs a response with its request
 	q <- entry
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// checkWaitingEntries runs an earlier release's CLI and replica on entries that await a destination.
+// checkWaitingEntries runs an earlier release's CLI and replica on retries that wait for a destination to recover.
 func checkWaitingEntries(t *testing.T, programs string) {
 	ctx, cli := t.Context(), filepath.Join(programs, "longshore")
 	url := postgres.New(t, "fsync=off").Database(t)
