@@ -69,7 +69,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
 	want := seed(t, filepath.Join(dir, "journal.db"))
-	// The host that seeded the timers had another transport, which the service would report as a change.
+	// The timers were seeded through another transport. Forget it, or the service would report a change.
 	must(t, exec.Command(filepath.Join(dir, "longshore"), "queue", "forget", filepath.Join(dir, "journal.db"), "--endpoint", "in").Run())
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
@@ -103,7 +103,7 @@ func runBrowser(ctx context.Context, t *testing.T, script, link string, args ...
 	must(t, browser.Run())
 }
 
-// decodeEnvelopes makes the messages with headers readable, which the pipe transport prints as base64.
+// decodeEnvelopes decodes the base64 envelopes in which the pipe transport prints messages with headers.
 func decodeEnvelopes(output string) string {
 	return regexp.MustCompile(`rs1:\S+`).ReplaceAllStringFunc(output, func(envelope string) string {
 		decoded, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(envelope, "rs1:"))
@@ -112,7 +112,7 @@ func decodeEnvelopes(output string) string {
 }
 
 // seed stores 10,000 dead letters of three kinds, two retries and two scheduled messages. It
-// returns the payloads that the script releases.
+// returns the payloads that the browser script should cause to be published.
 func seed(t *testing.T, path string) (released []string) {
 	letters := make([]dlq.Letter, 10_000)
 	for i := range letters {
@@ -159,7 +159,7 @@ func seed(t *testing.T, path string) (released []string) {
 	return append(append(released, waiting, reminder), seedHeldKeys(t, j)...)
 }
 
-// seedHeldKeys holds one key with a retry and one with a dead letter, and returns the waiting payloads.
+// seedHeldKeys blocks one key with a retry and one with a dead letter, and returns the waiting payloads.
 func seedHeldKeys(t *testing.T, j *journal.Journal) (payloads []string) {
 	letter := dlq.Letter{Endpoint: "in", Subscription: "payments", Time: time.Now(), Error: "card declined"}
 	batch := localretry.Batch{DeadLetters: []localretry.DeadLetter{{Letter: letter, HoldKey: "\xff\x00"}}}

@@ -40,7 +40,7 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 	s.put("bob", "")
 	s.checkNoPlaceIsMissing(all)
 
-	// Any kind of term, page size and way to the service gives the same answer.
+	// The results must not depend on the search term, the page size, or using the database or the API.
 	var paged search.Page
 	for more := true; more; more = paged.NextAfter != "" {
 		paged.Append(s.find("URL --text ALICE --limit 2 --after=" + paged.NextAfter))
@@ -86,7 +86,7 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 	}
 }
 
-// checkNoPlaceIsMissing fails if there is a kind, a state or a table that no place has.
+// checkNoPlaceIsMissing fails if places has no entry for some message kind, state or table.
 func (s *shop) checkNoPlaceIsMissing(names []string) {
 	var wanted []string
 	for _, dir := range []string{"../../internal/journal/stored", "../../host/journaltype"} {
@@ -119,7 +119,7 @@ func (s *shop) checkNoPlaceIsMissing(names []string) {
 	}
 }
 
-// tablesWith returns the tables that have a text, or those that do not.
+// tablesWith returns the tables that contain text if has is true, and the other tables if it is false.
 func (s *shop) tablesWith(text string, has bool) []string {
 	rows, _ := s.pool.Query(s.Context(), `SELECT tablename::text FROM pg_tables WHERE CASE WHEN schemaname LIKE 'longshore%' THEN
 		$2 = (query_to_xml(format('SELECT t::text FROM %I.%I t', schemaname, tablename), true, true, '')::text ~ $1) END`, fmt.Sprintf("%s|%[1]x", text), has)
@@ -128,7 +128,7 @@ func (s *shop) tablesWith(text string, has bool) []string {
 	return tables
 }
 
-// expectHandled waits for the handled payloads that match a pattern, and checks how each ends.
+// expectHandled waits for the handled payloads that match pattern, and checks their suffixes.
 func (s *shop) expectHandled(pattern string, endings ...string) {
 	s.Helper()
 	var got []string
@@ -163,7 +163,7 @@ func TestOtherServicesInTheDatabaseAreNamed(t *testing.T) {
 	servicetest.Expect(t, "skipped services", report.SkippedServices, "billing")
 }
 
-func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
+func TestCommandsChangeQueuedMessagesOnlyWhenAsked(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
 	all := s.put("alice", "queued")
@@ -194,7 +194,7 @@ func TestCommandsReachTheQueueOnlyAsFarAsTheyAreAsked(t *testing.T) {
 	s.longshore(0, "scheduled cancel URL "+s.idOf("bob", "queued scheduled"), "Cancelled 1")
 	s.awaitFound("alice", "queued running", "queued ready for billing", "queued ready for nobody")
 
-	// More delayed messages of one key than one call changes.
+	// One key gets more delayed messages than a single call can change, so the command must page.
 	s.sql("SELECT longshore_queue.publish('ordered', 'carol ' || n, key => 'carol', delay => '1 day') FROM generate_series(1, 1100) n")
 	s.Eventually("the group has reached them", func() bool { return strings.Contains(s.longshore(0, "status "+s.link), "Scheduled messages: 1100") })
 	s.longshore(0, "scheduled send-now URL --all --queued --yes", "Made 1100")
@@ -249,7 +249,7 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	s.sql("SELECT longshore_queue.publish('refunds', 'bob', delay => '1 day'), longshore_queue.publish('refnuds', 'x')")
 	expectGap(q, "unkeyed")
 
-	// An endpoint's earlier transport may still have messages.
+	// Record an earlier transport for the endpoint, which may still have messages.
 	_, err := sources.Update(t.Context(), s.journal.Sources(), func(state *sources.State) error {
 		state.Sources = append(state.Sources, &sources.Source{ID: 100, Source: stored.Source{Endpoint: "events", Transport: "redis", Searchable: true}})
 		return nil
@@ -269,7 +269,7 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	s.longshore(0, "retries list "+file, "alice queued waiting")
 	s.longshore(0, "doctor "+file, `without readers: ["refnuds"]`)
 
-	// The record decides only whether the given database is the right one.
+	// The stored source record is only compared with the given database. It must never select a program to run.
 	program := filepath.Join(t.TempDir(), "longshore-transport-x")
 	must(t, os.WriteFile(program, []byte("#!/bin/sh\nrm \"$0\"\n"), 0o700))
 	for _, details := range []string{
@@ -290,7 +290,7 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	s.longshore(11, "find URL alice", "Found 0", "is damaged")
 	s.longshore(11, "erase URL --text alice --yes --queued", "Deleted 0", "could not search")
 
-	// An earlier release has recorded nothing, so no group is known to be its own.
+	// An earlier release stored no source record, so no consumer group is known to belong to the service.
 	s.sql("DROP TABLE longshore.sources")
 	s.longshore(0, "retries cancel URL --service shop --all --yes", "Cancelled 0", "no record of them")
 	s.longshore(11, "erase URL --service shop --key alice --yes --queued", "Deleted 0", "orders:shipping", "no record of them")

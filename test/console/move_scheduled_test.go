@@ -64,7 +64,7 @@ func TestDelayedMessageStaysScheduledAfterAMove(t *testing.T) {
 	}
 }
 
-// awaitNext waits until the CLI and the console find n messages of a person, each with a text in its next step.
+// awaitNext waits until the CLI and the console both find n messages of person, with text in each Next field.
 func (s *shop) awaitNext(person string, n int, text string) {
 	s.Helper()
 	for _, target := range []string{"URL", s.link} {

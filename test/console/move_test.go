@@ -148,7 +148,7 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 	b.WaitPublished(t, "invoices", 1)
 	s.awaitHandled("bob fails, attempt 1", "cat dead_letter, attempt 1", "cat later, attempt 1", "eve timer, attempt 1")
 
-	// The reminder has held no key. Once it is due, it waits behind its key's retry.
+	// The scheduled reminder did not block its key. Once it is due, it is held behind that key's retry.
 	s.awaitRetry("bob fails", journal.StateWaiting)
 	s.longshore(0, "retries run-now URL "+s.awaitRetry("bob reminder", journal.StateScheduled).ID)
 	s.awaitRetry("bob reminder", journal.StateHeld)
@@ -160,12 +160,12 @@ func TestMoveCarriesEveryWaitingMessageToTheNewBroker(t *testing.T) {
 	s.longshore(0, "queue forget URL --endpoint broker")
 }
 
-// A move receives a retry that is due, instead of listing it.
+// A move receives a due retry as a delivery, instead of reading it from the queue's listing.
 func TestMoveCarriesTheErrorOfARetryThatIsDue(t *testing.T) {
 	t.Parallel()
 	s := startShop(t)
 	s.put("ann", "queued waiting")
-	s.sql("UPDATE longshore_queue.deliveries SET lease = 7") // hides it until the handlers have halted
+	s.sql("UPDATE longshore_queue.deliveries SET lease = 7") // a lease hides the retry until the handlers have halted
 	s.longshore(0, "move begin URL --endpoint broker")
 	awaitProblem(s.Service, "move", true)
 	s.Eventually("the replica has halted", func() bool { return !strings.Contains(s.longshore(0, "move status URL"), "finishing") })
@@ -235,7 +235,7 @@ func TestUnplannedChangeIsReportedUntilItIsDismissed(t *testing.T) {
 	awaitProblem(next, "source_changed", false)
 }
 
-// startMailer starts a program of the shop that reads the topic "mails" on an endpoint of its own.
+// startMailer starts another process of the shop, which reads the topic "mails" on a separate endpoint.
 func (s *shop) startMailer(schema, group string) *servicetest.Service {
 	mailer := s.newReplica()
 	post := mailer.Endpoint("post", host.Plugin{InProcess: transport.New()}, settings.Settings{URL: core.NewSecret(s.url), Schema: schema})

@@ -39,7 +39,7 @@ import (
 )
 
 // shop is a running service with PostgreSQL as its journal and its broker. Each payload is a person's
-// name followed by a place.
+// name, followed by the name of the place where the message should wait; see places.
 type shop struct {
 	*testing.T
 	*servicetest.Service
@@ -140,7 +140,7 @@ func (s *shop) longshore(status int, args string, want ...string) string {
 	return string(out)
 }
 
-// A putFunc makes a message wait in a place.
+// A putFunc puts a message into one of the places where messages can wait.
 type putFunc func(s *shop, m core.Message)
 
 func publish(topic string, opts ...host.SendOption) putFunc {
@@ -150,7 +150,7 @@ func publish(topic string, opts ...host.SendOption) putFunc {
 	}
 }
 
-// block returns once the handler has the message.
+// block publishes a message to topic, and waits until a handler is blocked on it.
 func block(topic string) putFunc {
 	return func(s *shop, m core.Message) {
 		count := func() (n int) {
@@ -163,7 +163,7 @@ func block(topic string) putFunc {
 	}
 }
 
-// copyTo returns a copy for an endpoint that the service lacks, so that it stays where it is put.
+// copyTo returns a copy for an endpoint. The tests name one that the service lacks, so the copy is never sent.
 func copyTo(endpoint string, m core.Message) host.Copy {
 	return host.Copy{To: core.Destination{Endpoint: endpoint, Name: "letters"}, Message: m}
 }
@@ -177,7 +177,7 @@ func store(endpoint, subscription string, failures int) putFunc {
 	}
 }
 
-// places has every way in which a message can wait. Each name is a kind, its state, and any further words.
+// places lists every way in which a message can wait. A name is the kind, the state and an optional detail.
 var places = []struct {
 	name string
 	put  putFunc
@@ -212,13 +212,13 @@ var places = []struct {
 		must(s.T, s.journal.WriteLocal(s.Context(), localretry.Batch{Add: []localretry.Entry{{Endpoint: "mail", Subscription: "in", Message: own, Due: time.Now(), State: data.Encode()}}}))
 	}},
 	{"dead_letter", func(s *shop, m core.Message) {
-		_, err := s.to["refunds"].Publish(s.Context(), m.Payload) // only ByKeyFunc knows its key
+		_, err := s.to["refunds"].Publish(s.Context(), m.Payload) // no key header: only ByKeyFunc can derive the key
 		must(s.T, err)
 	}},
 }
 
-// put puts a person's message in each place whose name has a prefix, and returns those names once
-// longshore find shows them.
+// put puts a message of person in each place whose name starts with prefix. It returns those names
+// once longshore find shows the messages.
 func (s *shop) put(person, prefix string) (names []string) {
 	for _, p := range places {
 		if strings.HasPrefix(p.name, prefix) {
@@ -236,7 +236,7 @@ func (s *shop) find(args string) (page search.Page) {
 	return page
 }
 
-// placesOf returns the sorted places in the matches' payloads, and marks those that wait elsewhere.
+// placesOf returns the sorted place names in the matches' payloads. It prints a match in full if it is wrong.
 func placesOf(matches []search.Match) (names []string) {
 	for _, m := range matches {
 		_, name, _ := strings.Cut(m.Preview, " ")
