@@ -94,8 +94,8 @@ func testWithGroups(t *testing.T, setup daemon.Setup, newSource func(t *testing.
 	s.testAloneAndInGroups(t, daemonServer{broker})
 }
 
-// testAloneAndInGroups runs the usual tests, and then those of a consumer group. The latter restart
-// the broker, so they need it to themselves.
+// testAloneAndInGroups runs the single-service tests, and then the consumer group tests. Those
+// restart the broker, so they cannot run in parallel with the others.
 func (s *suite) testAloneAndInGroups(t *testing.T, broker server) {
 	t.Run("alone", s.testAlone) // returns when its parallel subtests have finished
 	s.testGroup(t, consumerGroup, broker)

@@ -9,14 +9,14 @@ import "github.com/longshore-go/longshore/host"
 // peerGroup is the test's own consumer group.
 const peerGroup = "peer"
 
-// clusterBroker is how the test uses the broker of a cluster. The functions that return one also
-// configure the replicas for it.
+// clusterBroker holds the broker-specific parts of a cluster test. The functions that return one
+// also configure the replicas for that broker.
 type clusterBroker struct {
-	peerOptions object      // deliver in the order of publishing
-	peerRules   []host.Rule // likewise
+	peerOptions object      // subscription options that deliver in publish order
+	peerRules   []host.Rule // handler rules that keep that order
 	withKey     func(key string) host.SendOption
 	awaitEmpty  func(topic, group string) // waits until a group has acked all messages
-	crashes     bool                      // with the database, so a publish can fail
+	crashes     bool                      // the broker crashes with the database, so a publish can fail
 
 	// Where payments are published, and where the peer reads them. Both default to their topic.
 	paymentsTo, peerPayments string
@@ -43,7 +43,7 @@ func onPostgresQueue(c *cluster) clusterBroker {
 	c.config.OutboxKey = "books"
 	return clusterBroker{
 		peerOptions: object{"group": peerGroup},
-		// A crash can lose the answer to a claim. Without KeepOrder, later messages pass the leased ones.
+		// A crash can lose the response to a claim. Without KeepOrder, later messages would overtake the leased ones.
 		peerRules:  []host.Rule{host.ByKey(), host.KeepOrder()},
 		withKey:    host.WithKey,
 		awaitEmpty: func(topic, group string) { check(c.t, c.poll(isEmpty, topic, group)) },

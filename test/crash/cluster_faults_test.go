@@ -20,15 +20,15 @@ import (
 var faultRounds = flag.Int("faults", 0, "random faults for replicas on PostgreSQL and for consumer groups, after the fixed ones")
 
 const (
-	pastLease    = 13 * time.Second
-	pastTimeouts = 35 * time.Second // of the host's calls to its journal
+	pastLease    = 13 * time.Second // longer than a replica's lease
+	pastTimeouts = 35 * time.Second // longer than the timeouts of the host's journal calls
 )
 
-// A fault strikes one replica or the database.
+// A fault affects one replica or the database.
 type fault struct {
 	kind  faultKind
 	trap  trap
-	lasts time.Duration // at least
+	lasts time.Duration // the minimum duration
 }
 
 type faultKind string
@@ -40,19 +40,19 @@ const (
 	// A frozen host's plugin stays connected, so Pulsar leaves its keys and unacked messages with
 	// it. Only its claims and locks move. On the postgres transport, its leases expire too.
 	freeze faultKind = "freeze"
-	// cutOff also kills the plugin, as if the broker had timed out. The keys and messages move too,
-	// and the host wakes up with work that others have done.
+	// cutOff is a freeze that also kills the plugin, as if the broker had timed out. The keys and messages
+	// then move to other replicas, and the host resumes with messages that they have already handled.
 	cutOff faultKind = "cut off"
-	// An isolated replica runs on without the database, which gets its statements late.
+	// An isolated replica keeps running without the database, which receives its statements late.
 	isolate faultKind = "isolate"
-	restart faultKind = "restart" // PostgreSQL, without a checkpoint
+	restart faultKind = "restart" // crashes and restarts PostgreSQL
 )
 
 func (f fault) String() string { return fmt.Sprint(f.kind, " ", f.trap, " ", f.lasts) }
 
 func (f fault) ends() bool { return f.kind == kill || f.kind == shutDown }
 
-// event returns the kind of event that the fault starts with.
+// event returns the kind of history event that marks the start of the fault.
 func (f fault) event() history.Kind {
 	switch f.kind {
 	case kill:
@@ -64,7 +64,7 @@ func (f fault) event() history.Kind {
 	}
 }
 
-// schedule returns rounds of faults. Those of one round overlap.
+// schedule returns rounds of faults. The faults within a round overlap.
 func schedule() [][]fault {
 	rounds := [][]fault{{{freeze, inInbox, pastLease}, {kill, inRetry, 0}}, {{kind: restart}}}
 	random := rand.New(rand.NewPCG(*seed, 0))
@@ -178,7 +178,7 @@ func (c *cluster) strike(f fault) (victim *member) {
 	return victim
 }
 
-// relay waits until a healthy replica publishes the outbox, and returns it.
+// relay waits until a healthy replica is the outbox relay, and returns it.
 func (c *cluster) relay() (m *member) {
 	c.t.Helper()
 	c.await("a relay", func() bool {
@@ -203,7 +203,7 @@ func (c *cluster) restartDatabase(outage time.Duration) {
 	})
 }
 
-// recover ends the faults of the victims once they are taken over, and waits until all replicas have a lease.
+// recover ends each victim's fault once its work has been taken over, and waits until all replicas have a lease.
 func (c *cluster) recover(victims []*member) {
 	c.t.Helper()
 	for _, m := range victims {
@@ -231,14 +231,14 @@ func (c *cluster) recover(victims []*member) {
 
 type span struct{ from, to time.Time }
 
-// takeovers holds times that start when a replica is struck.
+// takeovers holds takeover times, each measured from the start of a replica's fault.
 type takeovers struct {
 	claims  []span // until its claims, locks and relay are released
 	retries []span // until another replica runs the retry that it was handling
-	outages []span // of the database
+	outages []span // database outages
 }
 
-// summary leaves out the takeovers that an outage has delayed.
+// summary describes the durations of spans, excluding those that overlap a database outage.
 func (t *takeovers) summary(spans []span) string {
 	var times []time.Duration
 	for _, s := range spans {

@@ -48,7 +48,7 @@ func (c *cluster) startLoad() (stop func()) {
 	return sync.OnceFunc(func() { close(stopped); senders.Wait() })
 }
 
-// sendJob skips an ID whose key is far behind, so that the other keys stay busy during a fault.
+// sendJob sends the next job. It skips the ID if its key has a full backlog, so that the other keys stay busy.
 func (c *cluster) sendJob(backlog *[keys][]int) {
 	var id int
 	var skip bool
@@ -69,11 +69,11 @@ func (c *cluster) sendJob(backlog *[keys][]int) {
 	c.locked(func() { c.jobs.published(id, err) })
 }
 
-// probeKeys sends new jobs to every key, whatever its backlog. A key that has just moved has its
-// earlier jobs in the journal, and its new replica must not let these overtake them.
+// probeKeys forces new jobs for every key, regardless of backlog. A key that has just moved to another
+// replica has earlier jobs in the journal, and the new jobs must not overtake them.
 func (c *cluster) probeKeys() { c.locked(func() { c.forced = len(c.jobs.messages) + 2*keys }) }
 
-// sendPayment runs one transaction. The table of payments shows whether a failed commit took effect.
+// sendPayment commits one payment. If the commit fails, the payments table shows whether it took effect.
 func (c *cluster) sendPayment() {
 	id := -1
 	c.locked(func() {
@@ -99,8 +99,8 @@ func (c *cluster) sendPayment() {
 	})
 }
 
-// insertPayment publishes every seventh payment twice, and fails every fifth. Each of those gets
-// all the scripts in turn.
+// insertPayment publishes every seventh payment twice, and rolls back every fifth. Both groups
+// cycle through all the scripts.
 func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 	if _, err := tx.Exec(c.ctx, "INSERT INTO payments VALUES ($1)", id); err != nil {
 		return err
@@ -122,7 +122,7 @@ func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 	return err
 }
 
-// catchUp waits for all messages so far, so that the next fault cannot free one that is stuck.
+// catchUp waits for all messages so far. Otherwise the next fault could unblock a stuck message and hide a bug.
 func (c *cluster) catchUp() {
 	c.t.Helper()
 	var jobs, payments, next int
@@ -157,7 +157,7 @@ func (c *cluster) drain() {
 	c.broker.awaitEmpty(c.config.topic(receiptsTopic), peerGroup)
 }
 
-// audit checks and reports what became of the messages.
+// audit checks the histories of jobs and payments, and logs their totals.
 func (c *cluster) audit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -47,7 +47,7 @@ type cluster struct {
 	broker   clusterBroker
 	server   *postgres.Server
 	pool     *pgxpool.Pool
-	journal  *pgjournal.Journal // without a host
+	journal  *pgjournal.Journal // the test's own handle, not used by a host
 	sender   *host.Publisher[int]
 	events   *os.File // the replicas' end of the pipe
 	log      *os.File
@@ -60,19 +60,19 @@ type cluster struct {
 	mu                   sync.Mutex
 	jobs                 ledger
 	forced               int          // jobs below this ID are not skipped
-	payments             ledger       // and their receipts
+	payments             ledger       // also records the receipts
 	unbooked             map[int]bool // payments that are being sent or are committed, and need a receipt
 	receipts, rolledBack int
 	members              map[int]*member // by process ID
-	fault                fault           // the latest
-	trapped              *member         // its victim
+	fault                fault           // the latest fault
+	trapped              *member         // the latest fault's victim
 }
 
 // member is a replica's process.
 type member struct {
 	process       *os.Process
-	network       *tcpproxy.Proxy // to the database
-	plugin        int             // its process ID
+	network       *tcpproxy.Proxy // the proxy between the replica and the database
+	plugin        int             // the plugin's process ID
 	ready, exited bool
 
 	// These describe its current fault, and are zero while it is healthy.
@@ -149,7 +149,7 @@ func (c *cluster) startPeer() {
 	c.await("the peer", h.Ready)
 }
 
-// start adds replicas and waits until they are ready. They inherit nothing from earlier ones.
+// start adds n replicas and waits until they are ready. They share no local state with earlier replicas.
 func (c *cluster) start(n int) {
 	c.t.Helper()
 	var want int
@@ -159,7 +159,7 @@ func (c *cluster) start(n int) {
 		address := fmt.Sprintf("%s:%d", database.Host, database.Port)
 		m := &member{network: tcpproxy.Start(c.t, address, readChunk)}
 		config.Database = strings.Replace(config.Database, address, m.network.Address(), 1)
-		if config.Settings["url"] == c.config.Database { // the topics are there too
+		if config.Settings["url"] == c.config.Database { // the broker is the same database, so proxy it too
 			config.Settings = object{"url": config.Database}
 		}
 		c.tasks.Go(func() {
@@ -172,7 +172,7 @@ func (c *cluster) start(n int) {
 	c.await("replicas to start", func() bool { return c.count(func(m *member) bool { return m.ready }) == want })
 }
 
-// readChunk is a tcpproxy.Protocol for any bytes.
+// readChunk is a tcpproxy.Protocol that forwards whatever bytes are available.
 func readChunk(from *bufio.Reader, _ string) ([]byte, int, error) {
 	if _, err := from.Peek(1); err != nil {
 		return nil, 0, err
@@ -190,7 +190,7 @@ func (c *cluster) runProcess(m *member, r replica) error {
 	cmd := exec.CommandContext(c.ctx, os.Args[0])
 	cmd.Env = childEnv(replicaEnv, config, c.config.Dir)
 	cmd.Stderr, cmd.ExtraFiles, cmd.SysProcAttr = c.log, []*os.File{c.events}, childproc.Attributes()
-	c.locked(func() { // before its first event
+	c.locked(func() { // register the process before its first event is read
 		if err = cmd.Start(); err == nil {
 			m.process, c.members[cmd.Process.Pid] = cmd.Process, m
 		}
@@ -200,7 +200,7 @@ func (c *cluster) runProcess(m *member, r replica) error {
 	}
 	err = cmd.Wait()
 	c.locked(func() {
-		// A shutdown reports an error if another fault keeps it from finishing its work.
+		// A shutdown exits with an error if another fault prevents it from draining.
 		failedShutdown := m.fault.kind == shutDown && cmd.ProcessState.ExitCode() == 1
 		if err != nil && !failedShutdown && cmd.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
 			c.cancel(fmt.Errorf("replica %d: %w", cmd.Process.Pid, err))

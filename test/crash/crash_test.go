@@ -23,8 +23,8 @@ import (
 
 const defaultKills = 24
 
-// takeover is how long a broker waits for a killed consumer. It is far below the defaults,
-// because every kill costs that long.
+// takeover is how long a broker waits before it redelivers a killed consumer's messages. It is far
+// below the defaults, because every kill adds this much time to the test.
 const takeover = "6s"
 
 var (
@@ -33,7 +33,7 @@ var (
 	burstSize = flag.Int("burst", 100, "retries that fall due together, on top of twice the broker's queue limit")
 )
 
-// children holds what the test binary runs instead of the tests, by the variable that configures it.
+// children maps an environment variable to the function that the test binary runs when that variable is set.
 var children = map[string]func(config string) error{serviceEnv: runService}
 
 // pulsar starts only in the integration tier.
@@ -46,13 +46,13 @@ type source struct {
 	Plugin         host.Plugin
 	Topic          string
 	Settings       object
-	Options        object // of the subscription
-	OrderedOptions object // replace Options when order is kept, if those do not deliver in order
+	Options        object // subscription options
+	OrderedOptions object // used instead of Options in ordered modes, if Options would not deliver in order
 
 	sender      object // the settings of the endpoint that sends the load
 	queueLimit  int    // the broker drops messages when a subscriber is this far behind
 	partitioned bool   // order is kept only among messages with the same partition-key
-	keepsOrder  bool   // one instance keeps key order through restarts, although Explain cannot tell
+	keepsOrder  bool   // one instance keeps key order through restarts, although Explain does not promise it
 	restart     func() // shuts the round's own broker down, and starts it again
 
 	// create, if set, creates a round's topic and returns its full name.
@@ -99,7 +99,7 @@ func TestGuaranteesHoldOnZeroMQ(t *testing.T) {
 	})
 }
 
-// suite is the tests of one transport.
+// suite holds the state of one transport's tests.
 type suite struct {
 	transport string
 	kills     int
@@ -144,7 +144,7 @@ func (s *suite) run(t *testing.T, name string, config service, test func(*round)
 	})
 }
 
-// runRound runs a test with a new source, and then checks what became of its messages.
+// runRound runs a test with a new source, and then checks its messages against the guarantees.
 func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
 	dir, err := os.MkdirTemp("", "crash") // t.TempDir is too long for Unix sockets
 	check(t, err)

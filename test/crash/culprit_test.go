@@ -11,12 +11,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// culpritID is one of the first messages that the workers take together.
+// culpritID is among the first messages, which the workers handle concurrently.
 const culpritID = workers / 2
 
 // culprit makes one message kill the host.
 type culprit struct {
-	// Crowded delays the kill until all other workers are stuck in a neighbour's handler.
+	// Crowded delays the kill until all other workers are blocked in their handlers.
 	Crowded bool
 	// Received delays the kill until the host has received this many messages.
 	Received int
@@ -24,7 +24,7 @@ type culprit struct {
 	stuck atomic.Int64
 }
 
-// handle returns unless the message is the culprit or has to be stuck.
+// handle kills the process if id is the culprit. If Crowded is set, it blocks on the other first messages.
 func (c *culprit) handle(h *host.Host, k *killer, id int) {
 	switch {
 	case id == culpritID:

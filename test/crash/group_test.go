@@ -21,7 +21,7 @@ import (
 // groupAttempts is more than the faults of one round can use up, so no message is dead-lettered.
 const groupAttempts = 20
 
-// groupFault is something that happens to a group. It is given one of the instances.
+// A groupFault applies one fault to a group, or to the given instance of it.
 type groupFault func(*group, *instance)
 
 // groupPlan describes the rounds of a group.
@@ -49,7 +49,7 @@ type group struct {
 // server is a broker that keeps its address and its data through a restart.
 type server interface {
 	ShutDown(testing.TB)
-	Stop() // like a crash
+	Stop() // kills the server
 	Start(testing.TB)
 }
 
@@ -60,7 +60,7 @@ type instance struct {
 	exited    chan error
 }
 
-// testGroup has every fault happen once in a round. Longer runs add rounds in random order.
+// testGroup injects each of the plan's faults once per round, in random order. Long runs have more rounds.
 func (s *suite) testGroup(t *testing.T, plan groupPlan, broker server) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	for i := range 1 + (*faultRounds+len(plan.faults)-1)/len(plan.faults) {
@@ -102,7 +102,7 @@ func (g *group) run(random *rand.Rand) {
 	}
 }
 
-// startLoad sends from several goroutines, so that every fault meets messages in flight.
+// startLoad sends from several goroutines, so that messages are in flight during every fault.
 // The returned function waits for the last receipts.
 func (g *group) startLoad() (stop func()) {
 	const senders = 8
@@ -160,7 +160,7 @@ func (g *group) awaitProgress() {
 	g.await("a new message to arrive", func() bool { return g.newest >= next })
 }
 
-// join starts an instance. The ledger describes the latest process, so only one may start at a time.
+// join starts an instance. The ledger tracks only the latest process, so instances must start one at a time.
 func (g *group) join(in *instance) {
 	g.t.Helper()
 	exited := make(chan error, 1)

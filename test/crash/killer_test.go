@@ -30,7 +30,7 @@ const (
 	beforeStore
 	afterStore   // before the original is acked
 	afterClaim   // before the retry is published or handled
-	beforeRemove // after that
+	beforeRemove // after the retry is published or handled
 	afterRemove
 )
 
@@ -39,10 +39,10 @@ var (
 	journalPoints = []point{afterStore, beforeRemove, afterClaim, beforeStore, afterRemove}
 )
 
-// killer runs in the service and kills the victim once at each of the service's points.
+// killer runs inside the service. It kills the victim process once at each of the service's Points.
 type killer struct {
 	events   io.Writer
-	endpoint string // the victim's, or empty for the host
+	endpoint string // the endpoint whose plugin is the victim, or empty if the host is
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -63,7 +63,7 @@ func newKiller(s *service, events io.Writer) *killer {
 	return k
 }
 
-// report is unbuffered, so that a kill loses no events.
+// report writes an event without buffering, so that a kill loses no events.
 func (k *killer) report(event string, value any) { fmt.Fprintln(k.events, event, value) }
 
 // Write receives the host's log, which is the only source of plugin process IDs.
@@ -76,7 +76,7 @@ func (k *killer) Write(line []byte) (int, error) {
 		k.aim(record.PID)
 	}
 	if record.Code == "L-ERR" || record.Code == "L-CAP-DL" {
-		return len(line), nil // scripted failures would bury the rest
+		return len(line), nil // omit scripted failures, which would flood the log
 	}
 	return os.Stderr.Write(line)
 }
@@ -92,7 +92,7 @@ func (k *killer) aim(pid int) {
 func (k *killer) reach(p point) {
 	odds := 100
 	if p >= beforeStore {
-		odds = 6 // journal calls carry many messages each
+		odds = 6 // journal calls are rarer, because each carries many messages
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// killsPerRound is small because a later kill can free a message that an earlier one
-	// left stuck.
+	// killsPerRound is small because a later kill can unblock a message that an earlier kill left
+	// stuck, which would hide the bug.
 	killsPerRound = 20
 	// minRounds is how many of the pairings the shortest run covers.
 	minRounds = 8
 )
 
-// Each round takes the next pairing.
+// pairings lists combinations of retry mode and victim. Each round uses the next one.
 var pairings = []struct {
 	mode   mode
 	victim core.Party
@@ -65,8 +65,8 @@ func (s *suite) testKills(t *testing.T) {
 	}
 }
 
-// firstPoint returns the index of a round's first kill point. With one kill in each round, the
-// transports share out the points that a default run covers.
+// firstPoint returns the index of a round's first kill point. A short run has one kill per round, so
+// it varies the index by transport to cover the same points as a default run.
 func (s *suite) firstPoint(round int) int {
 	if s.kills > minRounds {
 		return 0
@@ -103,9 +103,9 @@ func (r *round) killUnderLoad(kills, firstPoint int) {
 	r.finish()
 }
 
-// load sends messages as fast as they arrive, and one more window after recovery.
+// load sends messages as fast as the handler receives them, and one more window after recovery.
 func (r *round) load(recovered <-chan struct{}) {
-	probe := time.Tick(50 * time.Millisecond) // a kill may lose the whole window
+	probe := time.Tick(50 * time.Millisecond) // keep sending even if a kill has lost the whole window
 	for r.ctx.Err() == nil {
 		select {
 		case <-probe:

@@ -17,10 +17,10 @@ import (
 // shownViolations limits the output of a failed round.
 const shownViolations = 10
 
-// began is the origin of the times in a history.
+// began is the time from which history events are measured.
 var began = time.Now()
 
-// messageEvents translates the events that concern one message.
+// messageEvents maps the service's per-message events to history events.
 var messageEvents = map[string]history.Event{
 	eventStarted: {Kind: history.Started},
 	eventFailed:  {Kind: history.Finished, Outcome: history.Failed},
@@ -31,7 +31,7 @@ var messageEvents = map[string]history.Event{
 	eventBooked:  {Kind: history.Effect},
 }
 
-// message is the progress of one ID.
+// message tracks the progress of one message.
 type message struct {
 	accepted      bool // the transport confirmed the publish
 	calm          bool // sent after the service recovered from the last kill
@@ -54,7 +54,7 @@ func messageID(name string) int {
 type ledger struct {
 	mode       mode
 	workload   workload
-	guarantees map[core.Stage]core.Guarantee // for the round's victim
+	guarantees map[core.Stage]core.Guarantee // the guarantees for a crash of the round's victim
 	keepsOrder bool                          // Explain promises key order through restarts
 	inbox      bool
 
@@ -63,7 +63,7 @@ type ledger struct {
 	newest                     int       // the highest ID that has reached the handler
 	storedTotal, finishedTotal int       // each message counts once
 	kills                      int
-	victimPID                  int  // of the victim that started last
+	victimPID                  int  // the process ID of the most recently started victim
 	up                         bool // the victim has started since the last kill
 	ready                      bool // the subscription has been open in the latest process
 }
@@ -98,7 +98,7 @@ func (l *ledger) published(id int, err error) {
 	l.add(e)
 }
 
-// record takes an event of a service's process, or of the test itself if pid is 0.
+// record records an event from a service's process, or from the test itself if pid is 0.
 func (l *ledger) record(pid int, event string, value int) {
 	switch event {
 	case eventReady:
@@ -143,7 +143,7 @@ func (l *ledger) advance(event string, id int) {
 	}
 }
 
-// allowed combines the guarantees of the stages that a message passes through.
+// allowed reports whether a message may be lost or duplicated, given the stages that it passes through.
 func (l *ledger) allowed(id int) (loss, duplicate bool) {
 	m, first := l.messages[id], l.guarantees[core.StageInFlight]
 	if m.calm && m.accepted {
@@ -162,7 +162,7 @@ func (l *ledger) allowed(id int) (loss, duplicate bool) {
 	return loss, duplicate
 }
 
-// complete reports whether every safe message has finished.
+// complete reports whether every message that must not be lost has finished.
 func (l *ledger) complete() bool {
 	for id, m := range slices.Backward(l.messages) {
 		if mayLose, _ := l.allowed(id); m.finished() == 0 && !mayLose {
@@ -196,7 +196,7 @@ func (l *ledger) audit(t *testing.T, sum *totals) {
 	}
 }
 
-// checkEndings reports the first message whose attempts a fault has used up or added to.
+// checkEndings reports the first message that was dead-lettered or succeeded contrary to its script.
 func (l *ledger) checkEndings(t *testing.T) {
 	t.Helper()
 	for id, m := range l.messages {
@@ -228,7 +228,7 @@ func (l *ledger) describe(id int) string {
 	return fmt.Sprintf("message %d (%s) [%s]", id, l.workload.script(id).name, strings.Join(l.trace(id), ", "))
 }
 
-// totals show how much a run has put to the test.
+// totals counts the kills and messages of a run, to show how much it has tested.
 type totals struct {
 	kills, messages  int
 	safe             int // sent during the kills, and not allowed to be lost

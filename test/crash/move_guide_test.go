@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The tests in this file take the steps of docs/guides/change-brokers.md.
+// The tests in this file follow the steps of docs/guides/change-brokers.md.
 
 const (
 	// The load is light, because the outbox sends one message at a time to these brokers, and moto is slow.
@@ -34,7 +34,7 @@ const (
 	// longDelay usually outlasts a move.
 	longDelay = 90 * time.Second
 
-	// moveTimeout allows for SQS, whose counts take minutes to prove that a queue is empty.
+	// moveTimeout is long because SQS's approximate counts take minutes to show that a queue is empty.
 	moveTimeout = "10m"
 )
 
@@ -61,7 +61,7 @@ func TestMoveOfTwoServicesOnOneTopic(t *testing.T) {
 	billing.awaitDrain()
 
 	shop.deploy(shop.inGroup("shop", "nats", nats))
-	// Billing has not subscribed yet, so the shop must ask about the topic, although it reads that too.
+	// Billing has not subscribed yet, so finishing must ask for confirmation, although the shop also reads the topic.
 	shop.expectRefusedFinish(shop.config.taskTopic(jobsTopic), "--wait", moveTimeout)
 	billing.deploy(billing.inGroup("billing", "nats", nats))
 	for _, m := range services {
@@ -170,7 +170,7 @@ func (m *movingService) inGroup(group, transport string, settings object) replic
 	return r
 }
 
-// moveTo makes a whole move from a broker that counts all messages, and waits for the stored ones to run.
+// moveTo runs a complete move from a broker that can count its backlog, and waits for the stored messages to run.
 func (m *movingService) moveTo(next replica) {
 	m.beginWithBacklog()
 	m.awaitDrain()
@@ -187,14 +187,14 @@ func (m *movingService) awaitDrain() {
 
 // beginWithBacklog begins a move while timers, retries and unread messages wait.
 func (m *movingService) beginWithBacklog() {
-	// Six IDs in a row give each topic timers with and without a name.
+	// Six consecutive IDs give each topic both named and unnamed timers.
 	check(m.t, m.commit(6, func(id int) task { return task{ID: id, Due: time.Now().Add(longDelay)} }))
 	resume := m.buildBacklog(lightBacklog)
 	m.move("begin")
 	resume()
 }
 
-// delayAtBroker publishes a delayed task to each topic. Its host has no journal, so the broker keeps them.
+// delayAtBroker publishes a delayed task to each topic. It uses no journal, so the broker does the delaying.
 func (m *movingService) delayAtBroker(r replica, topics ...string) {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("source", r.Plugin, r.Settings)
@@ -281,7 +281,7 @@ func (m *movingService) expectNoReport() {
 
 func (m *movingService) forgetOldSources() {
 	m.t.Helper()
-	m.expectNoReport() // forgetting would hide a report that began after the finish
+	m.expectNoReport() // check first, because forget would clear a report that appeared after the finish
 	_, err := m.longshore("queue", "forget", "--endpoint", "source")
 	check(m.t, err)
 }

@@ -25,11 +25,11 @@ func init() { children[moverEnv] = runMover }
 
 const effectsSchema = "CREATE TABLE effects (number bigserial, id int, key text, early boolean)"
 
-// task is a message of that service.
+// task is a message of the service that changes brokers.
 type task struct {
 	ID    int
 	Key   string        // empty unless its order is checked
-	Due   time.Time     // of a timer
+	Due   time.Time     // the due time, if the task is a timer
 	Retry time.Duration // if set, its first attempt fails and waits this long
 }
 
@@ -62,7 +62,7 @@ func runMover(config string) error {
 	source := h.Endpoint("source", r.Plugin, r.Settings)
 	host.Handle(source.Subscription(r.taskTopic(jobsTopic), host.Options(r.JobOptions)), runTask, host.ByKey(), host.KeepOrder())
 	var retries []host.Rule
-	if r.PaymentOptions["type"] == "failover" { // it counts no deliveries
+	if r.PaymentOptions["type"] == "failover" { // a failover subscription does not count deliveries
 		retries = append(retries, host.LocalRetries())
 	}
 	host.Handle(source.Subscription(r.taskTopic(paymentsTopic), host.Options(r.PaymentOptions)), runTask, retries...)

@@ -35,7 +35,7 @@ import (
 
 var allMoves = flag.Bool("moves", false, "test all changes of brokers, with a kill at each step")
 
-// brokerSetup points a replica at a broker, and starts that.
+// A brokerSetup starts a broker and points a replica at it.
 type brokerSetup func(t *testing.T, r *replica)
 
 func usePostgres(t *testing.T, r *replica) {
@@ -120,17 +120,17 @@ type movingService struct {
 	t         *testing.T
 	config    replica
 	pool      *pgxpool.Pool
-	journal   *pgjournal.Journal // without a host
+	journal   *pgjournal.Journal // the test's own handle, not used by a host
 	replicas  []*daemon.Server
 	kills     int
-	unordered bool // its broker gives a key to several replicas
+	unordered bool // the broker may give one key to several replicas
 
 	committing sync.Mutex    // keeps the IDs in commit order
-	committed  *atomic.Int64 // the IDs of the tasks are below it; shared by the services that read them
+	committed  *atomic.Int64 // the next task ID; shared by the services that read the same topics
 }
 
 func newMovingService(t *testing.T, replicas int) *movingService {
-	programtest.Path(t, "./cmd/longshore") // a later build would outlast the retries
+	programtest.Path(t, "./cmd/longshore") // build now, because the retry delays would expire during a later build
 	m := &movingService{t: t, replicas: make([]*daemon.Server, replicas), committed: new(atomic.Int64)}
 	m.config = replica{Prefix: fmt.Sprintf("move%d-", clusters.Add(1)), Database: postgres.New(t, "fsync=off").Database(t), Dir: tempdir.Short(t)}
 	m.pool = postgres.Pool(t, m.config.Database)
@@ -142,7 +142,7 @@ func newMovingService(t *testing.T, replicas int) *movingService {
 	return m
 }
 
-// deploy replaces one replica at a time. A long run kills the last old one.
+// deploy replaces the replicas one at a time. With -moves, it kills the last old replica.
 func (m *movingService) deploy(config replica) {
 	encoded, err := json.Marshal(config)
 	check(m.t, err)
@@ -166,7 +166,7 @@ func (m *movingService) deploy(config replica) {
 	}
 }
 
-// buildBacklog leaves retries, held keys and unread messages. The handlers wait until the result is called.
+// buildBacklog creates retries, blocked keys and unread messages. The handlers block until resume is called.
 func (m *movingService) buildBacklog(unread int) (resume func()) {
 	check(m.t, m.commit(8, slowRetry))
 	check(m.t, m.commit(92, mixedTask))
@@ -187,7 +187,7 @@ func (m *movingService) blockHandlers() (resume func()) {
 	return resume
 }
 
-// startLoad commits tasks until the result is called.
+// startLoad commits tasks until stop is called.
 func (m *movingService) startLoad(interval time.Duration) (stop func()) {
 	ctx, cancel := context.WithCancel(m.t.Context())
 	var load sync.WaitGroup
@@ -240,7 +240,7 @@ func (m *movingService) publish(ctx context.Context, tx pgx.Tx, t task) error {
 	return host.PublishTx(ctx, m.journal.Tx(tx), core.Destination{Endpoint: "source", Name: m.config.taskTopic(topic)}, t, opts...)
 }
 
-// slowRetry returns a task that holds its key, or waits at the broker, when the move begins.
+// slowRetry returns a task whose retry is still waiting when the move begins.
 func slowRetry(id int) task { return task{ID: id, Retry: 25 * time.Second} }
 
 // mixedTask returns a task of the usual load, which has a few short retries and timers.
@@ -255,7 +255,7 @@ func mixedTask(id int) task {
 	return t
 }
 
-// drain kills a replica while it stores messages.
+// drain waits for the move to drain the old broker, and kills a replica midway.
 func (m *movingService) drain() {
 	m.step()
 	m.awaitRows("longshore.entries WHERE local", 300)
@@ -335,7 +335,7 @@ func (m *movingService) audit() {
 	m.t.Logf("%d tasks through %d kills", m.committed.Load(), m.kills)
 }
 
-// expectEmpty reads the old groups once more.
+// expectEmpty subscribes to the old consumer groups, and checks that no message was left behind.
 func (m *movingService) expectEmpty(old replica) {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("old", old.Plugin, old.Settings)

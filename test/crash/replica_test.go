@@ -56,17 +56,17 @@ func (r receipt) name() string {
 	return fmt.Sprintf("receipt %d for %s", r.Number, messageName(r.Payment))
 }
 
-// A trap is a place where a replica can signal itself. The test sets one by creating a file, and
-// the replica that removes the file is the victim.
+// A trap is a point at which a replica can send itself a signal. The test arms a trap by creating
+// a file, and the replica that removes the file becomes the victim.
 type trap string
 
 const (
-	inRetry      trap = "in-retry" // the handler of a claimed job
-	inInbox      trap = "in-inbox" // with a lock on the balance, which all payments need
+	inRetry      trap = "in-retry" // in the handler of a retried job
+	inInbox      trap = "in-inbox" // while holding the lock on the balance, which all payments need
 	beforeAdding trap = "before-store"
 	afterAdding  trap = "after-store" // before the original is acked
 	afterClaimed trap = "after-claim"
-	beforeResult trap = "before-result" // of a claimed entry is written
+	beforeResult trap = "before-result" // before the result of a claimed entry is written
 	inRelay      trap = "in-relay"      // any time; the test signals the replica that has the relay
 )
 
@@ -78,12 +78,12 @@ func (t trap) file(dir string, s syscall.Signal) string {
 type replica struct {
 	Plugin   host.Plugin
 	Settings object
-	Prefix   string // of the topics
+	Prefix   string // added to topic names
 	Suffix   string
 	Database string
 	Dir      string
 
-	JobOptions, PaymentOptions object // of the subscriptions
+	JobOptions, PaymentOptions object // subscription options
 	OutboxKey                  string // for a broker that orders only the messages of one key
 }
 
@@ -96,12 +96,12 @@ func (r replica) outboxOptions() []host.SendOption {
 	return []host.SendOption{host.WithKey(r.OutboxKey)}
 }
 
-// runningReplica is the service of a child process. As its journal, it adds traps and reports the
-// jobs that are stored.
+// runningReplica is the service in a child process. It also wraps the journal, to add traps and to
+// report the jobs that are stored.
 type runningReplica struct {
 	replica
 	*pgjournal.Journal
-	events   *killer // without points, so it only reports
+	events   *killer // has no kill points, so it only reports events
 	receipts *host.Publisher[receipt]
 }
 
@@ -135,8 +135,8 @@ func (r *runningReplica) newHost() *host.Host {
 	h := host.New(append(patientOptions(log), host.WithJournal(r))...)
 	source := h.Endpoint("source", r.Plugin, r.Settings)
 
-	// The broker gives a key to another consumer only once the previous one has acked or lost its
-	// messages. The order through stored retries is then up to the journal.
+	// The broker moves a key to another consumer only once the previous one has acked or lost its
+	// messages. After that, the journal must keep the key's order through stored retries.
 	jobs := source.Subscription(r.topic(jobsTopic), host.Options(r.JobOptions))
 	s := service{Mode: orderedStore, Workload: mixed, MaxAttempts: 4}
 	host.Handle(jobs, func(_ context.Context, m *host.Message[int]) error {
@@ -187,8 +187,8 @@ func (r *runningReplica) ClaimLocal(ctx context.Context, c localretry.Claim) ([]
 	return entries, err
 }
 
-// reach springs a trap if ok is true and the trap is set. It signals the process, and holds the
-// caller until SIGCONT. Signal 0 leaves the fault to the test.
+// reach triggers trap t if ok is true and t is armed. It signals this process, and blocks the
+// caller until SIGCONT. With signal 0, the test injects the fault instead.
 func (r *runningReplica) reach(ok bool, t trap, id int) {
 	if !ok || r.isVictim() {
 		return
@@ -208,7 +208,7 @@ func (r *runningReplica) reach(ok bool, t trap, id int) {
 	}
 }
 
-// victimFile exists while a replica has a fault, and keeps it from getting a second one.
+// victimFile names a file that exists while a replica has a fault, and prevents a second fault.
 func victimFile(dir string, pid int) string { return filepath.Join(dir, fmt.Sprint("victim-", pid)) }
 
 func (r *runningReplica) isVictim() bool {
@@ -216,8 +216,8 @@ func (r *runningReplica) isVictim() bool {
 	return err == nil
 }
 
-// signedWriter starts each event with the process ID. All replicas write to one pipe, which puts
-// their events in one order.
+// signedWriter prefixes each event with the process ID. All replicas write to one pipe, which gives
+// their events a single order.
 type signedWriter struct{ io.Writer }
 
 func (w signedWriter) Write(event []byte) (int, error) {

@@ -33,7 +33,7 @@ type round struct {
 	t        *testing.T
 	service  service
 	copies   bool            // retries are published
-	log      servicetest.Log // the service's
+	log      servicetest.Log // the service's log
 	progress chan struct{}
 	publish  func(id int) error // nil until the first start
 
@@ -45,7 +45,7 @@ type round struct {
 	ledger
 	process *os.Process
 	stdin   io.Writer
-	loading bool // messages are being sent until further notice
+	loading bool // the load generator is running
 	exited  bool
 	exitErr error
 }
@@ -105,7 +105,7 @@ func (r *round) start(run func(service) error) {
 	}
 }
 
-// stop signals the service and waits for its end, which must be clean unless it is a kill.
+// stop signals the service and waits for it to exit. Except after SIGKILL, it must exit cleanly.
 func (r *round) stop(signal syscall.Signal) {
 	r.t.Helper()
 	r.await("startup", func() bool { return r.ready })
@@ -118,12 +118,12 @@ func (r *round) stop(signal syscall.Signal) {
 	}
 }
 
-// finish waits for the safe messages, an empty journal and a shutdown.
+// finish waits for all messages that must not be lost and for an empty journal, then shuts the service down.
 func (r *round) finish() {
 	r.t.Helper()
 	r.await("safe messages to finish", r.complete)
 	r.stop(syscall.SIGTERM)
-	// A stored message becomes safe, so the last dead letters may still be on their way.
+	// A message that has been stored must not be lost, and its dead letter may still be in flight.
 	r.await("the last dead letters", r.complete)
 }
 
@@ -152,7 +152,7 @@ func (r *round) runProcess(s service) error {
 	eventWriter.Close()
 	r.locked(func() { r.process, r.stdin = cmd.Process, stdin })
 	defer context.AfterFunc(r.ctx, func() { events.Close() })()
-	// Plugins inherit the pipe, so its end also means that their ports and locks are free.
+	// Plugins inherit the pipe, so EOF also means that they have released their ports and locks.
 	for lines := bufio.NewScanner(events); lines.Scan(); {
 		var event string
 		var value int
@@ -188,7 +188,7 @@ func (r *round) await(what string, condition func() bool) {
 				if r.exited {
 					err = cmp.Or(err, r.exitErr)
 				}
-				if !r.loading { // a load makes progress forever
+				if !r.loading { // under load there is always progress, which must not extend the wait
 					after = r.storedTotal + r.finishedTotal
 				}
 			})

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// fewMessages fills the workers several times.
+// fewMessages is enough to occupy every worker several times.
 const fewMessages = 5 * workers
 
 // testScenarios runs the fixed sequences of crashes that apply to the transport.
@@ -49,7 +49,7 @@ func testBurst(r *round) {
 	r.wantDead()
 }
 
-// testAttemptLimit runs each of three attempts in a process of its own.
+// testAttemptLimit runs each of three attempts in a separate process.
 func testAttemptLimit(r *round) {
 	r.postpone(fewMessages)
 	r.launch(r.runProcess)
@@ -63,7 +63,7 @@ func testAttemptLimit(r *round) {
 	r.locked(func() {
 		want := []string{"failed@0", "stored@0", "failed@0", "stored@0", "gave up@1", "dead-lettered@1"}
 		for id := range r.messages {
-			// The dead letter has another reader, which may be ahead.
+			// Dead letters are recorded by a separate reader, so compare without order.
 			if !slices.Equal(slices.Sorted(slices.Values(r.trace(id))), slices.Sorted(slices.Values(want))) {
 				r.t.Fatalf("got %s, want %v", r.describe(id), want)
 			}
@@ -142,7 +142,7 @@ func (r *round) crashWhileCrowded() {
 	r.awaitCrash(1)
 }
 
-// crashAlone follows a first crash. It expects three more, and then the culprit's dead letter.
+// crashAlone runs after the first crash. It expects three more crashes, and then the culprit's dead letter.
 func (r *round) crashAlone() {
 	r.service.Culprit = &culprit{}
 	for i := range 3 {

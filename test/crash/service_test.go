@@ -30,13 +30,13 @@ const (
 	eventReady   = "ready"
 	eventUp      = "up"      // the victim has started
 	eventKill    = "kill"    // the value is the point
-	eventStarted = "started" // from here on, the value is a message ID
+	eventStarted = "started" // for this event and the following ones, the value is a message ID
 	eventFailed  = "failed"
 	eventStored  = "stored" // the journal has committed a copy or a local retry
 	eventHandled = "handled"
 	eventGaveUp  = "gave-up" // the handler's result calls for a dead letter
 	eventDead    = "dead"    // the test has read a dead letter; the service does not report this
-	eventBooked  = "booked"  // likewise, the test has read an effect of the inbox
+	eventBooked  = "booked"  // the test has read a row that the inbox committed; not reported by the service either
 )
 
 const workers = 4
@@ -45,10 +45,10 @@ const workers = 4
 type mode struct {
 	Name         string
 	NoJournal    bool
-	BasicJournal bool // only a host.BatchJournal, as a third party's may be
+	BasicJournal bool // the journal implements only host.BatchJournal, as a third party's might
 	Local        bool
 	Ordered      bool
-	StoreDead    bool // in the journal, instead of a file
+	StoreDead    bool // store dead letters in the journal instead of a file
 }
 
 var (
@@ -86,7 +86,7 @@ func (s *service) deadLetters(h *host.Host) *host.Endpoint {
 	return h.Endpoint("dead", s.FilePlugin, file.Settings{Path: filepath.Join(s.Dir, "dead.ss")})
 }
 
-// newHost builds both the host that runs and the one that is explained.
+// newHost builds the host. The child process runs it, and the test calls Explain on it.
 func (s *service) newHost(j *journal.Journal, k *killer, log slog.Handler) *host.Host {
 	opts := append(patientOptions(log),
 		host.WithRestartBackoff(time.Millisecond, 20*time.Millisecond), host.WithBreaker(10*killsPerRound, time.Minute))

@@ -37,7 +37,7 @@ func TestGuaranteesHoldOnSQS(t *testing.T) {
 		}
 	})
 	s.testAlone(t)
-	// moto is slow, so the short run leaves takeovers to the replicas.
+	// moto is slow, so a short run skips the group tests. TestReplicasTakeOverOnSQS still covers takeovers.
 	if *faultRounds > 0 {
 		s.testGroup(t, groupPlan{name: "group", size: 3, faults: memberFaults}, nil) // a restart would empty moto
 	}

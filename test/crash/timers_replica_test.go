@@ -27,8 +27,8 @@ const cancellerEnv = "LONGSHORE_CRASH_CANCELLER"
 
 func init() { children[cancellerEnv] = runCanceller }
 
-// answersSchema has a row for each answer. A cancel outside a transaction can lose its answer in a
-// kill, so it first adds a row without one.
+// answersSchema has a row for each cancel's result. A kill can lose the result of a cancel outside a
+// transaction, so such a cancel first inserts a row with NULL.
 const answersSchema = "CREATE TABLE answers (timer int NOT NULL, cancelled boolean); CREATE INDEX ON answers (timer)"
 
 // cancellerReady is what a canceller prints once it runs.
@@ -100,7 +100,7 @@ func cancelInHandler(ctx context.Context, m *host.Message[timer]) error {
 	})
 }
 
-// cancelSeries cancels each timer at its due time, or the distant one at once, and records the answers.
+// cancelSeries cancels each timer at its due time, and the distant one immediately. It records the results.
 func cancelSeries(ctx context.Context, db execer, first timer, cancel func(timer) (bool, error)) error {
 	for _, t := range first.series() {
 		if !t.isDistant() && !backoff.Sleep(ctx, time.Until(t.Due)) {

@@ -59,9 +59,9 @@ var ways = []way{alone, inTransaction, inHandler}
 
 func (w way) topic() string { return "timers." + string(w) }
 
-// A timer is a named message. Timers come in series, and each series has both answers at any speed.
-// The first timer starts the cancels, so it is too late for its own. The last one is distant: it
-// is due after the test. Those in between race.
+// A timer is a named scheduled message. In a series, the first timer's arrival starts the cancels, so its
+// own cancel is always too late. The last timer is distant: it is due after the test, so its cancel
+// always succeeds. The timers in between race with their cancels.
 type timer struct {
 	ID  int
 	Due time.Time
@@ -85,7 +85,7 @@ func (t timer) series() []timer {
 type timerRace struct {
 	t        *testing.T
 	pool     *pgxpool.Pool
-	journal  *pgjournal.Journal // without a host
+	journal  *pgjournal.Journal // the test's own handle, not used by a host
 	replicas [2]*daemon.Server
 	sender   *host.Publisher[timer]
 	timers   []timer // by ID
@@ -158,7 +158,7 @@ func (r *timerRace) startPeer(config replica) {
 	check(r.t, h.WaitReady(r.t.Context()))
 }
 
-// schedule adds n timers, and returns while some are still open. It does not wait for earlier
+// schedule adds n timers, and returns while some are still pending. It does not wait for earlier
 // timers, which a kill may have delayed.
 func (r *timerRace) schedule(n int) {
 	ctx, from := r.t.Context(), len(r.timers)
@@ -179,7 +179,7 @@ func (r *timerRace) schedule(n int) {
 	}
 }
 
-// finishedSeries counts the series from an ID on whose last timer has an answer.
+// finishedSeries counts the series, starting at the ID from, whose last timer has a cancel result.
 func (r *timerRace) finishedSeries(from int) int {
 	return r.count("SELECT count(DISTINCT timer) FROM answers WHERE timer >= $1 AND (timer + 1) % $2 = 0 AND cancelled IS NOT NULL", from, seriesLength)
 }
@@ -197,7 +197,7 @@ func (r *timerRace) wantRunning(replica *daemon.Server) {
 	}
 }
 
-// drain waits until nothing more can be published, and the peer has seen all that was.
+// drain waits until the journal has nothing left to publish, and the peer has received every message.
 func (r *timerRace) drain() {
 	waittest.Count(r.t, "finished series", *timerCount/seriesLength, func() int { return r.finishedSeries(0) })
 	waittest.Until(r.t, "the journal is empty", func() bool {
@@ -216,16 +216,16 @@ func (r *timerRace) drain() {
 	})
 }
 
-// answers are those for one timer. It has several if a kill made a handler run again.
+// answers counts the cancel results of one timer. There are several if a kill made a handler run again.
 type answers struct {
 	Won, TooLate int
 	Begun        int // cancels outside a transaction
 }
 
-// missing reports whether a kill has lost an answer.
+// missing reports whether a kill has lost a cancel's result.
 func (a answers) missing() bool { return a.Begun > a.Won+a.TooLate }
 
-// audit compares the answers for each timer with what the broker has received.
+// audit compares each timer's cancel results with the messages that the broker received.
 func (r *timerRace) audit() {
 	const query = `SELECT count(*) FILTER (WHERE cancelled), count(*) FILTER (WHERE NOT cancelled), count(*) FILTER (WHERE cancelled IS NULL)
 		FROM answers GROUP BY timer ORDER BY timer`
@@ -253,7 +253,7 @@ func (r *timerRace) audit() {
 	}
 }
 
-// outcome describes what became of a timer, and reports whether that is allowed.
+// outcome describes what happened to a timer, and reports whether that is allowed.
 func (t timer) outcome(a answers, arrivals []time.Time) (outcome string, ok bool) {
 	switch sent := len(arrivals) > 0; {
 	case a.Won > 1:

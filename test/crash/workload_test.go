@@ -20,7 +20,7 @@ const keys = 7
 type script struct {
 	name    string
 	results []error
-	stages  []core.Stage // those that follow StageInFlight
+	stages  []core.Stage // the stages that the message passes through after StageInFlight
 }
 
 var (
