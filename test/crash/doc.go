@@ -18,15 +18,15 @@
 // A further run has three replicas that share a PostgreSQL journal and read from Pulsar. Under load
 // it kills replicas permanently, shuts them down, freezes or isolates them past their lease, and
 // crashes the database. No message may be lost. Keys must stay in order, except that a frozen
-// replica may finish the handlers that it was in. A ledger that is kept through the inbox must have
-// exactly one effect for each message. Committed outbox messages must arrive in commit order with
+// replica may finish the handlers that it was running. A table written through the inbox must have
+// exactly one row for each message. Committed outbox messages must arrive in commit order with
 // stable IDs, and others must not arrive. The run reports how long takeovers took.
 //
 // The same run is repeated on the transport postgres, with its topics in the journal's database.
 // It is also repeated on SQS FIFO queues, with an SNS topic for the outbox.
 //
 // Two replicas on PostgreSQL and NATS cancel thousands of named messages as they fall due, and are killed
-// in turn. A message must be sent if and only if no cancel has won, and never early.
+// in turn. A message must be sent if and only if no cancel succeeded, and never early.
 //
 // Two replicas move from postgres to Kafka under load, and one is killed during the drain. The flag -moves
 // adds other moves, aborted ones, and a kill at each step. Each message must have one effect, in key order.
@@ -35,7 +35,7 @@
 //
 // On NATS, RabbitMQ, Kafka and postgres, three members of one consumer group join, leave and crash
 // under load, and the broker is restarted and killed. No message may be lost. Long runs do this on SQS
-// too, without the broker's faults, because moto, which imitates it, keeps its queues in memory.
+// too, without broker faults, because the moto emulator keeps its queues in memory.
 //
 // Mosquitto is shut down and restarted under load, with persistence, while the service runs and
 // while it is down. No message may be lost. The load stays within the broker's default queue limit.
