@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// newStoppingShop returns a copy of the shop with the guide's change, whose handler stops the
-// process as a breakpoint would. The variable LEASE replaces the guide's lease.
+// newStoppingShop builds a copy of the shop with the guide's diff applied. Its handler suspends the
+// process as a breakpoint would. The environment variable LEASE overrides the guide's lease.
 func newStoppingShop(t *testing.T) string {
 	t.Helper()
 	program := applyDiff(t, readFile(t, "../../examples/shop/main.go"), codeBlocks(t, readFile(t, "../../docs/guides/testing.md"), "diff")[0])
@@ -70,14 +70,13 @@ func awaitQuery(t *testing.T, url, query string) {
 	})
 }
 
-// stoppedFor returns a query for whether the handler's transaction has waited for an interval.
+// stoppedFor returns a query that is true once the handler's transaction has been idle for interval.
 func stoppedFor(interval string) string {
 	return `SELECT EXISTS (SELECT FROM pg_stat_activity
 		WHERE state = 'idle in transaction' AND state_change < now() - interval '` + interval + `')`
 }
 
-// pastFixedTimers outlasts the timers that no setting changes: those of the plugin's and the
-// replica's heartbeats.
+// pastFixedTimers is longer than the plugin and replica heartbeat timeouts, which cannot be configured.
 const pastFixedTimers = "11 seconds"
 
 func TestDebuggingGuide(t *testing.T) {
@@ -92,14 +91,14 @@ func TestDebuggingGuide(t *testing.T) {
 		return shop, url
 	}
 
-	t.Run("a stop that outlasts the lease cancels the handler", func(t *testing.T) {
+	t.Run("a breakpoint that outlasts the lease cancels the handler", func(t *testing.T) {
 		t.Parallel()
 		shop, url := stopAtOrder(t, "LEASE=3s")
 		awaitQuery(t, url, stoppedFor("3 seconds"))
 		shop.Process.Signal(syscall.SIGCONT)
 		awaitLog(t, shop, "continued with the cause: the message is being reassigned")
 	})
-	t.Run("the service survives a stop", func(t *testing.T) {
+	t.Run("the service survives a breakpoint", func(t *testing.T) {
 		t.Parallel()
 		shop, url := stopAtOrder(t)
 		awaitQuery(t, url, stoppedFor(pastFixedTimers))
@@ -109,7 +108,7 @@ func TestDebuggingGuide(t *testing.T) {
 		awaitQuery(t, url, "SELECT quantity = 99 FROM stock WHERE item = 'rope'")
 		expectUndisturbed(t, shop.Output())
 	})
-	t.Run("the test survives a stop", func(t *testing.T) {
+	t.Run("the test survives a breakpoint", func(t *testing.T) {
 		t.Parallel()
 		url := postgres.New(t, "fsync=off").URL("postgres")
 		test := startProgram(t, "at the breakpoint", []string{"DATABASE_URL=" + url}, filepath.Join(dir, "shop.test"), "-test.run=^TestOneOrder$")
@@ -123,7 +122,7 @@ func TestDebuggingGuide(t *testing.T) {
 	})
 }
 
-// expectUndisturbed checks that the handler ran once, and kept its context.
+// expectUndisturbed checks that the handler ran once and that its context was not cancelled.
 func expectUndisturbed(t *testing.T, log string) {
 	t.Helper()
 	if strings.Count(log, "handling attempt") != 1 || !strings.Contains(log, "continued with the cause: <nil>") {

@@ -27,7 +27,7 @@ import (
 )
 `
 
-// scheduledImports start a test file, because that guide has a test among its code.
+// scheduledImports begins a _test.go file, because the code in scheduled-messages.md includes a test.
 const scheduledImports = `package recipes
 
 import (

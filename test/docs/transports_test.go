@@ -50,7 +50,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	t.Parallel()
 	pages := []struct {
 		name   string
-		noAcks bool // such a transport never passes --strict
+		noAcks bool // the transport has no acks, so it never passes --strict
 		goOnly bool // the page has no plugin or service file of its own
 	}{
 		{name: "postgres"},
@@ -86,7 +86,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	writeFile(t, dir, "ship", "#!/bin/sh\n")
 	run(t, dir, "chmod +x ship; go build")
 
-	const aws = "AWS_EC2_METADATA_DISABLED=true " // it also gives the SQS page's "AWS_*" something to match
+	const aws = "AWS_EC2_METADATA_DISABLED=true " // also ensures that the SQS page's "AWS_*" pattern matches a variable
 	for _, p := range pages {
 		t.Run(p.name, func(t *testing.T) {
 			doctor := fmt.Sprintf("doctor --offline --strict=%t ", !p.noAcks)

@@ -25,7 +25,7 @@ import (
 
 const topic = "shop.public.products"
 
-// The check fails the first write of row 1, so that its later changes must wait for a retry.
+// The CHECK constraint fails the first write of row 1, so that its later changes must wait for a retry.
 const schema = `
 	CREATE SEQUENCE tries;
 	CREATE TABLE products (

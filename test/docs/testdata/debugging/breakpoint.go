@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// stepTime is how long the user steps on after the breakpoint. The host's overdue timers fire meanwhile.
+// stepTime simulates the user stepping through code after the breakpoint. Overdue host timers fire meanwhile.
 const stepTime = time.Second
 
 var firstCall sync.Once

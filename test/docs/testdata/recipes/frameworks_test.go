@@ -12,13 +12,13 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The recipes leave these to the reader.
+// The recipes call these functions, but do not define them.
 var (
 	recordSale func(context.Context, Sale) error
 	recordNote func(context.Context, string) error
 )
 
-// A sample has a header on each line, then an empty line and the payload. The page says which are captures.
+// A sample is header lines, an empty line and the payload. other-frameworks.md gives their sources.
 const (
 	springSample = `__TypeId__: shop.Sale
 

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The recipe leaves this handler to the reader.
+// The recipe uses this handler, but does not define it.
 var updateOrder func(context.Context, *host.Message[OrderEvent]) error
 
 func TestKeyOrder(t *testing.T) {
@@ -25,7 +25,7 @@ func TestKeyOrder(t *testing.T) {
 		name         string
 		register     func(*host.Host)
 		subscription string
-		failure      error // of the first attempt at placed
+		failure      error // returned by the first attempt to handle placed
 		want         []OrderEvent
 	}{
 		{"retry on Kafka holds its key", registerWarehouse, "orders", retry, []OrderEvent{other, placed, paid}},

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// The recipe leaves these to the reader.
+// The recipe uses these names, but does not define them.
 var (
 	payments        *paymentAPI
 	ErrCardDeclined = errors.New("card declined")

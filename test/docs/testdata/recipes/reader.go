@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// The recipes for consumer groups and watermill leave these to the reader.
+// The recipes for consumer groups and watermill use these types, but do not define them.
 type (
 	OrderPaid struct{ Order int64 }
 	Shipment  struct{ Order int64 }

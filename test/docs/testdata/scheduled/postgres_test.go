@@ -60,7 +60,7 @@ func (s *shop) record(label string) host.Handler[Order] {
 	}
 }
 
-// expect waits for the next events, in any order. The timeout of go test ends the wait.
+// expect waits for the next events, in any order. Only go test's own timeout limits the wait.
 func (s *shop) expect(want ...string) {
 	s.t.Helper()
 	var got []string
@@ -139,7 +139,7 @@ func TestReportOnPostgres(t *testing.T) {
 	s.expect(date + " 00:00:00")
 }
 
-// This follows the advice of the error for a subscription that is declared twice.
+// The error for a duplicate subscription suggests one endpoint per group. This test shows that it works.
 func TestTwoGroupsOnPostgres(t *testing.T) {
 	s := startShop(t, nil, func(s *shop) {
 		for _, group := range []string{"billing", "shipping"} {

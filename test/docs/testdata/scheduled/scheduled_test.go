@@ -18,7 +18,7 @@ import (
 
 const day = 24 * time.Hour
 
-// The guide leaves these to the reader.
+// The guide uses these types, but does not define them.
 type (
 	Booking struct {
 		ID    string
