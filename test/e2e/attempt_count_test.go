@@ -13,19 +13,19 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// The attempt count travels with the copy. After SIGKILL, the next host repeats the
+// The attempt count is a header of the retry copy. After SIGKILL, the next host repeats the
 // interrupted attempt under the same number.
 func TestAttemptCountSurvivesARestart(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
 	c := childConfig{
 		Endpoints:     []childEndpoint{{Name: "mem", Plugin: "memory", Path: b.Path, Settings: asMap(t, b.Settings.With("orders", settings.Queue()))}},
-		Subscriptions: []childSubscription{{From: "mem", Name: "orders", Cap: 4, Dead: "graves", HangsAt: 3}},
+		Subscriptions: []childSubscription{{From: "mem", Name: "orders", MaxAttempts: 4, Dead: "graves", HangsAt: 3}},
 	}
 	b.Publish("orders", memory.Text("retry"))
 	first := startChild(t, c, nil)
 	seen := []uint64{first.next("run").Attempt, first.next("run").Attempt, first.next("run").Attempt}
-	b.must(b.WaitSettled(b.ctx, "orders", 2)) // otherwise an original would return beside its copy
+	b.must(b.WaitSettled(b.ctx, "orders", 2)) // otherwise an unacked original would be redelivered along with its copy
 	first.kill()
 	b.wait("the killed host's plugin has left", func(v memory.View) bool { return v.Subscriptions("orders") == 0 })
 

@@ -17,8 +17,8 @@ import (
 	mqtt "github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// A message crosses from MQTT to Pulsar and back with its headers, and always fails at
-// the far end. Pulsar ignores the attempt count that it carries, and MQTT continues it.
+// A message is bridged from MQTT to Pulsar and back with its headers, and always fails at the last
+// handler. Pulsar ignores the attempt count in the headers, and MQTT continues counting from it.
 func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 	t.Parallel()
 	sea, land, topic := mosquitto.Start(t, mosquitto.Config{}), pulsarShared.Broker(t), rand.Text()
@@ -52,7 +52,7 @@ func TestBridgeOverMQTTAndPulsar(t *testing.T) {
 		t.Errorf("attempts at each hop (-want +got):\n%s", diff)
 	}
 	if !slices.Contains(dead.Properties, tenant) {
-		t.Errorf("the dead letter is %v", dead)
+		t.Errorf("got the dead letter %v, want it to have the tenant header", dead)
 	}
 	if rest := graves.Drain(); len(rest) > 0 {
 		t.Errorf("more dead letters: %v", rest)

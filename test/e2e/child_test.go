@@ -40,19 +40,19 @@ type childEndpoint struct {
 }
 
 type childSubscription struct {
-	From, Name string
-	Cap        int
-	Dead       string // on the same endpoint
-	RetryTo    string // likewise
-	Forward    string // likewise
-	PanicDrops bool
-	Tells      bool   // report and ack every message, ignoring its script
-	HangsAt    uint64 // the attempt whose handler never returns; 0 = none
-	Options    any
-	Bodies     bool // payloads come from checkedPayload; report their names and ack them
-	Workers    int  // 0 = the default
-	ByKey      bool
-	Takes      time.Duration // duration of each scripted handler run
+	From, Name    string
+	MaxAttempts   int
+	Dead          string // the dead-letter destination, on the same endpoint
+	RetryTo       string // on the same endpoint
+	Forward       string // on the same endpoint
+	PanicDrops    bool
+	IgnoresScript bool   // report and ack every message, ignoring its script
+	HangsAt       uint64 // the attempt whose handler never returns; 0 = none
+	Options       any
+	Checked       bool // payloads come from checkedPayload; report their names and ack them
+	Workers       int  // 0 = the default
+	ByKey         bool
+	Takes         time.Duration // duration of each scripted handler run
 }
 
 // event is a child's report to the test, written to descriptor 3.
@@ -92,8 +92,8 @@ func childMain(text string) int {
 	for _, s := range c.Subscriptions {
 		to := byName[s.From].To
 		var rules []host.Rule
-		if s.Cap > 0 {
-			rules = append(rules, host.MaxAttempts(s.Cap))
+		if s.MaxAttempts > 0 {
+			rules = append(rules, host.MaxAttempts(s.MaxAttempts))
 		}
 		if s.Dead != "" {
 			rules = append(rules, host.DeadLetterTo(to(s.Dead)))
@@ -113,7 +113,7 @@ func childMain(text string) int {
 		if s.ByKey {
 			rules = append(rules, host.ByKey())
 		}
-		if s.Bodies {
+		if s.Checked {
 			host.Handle(byName[s.From].Subscription(s.Name, host.Options(s.Options)), func(_ context.Context, m *host.Message[[]byte]) error {
 				events.write(event{Kind: "run", Subscription: s.Name, Payload: payloadName(m.Value), Attempt: m.Attempt()})
 				return nil
@@ -122,7 +122,7 @@ func childMain(text string) int {
 		}
 		host.Handle(byName[s.From].Subscription(s.Name, host.Options(s.Options)), func(ctx context.Context, m *host.Message[[]byte]) error {
 			events.write(event{Kind: "run", Subscription: s.Name, Payload: string(m.Value), Attempt: m.Attempt()})
-			if s.Tells {
+			if s.IgnoresScript {
 				return nil
 			}
 			if m.Attempt() == s.HangsAt {
@@ -164,7 +164,7 @@ func runScript(m *host.Message[[]byte]) error {
 		return nil
 	case "retry":
 		return host.Retry(errors.New("told to"))
-	case "later": // and how much
+	case "later": // followed by the retry delay
 		after, err := time.ParseDuration(words[1])
 		if err != nil {
 			return fmt.Errorf("step %q: %w", step, err)
@@ -172,7 +172,7 @@ func runScript(m *host.Message[[]byte]) error {
 		return host.RetryAfter(after, errors.New("told to"))
 	case "panic":
 		panic("told to")
-	case "exit": // and after how much
+	case "exit": // followed by the time until the exit
 		after, err := time.ParseDuration(words[1])
 		if err != nil {
 			return fmt.Errorf("step %q: %w", step, err)

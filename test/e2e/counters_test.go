@@ -58,7 +58,7 @@ func (w *workload) handle(_ context.Context, m *host.Message[[]byte]) error {
 	w.inHandler.Store(true)
 	defer w.inHandler.Store(false)
 	switch digit, first := m.Value[len(m.Value)-1], m.Attempt() < 2; {
-	case digit == '0': // until the attempt limit
+	case digit == '0': // fails until the attempt limit
 		return errors.New("no stock")
 	case digit == '1':
 		return host.Drop(errors.New("unwanted"))
@@ -122,15 +122,15 @@ func (w *workload) sample(over <-chan struct{}) {
 		n++
 		switch settled := c.Acked + c.Retried + c.Dropped + c.DeadLettered + c.Parked; {
 		case accountedFor(c) != c.Received, c.Waiting > c.InWork, c.InWork > c.Received:
-			w.t.Errorf("does not add up: %+v", c)
+			w.t.Errorf("the counters do not add up: %+v", c)
 		case !isMonotonic(c, former):
-			w.t.Errorf("counts fell: from %+v to %+v", former, c)
+			w.t.Errorf("the counters decreased from %+v to %+v", former, c)
 		case c.Received < before:
-			w.t.Errorf("%d handler runs, and received only %+v", before, c)
+			w.t.Errorf("after %d handler runs, got fewer received messages: %+v", before, c)
 		case inside && still && before == after && c.InWork == 0:
-			w.t.Errorf("a handler ran, and nothing is in work: %+v", c)
-		case w.caps.Counts == core.CountNone && settled > after: // a counting source's are settled over the cap without a run
-			w.t.Errorf("%d handler runs, and settled more: %+v", after, c)
+			w.t.Errorf("a handler is running, but no message is in flight: %+v", c)
+		case w.caps.Counts == core.CountNone && settled > after: // with native counts, a message over the attempt limit is settled without a run
+			w.t.Errorf("after %d handler runs, got more settled messages: %+v", after, c)
 		}
 		if w.t.Failed() {
 			return
@@ -223,13 +223,13 @@ func (w *workload) reconnect() {
 	})
 	s := down.Subscriptions[0]
 	if down.Since.Before(began) || down.Reason == "" || s.State != host.SubscriptionDown || s.Reason == "" || w.Ready() {
-		w.t.Errorf("without a connection it is %+v", down)
+		w.t.Errorf("got the health %+v while disconnected, want it down with a reason", down)
 	}
 	began = time.Now()
 	w.b.Up()
 	waittest.Until(w.t, "the host is ready again", w.Ready)
 	if up := w.endpoint(); up.State != host.EndpointUp || up.Since.Before(began) || up.Reason != "" {
-		w.t.Errorf("with the connection again it is %+v", up)
+		w.t.Errorf("got the health %+v after the reconnect, want it up", up)
 	}
 }
 
@@ -246,11 +246,11 @@ func (w *workload) restartPlugin() {
 		return now.State == host.EndpointRestarting
 	})
 	if !strings.Contains(now.Reason, "killed") || now.Subscriptions[0].State != host.SubscriptionDown || w.Ready() {
-		w.t.Errorf("without its plugin it is %+v", now)
+		w.t.Errorf("got the health %+v after the kill, want it down with the reason", now)
 	}
 	w.gate.open()
 	waittest.Until(w.t, "the host is ready again", w.Ready)
 	if up := w.endpoint(); up.Generation <= former.Generation {
-		w.t.Errorf("the next plugin is %+v, and was %+v", up, former)
+		w.t.Errorf("got the health %+v after the restart, want a later generation than in %+v", up, former)
 	}
 }

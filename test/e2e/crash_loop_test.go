@@ -36,7 +36,7 @@ exit 3`, starts, b.Path))
 	}
 	for _, want := range []string{"endpoint mem", "cannot reach the licence server", "status 3"} {
 		if !strings.Contains(lost.Error(), want) {
-			t.Errorf("%v does not say %q", lost, want)
+			t.Errorf("%v does not contain %q", lost, want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestDeadLetterWaitsForARestartingPlugin(t *testing.T) {
 	for range 20 {
 		b.Publish("orders", memory.Text("good"))
 	}
-	b.wait("the good ones are through", func(v memory.View) bool {
+	b.wait("the good messages are acked", func(v memory.View) bool {
 		return v.Totals("orders").Acked == 20 && len(v.Published("graves")) == 0
 	})
 	restart.open()

@@ -13,10 +13,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
-// Plugins get a short list of variables and what is passed on by name to
-// each: no secret of the host, no proxy, nothing of another plugin, and no
-// setting.
-func TestHostEnvironment(t *testing.T) {
+// A plugin gets a short default list of variables, plus those named in its endpoint's env. It must not
+// get the host's secrets, proxy variables, another plugin's variables or any setting.
+func TestPluginGetsOnlyAllowedEnvironmentVariables(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
 	b.Publish("orders", memory.Text("one"))

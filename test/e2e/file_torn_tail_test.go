@@ -23,15 +23,15 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// kill -9 of the writer at a random moment, again and again. A live reader in a
-// process of its own and a replay after each kill get every whole record once and
-// nothing of half a one; the next writer goes on behind what is whole.
+// The writer is repeatedly killed with SIGKILL at a random moment. A live reader in another process,
+// and a replay after each kill, get every complete record once and no partial record. The next writer
+// appends after the last complete record.
 func TestFileSurvivesKilledWriters(t *testing.T) {
 	t.Parallel()
 	const (
 		rounds = 4
 		size   = 64 << 10
-		first  = 5 // records of a writer that began again, before it may be killed
+		first  = 5 // the minimum number of records that a writer stores before it is killed
 		most   = 24
 	)
 	path := filepath.Join(t.TempDir(), "orders.ss")
@@ -39,10 +39,10 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 	endpoint := childEndpoint{Name: "file", Plugin: "file", Path: plugin, Settings: map[string]any{"path": path}}
 	live := startChild(t, childConfig{
 		Endpoints:     []childEndpoint{endpoint},
-		Subscriptions: []childSubscription{{From: "file", Name: "orders", Bodies: true}},
+		Subscriptions: []childSubscription{{From: "file", Name: "orders", Checked: true}},
 	}, nil)
 	live.next("ready")
-	var want []string // in the file
+	var want []string // the records in the file
 	torn := 0
 	for round := range rounds {
 		writer := startChild(t, childConfig{
@@ -58,7 +58,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			stored = append(stored, e.Payload)
 		}
 		waittest.Until(t, "the plugin's pid is logged", func() bool { return writer.plugins()["file"] > 0 })
-		// Stopped, the host cannot start another plugin before it is killed too.
+		// Suspend the host, so that it cannot restart the plugin before it is killed too.
 		pid := writer.plugins()["file"]
 		writer.signal(syscall.SIGSTOP)
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
@@ -83,10 +83,10 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 			t.Fatalf("round %d: the replay ended with %v", round, err)
 		}
 		if n := len(want); len(names) < n+len(stored) || !slices.Equal(names[:n], want) || !slices.Equal(names[n:n+len(stored)], stored) {
-			t.Fatalf("round %d: a replay has %d records, before %d, and %d were stored: %q", round, len(names), n, len(stored), names[min(n, len(names)):])
+			t.Fatalf("round %d: got %d records in the replay, want the %d earlier ones and %d new ones: %q", round, len(names), n, len(stored), names[min(n, len(names)):])
 		}
 		if n := len(s.log.withCode("L-STREAM", "")); n > 1 {
-			t.Errorf("round %d: half a record is reported %d times", round, n)
+			t.Errorf("round %d: the partial record is reported %d times, want at most once", round, n)
 		}
 		want = names
 	}
@@ -114,7 +114,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 		others = append(others, payloadName(r.Payload))
 	}
 	if diff := cmp.Diff(want, others); diff != "" || end.Why != "eof" {
-		t.Errorf("the SeaStreamer client ends by %+v (-want +got):\n%s", end, diff)
+		t.Errorf("the SeaStreamer client ended with %+v (-want +got):\n%s", end, diff)
 	}
 	t.Logf("%d of %d writers left half a record", torn, rounds)
 	last.terminate()
@@ -134,9 +134,9 @@ func ensureTornTail(t *testing.T, path string, must bool) bool {
 	if int64(len(text)) > end {
 		return true
 	}
-	const interval = 1 << 20 // of a new file
+	const interval = 1 << 20 // the beacon interval of a new file
 	begin := at[len(at)-2]
-	room := min(end-begin, interval-begin%interval, interval-end%interval) // up to a beacon's place
+	room := min(end-begin, interval-begin%interval, interval-end%interval) // stop before the next beacon
 	if !must || room < 2 {
 		return false
 	}

@@ -39,7 +39,7 @@ func (g *gate) open() {
 		return
 	}
 	var err error
-	if g.writer, err = os.OpenFile(g.path, os.O_RDWR, 0); err != nil { // it need not wait for a reader
+	if g.writer, err = os.OpenFile(g.path, os.O_RDWR, 0); err != nil { // with O_RDWR, the open does not wait for a reader
 		g.t.Fatal(err)
 	}
 }
@@ -52,8 +52,7 @@ func (g *gate) shut() {
 	g.writer = nil
 }
 
-// wrap returns a script that waits at the gate and then executes path. It opens the
-// gate.
+// wrap returns a script that waits at the gate and then executes path. It leaves the gate open.
 func (g *gate) wrap(path string) string {
 	g.t.Helper()
 	script := filepath.Join(g.t.TempDir(), filepath.Base(path))

@@ -30,7 +30,7 @@ func largeMessage(payload, headers, value int) core.Message {
 	for i := range min(payload, 1<<16) {
 		m.Payload[i] = byte(i >> 8)
 	}
-	for done := 1 << 16; done < payload; done *= 2 { // it begins anew
+	for done := 1 << 16; done < payload; done *= 2 { // repeat the pattern
 		copy(m.Payload[done:], m.Payload[:done])
 	}
 	for i := range headers {
@@ -50,9 +50,9 @@ func digest(m core.Message) string {
 	return fmt.Sprintf("%d bytes, %d headers, %x", len(m.Payload), len(m.Headers), h.Sum(nil)[:8])
 }
 
-// Messages of 5 and 64 MiB, and one with 1 MiB in 3000 headers, pass
-// byte-equal from plugin to host and back. Above the limit one message is
-// refused by name, size and limit; the streams stay, and the next one passes.
+// Messages of 5 and 64 MiB, and one with 1 MiB in 3000 headers, pass unchanged from plugin to host
+// and back. A message over the limit is refused with an error that gives its size and the limit.
+// The plugin keeps running, and the next message is delivered.
 func TestLargeMessages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs messages of the largest size; make test runs it")
@@ -117,7 +117,7 @@ func TestLargeMessages(t *testing.T) {
 	b.WaitIdle(t, s.Host)
 	lines := s.log.withCode("L-DEC", "orders")
 	if len(lines) != len(tooLarge) {
-		t.Errorf("%d messages were refused to the host, want %d: %v", len(lines), len(tooLarge), lines)
+		t.Errorf("got %d undecodable messages, want %d: %v", len(lines), len(tooLarge), lines)
 	}
 	for _, l := range lines {
 		if !strings.Contains(l.text("error"), fmt.Sprint(maxMessageSize)) {
@@ -125,10 +125,10 @@ func TestLargeMessages(t *testing.T) {
 		}
 	}
 	if a := b.Totals("orders"); a.Rejected != len(tooLarge) || a.Acked != len(fits)+1 {
-		t.Errorf("account: %v", a)
+		t.Errorf("got the broker totals %v, want the oversized message rejected and the rest acked", a)
 	}
 	if c := b.client("mem"); c.PID() != plugin || c.Generation() != 1 {
-		t.Errorf("the plugin is process %d, generation %d", c.PID(), c.Generation())
+		t.Errorf("got the plugin process %d in generation %d, want no restart", c.PID(), c.Generation())
 	}
 	s.shutdown()
 }

@@ -13,16 +13,15 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 )
 
-// TestMain is a host in a process of its own where the environment says so, see
-// startChild. Otherwise it gives all tests one folder for the sockets of their
-// plugins, which must be empty at the end.
+// TestMain runs a host instead of the tests if envChild is set; see startChild. Otherwise it gives all
+// tests one directory for their plugins' sockets, which must be empty at the end.
 func TestMain(m *testing.M) {
 	if config := os.Getenv(envChild); config != "" {
 		os.Exit(childMain(config))
 	}
 	programtest.HideInstalled()
 	paralleltest.AtMost(4)
-	root, err := os.MkdirTemp("/tmp", "ls-k-") // short: sockets are put below it
+	root, err := os.MkdirTemp("/tmp", "ls-k-") // a short path, because it will hold Unix sockets
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)

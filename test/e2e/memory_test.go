@@ -28,7 +28,7 @@ func newMemoryBroker(t *testing.T) *memoryBroker {
 	return &memoryBroker{Fixture: memtest.Start(t), t: t, ctx: ctx}
 }
 
-// attach attaches the memory plugin.
+// attach adds an endpoint for this broker to s.
 func (b *memoryBroker) attach(s *service, name string, set settings.Settings) *host.Endpoint {
 	return s.Endpoint(name, host.Plugin{Name: "memory", Path: b.Path}, set)
 }

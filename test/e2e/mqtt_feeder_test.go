@@ -19,14 +19,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// tryHeader numbers the publishes of one message, from 1. The feeder publishes again if
-// it gets no answer, and the storm counts each publish as a separate message.
+// tryHeader numbers the publishes of one message, from 1. The feeder publishes again if it gets no
+// ack, and the storm counts each publish as a separate message.
 const tryHeader = "x-try"
 
 // feeder publishes with an independent client. It retries until the broker has every
 // message, even across restarts.
 type feeder struct {
-	ids         chan int64 // of messages to publish
+	ids         chan int64 // the numbers of the messages to publish
 	allowed     int64
 	cm          *autopaho.ConnectionManager
 	republished atomic.Int64 // publishes beyond the first of a message
@@ -49,7 +49,7 @@ func newFeeder(t *testing.T, server string, qos byte, n int) *feeder {
 	f.cm, err = autopaho.NewConnection(ctx, autopaho.ClientConfig{
 		ServerUrls: []*url.URL{u}, KeepAlive: 30, CleanStartOnInitialConnection: true,
 		ReconnectBackoff: autopaho.NewConstantBackoff(20 * time.Millisecond),
-		ClientConfig:     paho.ClientConfig{ClientID: "feeder", PacketTimeout: time.Second}, // it forgets some when a connection is lost
+		ClientConfig:     paho.ClientConfig{ClientID: "feeder", PacketTimeout: time.Second}, // paho leaves some publishes unanswered when a connection is lost
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -13,15 +13,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
-// The host of a client id is killed under load, twice, and the next
-// one starts at once: the plugin of the one before does not fight for the session,
-// and nothing is lost.
+// The host is killed twice under load, and a new one starts at once with the same client ID. The old
+// host's plugin must not take the session back, and no message may be lost.
 func TestKilledHostFreesClientIDs(t *testing.T) {
 	t.Parallel()
 	const messages, kills = 600, 2
 	b := mosquitto.Start(t, mosquitto.Config{})
 	out := b.Subscribe(1, []string{"out"})
-	mqttPlugin(t) // beside the command
+	mqttPlugin(t) // builds the plugin next to the command
 	file := serviceFile(t, fmt.Sprintf(`
 endpoints:
   broker: {transport: mqtt, settings: {url: %q, client_id: %s, clean_start: false, session_expiry: 1h}}
@@ -51,7 +50,7 @@ subscriptions:
 			take(messages)
 			p.terminate()
 			if lost := p.log.containing("WARN", "no connection"); len(lost) > 0 {
-				t.Errorf("the last one has lost its connection: %v", lost)
+				t.Errorf("the last host lost its connection: %v", lost)
 			}
 			break
 		}

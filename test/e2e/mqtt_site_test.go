@@ -25,13 +25,13 @@ import (
 )
 
 const (
-	// sensors is the number of a site's topics. Messages are numbered from 0, and take the topics in turn.
+	// sensors is the number of a site's topics. Messages are numbered from 0, and cycle through the topics.
 	sensors = 50
 	// sendInterval lets a busy machine stall the gateway for eight seconds before Mosquitto drops a message.
 	sendInterval = 4 * time.Millisecond
 
 	statusTopic = "site1/status"
-	// markerTopic carries the test's own messages, which show that the ledger is up to date.
+	// markerTopic carries marker messages. Once a marker arrives, the ledger has seen all earlier messages.
 	markerTopic = "site1/marker"
 )
 
@@ -219,7 +219,7 @@ func (l *siteLedger) recordMessage(topic, payload string) {
 	l.values[message%sensors] = message
 }
 
-// allowRepeats lets the messages from first up to end, which is excluded, arrive once more.
+// allowRepeats allows one more duplicate of each message in [first, end).
 func (l *siteLedger) allowRepeats(first, end int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

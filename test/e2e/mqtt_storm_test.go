@@ -50,7 +50,7 @@ type mqttStorm struct {
 	s          *service
 	in         *host.Endpoint
 	sink       *mosquitto.Subscriber // receives forwarded messages
-	qos        int                   // of the subscription
+	qos        int                   // QoS of the subscription
 	forwardQoS int                   // QoS for forwarding; -1 disables it
 	paced      bool                  // finish pending messages before the next disruption
 
@@ -87,8 +87,8 @@ func newMQTTStorm(t *testing.T, w mqttStormSize, qos, out int) *mqttStorm {
 	}
 	x.p = proxy.Start(t, x.b.Address())
 	if out >= 0 {
-		// At QoS 2 mosquitto_sub itself has lost some, where its packet identifiers
-		// began anew after restarts of the broker.
+		// Use QoS 1, because at QoS 2 mosquitto_sub loses messages when packet IDs are reused after a
+		// broker restart.
 		x.sink = x.b.Subscribe(1, []string{"out"}, "-c", "-x", "3600", "-i", "sink")
 	}
 	return x
@@ -125,7 +125,7 @@ func (x *mqttStorm) serve(fails uint64, rules ...host.Rule) {
 func (x *mqttStorm) recordRun(m *host.Message[[]byte]) (message int) {
 	message, err := strconv.Atoi(string(m.Value))
 	if err != nil {
-		x.t.Errorf("a message is %q", m.Value)
+		x.t.Errorf("got the payload %q, want a number", m.Value)
 	}
 	try, _ := strconv.Atoi(m.Header(tryHeader))
 	x.mu.Lock()
@@ -232,7 +232,7 @@ func (x *mqttStorm) restartBroker() {
 	x.t.Helper()
 	before := x.p.Accepted()
 	x.b.Stop()
-	x.p.AwaitThat("the service looks for the broker", func() bool { return x.p.Accepted() > before })
+	x.p.AwaitThat("the service tries to reconnect", func() bool { return x.p.Accepted() > before })
 	x.b.Start()
 }
 
@@ -242,15 +242,14 @@ func (x *mqttStorm) killPlugin() {
 	x.s.killPlugin("in")
 }
 
-// disrupt calls how, publishes more further messages, and waits until the service has
-// reconnected.
+// disrupt calls how, publishes the given number of further messages, and waits for the reconnect.
 func (x *mqttStorm) disrupt(how func(), more int64) {
 	x.t.Helper()
 	x.disruptions.Add(1)
 	before := x.p.Count(proxy.ToClient, proxy.Connack)
 	how()
 	x.feeder.allow(x.feeder.allowed + more)
-	x.p.AwaitThat("the service is back", func() bool { return x.p.Count(proxy.ToClient, proxy.Connack) > before })
+	x.p.AwaitThat("the service has reconnected", func() bool { return x.p.Count(proxy.ToClient, proxy.Connack) > before })
 }
 
 // stormMark is the payload of a marker, which follows a storm's messages.
@@ -262,7 +261,7 @@ func (x *mqttStorm) drain() {
 	x.t.Helper()
 	for n := range int64(2) {
 		x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte(stormMark), QoS: x.qos})
-		waittest.Until(x.t, "what stands before a marker is handled", func() bool {
+		waittest.Until(x.t, "all messages before the marker are handled", func() bool {
 			return x.marks.Load() > n && x.s.counters("t").InWork == 0
 		})
 	}
@@ -278,9 +277,9 @@ func (x *mqttStorm) expectSettled() {
 	runs := next.record(next.mqtt("in", persistentSession(x.p.URL())).Subscription("t", withQoS(x.qos)), alwaysAck)
 	next.serve()
 	x.b.Publish(mosquitto.Message{Topic: "t", Payload: []byte("new"), QoS: 1})
-	waittest.Until(x.t, "what is new is handled", func() bool { return runs.runs("new") == 1 })
+	waittest.Until(x.t, "the new message is handled", func() bool { return runs.runs("new") == 1 })
 	if _, n := runs.total(); n != 1 {
-		x.t.Errorf("after the stop %d messages came again", n-1)
+		x.t.Errorf("got %d redeliveries after a clean shutdown, want none", n-1)
 	}
 	next.shutdown()
 }
@@ -291,30 +290,29 @@ func (x *mqttStorm) checkDuplicates(most int) {
 	x.t.Helper()
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	doubles, worst := 0, 0
+	duplicates, worst := 0, 0
 	for _, n := range x.duplicates {
-		doubles, worst = doubles+n, max(worst, n)
+		duplicates, worst = duplicates+n, max(worst, n)
 	}
-	x.t.Logf("%d cuts, %d broker stops, %d kills: %d of %d handled, %d runs too many, at most %d behind one event",
-		x.w.cuts, x.w.stops, x.w.kills, x.handled.Load(), x.w.messages, doubles, worst)
+	x.t.Logf("%d cuts, %d broker stops, %d kills: %d of %d handled, %d duplicate runs, at most %d after one disruption",
+		x.w.cuts, x.w.stops, x.w.kills, x.handled.Load(), x.w.messages, duplicates, worst)
 	if worst > most || x.duplicates[0] > 0 {
-		x.t.Errorf("runs too many, by event: %v, want at most %d", x.duplicates, most)
+		x.t.Errorf("got the duplicate runs %v by disruption, want at most %d", x.duplicates, most)
 	}
 	if x.unflagged > 0 {
-		x.t.Errorf("%d of them do not say that they were delivered before", x.unflagged)
+		x.t.Errorf("%d duplicates lack the redelivered flag", x.unflagged)
 	}
 }
 
-// arrived checks that all that was forwarded has arrived, and says how much of it
-// more than once.
-func (x *mqttStorm) arrived() (doubles int) {
+// checkForwarded checks that every forwarded message reached the sink, and returns the number of duplicates.
+func (x *mqttStorm) checkForwarded() (duplicates int) {
 	x.t.Helper()
 	came := make([]int, x.w.messages)
 	for _, text := range x.sink.Drain() {
 		payload, _, _ := strings.Cut(strings.TrimPrefix(text, "out "), " ")
 		i, err := strconv.Atoi(payload)
 		if err != nil {
-			x.t.Fatalf("%q arrived", text)
+			x.t.Fatalf("got the forwarded message %q, want a number", text)
 		}
 		came[i]++
 	}
@@ -333,19 +331,17 @@ func (x *mqttStorm) arrived() (doubles int) {
 		if n == 0 {
 			lost++
 		}
-		doubles += max(n-published[i], 0)
+		duplicates += max(n-published[i], 0)
 	}
-	x.t.Logf("forwarded: %d lost, %d arrived more often than once", lost, doubles)
+	x.t.Logf("forwarded: %d lost, %d duplicates", lost, duplicates)
 	if lost > 0 {
 		x.t.Errorf("%d of %d messages that were forwarded and acked are lost", lost, len(came))
 	}
-	return doubles
+	return duplicates
 }
 
-// Messages of a kept session come through cuts, restarts of the broker and kills
-// of the plugin: none is lost, and those that come again are at most what was in
-// flight. What is forwarded on the way arrives, and so does what is retried by
-// copies.
+// A persistent session loses no message through connection cuts, broker restarts and plugin kills.
+// Only messages that were in flight may be duplicated. Forwarded messages and retry copies arrive too.
 func TestStormOverMQTT(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -353,19 +349,19 @@ func TestStormOverMQTT(t *testing.T) {
 		qos   int
 		out   int
 		fails uint64
-		calm  bool
+		paced bool
 		most  int
 	}{
 		{"QoS 1", 1, -1, 0, true, receiveMaximum},
-		// Mosquitto 2.0.11 has more in flight than it may where messages wait.
+		// With a backlog, Mosquitto 2.0.11 exceeds the receive maximum, so duplicates are not bounded by it.
 		{"QoS 1 without a pause", 1, -1, 0, false, mqttSoakStorm.messages},
 		{"QoS 1 forwarded at QoS 1", 1, 1, 0, true, receiveMaximum},
 		{"QoS 1 forwarded at QoS 2", 1, 2, 0, true, receiveMaximum},
 		{"QoS 2 forwarded at QoS 2", 2, 2, 0, true, receiveMaximum},
-		// Mosquitto 2.0.11 sends again behind its restart what it had released, and a
-		// plugin that is killed has lost what it has received.
+		// Only cuts allow exactly-once delivery. After a restart, Mosquitto 2.0.11 resends messages that it had
+		// released, and a killed plugin loses its QoS 2 state.
 		{"QoS 2 with cuts alone", 2, 2, 0, true, 0},
-		// An original that comes again has another copy, which may come twice itself.
+		// A redelivered original creates a second retry copy, and each copy may be redelivered too.
 		{"QoS 1 with retries", 1, -1, 1, true, 3 * receiveMaximum},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -378,7 +374,7 @@ func TestStormOverMQTT(t *testing.T) {
 				w.stops, w.kills = 0, 0
 			}
 			x := newMQTTStorm(t, w, tt.qos, tt.out)
-			x.paced = tt.calm
+			x.paced = tt.paced
 			var rules []host.Rule
 			if tt.fails > 0 {
 				rules = append(rules, host.MaxAttempts(3))
@@ -388,8 +384,8 @@ func TestStormOverMQTT(t *testing.T) {
 			x.expectSettled()
 			x.checkDuplicates(tt.most)
 			if tt.out >= 0 {
-				if doubles := x.arrived(); doubles > 0 && tt.most == 0 {
-					t.Errorf("%d arrived more often than once", doubles)
+				if duplicates := x.checkForwarded(); duplicates > 0 && tt.most == 0 {
+					t.Errorf("got %d duplicate forwards, want none", duplicates)
 				}
 			}
 		})

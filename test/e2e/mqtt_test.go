@@ -30,7 +30,7 @@ func persistentSession(url string) settings.Settings {
 	}
 }
 
-// mqtt attaches the MQTT transport.
+// mqtt adds an MQTT endpoint to s.
 func (s *service) mqtt(name string, set settings.Settings) *host.Endpoint {
 	s.t.Helper()
 	return s.Endpoint(name, host.Plugin{Name: "mqtt", Path: mqttPlugin(s.t)}, set)

@@ -23,13 +23,12 @@ import (
 // pluginStarted is the host's log message for each plugin start.
 const pluginStarted = "plugin process started"
 
-// process is a host in a process of its own: a child of the test binary, or the
-// command.
+// process is a host in a separate process: either this test binary or the longshore command.
 type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	log    *logBuffer
-	events chan event // of a child
+	events chan event // only if the process is this test binary
 	ended  chan struct{}
 }
 
@@ -167,7 +166,7 @@ func (p *process) next(kind string) event {
 func (p *process) awaitLog(attrs ...string) line {
 	p.t.Helper()
 	var found []line
-	waittest.Until(p.t, fmt.Sprintf("the log says %q", attrs), func() bool {
+	waittest.Until(p.t, fmt.Sprintf("the log has %q", attrs), func() bool {
 		found = p.log.filter(attrs[1], func(l line) bool {
 			for i := 0; i < len(attrs); i += 2 {
 				if l.text(attrs[i]) != attrs[i+1] {

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// inFlight is how many publishes of a child wait for their receipts.
+// inFlight is the number of unconfirmed publishes that a child allows.
 const inFlight = 16
 
 // childPublish configures the messages that a child publishes once it is ready. It
@@ -48,16 +48,16 @@ func (p *childPublish) prepare(h *host.Host, endpoints map[string]*host.Endpoint
 					if err == nil {
 						_, err = pending.Receipt(ctx)
 					}
-					told := event{Kind: "stored", Payload: name}
+					stored := event{Kind: "stored", Payload: name}
 					if err != nil {
-						told.Error = err.Error()
+						stored.Error = err.Error()
 					}
-					events.write(told)
+					events.write(stored)
 				}
 			}
 		}()
-		for tell := range sent {
-			tell()
+		for report := range sent {
+			report()
 		}
 	}
 }

@@ -20,7 +20,7 @@ func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	const (
 		good        = 20
-		least, most = 3, 100 // starts: the others are handled in some of them
+		least, most = 3, 100 // bounds on the number of host starts; the good messages need a few
 	)
 	b := pulsarShared.Broker(t)
 	peer := newPulsarPeer(t, b)
@@ -35,34 +35,34 @@ func TestHostCrashOverPulsarIsNotAnAttempt(t *testing.T) {
 		ms = append(ms, &lib.ProducerMessage{Payload: []byte(strconv.Itoa(i)), Properties: map[string]string{scriptHeader: script}})
 	}
 	peer.put(lib.ProducerOptions{Topic: topic, DisableBatching: true}, ms...)
-	handled, bombs := map[string]int{}, 0
+	handled, crashes := map[string]int{}, 0
 	starts := 0
 	for ; starts < least || b.Backlog(topic, pulsarSub) > 1 && starts < most; starts++ {
 		p := startChild(t, childConfig{
 			Endpoints: []childEndpoint{pulsarEndpoint(t, b)},
 			Subscriptions: []childSubscription{{
-				From: "in", Name: topic, Cap: 3, Dead: dead, Workers: 4, Options: fromEarliest(settings.TypeShared),
+				From: "in", Name: topic, MaxAttempts: 3, Dead: dead, Workers: 4, Options: fromEarliest(settings.TypeShared),
 			}},
 		}, nil)
 		for e := range p.events {
 			switch {
 			case e.Kind != "run":
 			case e.Payload == strconv.Itoa(good/2):
-				bombs++
+				crashes++
 				if e.Attempt != 1 {
-					t.Errorf("after an end of the process it is attempt %d: a crash is counted", e.Attempt)
+					t.Errorf("got attempt %d after a crash, want 1", e.Attempt)
 				}
 			default:
 				handled[e.Payload]++
 			}
 		}
 		if status := p.status(); status != 3 {
-			t.Fatalf("status %d, want that of the handler", status)
+			t.Fatalf("got exit status %d, want the handler's 3", status)
 		}
 		b.AwaitConsumers(topic, pulsarSub, 0)
 	}
-	if len(handled) != good || bombs != starts {
-		t.Errorf("%d messages were handled, want %d; %d ends, want %d", len(handled), good, bombs, starts)
+	if len(handled) != good || crashes != starts {
+		t.Errorf("%d messages were handled, want %d; %d crashes, want %d", len(handled), good, crashes, starts)
 	}
 	b.AwaitBacklog(topic, pulsarSub, 1)
 	if letters := peer.read(dead); len(letters) > 0 {

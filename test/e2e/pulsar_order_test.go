@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// Message a2 fails once while all messages are in flight. It returns where Explain says.
+// Message a2 fails once while all messages are in flight. It is redelivered in the order that Explain describes.
 func TestOrderOverPulsar(t *testing.T) {
 	t.Parallel()
 	const sent, rewinds = "a1 b1 a2 b2 a3 b3", "the partition rewinds, so later messages are redelivered too"

@@ -53,7 +53,7 @@ type pulsarStorm struct {
 	size   pulsarStormSize
 	rand   *rand.Rand
 	b      *pulsarbroker.Broker
-	url    string // for the hosts; b's if empty
+	url    string // the URL for the hosts; if empty, that of b
 	peer   *pulsarPeer
 	hosts  []*process
 	script func(i int) string // returns the script of message i
@@ -105,7 +105,7 @@ func (x *pulsarStorm) startHost(kind string) {
 	p := startChild(x.t, childConfig{
 		Endpoints: []childEndpoint{endpoint}, Crashes: 1000,
 		Subscriptions: []childSubscription{{
-			From: "in", Name: stormTopic, Cap: stormMaxAttempts, Dead: stormDead, Options: fromEarliest(kind),
+			From: "in", Name: stormTopic, MaxAttempts: stormMaxAttempts, Dead: stormDead, Options: fromEarliest(kind),
 			Workers: 16, ByKey: kind == settings.TypeKeyShared, Takes: 10 * time.Millisecond,
 		}},
 	}, nil)
@@ -124,7 +124,7 @@ func (x *pulsarStorm) startHost(kind string) {
 func (x *pulsarStorm) recordRun(e event) {
 	i, err := strconv.Atoi(e.Payload)
 	if err != nil {
-		x.t.Errorf("a message is %q", e.Payload)
+		x.t.Errorf("got the payload %q, want a number", e.Payload)
 		return
 	}
 	x.mu.Lock()
@@ -135,7 +135,7 @@ func (x *pulsarStorm) recordRun(e event) {
 		event := x.disruptions.Load()
 		x.duplicates[event]++
 		if event == 0 {
-			x.t.Logf("message %d (%s) repeated attempt %d before any disturbance", i, x.script(i), e.Attempt)
+			x.t.Logf("message %d (%s) repeated attempt %d before any disruption", i, x.script(i), e.Attempt)
 		}
 	}
 	if e.Attempt > stormMaxAttempts {
@@ -178,7 +178,7 @@ func (x *pulsarStorm) pluginMemory() int {
 	}
 	var kib int
 	if _, rest, ok := strings.Cut(string(text), "VmRSS:"); ok {
-		_, _ = fmt.Sscan(rest, &kib) // a process that is gone has none
+		_, _ = fmt.Sscan(rest, &kib) // kib stays 0 on error
 	}
 	return kib >> 10
 }
@@ -242,7 +242,7 @@ func (x *pulsarStorm) killPlugin() {
 	if pid == 0 {
 		x.t.Fatal("the host has not logged its plugin")
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) { // the last one may have hit it just now
+	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) { // the previous disruption may have just killed it
 		x.t.Fatal(err)
 	}
 }
@@ -281,14 +281,14 @@ func (x *pulsarStorm) checkResults() {
 			twice += max(n-1, 0)
 		}
 	}
-	doubles, worst := 0, 0
+	duplicates, worst := 0, 0
 	for _, n := range x.duplicates {
-		doubles, worst = doubles+n, max(worst, n)
+		duplicates, worst = duplicates+n, max(worst, n)
 	}
-	x.t.Logf("%d stops and %d deaths of the broker, %d kills: %d lost; %d runs too many, at most %d behind one event %v, %d beyond the cap; %d dead letters, %d too many, and %d by the count of their batch",
-		x.size.brokerStops, x.size.brokerKills, x.size.pluginKills, lost, doubles, worst, x.duplicates, x.overLimit, letters, twice, wrong)
+	x.t.Logf("%d broker restarts, %d broker kills, %d plugin kills: %d lost; %d duplicate runs, at most %d after one disruption %v, %d over the attempt limit; %d dead letters, %d duplicates, and %d due to their batch's delivery count",
+		x.size.brokerStops, x.size.brokerKills, x.size.pluginKills, lost, duplicates, worst, x.duplicates, x.overLimit, letters, twice, wrong)
 	if lost > 0 || x.duplicates[0] > 0 {
-		x.t.Errorf("%d messages are lost, %d runs too many before the first event", lost, x.duplicates[0])
+		x.t.Errorf("got %d lost messages and %d duplicate runs before the first disruption, want none", lost, x.duplicates[0])
 	}
 }
 
@@ -307,9 +307,8 @@ func mixedScript(i int) string {
 	}
 }
 
-// Three hosts share a subscription through restarts of the broker and kills of their
-// plugins: each message is acked by a handler that took it, or is a dead letter.
-// It restarts the shared broker, so it must not be parallel.
+// Three hosts share a subscription through broker restarts and plugin kills. Each message must be
+// handled successfully or dead-lettered. The test restarts the shared broker, so it must not be parallel.
 func TestStormOverPulsar(t *testing.T) {
 	w := pulsarShortStorm
 	if *soak {
@@ -318,7 +317,7 @@ func TestStormOverPulsar(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		kind   string
-		long   bool // not in every test run
+		long   bool // runs only with -soak
 		script func(i int) string
 	}{
 		{"shared", settings.TypeShared, false, mixedScript},
@@ -332,7 +331,7 @@ func TestStormOverPulsar(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.long && !*soak {
-				t.Skip("one of make soak-pulsar")
+				t.Skip("run by make soak-pulsar")
 			}
 			x := newPulsarStorm(t, w, tt.kind, tt.script)
 			x.run()

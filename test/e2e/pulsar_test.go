@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// pulsarSub is the subscription of the services.
+// pulsarSub is the name of the services' Pulsar subscription.
 const pulsarSub = "svc"
 
 func pulsarPlugin(t *testing.T) string {
@@ -44,10 +44,10 @@ func newPulsarPeer(t *testing.T, b *pulsarbroker.Broker) *pulsarPeer {
 // put publishes messages and waits until the broker has them.
 func (p *pulsarPeer) put(o lib.ProducerOptions, ms ...*lib.ProducerMessage) {
 	p.t.Helper()
-	o.SendTimeout = -1 // the library would leave a goroutine for as long
+	o.SendTimeout = -1 // with a timeout, the library leaks a goroutine until it expires
 	producer, err := p.CreateProducer(o)
 	for tries := 1; err != nil && tries < 3; tries++ {
-		// A request that is out when its broker ends has no answer.
+		// A request that was in flight when the broker stopped gets no response, so try again.
 		producer, err = p.CreateProducer(o)
 	}
 	if err != nil {

@@ -83,7 +83,7 @@ func (b *logBuffer) filter(word string, ok func(line) bool) []line {
 		}
 		if !e.parsed {
 			e.parsed = true
-			_ = json.Unmarshal(raw, &e.line) // else it is no line
+			_ = json.Unmarshal(raw, &e.line) // e.line stays nil if the line is not JSON
 		}
 		if e.line != nil && ok(e.line) {
 			out = append(out, e.line)
@@ -152,7 +152,7 @@ func longTimeouts() []host.Option {
 	}
 }
 
-// start runs the host; the end of the test aborts it.
+// start runs the host in the background. It is aborted when the test ends.
 func (s *service) start() {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -171,7 +171,7 @@ func (s *service) start() {
 	})
 }
 
-// tail shortens a log to its end.
+// tail returns the last 20,000 bytes of a log.
 func tail(text string) string {
 	const most = 20_000
 	if len(text) > most {
@@ -180,14 +180,13 @@ func tail(text string) string {
 	return text
 }
 
-// serve runs the host until it is ready.
+// serve starts the host and waits until it is ready.
 func (s *service) serve() {
 	s.t.Helper()
 	s.startUntil("the host is ready", s.Ready)
 }
 
-// serveWithoutPeers runs the host until startup has finished, even if an endpoint
-// is not connected.
+// serveWithoutPeers starts the host and waits for startup to finish, even if an endpoint is not connected.
 func (s *service) serveWithoutPeers() {
 	s.t.Helper()
 	s.startUntil("the host serves", func() bool { return s.Health().State == host.StateServing })
@@ -199,7 +198,7 @@ func (s *service) startUntil(what string, done func() bool) {
 	waittest.Until(s.t, what, func() bool {
 		select {
 		case <-s.done:
-			s.t.Fatalf("the host does not start: %v", s.err)
+			s.t.Fatalf("the host failed to start: %v", s.err)
 		default:
 		}
 		return done()

@@ -148,23 +148,23 @@ func TestSignalToTheGroup(t *testing.T) {
 			if tt.twice {
 				p.signalGroup(syscall.SIGTERM)
 				if status := p.status(); status != 128+int(syscall.SIGTERM) {
-					t.Errorf("status %d", status)
+					t.Errorf("got exit status %d, want 128+SIGTERM", status)
 				}
-				b.wait("all of it is kept", func(v memory.View) bool {
+				b.wait("all messages are still at the broker", func(v memory.View) bool {
 					a := v.Totals()
 					return a.Queued+a.Outstanding == 2*each && a.Acked == 0 && a.Lost == 0
 				})
 				if n := strings.Count(p.awaitLog("msg", "host stopped").text("error"), ": 1 handlers "); n != 2*each+1 {
-					t.Errorf("it says of %d subscriptions what was in work, want %d", n, 2*each+1)
+					t.Errorf("the error reports running handlers for %d subscriptions, want %d", n, 2*each+1)
 				}
 				return
 			}
 			gate.open()
 			if status := p.status(); status != 0 {
-				t.Errorf("status %d", status)
+				t.Errorf("got exit status %d, want 0", status)
 			}
 			if a := b.Totals(); a.Acked != 2*each || a.Deliveries != 2*each || a.Lost != 0 {
-				t.Errorf("account: %v", a)
+				t.Errorf("got the broker totals %v, want each message delivered and acked once", a)
 			}
 			if text := out.String(); !strings.HasSuffix(text, "\n") || strings.Count(text, "\n") != 1 || !strings.Contains(text, "| out |") {
 				t.Errorf("standard output: %q", text)

@@ -35,11 +35,11 @@ func relayServiceFile(t *testing.T, b *memoryBroker) string {
 	return serviceFile(t, fmt.Sprintf(relayService, inYAML(t, b.Settings)))
 }
 
-// lineForm is the documented form of a line.
+// lineForm matches the documented format of the pipe transport's output lines.
 var lineForm = regexp.MustCompile(`^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| ([A-Za-z0-9_.-]+) \| (\d+)\] (.+)\n$`)
 
-// With debug logs, a handler that panics, a plugin that logs and one that
-// writes to its own standard output, standard output has message lines alone.
+// Standard output holds only message lines, even with debug logging, a panicking handler, and a
+// plugin that writes to its log and to its own standard output.
 func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	t.Parallel()
 	b := newMemoryBroker(t)
@@ -89,9 +89,8 @@ func TestStandardOutputHoldsOnlyMessages(t *testing.T) {
 	}
 }
 
-// Of two plugins one has the host's standard input and output. All lines
-// are handled, all come out, and after kill -9 of the host the writer before it
-// gets a broken pipe.
+// One of two plugins uses the host's standard input and output, and lines pass in both directions.
+// After the host is killed with SIGKILL, the process that writes to its input gets a broken pipe.
 func TestOnlyTheStdioPluginHoldsThePipes(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
@@ -138,7 +137,7 @@ func TestOnlyTheStdioPluginHoldsThePipes(t *testing.T) {
 	}()
 	p.kill()
 	if err := waittest.Receive(t, broken); !errors.Is(err, syscall.EPIPE) {
-		t.Errorf("the writer got %v", err)
+		t.Errorf("the writer got %v, want EPIPE", err)
 	}
 	_ = feed.Close()
 	if rest, err := io.ReadAll(out); err != nil || len(rest) > 0 {

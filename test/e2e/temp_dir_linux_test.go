@@ -20,7 +20,7 @@ func TestUnusualTempDirectories(t *testing.T) {
 	full := tempdir.Short(t)
 	for name, tt := range map[string]struct {
 		env     []string
-		mounts  string // shell commands within mount points of its own
+		mounts  string // shell commands to run in a new mount namespace
 		refused []string
 	}{
 		"no home": {env: []string{"HOME="}},
@@ -55,11 +55,11 @@ func TestUnusualTempDirectories(t *testing.T) {
 			})
 			if tt.refused != nil {
 				if status := p.status(); status != 3 {
-					t.Errorf("status %d", status)
+					t.Errorf("got exit status %d, want 3", status)
 				}
 				for _, want := range tt.refused {
 					if !strings.Contains(p.log.String(), want) {
-						t.Errorf("it does not say %q:\n%s", want, p.log)
+						t.Errorf("the log lacks %q:\n%s", want, p.log)
 					}
 				}
 				return
@@ -70,17 +70,17 @@ func TestUnusualTempDirectories(t *testing.T) {
 	}
 }
 
-// inMountNamespace returns a command that runs with its own mounts. That needs a
-// privilege which some users lack.
+// inMountNamespace returns a command that runs in a new mount namespace. It skips the test if the user
+// lacks the privilege for that.
 func inMountNamespace(t *testing.T, mounts string, args []string) *exec.Cmd {
 	t.Helper()
 	const within = `mount --make-rprivate / && mount --bind /tmp /tmp && `
 	unshare, err := exec.LookPath("unshare")
 	if err != nil {
-		t.Skip("no unshare here")
+		t.Skip("unshare is not installed")
 	}
 	if out, err := exec.Command(unshare, "-m", "sh", "-c", within+mounts).CombinedOutput(); err != nil {
-		t.Skipf("mount points of one's own: %v: %s", err, out)
+		t.Skipf("cannot create a mount namespace: %v: %s", err, out)
 	}
 	return exec.Command(unshare, append([]string{"-m", "sh", "-c", within + mounts + ` && exec "$@"`, "sh"}, args...)...)
 }

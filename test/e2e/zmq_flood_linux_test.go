@@ -156,14 +156,14 @@ func checkFlood(t *testing.T, s *service, runs *tally, n int, err error) {
 	peers, own := reportedLost(t, s.log)
 	all, first := runs.total()
 	c := s.counters("jobs")
-	t.Logf("%d runs of %d messages; told: %d at the plugin, %d own; cut off %+v; counters %+v", all, first, peers, own, cut, c)
+	t.Logf("%d runs of %d messages; the plugin reported %d lost from peers and %d from its own queue; abandoned %+v; counters %+v", all, first, peers, own, cut, c)
 	if c.Dropped != c.Lost || cut.Lost > int(c.Lost) {
 		t.Errorf("got %d dropped messages and %d lost by the shutdown, want all among the %d counted as lost", c.Dropped, cut.Lost, c.Lost)
 	}
-	// A message is acked, or told to be lost by the host or the plugin, or one of what was cut
-	// off, or its copy is.
+	// Each message was acked, reported as lost by the host or the plugin, or abandoned at shutdown. An
+	// abandoned retry copy counts for its message.
 	if sum := int(c.Acked+c.Lost) + peers + own + cut.Unhandled + cut.Handlers + cut.Cancelled + cut.Copies; sum != n {
-		t.Errorf("%d are accounted for, of %d", sum, n)
+		t.Errorf("got %d messages accounted for, want %d", sum, n)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// The publisher is replaced by a new process again and again, once
-// after kill -9. The subscriber has all of each.
+// The publisher is repeatedly replaced by a new process, once after SIGKILL. The subscriber receives
+// every message of every publisher.
 func TestDialingSideReconnects(t *testing.T) {
 	t.Parallel()
 	const rounds, each = 3, 20
@@ -33,7 +33,7 @@ func TestDialingSideReconnects(t *testing.T) {
 				t.Errorf("round %d: %s", r, e.Error)
 			}
 		}
-		waittest.Until(t, fmt.Sprintf("round %d has come", r), func() bool { n, _ := runs.total(); return n == (r+1)*each })
+		waittest.Until(t, fmt.Sprintf("the messages of round %d have arrived", r), func() bool { n, _ := runs.total(); return n == (r+1)*each })
 		// The host keeps only the latest link state, so it can miss a connection that ends at once.
 		waittest.Until(t, "the connection is logged", func() bool { return len(s.log.containing("INFO", "connection is up")) == r+1 })
 		if r%2 == 0 {
@@ -48,12 +48,12 @@ func TestDialingSideReconnects(t *testing.T) {
 	}
 	s.shutdown()
 	if n, distinct := runs.total(); n != rounds*each || distinct != rounds*each {
-		t.Errorf("%d runs of %d messages", n, distinct)
+		t.Errorf("got %d runs of %d distinct messages, want each message once", n, distinct)
 	}
-	// The service comes first, so that the first publisher is missing already.
+	// The subscriber starts before the first publisher, which adds one "no connection" warning.
 	lost, back := len(s.log.containing("WARN", "no connection")), len(s.log.containing("INFO", "connection is up"))
 	if lost != rounds+1 || back != rounds {
-		t.Errorf("%d losses and %d returns are told", lost, back)
+		t.Errorf("the log has %d disconnects and %d reconnects, want one of each per round plus the first failed dial", lost, back)
 	}
 	if warned := s.log.containing("WARN"); len(warned) > rounds+5 {
 		t.Errorf("%d warnings: %v", len(warned), warned)

@@ -18,9 +18,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// A request that fails twice is retried through a queue of its responder and
-// answered from there: who asked gets one reply. One that always fails becomes a
-// dead letter with its reply-to and correlation-id, and is not answered.
+// A request that fails twice is retried through the responder's queue, and the requester gets one
+// reply. A request that always fails gets no reply, and is dead-lettered with its reply-to and
+// correlation-id headers.
 func TestRequestsAreRetried(t *testing.T) {
 	t.Parallel()
 	far := libzmq.Start(t)

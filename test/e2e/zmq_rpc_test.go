@@ -17,32 +17,30 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// A queue that takes the copies of requests and would reply over itself is warned
-// of at the start.
+// Without ReplyOn, a queue that receives retried requests would send the replies on its own endpoint.
 func TestRetriedRequestsWithoutReplyOnAreWarnedAbout(t *testing.T) {
 	t.Parallel()
-	for _, right := range []bool{false, true} {
+	for _, withReplyOn := range []bool{false, true} {
 		s := newService(t)
 		rpc, again := s.zmq("rpc", bound(settings.PatternRPC, anyPort)), s.zmq("again", bound(settings.PatternQueue, anyPort))
 		answer := func(context.Context, *host.Message[[]byte]) ([]byte, error) { return nil, nil }
 		host.HandleReply(rpc.Subscription("ask"), answer, host.MaxAttempts(3), host.RetryTo(again.To("again")))
 		rules := []host.Rule{host.MaxAttempts(3)}
-		if right {
+		if withReplyOn {
 			rules = append(rules, host.ReplyOn(rpc))
 		}
 		host.HandleReply(again.Subscription("again"), answer, rules...)
 		s.serve()
 		s.shutdown()
 		lines := s.log.filter("L-CHECK", func(l line) bool { return l.text("code") == "L-CHECK" && l.text("option") == "ReplyOn" })
-		if right == (len(lines) > 0) || !right && !strings.Contains(fmt.Sprint(lines), "ask of endpoint rpc") {
-			t.Errorf("with the rule %v: %v", right, lines)
+		if withReplyOn == (len(lines) > 0) || !withReplyOn && !strings.Contains(fmt.Sprint(lines), "ask of endpoint rpc") {
+			t.Errorf("with ReplyOn=%v: got the warnings %v", withReplyOn, lines)
 		}
 	}
 }
 
-// Many ask two responders at once, one of which is killed and comes back: each
-// request has its own reply, or an error that says whether it may have been
-// handled.
+// Concurrent requests go to two responders, one of whose plugins is killed and restarts. Each request
+// gets the right reply, or an error that reports whether it may have been sent.
 func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 	t.Parallel()
 	responder := func() (*service, *host.Endpoint) {
@@ -74,7 +72,7 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 				returned <- struct{}{}
 				switch e := new(host.RequestError); {
 				case err == nil && string(got) != "re "+text:
-					t.Errorf("%s is answered %q", text, got)
+					t.Errorf("request %s got the wrong reply %q", text, got)
 				case err != nil && !errors.As(err, &e):
 					t.Errorf("%s: %v", text, err)
 				case err != nil:
@@ -88,12 +86,12 @@ func TestRequestsWhileAResponderIsKilled(t *testing.T) {
 	waittest.Until(t, "a quarter of the requests have returned", func() bool { return len(returned) > workers*each/4 })
 	one.killPlugin("rpc")
 	all.Wait()
-	t.Logf("failed, by deadline: %v", failed)
+	t.Logf("failed requests, by whether they timed out: %v", failed)
 	if n := failed["true, maybe sent true"] + failed["true, maybe sent false"]; n > 0 {
-		t.Errorf("%d requests waited for one that is gone: %v", n, failed)
+		t.Errorf("%d requests timed out waiting for the killed responder: %v", n, failed)
 	}
 	if n := failed["false, maybe sent true"]; n > workers {
-		t.Errorf("%d requests failed at the kill, of %d under way", n, workers)
+		t.Errorf("%d requests failed at the kill, want at most the %d in flight", n, workers)
 	}
 	s.shutdown()
 	one.shutdown()

@@ -18,15 +18,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// IPC sockets: their files are gone soon after kill -9 of the host,
-// though nobody has closed them. After kill -9 of its plugin the next one takes
-// the file that it has left.
+// After SIGKILL of a plugin, its replacement takes over the leftover IPC socket file. After SIGKILL of
+// the host, the file is removed.
 func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(tempdir.Short(t), "s.sock")
 	c := childConfig{
 		Endpoints:     []childEndpoint{{Name: "in", Plugin: "zmq", Path: zmqPlugin(t), Settings: bound(settings.PatternQueue, "ipc://"+path)}},
-		Subscriptions: []childSubscription{{From: "in", Name: "jobs", Tells: true}},
+		Subscriptions: []childSubscription{{From: "in", Name: "jobs", IgnoresScript: true}},
 	}
 	push := libzmq.Start(t).Open("PUSH", libzmq.Options{Connect: []string{"ipc://" + path}})
 	p := startChild(t, c, withRuntimeDir(tempdir.Short(t)))
@@ -38,7 +37,7 @@ func TestKilledHostLeavesNoSocketFiles(t *testing.T) {
 	if err := syscall.Kill(p.plugins()["in"], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	push.AwaitEvent("DISCONNECTED") // else it would send to who is gone
+	push.AwaitEvent("DISCONNECTED") // otherwise the next message could go to the dead plugin
 	push.AwaitEvent("HANDSHAKE_SUCCEEDED")
 	waittest.Until(t, "its plugin is started again", func() bool { return len(p.log.containing("INFO", "endpoint is up")) == 2 })
 	push.Send("jobs", "", "y")

@@ -19,7 +19,7 @@ func zmqPlugin(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/zmq/longshore-transport-zmq")
 }
 
-// zmq attaches the ZeroMQ transport.
+// zmq adds a ZeroMQ endpoint to s.
 func (s *service) zmq(name string, set settings.Settings) *host.Endpoint {
 	s.t.Helper()
 	return s.Endpoint(name, host.Plugin{Name: "zmq", Path: zmqPlugin(s.t)}, set)
