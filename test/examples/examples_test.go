@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 	}())
 }
 
-// stamp is the time in a line of the pipe transport.
+// stamp matches the timestamp in the pipe transport's output.
 var stamp = regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d \| `)
 
 // run runs a program in dir with the file input on standard input, and returns its output
@@ -97,14 +97,14 @@ func TestReadmeServiceIsShort(t *testing.T) {
 	_, code, _ := strings.Cut(readText(t, "../../examples/shipping/main.go"), "\n)\n") // after the imports
 	code, _, _ = strings.Cut(code, "func ship(")
 	if n := strings.Count(code, "\n"); n == 0 || n > 20 {
-		t.Errorf("it has %d lines besides its imports and handler, want 20 at most", n)
+		t.Errorf("the service has %d lines besides its imports and handler, want 20 at most", n)
 	}
 }
 
 func TestShopWiringIsShort(t *testing.T) {
 	_, code, _ := strings.Cut(readText(t, "../../examples/shop/main.go"), "\n)\n") // after the imports
 	if n := strings.Count(code, "\n"); n == 0 || n > 40 {
-		t.Errorf("it has %d lines besides its imports, want 40 at most", n)
+		t.Errorf("shop/main.go has %d lines besides its imports, want 40 at most", n)
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestShopTour runs what make shop runs, and follows the steps that it prints.
+// TestShopTour runs the same program as "make shop", and follows the steps that it prints.
 func TestShopTour(t *testing.T) {
 	t.Parallel()
 	shop := daemon.Start(t, func(s *daemon.Server) error {
@@ -60,7 +60,7 @@ func TestShopTour(t *testing.T) {
 	}
 }
 
-// The journal reads PGPORT, so without a warning the plugin could use another server unnoticed.
+// The journal reads PGPORT, but the plugin does not get it. The two could silently use different servers.
 func TestShopWarnsOfAConnectionVariableThatThePluginLacks(t *testing.T) {
 	t.Parallel()
 	doctor := "PGPORT=1 KAFKA_BROKERS= DATABASE_URL=postgres://127.0.0.1/shop " + filepath.Join(bin, "shop") + " doctor --offline"

@@ -29,7 +29,7 @@ const commandTimeout = 10 * time.Minute
 var (
 	// instruction matches a code block, a bold request to start or stop the shop, or a Go file's name.
 	instruction = regexp.MustCompile(codeBlock.String() + `|\*\*(\w+) the shop\*\*( in terminal 4)?|` + "`(\\w+\\.go)`")
-	// query matches the commands that only read, and whose output may take a moment to change.
+	// query matches read-only commands. They are polled, because their output may take a moment to change.
 	query = regexp.MustCompile(` list |/metrics |/stock$`)
 	// goRun matches the command that starts the shop, and the variables before it.
 	goRun = regexp.MustCompile(`(.*)go run \.`)
@@ -139,7 +139,7 @@ func (r *reader) follow(t *testing.T, step string) {
 	}
 }
 
-// control carries out Start, Stop or Restart.
+// control starts, stops or restarts the shop, according to verb.
 func control(t *testing.T, shop *daemon.Server, verb string) {
 	if verb != "Start" {
 		stopCleanly(t, shop)
