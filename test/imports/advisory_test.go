@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// These tests keep the section on hamba/avro in SECURITY.md true.
+// These tests check the claims that SECURITY.md makes about hamba/avro.
 const (
 	hambaAvro    = "github.com/hamba/avro/v2"
 	pulsarClient = "github.com/apache/pulsar-client-go"

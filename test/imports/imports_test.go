@@ -18,8 +18,7 @@ import (
 
 const module = "github.com/longshore-go/longshore/"
 
-// imports asks go list, once for all tests, what every package of the module and
-// below it imports.
+// imports maps every package of the module, and every dependency, to its imports. It runs go list once.
 var imports = sync.OnceValues(func() (map[string][]string, error) {
 	cmd := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}}={{join .Imports ","}}`, "./...")
 	cmd.Dir = "../.."
@@ -35,8 +34,8 @@ var imports = sync.OnceValues(func() (map[string][]string, error) {
 	return all, nil
 })
 
-// linked lists the packages that those in these folders link, which end in /...
-// where those below are meant.
+// linked returns the packages in the given folders, with all their dependencies. A folder that ends
+// in /... includes its subfolders.
 func linked(t *testing.T, folders ...string) []string {
 	t.Helper()
 	all, err := imports()
@@ -71,9 +70,7 @@ func linked(t *testing.T, folders ...string) []string {
 	return deps
 }
 
-// TestWhatAServiceLinks proves that a host and a plugin link no client of any
-// transport, no database and no telemetry library.
-func TestWhatAServiceLinks(t *testing.T) {
+func TestHostAndSDKLinkNoBrokerDatabaseOrTelemetryLibrary(t *testing.T) {
 	for _, dep := range linked(t, "host", "host/hosttest", "pluginapi", "pluginapi/inproc") {
 		for _, banned := range []string{"zmq", "zeromq", "pulsar", "paho", "mqtt", "sea-streamer", "seastreamer", "sqlite", "pgx", "database/sql", "opentelemetry", "prometheus", module + "plugins/"} {
 			if strings.Contains(dep, banned) {
@@ -100,8 +97,8 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 	}
 }
 
-// The exception is the handling of connection strings, which must be the journal's. That package may
-// therefore use nothing of the host, the SDK or the protocol.
+// The one exception is pgclient, because the plugin must parse connection strings as the journal does.
+// So pgclient must not import the host, the SDK or the protocol.
 func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
 	const pgclient = module + "internal/client/pgclient"
 	all, err := imports()
@@ -128,7 +125,7 @@ func TestOnlyItsUsersLinkTheSchemaRegistry(t *testing.T) {
 	}
 	private := regexp.MustCompile(`^` + registry + `|twmb/avro|franz-go/pkg/sr|bufbuild/protocompile`)
 	for pkg, imported := range all {
-		if pkg == pulsarPlugin { // it checks Avro payloads, and must not use its client's decoder for that
+		if pkg == pulsarPlugin { // the plugin validates Avro payloads with twmb/avro, to avoid its client's decoder
 			imported = slices.DeleteFunc(slices.Clone(imported), func(dep string) bool { return dep == "github.com/twmb/avro" })
 		}
 		if i := slices.IndexFunc(imported, private.MatchString); i >= 0 && !private.MatchString(pkg) {
@@ -137,8 +134,7 @@ func TestOnlyItsUsersLinkTheSchemaRegistry(t *testing.T) {
 	}
 }
 
-// TestOnlyTheDemoLinksABroker proves that the broker of longshore demo is in no
-// plugin and no library.
+// The MQTT broker that longshore demo embeds must not be linked into any plugin or library.
 func TestOnlyTheDemoLinksABroker(t *testing.T) {
 	for _, dep := range linked(t, "core/...", "pluginapi/...", "host/...", "plugins/...") {
 		if strings.Contains(dep, "mochi-mqtt") {
@@ -147,8 +143,7 @@ func TestOnlyTheDemoLinksABroker(t *testing.T) {
 	}
 }
 
-// TestAServiceLinksNoTests proves that what is made for tests is in no service.
-func TestAServiceLinksNoTests(t *testing.T) {
+func TestHostLinksNoTestKit(t *testing.T) {
 	for _, dep := range linked(t, "host") {
 		if dep == module+"host/hosttest" || strings.HasPrefix(dep, module+"internal/testkit/memory") {
 			t.Errorf("%s is linked", dep)
@@ -156,8 +151,8 @@ func TestAServiceLinksNoTests(t *testing.T) {
 	}
 }
 
-// TestImportsPointOneWay proves core <- pluginapi <- host <- cmd, with plugins
-// on pluginapi and core alone, and go-plugin in two packages. Only internal/fate is below core.
+// Imports follow core <- pluginapi <- host <- cmd, and plugins import only pluginapi and core. Only two
+// packages import go-plugin. internal/fate is the only package below core.
 func TestImportsPointOneWay(t *testing.T) {
 	allowed := map[string][]string{
 		"core":      {"core"},
@@ -176,7 +171,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		}
 		top, _, _ := strings.Cut(inner, "/")
 		for _, i := range imported {
-			// Plugins that break the rules on purpose need it as well.
+			// The faulty test plugins need go-plugin too.
 			user := pkg == module+"internal/plugin/process" || pkg == module+"pluginapi" || strings.HasPrefix(pkg, module+"internal/testkit/testplugin")
 			if strings.HasPrefix(i, "github.com/hashicorp/go-plugin") && !user {
 				t.Errorf("%s imports %s", pkg, i)
@@ -191,11 +186,10 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
-// foreign are packages whose types stand in no exported signature.
+// foreign matches the packages whose types must not appear in an exported signature.
 var foreign = regexp.MustCompile(`google\.golang\.org/grpc|hashicorp/|/internal/`)
 
-// TestNoForeignTypesAreExported reads what the public packages export: nothing
-// of gRPC or of go-plugin, and in core and host nothing of internal packages.
+// No public package may export a type of gRPC or go-plugin. Nor may core or host export internal types.
 func TestNoForeignTypesAreExported(t *testing.T) {
 	for _, pkg := range []string{"core", "pluginapi", "pluginapi/inproc", "host", "host/hosttest"} {
 		files, err := filepath.Glob(filepath.Join("../..", filepath.FromSlash(pkg), "*.go"))
@@ -215,7 +209,7 @@ func TestNoForeignTypesAreExported(t *testing.T) {
 				for _, used := range exported(d) {
 					path, ok := names[used]
 					if ok && strings.HasPrefix(pkg, "pluginapi") && strings.HasPrefix(path, module) {
-						continue // what the host and inproc share is of no use to anybody else
+						continue // pluginapi exposes internal types only for the host and inproc to share
 					}
 					if ok {
 						t.Errorf("%s exports a type of %s", name, path)
@@ -226,7 +220,7 @@ func TestNoForeignTypesAreExported(t *testing.T) {
 	}
 }
 
-// foreignNames maps the names under which a file imports foreign packages.
+// foreignNames maps a file's local names for foreign packages to their import paths.
 func foreignNames(f *ast.File) map[string]string {
 	names := make(map[string]string)
 	for _, i := range f.Imports {
@@ -243,8 +237,7 @@ func foreignNames(f *ast.File) map[string]string {
 	return names
 }
 
-// exported lists the packages whose names the exported part of a declaration
-// uses.
+// exported returns the names of the packages that the exported parts of a declaration refer to.
 func exported(d ast.Decl) []string {
 	var out []string
 	use := func(n ast.Node) {
@@ -299,7 +292,7 @@ func receiverExported(d *ast.FuncDecl) bool {
 	return found
 }
 
-// useType uses the exported part of a type.
+// useType calls use for the exported fields of a struct type, or for the whole of any other type.
 func useType(t ast.Expr, use func(ast.Node)) {
 	s, ok := t.(*ast.StructType)
 	if !ok {
