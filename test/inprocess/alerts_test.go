@@ -42,23 +42,23 @@ import (
 type monitored struct {
 	job           string
 	messages      int
-	result        error // of each handler call
+	result        error // returned by each handler call
 	rules         []host.Rule
 	maxAckPending int
-	lost          int  // reported by the transport at startup
-	replaced      bool // another process has handled the messages
+	lost          int  // the number of lost messages that the transport reports at startup
+	replaced      bool // an earlier process has already nacked the messages
 	// settled is the state that the service reaches before its first scrape.
 	settled figures
 	alert   string
 }
 
-// figures is the part of a service's health that shows what has become of its messages.
+// figures is the part of a service's health that shows the state of its messages.
 type figures struct {
 	Acked, Lost                             uint64
 	Backlog, Unacked, LocalRetries, Snoozed int
 }
 
-// It does not run in parallel, because a scrape that waits behind the other tests' load times out.
+// This test is not parallel, because scrapes would time out under the other tests' load.
 func TestPrometheusFiresTheShippedAlertsOnlyForServicesInTrouble(t *testing.T) {
 	down := errors.New("the provider is down")
 	backoff := host.RetryAfter(30*time.Minute, down)

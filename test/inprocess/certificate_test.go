@@ -99,7 +99,7 @@ func TestOnlyAnOptionalEndpointWaitsForACertificateToBecomeValid(t *testing.T) {
 
 			optional := server.service(t, host.Plugin{InProcess: transport, Optional: true}, caFile)
 			optional.Launch()
-			optional.Eventually("it serves", func() bool { return optional.Health().State == host.StateServing })
+			optional.Eventually("the host is serving", func() bool { return optional.Health().State == host.StateServing })
 			optional.Eventually("health names the cause", func() bool {
 				reason := optional.Health().Endpoints[0].Reason
 				return strings.Contains(reason, cause) && strings.Contains(reason, "clock")
@@ -108,7 +108,7 @@ func TestOnlyAnOptionalEndpointWaitsForACertificateToBecomeValid(t *testing.T) {
 				t.Error("the invalid certificate was accepted")
 			}
 			server.certificate.Store(new(ca.Issue("127.0.0.1")))
-			optional.Eventually("it accepts the valid certificate", server.trusted.Load)
+			optional.Eventually("the client accepts the valid certificate", server.trusted.Load)
 			optional.Stop()
 		})
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats"
 )
 
-// topics manages a broker's topics with its own client.
+// topics manages a broker's topics with the broker's native client.
 type topics struct {
 	plugin   host.Plugin
 	settings values
@@ -116,7 +116,7 @@ func natsTopics(t *testing.T) topics {
 	}
 }
 
-// Each case has more messages than its transport delivers while those for the deleted topic are unacked.
+// Each case sends more messages than the transport would deliver if those for the deleted topic stayed unacked.
 func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 	t.Parallel()
 	const total = 6000

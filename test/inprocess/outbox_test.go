@@ -79,8 +79,8 @@ func TestOutboxWaitsInOrderUntilItsStreamIsCreated(t *testing.T) {
 	}
 }
 
-// wantStored waits until a stream has as many payloads as want, and compares them. It ignores a
-// message that directly follows itself, because a publish without a receipt is repeated.
+// wantStored waits until a stream has as many payloads as want, and compares them. It ignores
+// consecutive duplicates, because an unconfirmed publish is repeated.
 func wantStored(t *testing.T, stream jetstream.Stream, want []string) {
 	t.Helper()
 	var got []string

@@ -88,7 +88,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 			if err != nil || !slices.EqualFunc(found, tt.want, func(f host.Finding, option string) bool { return f.Risk && f.Option == option && f.Fix != "" }) {
 				t.Errorf("got %v, %v, want risks for %q", found, err, tt.want)
 			}
-			// Describe and the startup log show the findings of Explain.
+			// Explain's findings also appear in Describe and the startup log, so most risks must not be among them.
 			tables, err := h.Explain(t.Context())
 			if err != nil {
 				t.Fatal(err)
