@@ -26,7 +26,7 @@ import (
 func (u user) withScratchCheckout() user {
 	u.t.Helper()
 	original := path.Dir(process.Module)
-	// The name must keep its length, which is encoded in the protobuf descriptors.
+	// The module name must keep its length, which is encoded in the protobuf descriptors.
 	org := ("github.com/test." + strings.ToLower(rand.Text()))[:len(original)]
 	u.env = append(u.env, "ORG="+org, "GOPRIVATE="+org, "GOSUMDB=off", "GIT_CONFIG_GLOBAL="+u.home+"/.gitconfig")
 	u.sh(`git config --global user.name Test; git config --global user.email test@example.com

@@ -20,7 +20,7 @@ const (
 	target  = runtime.GOOS + "_" + runtime.GOARCH
 )
 
-// shipATransport locks the service "old" to an archive of 0.1.0, and "new" to the module of 0.2.0.
+// shipATransport locks the service "old" to a transport's 0.1.0 archive, and "new" to its 0.2.0 module.
 func (u user) shipATransport() {
 	u.publishHarbour()
 	server := httptest.NewTLSServer(http.FileServer(http.Dir(u.home + "/site")))
