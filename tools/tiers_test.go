@@ -14,7 +14,7 @@ import (
 	"testing"
 )
 
-// setupVariables are read only by a TestMain, so adding to them gives no test new cases.
+// setupVariables are read only by TestMain functions, so an init that changes them adds no test cases.
 var setupVariables = []string{"atExit", "children", "closeMoto", "programs"}
 
 var integrationTag = regexp.MustCompile(`(?m)^//go:build .*integration`)
