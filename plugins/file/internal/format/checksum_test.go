@@ -23,7 +23,7 @@ func bitwise(crc uint16, p []byte) uint16 {
 	return crc
 }
 
-func TestChecksumIsTheDefinition(t *testing.T) {
+func TestChecksumMatchesTheBitwiseReference(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		crc := rapid.Uint16().Draw(t, "crc")
 		p := rapid.SliceOfN(rapid.Byte(), 0, 500).Draw(t, "p")
@@ -37,7 +37,7 @@ func TestChecksumIsTheDefinition(t *testing.T) {
 	})
 }
 
-// Every length around the steps, from every alignment.
+// The checksum matches the reference for every length up to 4096 bytes, at varying start offsets.
 func TestChecksumLengths(t *testing.T) {
 	p := make([]byte, 4200)
 	for i := range p {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// small is a record of 46 bytes: key at 1, payload's length at 31, payload at
-// 35, checksum at 43, closing byte at 45.
+// small is a 46-byte record. Its key is at offset 1, the payload length at 31, the payload at 35,
+// the checksum at 43 and the closing byte at 45.
 var small = AppendRecord(nil, Head{Key: "orders", Sequence: 7, Time: vectorTime}, []byte(`{"id":7}`))
 
 func TestTruncated(t *testing.T) {
@@ -29,9 +29,9 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-// TestTruncatedCut asks for more until a record cut by beacons is whole, and
-// counts how often.
-func TestTruncatedCut(t *testing.T) {
+// Every prefix of a record that beacons split returns a ShortError, which asks for more bytes but never
+// for more than the record has.
+func TestTruncatedSplitRecord(t *testing.T) {
 	file := sample(t, "with-beacons.ss")
 	p := Parser{Interval: 1024}
 	for off := int64(HeaderSize); off < int64(len(file)); {
@@ -52,7 +52,7 @@ func TestTruncatedCut(t *testing.T) {
 	}
 }
 
-func TestNeedComesNear(t *testing.T) {
+func TestShortErrorsReachALargeRecordInFewCalls(t *testing.T) {
 	const interval = 4096
 	record := AppendRecord(nil, Head{Key: "k", Sequence: 1}, make([]byte, 1<<20))
 	markers := make([]Marker, MarkerCapacity(interval))
@@ -83,7 +83,7 @@ func TestNeedComesNear(t *testing.T) {
 		need = short.Need
 	}
 	if calls > 200 {
-		t.Errorf("whole after %d calls", calls)
+		t.Errorf("the record took %d calls, want at most 200", calls)
 	}
 }
 
@@ -104,18 +104,18 @@ func TestDamage(t *testing.T) {
 		{"no key", with(0, 0), "a key of 0 bytes", 0, 0},
 		{"key too long", with(0, MaxKey+1), "a key of 250 bytes", 0, 0},
 		{"key with a blank", with(3, ' '), `the key "or ers"`, 0, 0},
-		{"key with a blank, no more", with(3, ' ')[:5], `the key "or e"`, 0, 0},
+		{"key with a blank, truncated", with(3, ' ')[:5], `the key "or e"`, 0, 0},
 		{"absurd length", with(31, 0xff, 0xff, 0xff, 0xff), "a payload of 4294967295 bytes", 7, 0},
 		{"length over the limit", with(31, long...), "at most 90177548 are possible", 7, 0},
-		{"length over the limit, no more", with(31, long...)[:35], "at most 90177548 are possible", 7, 0},
+		{"length over the limit, truncated", with(31, long...)[:35], "at most 90177548 are possible", 7, 0},
 		{"shorter length", with(34, 7), "it closes with bb", 7, 0},
 		{"longer length", with(34, 9), "it closes with 06", 7, 0},
 		{"closing byte", with(45, 0), "it closes with 00", 7, 0},
 		{"flipped bit in the payload", with(35, '{'^1), "the record says 8fbb", 7, 46},
 		{"flipped bit in the checksum", with(43, 0x8e), "has the checksum 8fbb, the record says 8ebb", 7, 46},
-		{"flipped bit, nothing behind", with(35, '{'^1)[:46], "the record says 8fbb", 7, 46},
-		{"flipped bit, no record behind", append(with(35, '{'^1)[:46], 0xff), "the record says 8fbb", 7, 0},
-		{"flipped bit, bad key behind", append(with(35, '{'^1)[:46], 2, 'a', 0), "the record says 8fbb", 7, 0},
+		{"flipped bit, nothing follows", with(35, '{'^1)[:46], "the record says 8fbb", 7, 46},
+		{"flipped bit, no record follows", append(with(35, '{'^1)[:46], 0xff), "the record says 8fbb", 7, 0},
+		{"flipped bit, a bad key follows", append(with(35, '{'^1)[:46], 2, 'a', 0), "the record says 8fbb", 7, 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p := Parser{Interval: 1024}
@@ -132,7 +132,7 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// TestDamageAroundBeacons has a record of 1033 bytes from 128 on, cut at 1024.
+// The test record is 1033 bytes long and starts at offset 128, so the beacon at offset 1024 splits it.
 func TestDamageAroundBeacons(t *testing.T) {
 	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: vectorTime}, []byte(strings.Repeat("A", 1000)))
 	build := func(b Beacon) []byte {
@@ -149,16 +149,16 @@ func TestDamageAroundBeacons(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		in     []byte
-		reason string // "" = reads
+		reason string // empty if the record must parse
 	}{
-		{"sound", sound, ""},
+		{"undamaged", sound, ""},
 		{"no markers", build(Beacon{Remaining: 137}), ""},
 		{"bad key in a marker", with(896+7, ' '), ""},
-		{"other number", build(Beacon{Remaining: 138}), "137 follow the beacon at offset 1024, which says 138"},
-		{"number before the record is whole", build(Beacon{Remaining: 138})[:910], "which says 138"},
+		{"wrong remaining length", build(Beacon{Remaining: 138}), "137 follow the beacon at offset 1024, which says 138"},
+		{"wrong remaining length, truncated", build(Beacon{Remaining: 138})[:910], "which says 138"},
 		{"begins wrong", with(896, 0), "begins with 00, not with 0d at offset 1024"},
-		{"begins wrong, no more", with(896, 0)[:897], "begins with 00"},
-		{"other count", with(896+5, 0), "closes with 01"},
+		{"begins wrong, truncated", with(896, 0)[:897], "begins with 00"},
+		{"wrong marker count", with(896+5, 0), "closes with 01"},
 		{"marker without a key", with(896+6, 0), "a marker with a key of 0 bytes"},
 		{"closes wrong", with(896+34, 0), "closes with 00"},
 		{"more markers than fit", build(two), "2 markers, at most 1 fit"},
@@ -190,10 +190,10 @@ func TestBoundaryBeacons(t *testing.T) {
 		want   int
 		reason string
 	}{
-		{"record behind", append(AppendBeacon(nil, Beacon{}), small...), 53, ""},
+		{"a record follows", append(AppendBeacon(nil, Beacon{}), small...), 53, ""},
 		{"cut record announced", append(AppendBeacon(nil, Beacon{Remaining: 5}), small...), 0, "5 bytes of a record follow where none was cut"},
 		{"none", small, 0, "invalid beacon: it begins with 06"},
-		{"damaged record behind", append(AppendBeacon(nil, Beacon{}), 0), 0, "a key of 0 bytes"},
+		{"a damaged record follows", append(AppendBeacon(nil, Beacon{}), 0), 0, "a key of 0 bytes"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			p := Parser{Interval: 1024}
@@ -223,8 +223,8 @@ func TestBoundary(t *testing.T) {
 	}{
 		{"no record cut", 0, 2055, true},
 		{"a record ends", 100, 2155, true},
-		{"a record ends at the next place", 1017, 3072, true},
-		{"a record goes on behind it", 1018, 3073, false},
+		{"a record ends at the next beacon", 1017, 3072, true},
+		{"a record continues past the next beacon", 1018, 3073, false},
 	} {
 		got, ok, err := p.BoundaryAfterBeacon(AppendBeacon(nil, Beacon{Remaining: test.remaining}), 2048)
 		if got != test.want || ok != test.ok || err != nil {
@@ -236,12 +236,12 @@ func TestBoundary(t *testing.T) {
 	}
 	for off, want := range map[int64]int64{0: 1024, 128: 1024, 1024: 1024, 1025: 2048, 2048: 2048} {
 		if got := NextBeaconOffset(off, 1024); got != want {
-			t.Errorf("place behind %d: got %d, want %d", off, got, want)
+			t.Errorf("next beacon offset from %d: got %d, want %d", off, got, want)
 		}
 	}
 }
 
-func TestEndRest(t *testing.T) {
+func TestIsEndRemnant(t *testing.T) {
 	mark := AppendEnd(nil, vectorTime)
 	for n := range len(mark) + 1 {
 		if got, want := IsEndRemnant(mark[n:]), n > 0 && n < len(mark); got != want {
@@ -250,15 +250,15 @@ func TestEndRest(t *testing.T) {
 	}
 	for _, no := range [][]byte{small[10:], mark[1:55], append(mark[1:len(mark):len(mark)], 0)} {
 		if IsEndRemnant(no) {
-			t.Errorf("%x is taken for what is left of a mark", no)
+			t.Errorf("%x was mistaken for the remnant of an end mark", no)
 		}
 	}
 }
 
-func TestBeaconRest(t *testing.T) {
+func TestMatchBeaconRemnant(t *testing.T) {
 	b := AppendBeacon(nil, Beacon{Markers: []Marker{{Head: Head{Key: "orders", Sequence: 7}}, {Head: Head{Key: "k", Time: vectorTime}}}})
 	for n := minBeaconLen; n <= len(b); n++ {
-		want := 0 // whole markers of 33 and 28 bytes
+		want := 0 // complete markers in the remnant; the two markers are 33 and 28 bytes long
 		if n <= beaconHeadLen+33 {
 			want = 1
 		}
@@ -269,7 +269,7 @@ func TestBeaconRest(t *testing.T) {
 	text := []byte(strings.Repeat("text", 200) + "\r")
 	for _, no := range [][]byte{b[7 : len(b)-1], append(make([]byte, 300), b[10:]...), make([]byte, 40), text} {
 		if n, ok := MatchBeaconRemnant(no); ok {
-			t.Errorf("%x is taken for what is left of a beacon, with %d markers", no, n)
+			t.Errorf("%x was mistaken for the remnant of a beacon, with %d markers", no, n)
 		}
 	}
 }

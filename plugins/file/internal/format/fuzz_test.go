@@ -53,7 +53,7 @@ func FuzzBeacon(f *testing.F) {
 	})
 }
 
-// FuzzParser looks at the bytes as records that begin at an offset.
+// FuzzParser parses arbitrary bytes as records that start at an arbitrary file offset.
 func FuzzParser(f *testing.F) {
 	f.Add(small, int64(HeaderSize), byte(0))
 	f.Add(sample(f, "with-beacons.ss")[HeaderSize:], int64(HeaderSize), byte(0))
@@ -96,7 +96,7 @@ func FuzzParser(f *testing.F) {
 // checkRecord checks that a record without beacons encodes back to its input bytes.
 func checkRecord(t *testing.T, rec *Record, from []byte) {
 	if !ValidKey(rec.Key) || Checksum(rec.Payload) != rec.Checksum {
-		t.Fatalf("read as sound: %+v", rec)
+		t.Fatalf("an invalid record was accepted: %+v", rec)
 	}
 	again := AppendRecord(nil, Head{Key: string(rec.Key), Shard: rec.Shard, Sequence: rec.Sequence, Time: rec.Time}, rec.Payload)
 	if len(again) > len(from) || len(again) != RecordLen(rec.Key, len(rec.Payload)) {

@@ -67,8 +67,7 @@ func drawFile(t *rapid.T) *formattest.Builder {
 	return b
 }
 
-// TestEveryFileReads is the property that what is written is read, from the
-// beginning and from every beacon.
+// Any generated file parses back to its records, starting from the header or from any beacon.
 func TestEveryFileReads(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawFile(t)
@@ -113,9 +112,8 @@ func trimmed(b *formattest.Builder) []byte {
 	return b.Bytes[:b.Records[len(b.Records)-1].End]
 }
 
-// TestOneBadByte is the property that a changed byte in a file loses at most the
-// records up to the second beacon behind it, and that no record is read changed
-// beyond what its checksum covers.
+// One corrupted byte loses at most the records up to the second beacon after it, and the parser never
+// returns a corrupted payload.
 func TestOneBadByte(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawFile(t)
@@ -136,7 +134,7 @@ func TestOneBadByte(t *testing.T) {
 			for _, r := range got {
 				ends[r.End] = true
 				if !payloads[string(r.Payload)] {
-					t.Fatalf("a payload that nobody wrote")
+					t.Fatalf("parsed a payload that was never written")
 				}
 			}
 			bad, ok := errors.AsType[*format.DamageError](err)
@@ -186,7 +184,7 @@ func clearOfDamage(b *formattest.Builder, at int64, r formattest.AddedRecord) bo
 	return true
 }
 
-func TestSpillIsNotMoved(t *testing.T) {
+func TestSplitPayloadsSurviveLaterParsing(t *testing.T) {
 	b := formattest.New(1024)
 	for i := range 40 {
 		b.Add("k", strings.Repeat(string(rune('a'+i%26)), 700))

@@ -143,9 +143,8 @@ func reencode(t *testing.T, dst, file []byte, r *Record) []byte {
 	return dst
 }
 
-// TestSampleBeacons looks at the markers: one a beacon, in turns; running
-// checksums that begin anew with the last record where the file was opened
-// again.
+// Each beacon in the sample holds one marker, and the keys take turns. The writer reopened the file before
+// the last beacon, which restarted the running checksum from the last record.
 func TestSampleBeacons(t *testing.T) {
 	file := sample(t, "with-beacons.ss")
 	_, recs := records(t, file)

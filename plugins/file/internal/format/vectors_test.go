@@ -82,17 +82,16 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-func TestSlots(t *testing.T) {
+func TestMarkerCapacity(t *testing.T) {
 	for interval, want := range map[uint32]int{0: 0, 1024: 1, 4096: 7, 1 << 20: 127, 1 << 30: 127} {
 		if got := MarkerCapacity(interval); got != want {
-			t.Errorf("slots at %d: got %d, want %d", interval, got, want)
+			t.Errorf("marker capacity at interval %d: got %d, want %d", interval, got, want)
 		}
 	}
 }
 
-// TestCutVector reads the file of RustStream whose one record is cut by a
-// beacon.
-func TestCutVector(t *testing.T) {
+// The test vector is a RustStream file whose only record is split by a beacon.
+func TestSplitRecordVector(t *testing.T) {
 	payload := strings.Repeat("A", 1000)
 	record := AppendRecord(nil, Head{Key: "k", Sequence: 1, Time: vectorTime}, []byte(payload))
 	file := Header{Name: "b.ss", Created: vectorTime, Interval: 1024}.Append(nil)

@@ -23,13 +23,13 @@ func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark 
 		var rec format.Record
 		n, err := p.Next(file[at:], at, &rec)
 		if err != nil {
-			// A beacon at the very end is none of a record.
+			// The file is still valid if it ends with a beacon and no record follows.
 			size, left, err := p.MeasureBeacon(file[at:])
 			return keys, mark, err == nil && left == 0 && at%int64(h.Interval) == 0 && at+int64(size) == int64(len(file))
 		}
 		mark = -1
 		if rec.IsEnd() {
-			mark = at + int64(n) // of its end, which tells as much
+			mark = at + int64(n) // the mark's end offset; callers only check whether there is a mark
 		} else if known, ok := keys[string(rec.Key)]; string(rec.Key) != format.EndKey && (!ok || rec.Sequence >= known.Sequence) {
 			keys[string(rec.Key)] = index.KeyState{Sequence: rec.Sequence, Time: rec.Time, Checksum: rec.Checksum}
 		}
@@ -38,7 +38,7 @@ func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark 
 	return keys, mark, true
 }
 
-// FuzzFindTail looks for the end of any bytes behind a header.
+// FuzzFindTail runs FindTail on a valid header followed by arbitrary bytes.
 func FuzzFindTail(f *testing.F) {
 	for _, name := range []string{"with-beacons.ss", "eos-then-append.ss"} {
 		_, file := sample(f, name)
@@ -72,13 +72,13 @@ func FuzzFindTail(f *testing.F) {
 			return
 		}
 		if all.Damage != nil || all.TornBytes != 0 || (all.EndMark >= 0) != (mark >= 0) || mark < 0 && all.End != int64(len(file)) {
-			t.Errorf("all of a sound file: got %+v", *all)
+			t.Errorf("ScanHeads of a valid file: got %+v", *all)
 		}
 		if diff := cmp.Diff(all.Keys, keys); diff != "" {
-			t.Errorf("all of a sound file: got -, want +:\n%s", diff)
+			t.Errorf("ScanHeads of a valid file: got -, want +:\n%s", diff)
 		}
 		if tail.Damage != nil || tail.TornBytes != 0 || tail.End != all.End || tail.EndMark != all.EndMark {
-			t.Errorf("the end of a sound file: got %+v, want %+v", *tail, *all)
+			t.Errorf("FindTail of a valid file: got %+v, want %+v", *tail, *all)
 		}
 	})
 }
@@ -94,7 +94,7 @@ func search(t *testing.T, h format.Header, file []byte, key string, n int64) {
 		var rec format.Record
 		b, _ := io.ReadAll(io.NewSectionReader(from, got.Offset, int64(len(file))))
 		if _, _, err := p.ReadHead(b, got.Offset, &rec); err != nil || string(rec.Key) != key || rec.Sequence < uint64(n) {
-			t.Errorf("sequence %d of %s: at %d stands record %d of %s, error %v", n, key, got.Offset, rec.Sequence, rec.Key, err)
+			t.Errorf("sequence %d of %s: offset %d holds record %d of %s, error %v", n, key, got.Offset, rec.Sequence, rec.Key, err)
 		}
 	}
 	if got, err = index.FindTime(from, int64(len(file)), h, nil, n); err != nil || got.Offset < format.HeaderSize || got.Offset > int64(len(file)) {

@@ -35,7 +35,7 @@ func findTail(t testing.TB, h format.Header, file []byte) *index.Tail {
 		t.Fatal(err)
 	}
 	if tail.BytesRead != from.n {
-		t.Errorf("it says that it read %d bytes, it read %d", tail.BytesRead, from.n)
+		t.Errorf("BytesRead is %d, want %d", tail.BytesRead, from.n)
 	}
 	if tail.End+tail.TornBytes > int64(len(file)) || tail.End < format.HeaderSize {
 		t.Fatalf("impossible: %+v of %d bytes", tail, len(file))

@@ -17,9 +17,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// TestClientsFiles finds the end of files that the SeaStreamer client writes and
-// opens again, with end marks that it writes over, and what it wrote by sequence
-// and time.
+// FindTail, ScanHeads and FindSequence work on files that the SeaStreamer client wrote, including files
+// that it reopened and whose end marks it overwrote.
 func TestClientsFiles(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -37,13 +36,13 @@ func TestClientsFiles(t *testing.T) {
 					payload := bytes.Repeat([]byte{byte(r.Uint32())}, size)
 					records = append(records, interop.Record{Key: fmt.Sprintf("key-%d", r.IntN(5)), Payload: payload})
 				}
-				// A mark before the first beacon stays where it is, and makes the client lose
-				// what stands behind it when it opens the file a second time.
+				// Write no end mark before the first beacon. The client would leave that mark in place, and lose
+				// the records after it on a later reopen.
 				mark := beacons && r.IntN(2) == 0
 				interop.Write(t, path, interop.WriteOptions{Interval: interval, EndMark: mark}, records...)
 				size := checkClientsFile(t, path)
 				if size%int64(interval) < 200 {
-					break // the client does not open every file that ends with a beacon
+					break // the client sometimes fails to reopen a file that ends with a beacon
 				}
 				beacons = size > int64(interval)
 			}
@@ -94,7 +93,7 @@ func checkClientsFile(t *testing.T, path string) int64 {
 		}
 	}
 	if tail.Complete && len(tail.Keys) != len(all.Keys) {
-		t.Errorf("all keys are said to be %v, want %v", tail.Keys, all.Keys)
+		t.Errorf("the complete key list is %v, want %v", tail.Keys, all.Keys)
 	}
 	for _, w := range written {
 		got, err := index.FindSequence(from, size, h, w.Key, w.Sequence)

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// TestSixteenGiB reads little of a large file.
+// Finding the tail, a sequence or a time in a 16 GiB file reads only a few megabytes.
 func TestSixteenGiB(t *testing.T) {
 	const most = 8 << 20
 	s, h, at := formattest.Large(256)
@@ -57,7 +57,7 @@ func TestSixteenGiB(t *testing.T) {
 	t.Logf("all heads: %d bytes read", all.BytesRead)
 }
 
-// BenchmarkFindTail is the first thing that opening a file costs.
+// BenchmarkFindTail measures the first step of opening an existing file.
 func BenchmarkFindTail(b *testing.B) {
 	build := formattest.New(format.DefaultInterval)
 	build.Prime()

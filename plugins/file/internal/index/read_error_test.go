@@ -32,7 +32,7 @@ func (f *failingReader) ReadAt(p []byte, off int64) (int, error) {
 	return f.ReaderAt.ReadAt(p, off)
 }
 
-// TestReadErrors fails every read there is: whoever reads says so.
+// The test fails each read in turn, and checks that every function returns the error.
 func TestReadErrors(t *testing.T) {
 	b := multiKeyFile(1024, 10, 300, "orders", "other")
 	b.Put(format.Head{Key: "large", Sequence: 1}, make([]byte, 600_000))
@@ -73,8 +73,8 @@ func TestReadErrors(t *testing.T) {
 	}
 }
 
-// TestLargeRecords has records whose payload is not read, damaged where it is
-// seen all the same.
+// The scan skips the payloads of large records, so it misses payload damage. It still detects a damaged
+// closing byte or beacon, and skips that record.
 func TestLargeRecords(t *testing.T) {
 	b := formattest.New(64 << 10)
 	b.Prime()

@@ -40,7 +40,7 @@ func byTime(b *formattest.Builder, key string, ms int64) index.SearchResult {
 	return index.SearchResult{Offset: int64(len(b.Bytes))}
 }
 
-func sequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (index.SearchResult, int64) {
+func findSequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (index.SearchResult, int64) {
 	t.Helper()
 	from := &countingReader{ReaderAt: bytes.NewReader(b.Bytes)}
 	got, err := index.FindSequence(from, int64(len(b.Bytes)), b.Header, key, seq)
@@ -50,7 +50,7 @@ func sequence(t testing.TB, b *formattest.Builder, key string, seq uint64) (inde
 	return got, from.n
 }
 
-func moment(t testing.TB, b *formattest.Builder, key string, ms int64) (index.SearchResult, int64) {
+func findTime(t testing.TB, b *formattest.Builder, key string, ms int64) (index.SearchResult, int64) {
 	t.Helper()
 	match := func(k []byte) bool { return string(k) == key }
 	if key == "" {
@@ -91,7 +91,7 @@ func TestSearch(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			for _, key := range test.keys {
 				for seq := range uint64(90) {
-					got, _ := sequence(t, test.b, key, seq)
+					got, _ := findSequence(t, test.b, key, seq)
 					if want := bySequence(test.b, key, seq); got != want {
 						t.Errorf("sequence %d of %s: got %+v, want %+v", seq, key, got, want)
 					}
@@ -99,7 +99,7 @@ func TestSearch(t *testing.T) {
 			}
 			for _, key := range append(test.keys, "") {
 				for ms := int64(formattest.CreatedAt - 1); ms < formattest.CreatedAt+int64(len(test.b.Records))+3; ms++ {
-					got, _ := moment(t, test.b, key, ms)
+					got, _ := findTime(t, test.b, key, ms)
 					if want := byTime(test.b, key, ms); got != want {
 						t.Errorf("later than %d, key %q: got %+v, want %+v", ms-formattest.CreatedAt, key, got, want)
 					}
@@ -109,8 +109,7 @@ func TestSearch(t *testing.T) {
 	}
 }
 
-// TestSearchAfterReopen has beacons that do not name a key which earlier ones
-// did.
+// FindSequence finds a key that later beacons omit because the writer reopened the file.
 func TestSearchAfterReopen(t *testing.T) {
 	b := multiKeyFile(1024, 50, 100, "orders")
 	b.Reopen()
@@ -119,7 +118,7 @@ func TestSearchAfterReopen(t *testing.T) {
 	}
 	b.Put(format.Head{Key: "orders", Sequence: 51, Time: formattest.CreatedAt + 500}, nil)
 	for seq := range uint64(53) {
-		got, _ := sequence(t, b, "orders", seq)
+		got, _ := findSequence(t, b, "orders", seq)
 		if diff := cmp.Diff(got, bySequence(b, "orders", seq)); diff != "" {
 			t.Errorf("sequence %d: got -, want +:\n%s", seq, diff)
 		}
@@ -130,22 +129,21 @@ func TestSearchReadsLittle(t *testing.T) {
 	b := multiKeyFile(64<<10, 20_000, 200, "orders", "other")
 	size := int64(len(b.Bytes))
 	for _, seq := range []uint64{1, 777, 19_999, 20_001} {
-		got, read := sequence(t, b, "orders", seq)
+		got, read := findSequence(t, b, "orders", seq)
 		if got != bySequence(b, "orders", seq) || read > size/20 {
 			t.Errorf("sequence %d: %+v, %d of %d bytes read", seq, got, read, size)
 		}
 	}
 	for _, n := range []int64{0, 777, 39_999, 50_000} {
-		got, read := moment(t, b, "", formattest.CreatedAt+n)
+		got, read := findTime(t, b, "", formattest.CreatedAt+n)
 		if got != byTime(b, "", formattest.CreatedAt+n) || read > size/20 {
 			t.Errorf("time %d: %+v, %d of %d bytes read", n, got, read, size)
 		}
 	}
 }
 
-// TestSearchBehindDamage has a damaged beacon, and a damaged record in front of
-// what is searched for.
-func TestSearchBehindDamage(t *testing.T) {
+// FindSequence finds its target even if an earlier record or beacon is damaged.
+func TestSearchSkipsDamage(t *testing.T) {
 	b := multiKeyFile(1024, 60, 100, "orders")
 	want := bySequence(b, "orders", 55)
 	for _, at := range []int64{b.Records[2].At + 3, 2048, 4096 + 5, b.Records[40].End - 1} {
@@ -158,8 +156,7 @@ func TestSearchBehindDamage(t *testing.T) {
 	}
 }
 
-// TestSearchProperty searches in files of any shape, with a writer that is
-// opened again, and with a torn tail.
+// Searches match a linear scan on random files, including reopened files and files with a torn tail.
 func TestSearchProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := formattest.New(uint32(rapid.IntRange(1, 4).Draw(t, "interval")) * 1024)

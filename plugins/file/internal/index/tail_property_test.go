@@ -40,8 +40,7 @@ func drawFile(t *rapid.T) *formattest.Builder {
 	return b
 }
 
-// TestTailProperty cuts a file anywhere, with zeros behind it or not: it is
-// torn there, and never damaged.
+// A file that is truncated at any offset, with or without trailing zeros, is reported as torn, not as damaged.
 func TestTailProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawFile(t)
@@ -51,7 +50,7 @@ func TestTailProperty(t *testing.T) {
 		whole := &formattest.Builder{}
 		end, mark := int64(format.HeaderSize), int64(-1)
 		for _, r := range b.Records {
-			// The zeros may be what was cut off.
+			// A truncated record is complete again if the appended zeros equal the bytes that were cut off.
 			if r.End > size || !bytes.Equal(file[r.At:r.End], b.Bytes[r.At:r.End]) {
 				break
 			}
@@ -86,13 +85,13 @@ func TestTailProperty(t *testing.T) {
 			}
 		}
 		if tail.Complete && len(tail.Keys) != len(want) {
-			t.Errorf("cut at %d: all keys are said to be %v, want %v", cut, tail.Keys, want)
+			t.Errorf("cut at %d: the complete key list is %v, want %v", cut, tail.Keys, want)
 		}
 	})
 }
 
-// TestNothingGoodIsCutOff damages one byte and cuts the file: what FindTail says
-// is torn holds no whole record that was not damaged.
+// In a truncated file with one corrupted byte, the tail that FindTail reports as torn never contains an
+// intact record.
 func TestNothingGoodIsCutOff(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := drawFile(t)

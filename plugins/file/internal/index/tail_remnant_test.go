@@ -11,10 +11,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
 
-// TestWrittenOverBeacon has a file that ended at a beacon, with an end mark
-// behind it, and was opened again by a writer that writes over both: a beacon
-// without markers and records.
-func TestWrittenOverBeacon(t *testing.T) {
+// A reopened writer overwrites the file's final beacon and end mark with an empty beacon and short records.
+// The leftover old bytes count as a torn tail, not as damage.
+func TestRemnantOfAnOverwrittenBeaconIsTorn(t *testing.T) {
 	b := formattest.New(4096)
 	keys := []string{"orders", "orders.eu", "other"}
 	for _, k := range keys {
@@ -39,9 +38,9 @@ func TestWrittenOverBeacon(t *testing.T) {
 	}
 }
 
-// TestWrittenOverMark has an end mark around the place of a beacon, and a writer
-// that writes over it, with fewer markers in the beacon at that place.
-func TestWrittenOverMark(t *testing.T) {
+// A reopened writer overwrites an end mark that lies near a beacon, and writes a shorter beacon.
+// The leftover old bytes count as a torn tail, not as damage.
+func TestRemnantOfAnOverwrittenEndMarkIsTorn(t *testing.T) {
 	for fill := range 70 {
 		build := func() *formattest.Builder {
 			b := formattest.New(4096)

@@ -65,8 +65,8 @@ func TestTailOfSmallFiles(t *testing.T) {
 	}
 }
 
-// TestTornAnywhere cuts a file at every byte behind its first records, with
-// payloads that put record ends around the places of beacons.
+// FindTail returns the end of the last complete record wherever the file is truncated. The payload sizes
+// make records end near beacon offsets.
 func TestTornAnywhere(t *testing.T) {
 	for payload := 440; payload < 452; payload++ {
 		b := multiKeyFile(1024, 3, payload, "orders", "other")
@@ -79,7 +79,7 @@ func TestTornAnywhere(t *testing.T) {
 			if ends[n] {
 				want, last = n, last+1
 			}
-			// Only the first file is cut everywhere. The others differ near their beacons.
+			// Truncate only the first file at every byte. The other files differ from it only near their beacons.
 			if payload > 440 && (n+64)%1024 > 160 {
 				continue
 			}
@@ -110,7 +110,7 @@ func TestTornTails(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		behind []byte
-		damage string // "" = torn
+		damage string // the expected damage report; empty if the tail is only torn
 	}{
 		{"one zero", zeros[:1], ""},
 		{"zeros over beacons", zeros, ""},
@@ -137,7 +137,7 @@ func TestTornTails(t *testing.T) {
 			}
 			bad, err := index.CheckTail(bytes.NewReader(file), int64(len(file)), b.Header, int64(sound))
 			if err != nil || (bad == nil) != (tail.Damage == nil) {
-				t.Errorf("judged alone: %v and error %v", bad, err)
+				t.Errorf("CheckTail: %v and error %v", bad, err)
 			}
 			if test.damage == "" {
 				if tail.Damage != nil || tail.TornBytes != int64(len(test.behind)) {
@@ -152,8 +152,8 @@ func TestTornTails(t *testing.T) {
 	}
 }
 
-// TestTornLargeRecord has a torn record whose payload holds whole records: a
-// beacon that says how long it is proves that they are its payload.
+// A torn record's payload can itself contain valid records. They are recognized as payload only if a beacon
+// confirms the record's length; otherwise FindTail reports damage.
 func TestTornLargeRecord(t *testing.T) {
 	b := multiKeyFile(1024, 1, 10, "orders")
 	end := len(b.Bytes)
@@ -176,7 +176,7 @@ func TestTornLargeRecord(t *testing.T) {
 func TestDamageWithinTheLastInterval(t *testing.T) {
 	b := multiKeyFile(1024, 30, 100, "orders")
 	lastPlace := len(b.Bytes) / 1024 * 1024
-	var inner formattest.AddedRecord // whole, behind the last beacon, not the last
+	var inner formattest.AddedRecord // the first record after the last beacon, but not the file's last record
 	for _, r := range b.Records[:len(b.Records)-1] {
 		if r.At > int64(lastPlace) {
 			inner = r
@@ -230,7 +230,7 @@ func TestEndMarks(t *testing.T) {
 				want.TornBytes = n - behind.At
 			}
 			if _, ok := tail.Keys[format.EndKey]; ok {
-				t.Errorf("the mark is a key")
+				t.Errorf("the end mark is listed as a key")
 			}
 			tail.Keys = nil
 			want.Complete = tail.Complete
@@ -241,12 +241,12 @@ func TestEndMarks(t *testing.T) {
 	}
 }
 
-func TestComplete(t *testing.T) {
+func TestTailReportsWhetherItFoundAllKeys(t *testing.T) {
 	many := make([]string, 8)
 	for i := range many {
 		many[i] = fmt.Sprintf("key-%d", i)
 	}
-	// At 4096 a beacon has room for seven keys.
+	// With an interval of 4096 bytes, a beacon has room for seven keys.
 	for _, test := range []struct {
 		name     string
 		keys     []string

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// With any one bit of a position flipped it is refused, or stands where it stood
-// at some time before: nothing unsettled is left out, and no count is invented.
+// A position file with one flipped bit is either refused or loads as a state that was saved earlier.
 func TestFlippedBits(t *testing.T) {
 	d := &fakeDisk{}
 	tr := mustOpen(t, d)

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A position as it stands on disk.
+// The test pins the exact bytes of a position file.
 func TestFormat(t *testing.T) {
 	d := &fakeDisk{}
 	tr := mustOpen(t, d)
@@ -38,8 +38,8 @@ func TestFormat(t *testing.T) {
 			"80b083c59868" + "8002" + "00" + "00" + // state
 			"00000011" + "e27aca0d" + "01" + "03" + "0200" + "0250" + "0252" + "03" + "84b083c59868" + "0058" + // deliver
 			"00000006" + "4facfab5" + "03" + "02" + "0001" + "0101" + // 0 and 2 are settled
-			"00000004" + "385fc5b0" + "02" + "01" + "0101" + // 1 is handed out again
-			"00000004" + "0152aea2" + "04" + "00" + "ae0c", // moved
+			"00000004" + "385fc5b0" + "02" + "01" + "0101" + // 1 is redelivered
+			"00000004" + "0152aea2" + "04" + "00" + "ae0c", // advance
 			hex.EncodeToString(d.bytes[slotsOffset:])},
 	} {
 		if tt.got != tt.want {
@@ -64,8 +64,8 @@ func TestRuns(t *testing.T) {
 	}
 }
 
-// FuzzDecode reads any slot, with checksums that fit. What is understood says
-// the same when it is written anew.
+// FuzzDecode decodes arbitrary slots, optionally with corrected checksums. A slot that decodes must have
+// the same state after it is saved and loaded again.
 func FuzzDecode(f *testing.F) {
 	d := &fakeDisk{}
 	tr := mustOpen(f, d)
@@ -84,8 +84,8 @@ func FuzzDecode(f *testing.F) {
 	f.Add(d.bytes[slotsOffset:], true)
 	f.Add(d.bytes[slotsOffset:], false)
 	f.Add([]byte("lsps"), false)
-	f.Fuzz(func(t *testing.T, b []byte, mend bool) {
-		if mend {
+	f.Fuzz(func(t *testing.T, b []byte, fixChecksums bool) {
+		if fixChecksums {
 			b = withValidChecksums(b)
 		}
 		got, err := decodeSlot(b)

@@ -9,8 +9,7 @@ import (
 	"testing"
 )
 
-// What is said of a position that cannot be written names it once.
-func TestFailuresNameThePositionOnce(t *testing.T) {
+func TestWriteErrorNamesThePathOnce(t *testing.T) {
 	err := ioError("write", "/data/billing/orders.pos", &fs.PathError{Op: "write", Path: "/data/billing/orders.pos", Err: syscall.ENOSPC})
 	if want := "write position /data/billing/orders.pos: no space left on device"; err.Error() != want || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("got %q, want %q", err, want)

@@ -10,8 +10,8 @@ import (
 
 func pid() string { return strconv.Itoa(os.Getpid()) }
 
-// With more holes than it can hold a position stays where it is.
-func TestHolesAreBounded(t *testing.T) {
+// The saved position stops advancing once it tracks MaxUnsettled unacked records.
+func TestUnsettledRecordsAreBounded(t *testing.T) {
 	const more = 500
 	s, d := stream(MaxUnsettled+more+1), &fakeDisk{}
 	tr := mustOpen(t, d)
@@ -30,9 +30,9 @@ func TestHolesAreBounded(t *testing.T) {
 		t.Fatalf("full %v, %d unsettled, %d entries", tr.Full(), tr.Unsettled(), len(es))
 	}
 	if got, want := tr.Next(), s[MaxUnsettled].Place; got != want {
-		t.Errorf("next is %v, want the first record without a place, %v", got, want)
+		t.Errorf("next is %v, want the first untracked record, %v", got, want)
 	}
-	// What has no place is handed out again and settled all the same.
+	// Records beyond the limit are not saved, but can still be redelivered and acked.
 	beyond := es[MaxUnsettled:]
 	if err := tr.Settle([]Verdict{{Entry: beyond[0], Requeue: true}}); err != nil {
 		t.Fatal(err)
@@ -58,8 +58,7 @@ func TestHolesAreBounded(t *testing.T) {
 	}
 }
 
-// The widest state has its place in a slot.
-func TestWidestState(t *testing.T) {
+func TestLargestStateFitsInASlot(t *testing.T) {
 	tr := mustOpen(t, &fakeDisk{})
 	tr.stored.next = Place{Created: 1 << 62, Offset: 1 << 62}
 	for i := range MaxUnsettled {
@@ -70,7 +69,7 @@ func TestWidestState(t *testing.T) {
 	}
 }
 
-// A position does not grow with what is settled.
+// The position file does not grow with the number of settled records.
 func TestSizeIsBounded(t *testing.T) {
 	s, d := stream(2001), &fakeDisk{}
 	tr := mustOpen(t, d)
@@ -84,7 +83,7 @@ func TestSizeIsBounded(t *testing.T) {
 		if err := tr.Save(); err != nil {
 			t.Fatal(err)
 		}
-		for range 20 { // many changes
+		for range 20 { // each requeue logs a change
 			if err := tr.Settle([]Verdict{{Entry: es[0], Requeue: true}}); err != nil {
 				t.Fatal(err)
 			}

@@ -20,9 +20,9 @@ type fakeDisk struct {
 	bytes  []byte
 	last   write
 	writes int
-	fail   int  // writes that fail first,
-	short  int  // after so many bytes
-	failed bool // the last write
+	fail   int  // number of upcoming writes that fail
+	short  int  // bytes that a failing write still writes
+	failed bool // whether the last write failed
 	closed bool
 }
 
@@ -69,8 +69,8 @@ func (m *fakeDisk) Close() error { m.closed = true; return nil }
 // clone returns the disk as another process would find it.
 func (m *fakeDisk) clone() *fakeDisk { return &fakeDisk{bytes: slices.Clone(m.bytes)} }
 
-// torn returns a copy of the disk with only part of the last write: its first n bytes,
-// or all the others.
+// torn returns a copy of the disk with only part of the last write. If first is set, it keeps the write's
+// first n bytes; otherwise it keeps the rest.
 func (m *fakeDisk) torn(n int, first bool) *fakeDisk {
 	d := m.clone()
 	n = min(n, len(m.last.now))

@@ -25,15 +25,15 @@ type model struct {
 	records []RecordRef
 	disk    *fakeDisk
 	tracker *Tracker
-	now     wantState  // in memory
-	kept    wantState  // on disk
-	prior   wantState  // on disk before the last write
-	half    *wantState // of a write that failed: the disk is between kept and this
-	whole   bool       // the write before the last one did not fail
-	seen    int        // writes
+	now     wantState  // the expected state in memory
+	kept    wantState  // the expected state on disk
+	prior   wantState  // the state on disk before the last write
+	half    *wantState // the state that a failed write tried to save; the disk is between kept and half
+	whole   bool       // whether the write before the last one succeeded
+	seen    int        // number of disk writes that the model has processed
 	index   map[Place]int
-	out     map[int]*Entry // with the host
-	queued  []int          // to be handed out again, in order
+	out     map[int]*Entry // deliveries in flight
+	queued  []int          // records awaiting redelivery, in order
 }
 
 // wrote updates the model after a call that might have saved the position.
@@ -46,8 +46,8 @@ func (m *model) wrote(err error) {
 	case err == nil:
 		m.prior, m.kept, m.whole, m.half = m.kept, m.now.clone(), m.half == nil, nil
 	case m.half == nil:
-		said := m.now.clone()
-		m.half = &said
+		attempted := m.now.clone()
+		m.half = &attempted
 	}
 }
 
@@ -66,7 +66,7 @@ func (m *model) deliver(t *rapid.T) {
 	m.wrote(m.tracker.Save())
 }
 
-func (m *model) again(t *rapid.T) {
+func (m *model) redeliver(t *rapid.T) {
 	for range rapid.IntRange(1, 5).Draw(t, "n") {
 		e := m.tracker.PeekRedelivery()
 		if (e == nil) != (len(m.queued) == 0) {
@@ -78,7 +78,7 @@ func (m *model) again(t *rapid.T) {
 		i := m.queued[0]
 		m.queued = m.queued[1:]
 		if e.Place != m.records[i].Place {
-			t.Fatalf("place %v is handed out again, want %v", e.Place, m.records[i].Place)
+			t.Fatalf("redelivered %v, want %v", e.Place, m.records[i].Place)
 		}
 		if rapid.IntRange(0, 9).Draw(t, "drop") == 0 {
 			m.tracker.DropRedelivery()
@@ -157,7 +157,7 @@ func (m *model) read(t *rapid.T, d *fakeDisk) (*Tracker, wantState) {
 	for _, u := range pending(tr) {
 		i := m.index[u.place]
 		if i <= last {
-			t.Fatalf("record %d comes behind record %d", i, last)
+			t.Fatalf("record %d is listed after record %d", i, last)
 		}
 		got.counts[i], last = u.deliveries, i
 	}
@@ -215,7 +215,7 @@ func (m *model) close(t *rapid.T) {
 	m.reopen(t)
 }
 
-// tear loses a part of the last write.
+// tear checks the state that would be loaded if part of the last write were lost.
 func (m *model) tear(t *rapid.T) {
 	if m.half != nil || !m.whole || m.disk.writes < 2 {
 		return
@@ -224,26 +224,25 @@ func (m *model) tear(t *rapid.T) {
 	m.checkTornState(t, m.prior, m.kept, m.kept, got)
 }
 
-// checkTornState checks the state left by interrupted writes, which ranged from the
-// state first to the state last. It must keep every record that they did not settle,
-// and none that was settled earlier.
+// checkTornState checks the state loaded after interrupted writes, which tried to save the states first to last.
+// It must contain every record that is unsettled in both, and no record that was settled earlier.
 func (m *model) checkTornState(t *rapid.T, prior, first, last, got wantState) {
 	if got.next != prior.next && got.next != first.next && got.next != last.next {
 		t.Fatalf("next is %d, want %d, %d or %d", got.next, prior.next, first.next, last.next)
 	}
 	for i, n := range got.counts {
-		said := []uint32{prior.counts[i], first.counts[i], last.counts[i]}
+		saved := []uint32{prior.counts[i], first.counts[i], last.counts[i]}
 		_, before := prior.counts[i]
 		_, behind := first.counts[i]
 		_, end := last.counts[i]
-		if !before && !behind && !end || n < slices.Min(said) || n > slices.Max(said) {
-			t.Fatalf("record %d was handed out %d times, the writes said %d", i, n, said)
+		if !before && !behind && !end || n < slices.Min(saved) || n > slices.Max(saved) {
+			t.Fatalf("record %d has %d deliveries, the writes saved %d", i, n, saved)
 		}
 	}
 	for i := range first.counts {
 		_, left := last.counts[i]
 		if _, ok := got.counts[i]; !ok && left && i < got.next {
-			t.Fatalf("record %d is left out", i)
+			t.Fatalf("record %d is missing", i)
 		}
 	}
 }
@@ -268,7 +267,7 @@ func TestModel(t *testing.T) {
 				}
 			},
 			"deliver": m.deliver,
-			"again":   m.again,
+			"again":   m.redeliver,
 			"settle":  m.settle,
 			"release": m.release,
 			"seek":    m.seek,

@@ -18,9 +18,9 @@ func forcePathCheck(tr *Tracker) {
 	}
 }
 
-// A position that is removed or replaced while the group reads is written anew,
-// which is told once, and holds the lock of the new file.
-func TestPositionIsRemoved(t *testing.T) {
+// If the position file is deleted or replaced while in use, the tracker recreates it, locks the new file
+// and reports that once.
+func TestRemovedPositionFileIsRecreated(t *testing.T) {
 	for name, spoil := range map[string]func(t *testing.T, path string){
 		"the file": func(t *testing.T, path string) { remove(t, path) },
 		"the folder of all groups": func(t *testing.T, path string) {
@@ -39,7 +39,7 @@ func TestPositionIsRemoved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := filepath.Join(t.TempDir(), "groups")
-			tr := begun(t, folder)
+			tr := openAtStart(t, folder)
 			all := stream(6)
 			es := tr.Deliver(nil, all[:5], all[5].Place)
 			if err := tr.Settle(acks(es[0])); err != nil {
@@ -76,18 +76,18 @@ func TestPositionIsRemoved(t *testing.T) {
 	}
 }
 
-// Where another reader has begun a position in the place of one that was
-// removed, it is left alone and the first reader is told so.
+// If the position file is deleted and another reader creates a new one, the first reader gets a LockedError
+// and does not overwrite it.
 func TestPositionIsTakenOver(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "groups")
-	tr := begun(t, folder)
+	tr := openAtStart(t, folder)
 	all := stream(3)
 	es := tr.Deliver(nil, all[:2], all[2].Place)
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
 	remove(t, folder)
-	other := begun(t, folder)
+	other := openAtStart(t, folder)
 	forcePathCheck(tr)
 	var locked *LockedError
 	for _, e := range es {
@@ -104,7 +104,7 @@ func TestPositionIsTakenOver(t *testing.T) {
 	}
 }
 
-func begun(t *testing.T, folder string) *Tracker {
+func openAtStart(t *testing.T, folder string) *Tracker {
 	t.Helper()
 	tr, err := Open(folder, "billing", "orders", "")
 	if err != nil {

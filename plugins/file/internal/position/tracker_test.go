@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func opened(t *testing.T, folder, group, name string) *Tracker {
+func openTracker(t *testing.T, folder, group, name string) *Tracker {
 	t.Helper()
 	tr, err := Open(folder, group, name, "archive")
 	if err != nil {
@@ -20,14 +20,14 @@ func opened(t *testing.T, folder, group, name string) *Tracker {
 	return tr
 }
 
-func closed(t *testing.T, tr *Tracker) {
+func closeTracker(t *testing.T, tr *Tracker) {
 	t.Helper()
 	if err := tr.Close(); err != nil {
 		t.Error(err)
 	}
 }
 
-func takeBack(t *testing.T, tr *Tracker, but ...*Entry) {
+func refundAttempts(t *testing.T, tr *Tracker, but ...*Entry) {
 	t.Helper()
 	if err := tr.RefundAttempts(but...); err != nil {
 		t.Error(err)
@@ -44,7 +44,7 @@ func attempts(tr *Tracker) []uint32 {
 
 func TestAttempts(t *testing.T) {
 	folder, s := t.TempDir(), stream(10)
-	tr := opened(t, folder, "billing", "orders")
+	tr := openTracker(t, folder, "billing", "orders")
 	if !tr.IsNew() {
 		t.Error("a new group is not fresh")
 	}
@@ -56,9 +56,9 @@ func TestAttempts(t *testing.T) {
 		t.Fatal(err)
 	}
 	tr.Release(es[3])
-	closed(t, tr)
+	closeTracker(t, tr)
 
-	tr = opened(t, folder, "billing", "orders")
+	tr = openTracker(t, folder, "billing", "orders")
 	if tr.IsNew() || tr.Next() != s[4].Place || tr.Unsettled() != 3 {
 		t.Errorf("fresh %v, next %v, %d unsettled", tr.IsNew(), tr.Next(), tr.Unsettled())
 	}
@@ -66,25 +66,25 @@ func TestAttempts(t *testing.T) {
 		t.Errorf("last %v, %v, want %v", last, ok, s[3])
 	}
 	if d := cmp.Diff([]uint32{2, 2, 2}, attempts(tr)); d != "" {
-		t.Errorf("attempts in the second life (-want +got):\n%s", d)
+		t.Errorf("attempts after one reopen (-want +got):\n%s", d)
 	}
 	if err := tr.Save(); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 
-	tr = opened(t, folder, "billing", "orders")
+	tr = openTracker(t, folder, "billing", "orders")
 	if d := cmp.Diff([]uint32{3, 3, 3}, attempts(tr)); d != "" {
-		t.Errorf("attempts in the third life (-want +got):\n%s", d)
+		t.Errorf("attempts after two reopens (-want +got):\n%s", d)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 }
 
-// What is out at an end in order is not counted, unless it was released, is to
-// be handed out again, or is said to have been begun.
-func TestTakeBack(t *testing.T) {
+// RefundAttempts undoes the attempt of each in-flight delivery. Deliveries that were released, requeued or
+// passed as arguments keep their count.
+func TestRefundAttempts(t *testing.T) {
 	folder, s := t.TempDir(), stream(20)
-	tr := opened(t, folder, "billing", "orders")
+	tr := openTracker(t, folder, "billing", "orders")
 	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
@@ -94,42 +94,42 @@ func TestTakeBack(t *testing.T) {
 	}
 	again := tr.Redeliver()
 	tr.Release(es[3])
-	takeBack(t, tr, es[4], es[2], es[0])
+	refundAttempts(t, tr, es[4], es[2], es[0])
 	if again.Attempt != 1 || es[5].Attempt != 0 {
 		t.Errorf("attempts %d and %d are left", again.Attempt, es[5].Attempt)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 	for range 3 {
-		tr = opened(t, folder, "billing", "orders")
+		tr = openTracker(t, folder, "billing", "orders")
 		if tr.Next() != s[6].Place || tr.Unsettled() != 5 {
 			t.Errorf("next %v, %d unsettled", tr.Next(), tr.Unsettled())
 		}
 		if d := cmp.Diff([]uint32{2, 2, 2, 2, 1}, attempts(tr)); d != "" {
 			t.Errorf("attempts (-want +got):\n%s", d)
 		}
-		takeBack(t, tr)
-		closed(t, tr)
+		refundAttempts(t, tr)
+		closeTracker(t, tr)
 	}
-	// What is only taken back does not go on being so.
-	tr = opened(t, folder, "billing", "orders")
+	// A refund does not carry over: closing without RefundAttempts counts the attempts again.
+	tr = openTracker(t, folder, "billing", "orders")
 	attempts(tr)
-	closed(t, tr)
-	tr = opened(t, folder, "billing", "orders")
+	closeTracker(t, tr)
+	tr = openTracker(t, folder, "billing", "orders")
 	if d := cmp.Diff([]uint32{3, 3, 3, 3, 2}, attempts(tr)); d != "" {
-		t.Errorf("attempts behind a crash (-want +got):\n%s", d)
+		t.Errorf("attempts after a close without a refund (-want +got):\n%s", d)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 }
 
-// Where taking back cannot be written, all count, and what can be written is.
-func TestTakeBackOnAFullDisk(t *testing.T) {
+// If the refund cannot be saved, no record is lost and every delivery counts as an attempt.
+func TestRefundAttemptsOnAFullDisk(t *testing.T) {
 	s, d := stream(10), &fakeDisk{}
 	tr := mustOpen(t, d)
 	if err := tr.Reset(s[0].Place); err != nil {
 		t.Fatal(err)
 	}
 	tr.Deliver(nil, s[:3], s[3].Place)
-	takeBack(t, tr)
+	refundAttempts(t, tr)
 	d.fail, d.short = 1, 50
 	if err := tr.Close(); !errors.Is(err, errFull) || !d.closed {
 		t.Errorf("close: %v, closed %v", err, d.closed)
@@ -142,7 +142,7 @@ func TestTakeBackOnAFullDisk(t *testing.T) {
 
 func TestOneReaderForEachName(t *testing.T) {
 	folder := t.TempDir()
-	tr := opened(t, folder, "billing", "orders.*")
+	tr := openTracker(t, folder, "billing", "orders.*")
 	_, err := Open(folder, "billing", "orders.*", "second")
 	var locked *LockedError
 	if !errors.As(err, &locked) || locked.Group != "billing" || locked.Name != "orders.*" || locked.Path != tr.Path() {
@@ -151,11 +151,11 @@ func TestOneReaderForEachName(t *testing.T) {
 	if want := pid() + " archive"; locked.Holder != want {
 		t.Errorf("holder %q, want %q", locked.Holder, want)
 	}
-	others := []*Tracker{opened(t, folder, "billing", "orders.a"), opened(t, folder, "audit", "orders.*"), opened(t, folder, "billing", "*")}
-	closed(t, tr)
-	closed(t, opened(t, folder, "billing", "orders.*"))
+	others := []*Tracker{openTracker(t, folder, "billing", "orders.a"), openTracker(t, folder, "audit", "orders.*"), openTracker(t, folder, "billing", "*")}
+	closeTracker(t, tr)
+	closeTracker(t, openTracker(t, folder, "billing", "orders.*"))
 	for _, o := range others {
-		closed(t, o)
+		closeTracker(t, o)
 	}
 }
 
@@ -178,20 +178,20 @@ func TestNames(t *testing.T) {
 	}
 	folder := t.TempDir()
 	for _, name := range []string{"..", ".", "*", "-", "a*"} {
-		closed(t, opened(t, folder, "g", name))
+		closeTracker(t, openTracker(t, folder, "g", name))
 	}
 	if found, err := filepath.Glob(filepath.Join(folder, "g", "*.pos")); err != nil || len(found) != 5 {
 		t.Errorf("files %q, %v", found, err)
 	}
 }
 
-func TestFilesThatAreNoPositions(t *testing.T) {
+func TestInvalidPositionFilesAreRefused(t *testing.T) {
 	folder := t.TempDir()
-	tr := opened(t, folder, "g", "orders")
+	tr := openTracker(t, folder, "g", "orders")
 	if err := tr.Reset(Place{Created: 1, Offset: 128}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 	good, err := os.ReadFile(tr.Path())
 	if err != nil {
 		t.Fatal(err)
@@ -217,15 +217,15 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 			}
 		})
 	}
-	// A slot that is lost leaves the other one.
+	// If the newer slot is corrupt, the tracker loads the older one.
 	if err := os.WriteFile(tr.Path(), good, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	tr = opened(t, folder, "g", "orders")
+	tr = openTracker(t, folder, "g", "orders")
 	if err := tr.Reset(Place{Created: 1, Offset: 999}); err != nil {
 		t.Fatal(err)
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 	f, err := os.OpenFile(tr.Path(), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -234,11 +234,11 @@ func TestFilesThatAreNoPositions(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Close()
-	tr = opened(t, folder, "g", "orders")
+	tr = openTracker(t, folder, "g", "orders")
 	if tr.Next().Offset != 128 {
 		t.Errorf("next %v", tr.Next())
 	}
-	closed(t, tr)
+	closeTracker(t, tr)
 }
 
 // withChange appends a change to the encoded position b.
@@ -252,8 +252,7 @@ func withChange(b []byte, body ...byte) []byte {
 	return append(b[:slotsOffset+s.end], c...)
 }
 
-// The disk being full loses nothing: what could not be written is written later,
-// or comes again.
+// A full disk loses nothing. An unsaved ack is saved by the next write, or else its record is redelivered.
 func TestWritesThatFail(t *testing.T) {
 	s, d := stream(10), &fakeDisk{}
 	tr := mustOpen(t, d)
@@ -262,7 +261,7 @@ func TestWritesThatFail(t *testing.T) {
 		t.Fatalf("begin: %v", err)
 	}
 	if again := mustOpen(t, d.clone()); !again.IsNew() {
-		t.Error("half a state makes a position")
+		t.Error("a partly written state was loaded as a position")
 	}
 	es := tr.Deliver(nil, s[:4], s[4].Place)
 	if err := tr.Save(); err != nil {

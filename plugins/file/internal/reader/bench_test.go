@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// BenchmarkReplay replays a file from the page cache, without a look at
-// envelopes.
+// BenchmarkReplay replays a file from the page cache, without decoding envelopes.
 func BenchmarkReplay(b *testing.B) {
 	for _, size := range []int{512, 16 << 10} {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) { benchReplay(b, size, 1) })
@@ -56,8 +55,8 @@ func benchReplay(b *testing.B, size, keys int) {
 	b.SetBytes(int64(len(s.b)))
 }
 
-// BenchmarkTail is the way from a write to the cursor that waits for it, by a
-// notification of the file system and by a poke.
+// BenchmarkTail measures the latency from a write to a waiting cursor. The cursor is woken by a file system
+// notification ("notified") or by a call of Notify ("poked").
 func BenchmarkTail(b *testing.B) {
 	for _, poke := range []bool{false, true} {
 		b.Run(map[bool]string{false: "notified", true: "poked"}[poke], func(b *testing.B) {

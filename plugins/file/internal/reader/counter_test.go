@@ -34,7 +34,7 @@ func TestCounterAgreesWithAReplayFromTheCursor(t *testing.T) {
 			r.watcher.wake()
 			replay := cursor(t, r, name, Start{Kind: At, At: c.Place()}, true)
 			defer replay.Close()
-			return len(replayed(t, replay).records)
+			return len(readReplay(t, replay).records)
 		}
 		var rotations uint64
 		rt.Repeat(map[string]func(*rapid.T){
@@ -94,7 +94,7 @@ func TestCounterReadsRecordsOnceAndCachesNothing(t *testing.T) {
 		t.Errorf("read %d bytes for five small records", got)
 	}
 
-	count(t, c, 100)
+	readN(t, c, 100)
 	before = r.bytesRead.Load()
 	checkUnread(t, k, 9905)
 	if got := r.bytesRead.Load() - before; got > defaultSpanBytes+defaultChunk {
@@ -104,7 +104,7 @@ func TestCounterReadsRecordsOnceAndCachesNothing(t *testing.T) {
 
 // endsAfter is a context that ends once it has been checked a number of times.
 type endsAfter struct {
-	context.Context //nolint:containedctx // it is a context
+	context.Context //nolint:containedctx // the type wraps a context
 	checks          int
 }
 
@@ -171,7 +171,7 @@ func TestCounterLeavesOutWhatTheCursorWillSkip(t *testing.T) {
 		path, s := pathOf(t), newStream(1024, created)
 		s.write(t, path)
 		c := cursor(t, open(t, path, Options{}), "orders", Start{}, true)
-		replayed(t, c)
+		readReplay(t, c)
 		s.appendRecords(t, path, 10)
 		checkUnread(t, c.Counter(), 0)
 		c.Resume()
@@ -200,7 +200,7 @@ func TestCounterReadsNothingWhileItsCursorWaits(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{})
 	c := cursor(t, r, "orders", Start{}, false)
-	go c.Next(t.Context(), 1, 0) // until the test ends
+	go c.Next(t.Context(), 1, 0) // blocks until the test ends
 	awaitWaiter(t, r)
 	before := r.bytesRead.Load()
 	checkUnread(t, c.Counter(), 0)

@@ -48,41 +48,41 @@ func TestRotation(t *testing.T) {
 			for number := range uint64(3) {
 				s.appendRecords(t, path, 10)
 				if number > 0 {
-					// Told of by a rotation alone.
-					waiting := count(t, live, 10)
+					// Read the records that were appended before the last rotation.
+					waiting := readN(t, live, 10)
 					checkNoProblems(t, waiting)
 					check(t, waiting, 100, numbers(number*10-9, number*10))
 				}
 				s = rotate(t, s, path, number+1)
 			}
 			s.appendRecords(t, path, 5)
-			g := count(t, live, 15)
+			g := readN(t, live, 15)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(21, 35))
 			for _, c := range []*Cursor{slow, cursor(t, open(t, path, Options{}), "orders", Start{}, false)} {
-				g = count(t, c, 35)
+				g = readN(t, c, 35)
 				checkNoProblems(t, g)
 				check(t, g, 100, numbers(1, 35))
 			}
-			g = replayed(t, cursor(t, r, "orders", Start{}, true))
+			g = readReplay(t, cursor(t, r, "orders", Start{}, true))
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, 35))
 			if at := live.Place(); at.Created != s.header.Created || at.Offset != int64(len(s.b)) {
-				t.Errorf("stands at %v", at)
+				t.Errorf("the cursor is at %v", at)
 			}
 		})
 	}
 }
 
-// TestRotationRemoves has segments removed before they were read.
-func TestRotationRemoves(t *testing.T) {
+// If rotated files are deleted before a cursor reads them, it reports them once and continues with the next.
+func TestCursorReportsDeletedRotatedFiles(t *testing.T) {
 	s := newStream(1024, created)
 	path := pathOf(t)
 	s.write(t, path)
 	r := open(t, path, Options{})
 	live := cursor(t, r, "orders", Start{}, false)
 	s.appendRecords(t, path, 10)
-	count(t, live, 5)
+	readN(t, live, 5)
 	for number := range uint64(4) {
 		s = rotate(t, s, path, number+1)
 		s.appendRecords(t, path, 10)
@@ -92,21 +92,21 @@ func TestRotationRemoves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := count(t, live, 20)
+	g := readN(t, live, 20)
 	check(t, g, 100, numbers(31, 50))
 	if len(g.problems) != 1 || g.problems[0].Kind != Gone || g.problems[0].Path != segment.RotatedPath(path, 2) {
 		t.Errorf("problems %v, want that 2 and 3 are gone", g.problems)
 	}
 }
 
-// TestFileWrittenAnew truncates a file and writes another one in its place.
-func TestFileWrittenAnew(t *testing.T) {
+// If the file is rewritten in place, the cursor reports it and reads the new content from the start.
+func TestFileRewrittenInPlace(t *testing.T) {
 	t.Parallel()
 	for _, way := range watchModes {
 		for _, c := range []struct {
 			name     string
 			old, now int
-			at       int64 // creation of the new one
+			at       int64 // creation time of the new file
 		}{
 			{"shorter", 10, 5, created + 5},
 			{"longer", 10, 30, created + 5},
@@ -119,14 +119,14 @@ func TestFileWrittenAnew(t *testing.T) {
 				s.write(t, path)
 				r := open(t, path, way.o)
 				live := cursor(t, r, "orders", Start{}, false)
-				count(t, live, c.old)
+				readN(t, live, c.old)
 				n := newStream(1024, c.at)
 				if c.at == created {
 					n.now += 17
 				}
 				n.fill("orders", c.now, 100)
-				n.write(t, path) // in place
-				g := count(t, live, c.now)
+				n.write(t, path) // overwrites the same inode
+				g := readN(t, live, c.now)
 				check(t, g, 100, numbers(1, uint64(c.now)))
 				if len(g.problems) != 1 || g.problems[0].Kind != Replaced && g.problems[0].Kind != Shrunk {
 					t.Errorf("problems %v, want one: shrunk or replaced", g.problems)
@@ -136,8 +136,7 @@ func TestFileWrittenAnew(t *testing.T) {
 	}
 }
 
-// TestTruncatedThenWritten looks at the file between its truncation and its
-// new content.
+// The cursor reports a file that is truncated to zero bytes, then waits and reads its new content.
 func TestTruncatedThenWritten(t *testing.T) {
 	t.Parallel()
 	for _, way := range watchModes {
@@ -147,11 +146,11 @@ func TestTruncatedThenWritten(t *testing.T) {
 			path := pathOf(t)
 			s.write(t, path)
 			live := cursor(t, open(t, path, way.o), "orders", Start{}, false)
-			count(t, live, 10)
+			readN(t, live, 10)
 			if err := os.Truncate(path, 0); err != nil {
 				t.Fatal(err)
 			}
-			g := until(t, live, func(g *got) bool { return len(g.problems) > 0 })
+			g := readUntil(t, live, func(g *got) bool { return len(g.problems) > 0 })
 			if len(g.records) > 0 || g.problems[0].Kind != Shrunk {
 				t.Fatalf("got %d records, %v", len(g.records), g.problems)
 			}
@@ -160,14 +159,14 @@ func TestTruncatedThenWritten(t *testing.T) {
 			appendTo(t, path, n.b[:60])
 			expectNothing(t, live)
 			appendTo(t, path, n.b[60:])
-			g = count(t, live, 5)
+			g = readN(t, live, 5)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, 5))
 		})
 	}
 }
 
-// The file is cut and grows again between two reads, with records of the same size.
+// Between two reads, the file is truncated and grows again with records of the same size.
 func TestRewrittenTailIsNoticedWithTheLongestKey(t *testing.T) {
 	t.Parallel()
 	key, path := strings.Repeat("k", format.MaxKey), pathOf(t)
@@ -175,17 +174,17 @@ func TestRewrittenTailIsNoticedWithTheLongestKey(t *testing.T) {
 	old.fill(key, 5, 300)
 	old.write(t, path)
 	live := cursor(t, open(t, path, Options{}), key, Start{}, false)
-	count(t, live, 5)
+	readN(t, live, 5)
 	rewritten.fill(key, 2, 300)
 	rewritten.now++
 	rewritten.fill(key, 4, 300)
 	rewritten.write(t, path)
-	if g := count(t, live, 1); len(g.problems) == 0 || g.records[0].Sequence != 1 {
+	if g := readN(t, live, 1); len(g.problems) == 0 || g.records[0].Sequence != 1 {
 		t.Errorf("got records %v and problems %v, want a report and the file from its start", g.sequences(), g.problems)
 	}
 }
 
-// TestFileReplaced renames the file away and creates another one.
+// If the file is renamed and a new one created, the cursor finishes the old file, then reads the new one.
 func TestFileReplaced(t *testing.T) {
 	for _, way := range watchModes {
 		t.Run(way.name, func(t *testing.T) {
@@ -194,16 +193,16 @@ func TestFileReplaced(t *testing.T) {
 			path := pathOf(t)
 			s.write(t, path)
 			live := cursor(t, open(t, path, way.o), "orders", Start{}, false)
-			count(t, live, 10)
+			readN(t, live, 10)
 			old := path + ".old"
 			if err := os.Rename(path, old); err != nil {
 				t.Fatal(err)
 			}
-			s.appendRecords(t, old, 2) // the last words of its writer
+			s.appendRecords(t, old, 2) // the writer still appends to the renamed file
 			n := newStream(1024, created+9)
 			n.fill("orders", 5, 100)
 			n.write(t, path)
-			g := count(t, live, 7)
+			g := readN(t, live, 7)
 			check(t, g, 100, append(numbers(11, 12), numbers(1, 5)...))
 			if len(g.problems) != 1 || g.problems[0].Kind != Replaced {
 				t.Errorf("problems %v, want one: replaced", g.problems)
@@ -212,7 +211,7 @@ func TestFileReplaced(t *testing.T) {
 	}
 }
 
-// TestFileRemoved removes the file and creates another one much later.
+// The cursor reports a deleted file, and resumes when a new file appears later.
 func TestFileRemoved(t *testing.T) {
 	t.Parallel()
 	for _, way := range watchModes {
@@ -223,11 +222,11 @@ func TestFileRemoved(t *testing.T) {
 			path := pathOf(t)
 			s.write(t, path)
 			live := cursor(t, open(t, path, way.o), "orders", Start{}, false)
-			count(t, live, 10)
+			readN(t, live, 10)
 			if err := os.Remove(path); err != nil {
 				t.Fatal(err)
 			}
-			g := until(t, live, func(g *got) bool { return len(g.problems) > 0 })
+			g := readUntil(t, live, func(g *got) bool { return len(g.problems) > 0 })
 			if g.problems[0].Kind != Gone {
 				t.Errorf("problem %v, want gone", g.problems[0])
 			}
@@ -235,7 +234,7 @@ func TestFileRemoved(t *testing.T) {
 			n := newStream(1024, created+9)
 			n.fill("orders", 5, 100)
 			n.write(t, path)
-			g = count(t, live, 5)
+			g = readN(t, live, 5)
 			check(t, g, 100, numbers(1, 5))
 			if len(g.problems) != 1 || g.problems[0].Kind != Replaced {
 				t.Errorf("problems %v, want one: replaced", g.problems)
@@ -244,8 +243,7 @@ func TestFileRemoved(t *testing.T) {
 	}
 }
 
-// TestReplayAfterRotation begins a replay before a rotation can have been heard
-// of.
+// A replay reads across a rotation that the watcher has not noticed yet.
 func TestReplayAfterRotation(t *testing.T) {
 	t.Parallel()
 	s := newStream(1024, created)
@@ -255,16 +253,15 @@ func TestReplayAfterRotation(t *testing.T) {
 	live := cursor(t, r, "orders", Start{}, false)
 	replay := cursor(t, r, "orders", Start{}, true)
 	s.appendRecords(t, path, 10)
-	count(t, live, 10)
+	readN(t, live, 10)
 	expectNothing(t, live)
 	s = rotate(t, s, path, 1)
 	s.appendRecords(t, path, 10)
-	check(t, replayed(t, replay), 100, numbers(1, 20))
-	check(t, replayed(t, cursor(t, r, "orders", Start{}, true)), 100, numbers(1, 20))
+	check(t, readReplay(t, replay), 100, numbers(1, 20))
+	check(t, readReplay(t, cursor(t, r, "orders", Start{}, true)), 100, numbers(1, 20))
 }
 
-// TestFileCutShort takes whole records off the end of a file that stays the
-// same before them.
+// If complete records are cut off the end of the file, the cursor reports it and continues at the new end.
 func TestFileCutShort(t *testing.T) {
 	for _, way := range watchModes {
 		t.Run(way.name, func(t *testing.T) {
@@ -275,17 +272,17 @@ func TestFileCutShort(t *testing.T) {
 			o := way.o
 			o.Chunk = 1 << 10
 			live := cursor(t, open(t, path, o), "orders", Start{}, false)
-			count(t, live, 30)
+			readN(t, live, 30)
 			if err := os.Truncate(path, s.starts[20]); err != nil {
 				t.Fatal(err)
 			}
-			g := until(t, live, func(g *got) bool { return len(g.problems) > 0 })
+			g := readUntil(t, live, func(g *got) bool { return len(g.problems) > 0 })
 			if len(g.records) > 0 || g.problems[0].Kind != Shrunk {
 				t.Fatalf("got %d records, %v", len(g.records), g.problems)
 			}
 			s.b = s.b[:s.starts[20]]
 			s.appendRecords(t, path, 3)
-			g = count(t, live, 3)
+			g = readN(t, live, 3)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(31, 33))
 		})

@@ -16,7 +16,7 @@ func without(n, lost, upTo uint64) []uint64 {
 	return slices.DeleteFunc(numbers(1, n), func(i uint64) bool { return lost <= i && i <= upTo })
 }
 
-// TestDamagedPayload has one bit flipped in the payload of number 40 of 100.
+// A flipped bit in the payload of record 40 loses only that record, and is reported once.
 func TestDamagedPayload(t *testing.T) {
 	for _, interval := range []uint32{1024, 1 << 20} {
 		s := newStream(interval, created)
@@ -27,7 +27,7 @@ func TestDamagedPayload(t *testing.T) {
 		r := open(t, path, Options{Chunk: 2 << 10})
 		for _, live := range []bool{false, true} {
 			c := cursor(t, r, "orders", Start{}, !live)
-			g := until(t, c, func(g *got) bool { return len(g.records) == 99 && (live || g.caughtUp) })
+			g := readUntil(t, c, func(g *got) bool { return len(g.records) == 99 && (live || g.caughtUp) })
 			check(t, g, 100, without(100, 40, 40))
 			if len(g.problems) != 1 {
 				t.Fatalf("problems %v, want one", g.problems)
@@ -37,13 +37,12 @@ func TestDamagedPayload(t *testing.T) {
 				t.Errorf("problem %+v, want damage of number 40 at offset %d", p, s.starts[39])
 			}
 		}
-		other := replayed(t, cursor(t, r, "others", Start{}, true))
+		other := readReplay(t, cursor(t, r, "others", Start{}, true))
 		checkNoProblems(t, other)
 	}
 }
 
-// TestDamagedLength has a length that is not true, in a file with beacons and
-// in one without.
+// A record with a wrong length loses the records up to the next beacon, or to the end of a file without one.
 func TestDamagedLength(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -64,7 +63,7 @@ func TestDamagedLength(t *testing.T) {
 			s.fill("orders", 100, 100)
 			at := s.starts[39]
 			binary.BigEndian.PutUint32(s.b[at+1+6+24:], c.length)
-			// The first record that begins behind the next beacon.
+			// Find the first record that starts after the next beacon.
 			next := uint64(101)
 			place := format.NextBeaconOffset(at+1, c.interval)
 			for i, start := range s.starts {
@@ -75,7 +74,7 @@ func TestDamagedLength(t *testing.T) {
 			}
 			path := pathOf(t)
 			s.write(t, path)
-			g := replayed(t, cursor(t, open(t, path, Options{Chunk: 2 << 10}), "orders", Start{}, true))
+			g := readReplay(t, cursor(t, open(t, path, Options{Chunk: 2 << 10}), "orders", Start{}, true))
 			check(t, g, 100, without(100, 40, next-1))
 			if len(g.problems) != 1 || g.problems[0].Kind != Damage || g.problems[0].Offset != at || g.problems[0].Sequence != 40 {
 				t.Fatalf("problems %v, want damage of number 40 at offset %d", g.problems, at)
@@ -91,8 +90,7 @@ func TestDamagedLength(t *testing.T) {
 	}
 }
 
-// TestDamageAtTheTail is damage behind which no beacon stands yet: a live
-// cursor tells of it once and goes on behind the next beacon.
+// If no beacon follows the damage yet, a live cursor reports it once and resumes after the next beacon.
 func TestDamageAtTheTail(t *testing.T) {
 	t.Parallel()
 	s := newStream(4096, created)
@@ -101,12 +99,12 @@ func TestDamageAtTheTail(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{})
 	c := cursor(t, r, "orders", Start{}, false)
-	count(t, c, 10)
+	readN(t, c, 10)
 	at := len(s.b)
 	s.fill("orders", 1, 100)
 	s.b[at] = 0xff
 	appendTo(t, path, s.b[at:])
-	g := until(t, c, func(g *got) bool { return len(g.problems) > 0 })
+	g := readUntil(t, c, func(g *got) bool { return len(g.problems) > 0 })
 	if p := g.problems[0]; p.Kind != Damage || p.Offset != int64(at) {
 		t.Errorf("problem %v", p)
 	}
@@ -118,12 +116,12 @@ func TestDamageAtTheTail(t *testing.T) {
 	first := s.seqs["orders"]
 	s.fill("orders", 5, 100)
 	appendTo(t, path, s.b[rest:])
-	g = count(t, c, 6)
+	g = readN(t, c, 6)
 	checkNoProblems(t, g)
 	check(t, g, 100, numbers(first, first+5))
 }
 
-// TestTornTail cuts a file within its last record.
+// If the last record is incomplete, a replay reports a torn tail, while a live cursor waits for more data.
 func TestTornTail(t *testing.T) {
 	t.Parallel()
 	s := newStream(1024, created)
@@ -136,9 +134,9 @@ func TestTornTail(t *testing.T) {
 		}
 		r := open(t, path, Options{})
 		live := cursor(t, r, "orders", Start{}, false)
-		checkNoProblems(t, count(t, live, 19))
+		checkNoProblems(t, readN(t, live, 19))
 		expectNothing(t, live)
-		g := replayed(t, cursor(t, r, "orders", Start{}, true))
+		g := readReplay(t, cursor(t, r, "orders", Start{}, true))
 		check(t, g, 300, numbers(1, 19))
 		if len(g.problems) != 1 || g.problems[0].Kind != TornTail || g.problems[0].Skipped != int64(cut)-g.problems[0].Offset {
 			t.Errorf("cut at %d: problems %v, want a torn tail", cut, g.problems)
@@ -151,7 +149,7 @@ func TestTornTail(t *testing.T) {
 		n.b, n.seqs = slices.Clone(s.b[:s.starts[19]]), map[string]uint64{"orders": 19}
 		n.fill("orders", 5, 300)
 		appendTo(t, path, n.b[s.starts[19]:])
-		g = count(t, live, 5)
+		g = readN(t, live, 5)
 		checkNoProblems(t, g)
 		check(t, g, 300, numbers(20, 24))
 	}
@@ -163,7 +161,7 @@ func TestZeroTail(t *testing.T) {
 	path := pathOf(t)
 	s.write(t, path)
 	appendTo(t, path, make([]byte, 5000))
-	g := replayed(t, cursor(t, open(t, path, Options{}), "orders", Start{}, true))
+	g := readReplay(t, cursor(t, open(t, path, Options{}), "orders", Start{}, true))
 	check(t, g, 100, numbers(1, 3))
 	if len(g.problems) != 1 || g.problems[0].Kind != TornTail {
 		t.Errorf("problems %v, want a torn tail", g.problems)
@@ -182,7 +180,7 @@ func TestBeaconAtTheEnd(t *testing.T) {
 	path := pathOf(t)
 	s.write(t, path)
 	r := open(t, path, Options{})
-	g := replayed(t, cursor(t, r, "orders", Start{}, true))
+	g := readReplay(t, cursor(t, r, "orders", Start{}, true))
 	checkNoProblems(t, g)
 	if len(g.records) != 4 {
 		t.Errorf("%d records, want 4", len(g.records))
@@ -191,13 +189,12 @@ func TestBeaconAtTheEnd(t *testing.T) {
 	from := len(s.b)
 	s.fill("orders", 1, 100)
 	appendTo(t, path, s.b[from:])
-	g = count(t, live, 1)
+	g = readN(t, live, 1)
 	checkNoProblems(t, g)
 	check(t, g, 100, numbers(5, 5))
 }
 
-// TestDamageEverywhere has a damaged record behind each beacon, which is to cost
-// no more than what is read up to the next one.
+// With a damaged record after every beacon, the total bytes read stay within a small multiple of the file size.
 func TestDamageEverywhere(t *testing.T) {
 	s := newStream(1024, created)
 	s.fill("orders", 3000, 100)
@@ -211,7 +208,7 @@ func TestDamageEverywhere(t *testing.T) {
 	path := pathOf(t)
 	s.write(t, path)
 	r := open(t, path, Options{})
-	g := replayed(t, cursor(t, r, "orders", Start{}, true))
+	g := readReplay(t, cursor(t, r, "orders", Start{}, true))
 	if n := int64(len(g.problems)); len(g.records) > 0 || n < damaged-1 || n > damaged {
 		t.Errorf("got %d records and %d problems, want none and %d", len(g.records), n, damaged)
 	}
@@ -223,7 +220,7 @@ func TestDamageEverywhere(t *testing.T) {
 	s.b[s.starts[1]] = 0xff
 	s.write(t, path)
 	chunks := r.bytesRead.Load()
-	g = replayed(t, cursor(t, r, "orders", Start{}, true))
+	g = readReplay(t, cursor(t, r, "orders", Start{}, true))
 	if read := r.bytesRead.Load() - chunks; len(g.problems) != 1 || read > int64(2*len(s.b)) {
 		t.Errorf("one damaged record: %d problems, %d bytes read of %d", len(g.problems), read, len(s.b))
 	}

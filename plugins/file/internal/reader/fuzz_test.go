@@ -52,7 +52,7 @@ func linear(b []byte, interval uint32) (out []Record) {
 	return out
 }
 
-// FuzzReplay replays arbitrary content behind a good header.
+// FuzzReplay replays a valid header followed by arbitrary bytes, and compares the result with linear.
 func FuzzReplay(f *testing.F) {
 	s := newStream(1024, created)
 	s.fill("orders", 5, 100)
@@ -80,11 +80,11 @@ func FuzzReplay(f *testing.F) {
 			"*":      slices.DeleteFunc(slices.Clone(want), func(r Record) bool { return r.Key == format.PrimeKey }),
 			"orders": slices.DeleteFunc(slices.Clone(want), func(r Record) bool { return r.Key != "orders" }),
 		} {
-			g := replayed(t, cursor(t, r, name, Start{}, true))
+			g := readReplay(t, cursor(t, r, name, Start{}, true))
 			if !slices.EqualFunc(g.records, wanted, func(a, b Record) bool {
 				return a.Key == b.Key && a.Sequence == b.Sequence && a.Time == b.Time && string(a.Payload) == string(b.Payload)
 			}) {
-				t.Errorf("%s: got %d records, problems %v; a linear look finds %d", name, len(g.records), g.problems, len(wanted))
+				t.Errorf("%s: got %d records, problems %v; the reference reader found %d", name, len(g.records), g.problems, len(wanted))
 			}
 		}
 	})
@@ -110,7 +110,7 @@ func FuzzFile(f *testing.F) {
 		for _, start := range []Start{{}, {Kind: End}, {Kind: Time, Time: created + 5}, {Kind: Sequence, Sequence: 3}, {Kind: At, At: Place{created, 300}}} {
 			c, err := r.Cursor(Pattern("orders"), start, true)
 			if err == nil {
-				replayed(t, c)
+				readReplay(t, c)
 			}
 		}
 	})

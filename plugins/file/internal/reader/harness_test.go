@@ -29,7 +29,7 @@ type stream struct {
 	header format.Header
 	b      []byte
 	seqs   map[string]uint64
-	starts []int64 // of the records, behind a beacon that stands before them
+	starts []int64 // start offset of each record, after any beacon that precedes it
 	now    int64
 }
 
@@ -84,7 +84,7 @@ func (s *stream) write(t testing.TB, path string) {
 	}
 }
 
-// fill adds n records of one key with payloads that tell them apart.
+// fill adds n records of one key, each with a distinct payload.
 func (s *stream) fill(key string, n, size int) {
 	for range n {
 		s.add(key, payload(key, s.seqs[key]+1, size))
@@ -102,7 +102,7 @@ func payload(key string, seq uint64, size int) []byte {
 
 func pathOf(t testing.TB) string { return filepath.Join(tempdir.Real(t), "orders.ss") }
 
-// open returns a reader that is closed with the test.
+// open returns a reader that is closed when the test ends.
 func open(t testing.TB, path string, o Options) *Reader {
 	t.Helper()
 	r, err := New(path, o)
@@ -145,8 +145,8 @@ func (g *got) add(b Batch) {
 	g.ended = g.ended || b.Ended
 }
 
-// until reads until enough returns true.
-func until(t testing.TB, c *Cursor, enough func(*got) bool) got {
+// readUntil reads until enough returns true.
+func readUntil(t testing.TB, c *Cursor, enough func(*got) bool) got {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
@@ -161,19 +161,19 @@ func until(t testing.TB, c *Cursor, enough func(*got) bool) got {
 	return g
 }
 
-// replayed reads to the end of a replay.
-func replayed(t testing.TB, c *Cursor) got {
+// readReplay reads to the end of a replay.
+func readReplay(t testing.TB, c *Cursor) got {
 	t.Helper()
-	return until(t, c, func(g *got) bool { return g.caughtUp })
+	return readUntil(t, c, func(g *got) bool { return g.caughtUp })
 }
 
-// count reads n records.
-func count(t testing.TB, c *Cursor, n int) got {
+// readN reads n records.
+func readN(t testing.TB, c *Cursor, n int) got {
 	t.Helper()
-	return until(t, c, func(g *got) bool { return len(g.records) >= n })
+	return readUntil(t, c, func(g *got) bool { return len(g.records) >= n })
 }
 
-// expectNothing wakes the cursor a few times and fails if it returns anything.
+// expectNothing fails the test if the cursor returns a batch within a short timeout.
 func expectNothing(t testing.TB, c *Cursor) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*tailGrace)
@@ -214,7 +214,7 @@ func check(t testing.TB, g got, size int, want []uint64) {
 	}
 }
 
-// checkNoProblems fails on problems.
+// checkNoProblems fails the test if the cursor reported a problem.
 func checkNoProblems(t testing.TB, g got) {
 	t.Helper()
 	for _, p := range g.problems {

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
 
-// TestStartsInSixteenGiB starts in a file of 16 GiB and reads little more of it
-// than the record that it delivers.
+// A cursor that starts deep in a 16 GiB file reads little more than the record that it delivers.
 func TestStartsInSixteenGiB(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs messages of the largest size; make test runs it")

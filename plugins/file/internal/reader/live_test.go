@@ -53,7 +53,7 @@ func TestLive(t *testing.T) {
 			r := open(t, path, way.o)
 			all := cursor(t, r, "orders", Start{}, false)
 			tail := cursor(t, r, "orders", Start{Kind: End}, false)
-			check(t, count(t, all, 10), 100, numbers(1, 10))
+			check(t, readN(t, all, 10), 100, numbers(1, 10))
 			for i := range uint64(20) {
 				done := make(chan struct{})
 				go func() {
@@ -61,21 +61,21 @@ func TestLive(t *testing.T) {
 					awaitWaiter(t, r)
 					appendTo(t, path, s.add("orders", payload("orders", 11+i, 100)))
 				}()
-				g := count(t, tail, 1)
+				g := readN(t, tail, 1)
 				<-done
 				checkNoProblems(t, g)
 				check(t, g, 100, numbers(11+i, 11+i))
 			}
-			g := count(t, all, 20)
+			g := readN(t, all, 20)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(11, 30))
 		})
 	}
 }
 
-// TestRecordInTheMaking is a record of 300 KiB that comes in seven pieces, one
-// of which ends at a beacon's place and one within a beacon.
-func TestRecordInTheMaking(t *testing.T) {
+// A cursor waits for a 300 KiB record that is written in pieces. One piece ends exactly at a beacon offset,
+// and another inside the beacon.
+func TestCursorWaitsForAPartlyWrittenRecord(t *testing.T) {
 	for _, way := range watchModes {
 		for _, replaced := range []bool{false, true} {
 			t.Run(way.name, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestRecordInTheMaking(t *testing.T) {
 						appendTo(t, path, s.b[at:cut])
 						at = cut
 						if replaced && cut == 200_000 {
-							// A writer that starts again cuts the tail off and writes another record.
+							// Simulate a restarted writer, which truncates the torn tail and writes a different record.
 							if err := os.Truncate(path, from); err != nil {
 								t.Error(err)
 							}
@@ -109,7 +109,7 @@ func TestRecordInTheMaking(t *testing.T) {
 						}
 					}
 				}()
-				g := count(t, cur, 1)
+				g := readN(t, cur, 1)
 				<-done
 				checkNoProblems(t, g)
 				if replaced {
@@ -134,16 +134,16 @@ func TestEndMark(t *testing.T) {
 	live := cursor(t, r, "orders", Start{}, false)
 	tail := cursor(t, r, "orders", Start{Kind: End}, false)
 	replay := cursor(t, r, "orders", Start{}, true)
-	g := until(t, live, func(g *got) bool { return g.ended })
+	g := readUntil(t, live, func(g *got) bool { return g.ended })
 	check(t, g, 100, numbers(1, 5))
 	expectNothing(t, live)
 	expectNothing(t, tail)
-	if g := replayed(t, replay); g.ended || len(g.records) != 5 {
+	if g := readReplay(t, replay); g.ended || len(g.records) != 5 {
 		t.Errorf("replay: %d records, ended %v", len(g.records), g.ended)
 	}
 
 	t.Run("written over", func(t *testing.T) {
-		// The next record is shorter than the mark, whose end stays behind it.
+		// The next record is shorter than the end mark, so the rest of the mark stays in the file.
 		s.b = s.b[:at]
 		rec := s.add("orders", nil)
 		if len(rec) >= len(mark) {
@@ -159,7 +159,7 @@ func TestEndMark(t *testing.T) {
 		}
 		r.Notify()
 		for _, c := range []*Cursor{live, tail} {
-			g := count(t, c, 1)
+			g := readN(t, c, 1)
 			checkNoProblems(t, g)
 			expectNothing(t, c)
 		}
@@ -167,7 +167,7 @@ func TestEndMark(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []*Cursor{live, tail} {
-			g := count(t, c, 1)
+			g := readN(t, c, 1)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(7, 7))
 		}
@@ -176,17 +176,16 @@ func TestEndMark(t *testing.T) {
 		b := append(s.mark(), s.add("orders", payload("orders", 8, 100))...)
 		appendTo(t, path, b)
 		for _, c := range []*Cursor{live, tail, cursor(t, r, "orders", Start{}, true)} {
-			g := until(t, c, func(g *got) bool { return len(g.records) > 0 && g.records[len(g.records)-1].Sequence == 8 })
+			g := readUntil(t, c, func(g *got) bool { return len(g.records) > 0 && g.records[len(g.records)-1].Sequence == 8 })
 			checkNoProblems(t, g)
 			if g.ended {
-				t.Error("ended by a mark that records follow")
+				t.Error("the cursor ended at an end mark that is followed by records")
 			}
 		}
 	})
 }
 
-// TestLargeRecordIsNotReadAgain has a record come in many pieces: it is read
-// once when it is whole, beside looks at its beginning.
+// A large record that is written in many pieces is read in full only once, when it is complete.
 func TestLargeRecordIsNotReadAgain(t *testing.T) {
 	s := newStream(1<<20, created)
 	path := pathOf(t)
@@ -195,7 +194,7 @@ func TestLargeRecordIsNotReadAgain(t *testing.T) {
 	c := cursor(t, r, "orders", Start{}, false)
 	s.fill("orders", 1, 8<<20)
 	done := make(chan got)
-	go func() { done <- count(t, c, 1) }()
+	go func() { done <- readN(t, c, 1) }()
 	const piece = 100_000
 	for at := format.HeaderSize; at < len(s.b); at += piece {
 		awaitWaiter(t, r)
@@ -209,8 +208,7 @@ func TestLargeRecordIsNotReadAgain(t *testing.T) {
 	}
 }
 
-// TestFalseLengthAtTheTail has a length that is not true: a live cursor waits
-// no longer than for the next beacon.
+// If a corrupt length points past the end of the file, a live cursor waits only until the next beacon.
 func TestFalseLengthAtTheTail(t *testing.T) {
 	s := newStream(1<<20, created)
 	s.fill("orders", 10, 100)
@@ -218,7 +216,7 @@ func TestFalseLengthAtTheTail(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{})
 	c := cursor(t, r, "orders", Start{}, false)
-	count(t, c, 10)
+	readN(t, c, 10)
 	from := len(s.b)
 	s.fill("orders", 1, 100)
 	s.b[from+1+6+24] = 3 // 48 MiB
@@ -230,13 +228,13 @@ func TestFalseLengthAtTheTail(t *testing.T) {
 	first := s.seqs["orders"] + 1
 	s.fill("orders", 200, 1000)
 	appendTo(t, path, s.b[from:])
-	g := until(t, c, func(g *got) bool {
+	g := readUntil(t, c, func(g *got) bool {
 		return len(g.records) > 0 && g.records[len(g.records)-1].Sequence == s.seqs["orders"]
 	})
 	if len(g.problems) != 1 || g.problems[0].Kind != Damage || g.problems[0].Sequence != 11 {
 		t.Errorf("problems %v, want damage of number 11", g.problems)
 	}
 	if g.records[0].Sequence > first {
-		t.Errorf("goes on at %d, want %d or earlier", g.records[0].Sequence, first)
+		t.Errorf("resumed at %d, want %d or earlier", g.records[0].Sequence, first)
 	}
 }

@@ -20,8 +20,7 @@ type lentBatch struct {
 	loan    *Loan
 }
 
-// sizeOf derives a record's size from its number. Most are small, and some exceed a
-// chunk.
+// sizeOf derives a record's size from its sequence. Most records are small, and some exceed a chunk.
 func sizeOf(seq uint64) int {
 	if seq%61 == 0 {
 		return int(seq * 41 % 50_000)
@@ -29,7 +28,7 @@ func sizeOf(seq uint64) int {
 	return int(seq * 7 % 700)
 }
 
-// patternedPayload returns a payload in which every byte depends on its record.
+// patternedPayload returns a payload in which every byte is derived from key and seq.
 func patternedPayload(key string, seq uint64) []byte {
 	p := payload(key, seq, sizeOf(seq))
 	for i := range p[len(key)+2:] {
@@ -38,8 +37,8 @@ func patternedPayload(key string, seq uint64) []byte {
 	return p
 }
 
-// mixed writes a file with records of all sizes under three keys.
-func mixed(t *testing.T, n int) (path string, starts []int64) {
+// writeMixedFile writes a file with records of all sizes under three keys.
+func writeMixedFile(t *testing.T, n int) (path string, starts []int64) {
 	t.Helper()
 	s := newStream(16<<10, created)
 	for i := range n {
@@ -52,7 +51,7 @@ func mixed(t *testing.T, n int) (path string, starts []int64) {
 	return path, s.starts
 }
 
-// intact reports whether records are what was written.
+// intact checks that each record has the payload that was written, and reports whether all do.
 func intact(t *testing.T, what string, rs []Record) bool {
 	t.Helper()
 	for i := range rs {
@@ -64,16 +63,15 @@ func intact(t *testing.T, what string, rs []Record) bool {
 	return true
 }
 
-// Whatever cursors do beside one another, what they lent stays as it is until it
-// is spent, and what they did not lend for good: they come and go, move, read
-// single records again, stand in the same chunks, which leave the cache.
+// Lent records stay intact until their loan is released, and records that were never lent stay intact forever.
+// Meanwhile, concurrent cursors open, close, seek and reread, and the cache evicts the chunks that they share.
 func TestLentMemoryUnderLoad(t *testing.T) {
 	const n, cursors, rounds = 2000, 4, 4
-	path, starts := mixed(t, n)
+	path, starts := writeMixedFile(t, n)
 	r := open(t, path, Options{Chunk: 20 << 10, Cache: 150 << 10})
-	back := make(chan lentBatch, 64) // spent on a goroutine of its own
-	var spending, reading sync.WaitGroup
-	spending.Go(func() {
+	back := make(chan lentBatch, 64) // a separate goroutine releases these batches
+	var releasing, reading sync.WaitGroup
+	releasing.Go(func() {
 		var held []lentBatch
 		for l := range back {
 			held = append(held, l)
@@ -93,20 +91,20 @@ func TestLentMemoryUnderLoad(t *testing.T) {
 	for k := range cursors {
 		reading.Go(func() {
 			for round := range rounds {
-				if k == 0 || round%cursors != k { // at times alone
+				if k == 0 || round%cursors != k { // skip some rounds, to vary the number of open cursors
 					readRandomly(t, r, []string{"orders*", "orders1"}[(k+round)%2], starts, back)
 				}
 			}
 		})
 	}
 	reading.Wait()
-	for range 2 { // alone for sure
+	for range 2 { // finish with a single cursor
 		readRandomly(t, r, "orders*", starts, back)
 	}
 	close(back)
-	spending.Wait()
+	releasing.Wait()
 	if len(r.cache.spareBuffers) == 0 {
-		t.Error("no memory is used again")
+		t.Error("no buffer was freed for reuse")
 	}
 }
 
@@ -158,19 +156,18 @@ func readRandomly(t *testing.T, r *Reader, name string, starts []int64, back cha
 	intact(t, "kept", kept)
 }
 
-// What is spent is overwritten at once where the build says so: else tests show
-// nothing.
-func TestSpentMemoryIsOverwritten(t *testing.T) {
+// Poison builds overwrite released memory at once. The other loan tests rely on this to detect early reuse.
+func TestReleasedMemoryIsPoisoned(t *testing.T) {
 	if !poison.On {
 		t.Skip("needs the race detector or the tag poison")
 	}
-	path, _ := mixed(t, 400)
+	path, _ := writeMixedFile(t, 400)
 	r := open(t, path, Options{Chunk: 20 << 10})
 	c := cursor(t, r, "orders*", Start{}, true)
 	defer c.Close()
 	var loan Loan
 	var first []byte
-	for range 2 { // the second one passes the chunk of the first
+	for range 2 { // the second batch moves the cursor past the first batch's chunk
 		b, err := c.Next(t.Context(), 200, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -190,14 +187,13 @@ func TestSpentMemoryIsOverwritten(t *testing.T) {
 	}
 	loan.Release()
 	if bytes.Count(first, []byte{poison.Byte}) != len(first) {
-		t.Errorf("not overwritten once spent: %.40q", first)
+		t.Errorf("not overwritten after Release: %.40q", first)
 	}
 }
 
-// A cursor that was closed counts no more: it takes nothing out of the cache,
-// where another one may be about to read.
-func TestNextOfAClosedCursorLetsNothingGo(t *testing.T) {
-	path, _ := mixed(t, 400)
+// Next on a closed cursor must not evict chunks from the cache, because another cursor may still need them.
+func TestNextOnAClosedCursorEvictsNothing(t *testing.T) {
+	path, _ := writeMixedFile(t, 400)
 	r := open(t, path, Options{Chunk: 20 << 10})
 	a, b := cursor(t, r, "orders*", Start{}, true), cursor(t, r, "orders*", Start{}, true)
 	defer b.Close()
@@ -214,6 +210,6 @@ func TestNextOfAClosedCursorLetsNothingGo(t *testing.T) {
 		t.Errorf("Next of a closed cursor: %v", err)
 	}
 	if n := len(b.src.chunks); n != before || len(r.cache.spareBuffers) > 0 {
-		t.Errorf("%d of %d chunks are left, %d are to be written over", n, before, len(r.cache.spareBuffers))
+		t.Errorf("%d of %d chunks are left, %d buffers are free for reuse", n, before, len(r.cache.spareBuffers))
 	}
 }

@@ -9,9 +9,8 @@ import (
 	"testing"
 )
 
-// What is not spent stays as it is, whatever is read on into other memory; what
-// is spent is as it was written until the next call.
-func TestSpentMemoryIsUsedAgain(t *testing.T) {
+// Released buffers are reused. A batch that is never released stays intact, whatever is read later.
+func TestReleasedBuffersAreReused(t *testing.T) {
 	const n, size = 4000, 300
 	s := newStream(1<<20, created)
 	for i := range n {
@@ -34,7 +33,7 @@ func TestSpentMemoryIsUsedAgain(t *testing.T) {
 				t.Errorf("%d cursors are counted after all were closed", n)
 			}
 			if cursors == 1 && len(r.cache.spareBuffers) == 0 {
-				t.Error("no memory is used again")
+				t.Error("no buffer was freed for reuse")
 			}
 		})
 	}
@@ -74,7 +73,7 @@ func replayAndRelease(t *testing.T, r *Reader, n, size, kind int) {
 		switch {
 		case i%(kind+40) == 0:
 			kept = append(kept, b.Records...)
-		case i%30 == 3 && len(b.Records) > 0: // one is read again, and kept
+		case i%30 == 3 && len(b.Records) > 0: // reread one record and keep it
 			rec, err := c.Read(t.Context(), b.Records[0].At)
 			if err != nil {
 				t.Error(err)
@@ -105,9 +104,8 @@ func verify(t *testing.T, rs []Record, size int) {
 	}
 }
 
-// A batch goes on over the end of a chunk as far as it is known that there is
-// more.
-func TestBatchGoesOnOverChunks(t *testing.T) {
+// A batch continues across chunk boundaries, up to its limits, while more records are available.
+func TestBatchSpansChunks(t *testing.T) {
 	const n, size = 1000, 300
 	s := newStream(1<<20, created)
 	for range n {

@@ -13,9 +13,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLiveProperty has writers do what writers do to the files of a path while
-// cursors look at any moment: each cursor gets every record once, in order, and
-// nothing is a problem.
+// While a simulated writer appends, crashes, writes end marks and rotates, every cursor receives each record
+// once and in order, and reports no problem.
 func TestLiveProperty(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		path := pathOf(t)
@@ -134,7 +133,7 @@ func drainAll(t *rapid.T, r *Reader, all []*follower) {
 	}
 }
 
-// step takes one batch, if there is one without waiting.
+// step reads one batch without blocking, and reports whether there was one.
 func (f *follower) step(t *rapid.T) bool {
 	b, err := f.c.Next(&noWaitContext{Context: context.Background()}, 3, 0)
 	if errors.Is(err, context.Canceled) {

@@ -32,7 +32,7 @@ func TestReplay(t *testing.T) {
 			s.write(t, path)
 			r := open(t, path, Options{Chunk: c.chunk})
 			cur := cursor(t, r, "orders", Start{}, true)
-			g := replayed(t, cur)
+			g := readReplay(t, cur)
 			checkNoProblems(t, g)
 			check(t, g, c.size, numbers(1, c.n))
 			for i, rec := range g.records {
@@ -41,7 +41,7 @@ func TestReplay(t *testing.T) {
 				}
 			}
 			if want := (Place{created, int64(len(s.b))}); cur.Place() != want {
-				t.Errorf("stands at %v, want %v", cur.Place(), want)
+				t.Errorf("the cursor is at %v, want %v", cur.Place(), want)
 			}
 			expectNothing(t, cur)
 		})
@@ -59,7 +59,7 @@ func TestReplaySmallSteps(t *testing.T) {
 	for _, name := range []string{"k3", "k1*", "*", "none"} {
 		t.Run(name, func(t *testing.T) {
 			r := open(t, path, Options{Chunk: 2 << 10})
-			all := replayed(t, cursor(t, r, name, Start{}, true))
+			all := readReplay(t, cursor(t, r, name, Start{}, true))
 			cur := cursor(t, r, name, Start{}, true)
 			var g got
 			for !g.caughtUp {
@@ -75,7 +75,7 @@ func TestReplaySmallSteps(t *testing.T) {
 			checkNoProblems(t, g)
 			same := func(a, b Record) bool { return a.Key == b.Key && a.Sequence == b.Sequence && a.At == b.At }
 			if !slices.EqualFunc(g.records, all.records, same) {
-				t.Errorf("one by one %d records, at once %d, or others", len(g.records), len(all.records))
+				t.Errorf("reading one by one (%d records) differs from reading in batches (%d)", len(g.records), len(all.records))
 			}
 			want := 0
 			for key, n := range s.seqs {
@@ -98,13 +98,12 @@ func TestReplayBytes(t *testing.T) {
 	cur := cursor(t, open(t, path, Options{}), "orders", Start{}, true)
 	b, err := cur.Next(t.Context(), 0, 250)
 	if err != nil || len(b.Records) != 3 {
-		t.Fatalf("got %d records, %v; want 3: the one that goes over is the last", len(b.Records), err)
+		t.Fatalf("got %d records, %v; want 3: the record that exceeds the limit ends the batch", len(b.Records), err)
 	}
-	check(t, got{records: replayed(t, cur).records}, 100, numbers(4, 50))
+	check(t, got{records: readReplay(t, cur).records}, 100, numbers(4, 50))
 }
 
-// TestCaughtUpWithTheLastRecords has a replay say that it has caught up
-// together with its last records: what is written because of them is not read.
+// A replay sets CaughtUp on the batch with its last records, so it never reads records that their handlers append.
 func TestCaughtUpWithTheLastRecords(t *testing.T) {
 	t.Parallel()
 	for _, marked := range []bool{false, true} {
@@ -119,7 +118,7 @@ func TestCaughtUpWithTheLastRecords(t *testing.T) {
 		for _, n := range []int{6, 4} {
 			b, err := c.Next(t.Context(), 6, 0)
 			if err != nil || len(b.Records) != n || b.CaughtUp != (n == 4) {
-				t.Errorf("got %d records, caught up %v, %v; want %d, the last ones with the end", len(b.Records), b.CaughtUp, err, n)
+				t.Errorf("got %d records, caught up %v, %v; want %d, and CaughtUp with the last batch", len(b.Records), b.CaughtUp, err, n)
 			}
 		}
 		s.appendRecords(t, path, 1)

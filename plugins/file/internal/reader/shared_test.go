@@ -14,8 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// TestManyKeys has 1,000 cursors on as many keys of one file, each read to its
-// end by a goroutine of its own while one stands still: the file is parsed once.
+// The file is parsed only once, although 1,000 cursors read it concurrently and another cursor is stalled.
 func TestManyKeys(t *testing.T) {
 	const keys, each = 1000, 5
 	s := newStream(1<<20, created)
@@ -37,7 +36,7 @@ func TestManyKeys(t *testing.T) {
 		key := fmt.Sprintf("k%d", k)
 		c := cursor(t, r, key, Start{}, true)
 		wg.Go(func() {
-			g := replayed(t, c)
+			g := readReplay(t, c)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, each))
 		})
@@ -46,13 +45,12 @@ func TestManyKeys(t *testing.T) {
 	if want := int64(len(s.b)) - format.HeaderSize; r.bytesParsed.Load() != want {
 		t.Errorf("%d bytes were parsed of %d", r.bytesParsed.Load(), want)
 	}
-	if n := len(replayed(t, still).records); n != keys*each-1 {
-		t.Errorf("the one that stood still got %d records, want %d", n, keys*each-1)
+	if n := len(readReplay(t, still).records); n != keys*each-1 {
+		t.Errorf("the stalled cursor got %d records, want %d", n, keys*each-1)
 	}
 }
 
-// TestManyTails has many live cursors at the end of one file: what comes is
-// parsed once.
+// Appended records are parsed only once, however many live cursors wait at the end of the file.
 func TestManyTails(t *testing.T) {
 	const keys = 200
 	s := newStream(4096, created)
@@ -63,7 +61,7 @@ func TestManyTails(t *testing.T) {
 	for k := range keys {
 		c := cursor(t, r, fmt.Sprintf("k%d", k), Start{Kind: End}, false)
 		wg.Go(func() {
-			g := count(t, c, 3)
+			g := readN(t, c, 3)
 			checkNoProblems(t, g)
 			check(t, g, 100, numbers(1, 3))
 		})
@@ -81,8 +79,7 @@ func TestManyTails(t *testing.T) {
 	}
 }
 
-// TestCacheKeepsWithinItsBytes reads a file far larger than the cache, by
-// cursors that stand all over it.
+// The cache stays within its limit while cursors read at many offsets of a much larger file.
 func TestCacheKeepsWithinItsBytes(t *testing.T) {
 	const limit = 64 << 10
 	s := newStream(4096, created)
@@ -135,8 +132,7 @@ func TestCacheKeepsWithinItsBytes(t *testing.T) {
 	}
 }
 
-// TestWriterInPieces has cursors follow a writer that writes random pieces, and
-// rotates.
+// Cursors follow a writer that writes in pieces of random size and rotates the file.
 func TestWriterInPieces(t *testing.T) {
 	const n = 2000
 	for _, way := range watchModes {

@@ -13,9 +13,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// positions writes 20 records of "orders", interleaved with another key, across the
+// writeInterleaved writes 20 records of "orders", interleaved with another key, across the
 // given number of segments.
-func positions(t *testing.T, interval uint32, segments int) (string, *stream, []int64) {
+func writeInterleaved(t *testing.T, interval uint32, segments int) (string, *stream, []int64) {
 	path := pathOf(t)
 	s := newStream(interval, created)
 	var times []int64
@@ -41,7 +41,7 @@ func TestStarts(t *testing.T) {
 	for _, segments := range []int{1, 4} {
 		for _, interval := range []uint32{1024, 1 << 20} {
 			t.Run(fmt.Sprintf("%d segments, beacons every %d", segments, interval), func(t *testing.T) {
-				path, s, times := positions(t, interval, segments)
+				path, s, times := writeInterleaved(t, interval, segments)
 				r := open(t, path, Options{})
 				for _, c := range []struct {
 					name  string
@@ -63,11 +63,11 @@ func TestStarts(t *testing.T) {
 					{"time of the last", Start{Kind: Time, Time: times[19]}, nil},
 				} {
 					t.Run(c.name, func(t *testing.T) {
-						g := replayed(t, cursor(t, r, "orders", c.start, true))
+						g := readReplay(t, cursor(t, r, "orders", c.start, true))
 						checkNoProblems(t, g)
 						check(t, g, 100, c.want)
 						for _, rec := range g.records {
-							again := replayed(t, cursor(t, r, "orders", Start{Kind: At, At: rec.At}, true))
+							again := readReplay(t, cursor(t, r, "orders", Start{Kind: At, At: rec.At}, true))
 							check(t, again, 100, numbers(rec.Sequence, 20))
 						}
 					})
@@ -78,7 +78,7 @@ func TestStarts(t *testing.T) {
 				}
 				s.appendRecords(t, path, 3)
 				for _, c := range live {
-					check(t, count(t, c, 3), 100, numbers(21, 23))
+					check(t, readN(t, c, 3), 100, numbers(21, 23))
 				}
 				for _, key := range []string{"orders", "nothing"} {
 					_, err := r.Cursor(Pattern(key), Start{Kind: Sequence, Sequence: 99}, false)
@@ -108,15 +108,15 @@ func TestStartAtMark(t *testing.T) {
 		expectNothing(t, cursor(t, r, "orders", start, false))
 	}
 	c := cursor(t, r, "orders", Start{Kind: Sequence, Sequence: 5}, false)
-	until(t, c, func(g *got) bool { return g.ended })
+	readUntil(t, c, func(g *got) bool { return g.ended })
 
-	// One that stands there later ends what began there.
+	// An end mark that is written after the cursor opened does end the cursor.
 	if err := os.Truncate(path, at); err != nil {
 		t.Fatal(err)
 	}
 	c = cursor(t, r, "orders", Start{Kind: Sequence, Sequence: 6}, false)
 	appendTo(t, path, s.b[at:])
-	until(t, c, func(g *got) bool { return g.ended })
+	readUntil(t, c, func(g *got) bool { return g.ended })
 }
 
 func TestStartAtUnknownPlace(t *testing.T) {
@@ -134,15 +134,15 @@ func TestStartAtUnknownPlace(t *testing.T) {
 		t.Errorf("in an unknown file: %v", err)
 	}
 	for _, off := range []int64{0, 128} {
-		check(t, replayed(t, cursor(t, r, "orders", Start{Kind: At, At: Place{created, off}}, true)), 100, numbers(1, 20))
+		check(t, readReplay(t, cursor(t, r, "orders", Start{Kind: At, At: Place{created, off}}, true)), 100, numbers(1, 20))
 	}
-	// No boundary: the first record behind it.
-	g := replayed(t, cursor(t, r, "orders", Start{Kind: At, At: Place{created, s.starts[9] + 30}}, true))
+	// An offset inside a record starts at the next record.
+	g := readReplay(t, cursor(t, r, "orders", Start{Kind: At, At: Place{created, s.starts[9] + 30}}, true))
 	checkNoProblems(t, g)
 	check(t, g, 100, numbers(11, 20))
 }
 
-func TestStartBehindDamage(t *testing.T) {
+func TestStartAtTheEndOfADamagedFile(t *testing.T) {
 	s := newStream(4096, created)
 	s.fill("orders", 10, 100)
 	s.b[s.starts[7]] = 0xff
@@ -154,16 +154,16 @@ func TestStartBehindDamage(t *testing.T) {
 		s.fill("orders", 1, 100)
 	}
 	appendTo(t, path, s.b[from:])
-	g := count(t, live, 1)
+	g := readN(t, live, 1)
 	check(t, g, 100, numbers(s.seqs["orders"], s.seqs["orders"]))
 }
 
 func TestSeek(t *testing.T) {
 	t.Parallel()
-	path, s, times := positions(t, 1024, 4)
+	path, s, times := writeInterleaved(t, 1024, 4)
 	r := open(t, path, Options{})
 	c := cursor(t, r, "orders", Start{}, true)
-	check(t, replayed(t, c), 100, numbers(1, 20))
+	check(t, readReplay(t, c), 100, numbers(1, 20))
 	at := c.Place()
 	for _, step := range []struct {
 		start Start
@@ -178,20 +178,20 @@ func TestSeek(t *testing.T) {
 		if err := c.Seek(t.Context(), step.start); err != nil {
 			t.Fatal(err)
 		}
-		check(t, replayed(t, c), 100, step.want)
+		check(t, readReplay(t, c), 100, step.want)
 	}
 	if err := c.Seek(t.Context(), Start{Kind: Sequence, Sequence: 22}); !errors.As(err, new(*PositionError)) {
 		t.Errorf("beyond the end: %v", err)
 	}
-	expectNothing(t, c) // where it was
+	expectNothing(t, c) // the failed seek did not move the cursor
 
 	live := cursor(t, r, "orders", Start{Kind: End}, false)
 	if err := live.Seek(t.Context(), Start{Kind: Sequence, Sequence: 20}); err != nil {
 		t.Fatal(err)
 	}
-	check(t, count(t, live, 1), 100, numbers(20, 20))
+	check(t, readN(t, live, 1), 100, numbers(20, 20))
 	s.appendRecords(t, path, 1)
-	check(t, count(t, live, 1), 100, numbers(21, 21))
+	check(t, readN(t, live, 1), 100, numbers(21, 21))
 }
 
 func TestReadAgain(t *testing.T) {
@@ -202,7 +202,7 @@ func TestReadAgain(t *testing.T) {
 	s.write(t, path)
 	r := open(t, path, Options{Chunk: 2 << 10, Cache: 4 << 10})
 	c := cursor(t, r, "orders", Start{}, true)
-	g := replayed(t, c)
+	g := readReplay(t, c)
 	at := c.Place()
 	for _, rec := range g.records {
 		again, err := c.Read(t.Context(), rec.At)
@@ -226,14 +226,14 @@ func TestReadAgain(t *testing.T) {
 	}
 	s.b[s.starts[50]+1000] ^= 1
 	s.write(t, path)
-	_, err = open(t, path, Options{}).single(t, g.records[50].At)
+	_, err = open(t, path, Options{}).readSingle(t, g.records[50].At)
 	if p, ok := errors.AsType[*Problem](err); !ok || p.Kind != Damage || p.Sequence != 51 {
 		t.Errorf("damaged: %v", err)
 	}
 }
 
-// single reads one record through a cursor that has read nothing.
-func (r *Reader) single(t *testing.T, at Place) (Record, error) {
+// readSingle reads one record through a cursor that has read nothing.
+func (r *Reader) readSingle(t *testing.T, at Place) (Record, error) {
 	return cursor(t, r, "none", Start{Kind: End}, false).Read(t.Context(), at)
 }
 
@@ -297,6 +297,6 @@ func TestNewRefuses(t *testing.T) {
 	if err := os.WriteFile(path, h.Append(nil), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	g := replayed(t, cursor(t, open(t, path, Options{}), "*", Start{}, true))
+	g := readReplay(t, cursor(t, open(t, path, Options{}), "*", Start{}, true))
 	checkNoProblems(t, g)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// polls waits n times and returns how long each took.
+// polls calls wait n times and returns the duration of each call.
 func polls(t *testing.T, w *watcher, n int) []time.Duration {
 	t.Helper()
 	var out []time.Duration
@@ -44,7 +44,7 @@ func TestPollingBacksOff(t *testing.T) {
 		if got := polls(t, w, 2); !slices.Equal(got, want[:2]) {
 			t.Errorf("after progress: got %v, want %v", got, want[:2])
 		}
-		// Progress shortens a poll that others already wait for.
+		// resetBackoff also shortens a poll that is already in progress.
 		polls(t, w, 10)
 		epoch, from := w.epoch(), time.Now()
 		waited := make(chan error)
@@ -70,9 +70,8 @@ func TestPollingAtAFixedInterval(t *testing.T) {
 	})
 }
 
-// TestWakesAreSpread has a thousand waiters: changes that follow one another
-// wake them together.
-func TestWakesAreSpread(t *testing.T) {
+// With a thousand waiters, five changes in quick succession cause only two wakeups.
+func TestWakeupsAreCoalesced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 1000
 		w := newWatcher("/nowhere/orders.ss", Options{NoNotify: true, Poll: time.Hour})
@@ -110,7 +109,7 @@ func TestFolderThatCannotBeWatched(t *testing.T) {
 	w := newWatcher(filepath.Join(t.TempDir(), "missing", "orders.ss"), Options{Logger: slog.New(slog.DiscardHandler)})
 	defer w.close()
 	if w.notify != nil {
-		t.Fatal("it is watched")
+		t.Fatal("a missing directory is being watched")
 	}
 	polls(t, w, 3)
 }
@@ -128,7 +127,7 @@ func TestWaitEnds(t *testing.T) {
 	w.close()
 }
 
-func TestConcerns(t *testing.T) {
+func TestWatcherIgnoresIrrelevantEvents(t *testing.T) {
 	w := &watcher{fileName: "orders.ss", rotatedPrefix: "orders."}
 	for _, c := range []struct {
 		name string

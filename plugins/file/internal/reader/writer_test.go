@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"
 )
 
-// TestFollowsTheWriter has cursors follow the writer of the transport, which
-// rotates and removes nothing.
+// Cursors follow the real writer across rotations, up to its end mark.
 func TestFollowsTheWriter(t *testing.T) {
 	const n = 3000
 	path := pathOf(t)
@@ -32,7 +31,7 @@ func TestFollowsTheWriter(t *testing.T) {
 		for range 3 {
 			c := cursor(t, r, "orders", start, false)
 			wg.Go(func() {
-				g := until(t, c, func(g *got) bool { return g.ended })
+				g := readUntil(t, c, func(g *got) bool { return g.ended })
 				checkNoProblems(t, g)
 				check(t, g, 200, numbers(1, n))
 			})
@@ -53,7 +52,7 @@ func TestFollowsTheWriter(t *testing.T) {
 		t.Fatal(err)
 	}
 	wg.Wait()
-	g := replayed(t, cursor(t, r, "*", Start{}, true))
+	g := readReplay(t, cursor(t, r, "*", Start{}, true))
 	checkNoProblems(t, g)
 	check(t, g, 200, numbers(1, n))
 }

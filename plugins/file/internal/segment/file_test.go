@@ -95,7 +95,7 @@ func TestOpenRefusesOtherFiles(t *testing.T) {
 	}
 }
 
-func TestOpenRefusesWhatIsNoRegularFile(t *testing.T) {
+func TestOpenRefusesNonRegularFiles(t *testing.T) {
 	dir := folder(t)
 	fifo := filepath.Join(dir, "fifo.ss")
 	if err := unix.Mkfifo(fifo, 0o600); err != nil {

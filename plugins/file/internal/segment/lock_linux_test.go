@@ -17,12 +17,12 @@ import (
 func asNobody(t *testing.T, f func()) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		f() // the file's mode is enough
+		f() // not root, so permissions already apply
 		return
 	}
 	const nobody = 65534
 	done := make(chan struct{})
-	go func() { // the thread ends with the goroutine, which keeps the user for itself
+	go func() { // the locked thread exits with this goroutine, so no other goroutine gets its user ID
 		defer close(done)
 		runtime.LockOSThread()
 		if err := unix.Setfsuid(nobody); err != nil {
@@ -34,11 +34,11 @@ func asNobody(t *testing.T, f func()) {
 	<-done
 }
 
-// The lock file of another user can be read, as a rule, and says who writes.
+// If another user's lock file is readable, the error names the holder. Otherwise it is a permission error.
 func TestAnotherUsersLockIsRefusedByName(t *testing.T) {
 	dir := folder(t)
 	for _, d := range []string{dir, filepath.Dir(dir)} {
-		if err := os.Chmod(d, 0o755); err != nil { //nolint:gosec // another user is to get there
+		if err := os.Chmod(d, 0o755); err != nil { //nolint:gosec // another user must be able to enter the directory
 			t.Fatal(err)
 		}
 	}
@@ -63,7 +63,7 @@ func TestAnotherUsersLockIsRefusedByName(t *testing.T) {
 		}
 	})
 	unlock(t, l)
-	if err := os.WriteFile(path+LockSuffix, []byte("1\nendpoint gone\n"), 0o444); err != nil { //nolint:gosec // another user is to read it
+	if err := os.WriteFile(path+LockSuffix, []byte("1\nendpoint gone\n"), 0o444); err != nil { //nolint:gosec // another user must be able to read the file
 		t.Fatal(err)
 	}
 	asNobody(t, func() {

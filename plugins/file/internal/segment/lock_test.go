@@ -18,8 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childPath names the path that a process of this test locks until it is
-// killed.
+// childPath is the environment variable with the path that a child process locks until it is killed.
 const childPath = "SEGMENT_TEST_LOCK"
 
 func holdLock() {
@@ -77,7 +76,7 @@ func TestASecondWriterIsRefusedByName(t *testing.T) {
 	unlock(t, lock(t, link, ""))
 }
 
-func TestAKilledProcessLeavesNoObstacle(t *testing.T) {
+func TestLockOfAKilledProcessCanBeAcquired(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	child := exec.CommandContext(t.Context(), os.Args[0])
 	child.Env = append(os.Environ(), childPath+"="+path)
@@ -94,7 +93,7 @@ func TestAKilledProcessLeavesNoObstacle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(stdout).ReadString('\n'); err != nil || line != "locked\n" {
-		t.Fatalf("child says %q, %v", line, err)
+		t.Fatalf("child printed %q, %v", line, err)
 	}
 	_, err = AcquireLock(path, "endpoint mine")
 	var held *LockedError
@@ -108,7 +107,7 @@ func TestAKilledProcessLeavesNoObstacle(t *testing.T) {
 	if _, err := os.Stat(path + LockSuffix); err != nil {
 		t.Fatalf("the killed child's file: %v", err)
 	}
-	l := lock(t, path, "x") // shorter than the text that stands there
+	l := lock(t, path, "x") // shorter than the owner name that the child left in the file
 	b, err := os.ReadFile(path + LockSuffix)
 	if want := fmt.Sprintf("%d\nx\n", os.Getpid()); err != nil || string(b) != want {
 		t.Errorf("lock file: got %q, %v, want %q", b, err, want)
@@ -132,7 +131,7 @@ func TestUnlockLeavesSomebodyElsesFile(t *testing.T) {
 	unlock(t, second)
 }
 
-func TestWhatALockMayHaveLeftIsInNobodysWay(t *testing.T) {
+func TestStaleLockFileIsReused(t *testing.T) {
 	for _, text := range []string{"", "12", "12\n", "99999999999999999999\nx", "\x00\x00\x00", "7\n" + strings.Repeat("x", 4000)} {
 		path := filepath.Join(folder(t), "orders.ss")
 		if err := os.WriteFile(path+LockSuffix, []byte(text), 0o600); err != nil {
@@ -145,7 +144,7 @@ func TestWhatALockMayHaveLeftIsInNobodysWay(t *testing.T) {
 	}
 }
 
-func TestTheTextOfAHeldLockMayBeAnything(t *testing.T) {
+func TestHeldLockWithUnparsableContentHasNoOwner(t *testing.T) {
 	for _, text := range []string{"", "\n", "text", "-", "99999999999999999999\nx", strings.Repeat("x", 1<<20)} {
 		path := filepath.Join(folder(t), "orders.ss")
 		l := lock(t, path, "")
@@ -161,8 +160,8 @@ func TestTheTextOfAHeldLockMayBeAnything(t *testing.T) {
 	}
 }
 
-// What has the name of the lock and is none stays as it is.
-func TestSomebodyElsesFileIsNoLock(t *testing.T) {
+// An unrelated file at the lock's path is refused and left unchanged.
+func TestUnrelatedFileAtTheLockPathIsRefused(t *testing.T) {
 	refused := func(path string) {
 		t.Helper()
 		_, err := AcquireLock(path, "")
@@ -194,7 +193,7 @@ func TestSomebodyElsesFileIsNoLock(t *testing.T) {
 	}
 }
 
-// Holders that come and go remove the file under those who are just opening it.
+// Unlock deletes the lock file while other goroutines are opening it. There must never be two holders.
 func TestOneHolderAtATime(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	var holders, rounds atomic.Int64

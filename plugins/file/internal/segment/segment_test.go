@@ -35,7 +35,7 @@ func touch(t *testing.T, paths ...string) {
 	}
 }
 
-func TestListTellsRotatedFilesFromOthers(t *testing.T) {
+func TestListIgnoresUnrelatedFiles(t *testing.T) {
 	dir := folder(t)
 	for _, name := range []string{
 		"orders.ss", "orders.000001.ss", "orders.000010.ss", "orders.000002.ss", "orders.1234567.ss",
@@ -88,7 +88,7 @@ func TestListWithoutExtensionOrActiveFile(t *testing.T) {
 	}
 }
 
-func TestLinksLeadToOneName(t *testing.T) {
+func TestSymlinksResolveToOnePath(t *testing.T) {
 	dir := folder(t)
 	path := filepath.Join(dir, "real", "orders.ss")
 	if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {

@@ -60,7 +60,7 @@ func BenchmarkAppend(b *testing.B) {
 				b.SetBytes(int64(batch * kind.size))
 				for b.Loop() {
 					w.Append(entries, done)
-					if w.size > 256<<20 { // the memory is not to be filled
+					if w.size > 256<<20 { // start a new file, so that the in-memory directory does not fill up
 						b.StopTimer()
 						_ = w.Close(context.Background())
 						_ = os.Remove(path)
@@ -75,8 +75,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendEach writes to the disk of the tests and waits for it, many
-// publishers at a time.
+// BenchmarkAppendEach measures SyncEach on a real disk, with different numbers of appends in flight.
 func BenchmarkAppendEach(b *testing.B) {
 	for _, inflight := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprint(inflight), func(b *testing.B) {

@@ -27,7 +27,7 @@ func unhex(t testing.TB, s string) []byte {
 	return b
 }
 
-func same(t testing.TB, got, want []byte) {
+func checkBytes(t testing.TB, got, want []byte) {
 	t.Helper()
 	for i := range min(len(got), len(want)) {
 		if got[i] != want[i] {
@@ -40,8 +40,8 @@ func same(t testing.TB, got, want []byte) {
 	}
 }
 
-// The vectors of the format, end to end.
-func TestAFileIsTheVectorsByteForByte(t *testing.T) {
+// A complete file from the writer matches the format's test vectors byte for byte.
+func TestFileMatchesTheVectors(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	now := time.UnixMilli(startTime)
 	at := func(ms int64) { now = time.UnixMilli(startTime + ms) }
@@ -53,7 +53,7 @@ func TestAFileIsTheVectorsByteForByte(t *testing.T) {
 		{Name: "stream-sequence", Value: []byte("1")}, {Name: "x-ruststream-retry-count", Value: []byte("1")},
 	}})
 	at(2)
-	closed(t, w)
+	mustClose(t, w)
 	want := unhex(t, "537301 09 6f72646572732e7373 0000018bcfe56800 00100000"+strings.Repeat("00", 102)+"0d")
 	want = append(want, unhex(t, `
 		13 7275737473747265616d2d696e7465726e616c 0000000000000000 0000000000000001 0000018bcfe56800 00000001 31 cd4f 0d
@@ -62,7 +62,7 @@ func TestAFileIsTheVectorsByteForByte(t *testing.T) {
 	want = append(want, "rs1:AAAAL3N0cmVhbS1zZXF1ZW5jZTogMQp4LXJ1c3RzdHJlYW0tcmV0cnktY291bnQ6IDEKeyJpZCI6N30="...)
 	want = append(want, unhex(t, `b28a 0d
 		15 5345415f53545245414d45525f494e5445524e414c 0000000000000000 0000000000000000 0000018bcfe56802 00000003 454f53 ed7c 0d`)...)
-	same(t, contents(t, path), want)
+	checkBytes(t, contents(t, path), want)
 }
 
 func TestABeaconCutsARecordByteForByte(t *testing.T) {
@@ -72,12 +72,11 @@ func TestABeaconCutsARecordByteForByte(t *testing.T) {
 		t.Errorf("got %d bytes", got)
 	}
 	want := unhex(t, "0d 00000089 01 01 6b 0000000000000000 0000000000000001 0000018bcfe56800 5d9b 0d")
-	same(t, b.bytes[1024-format.HeaderSize:][:len(want)], want)
+	checkBytes(t, b.bytes[1024-format.HeaderSize:][:len(want)], want)
 }
 
-// The blocks are what the shortest code for the format writes, wherever records
-// end and beacons fall.
-func TestBlocksAreWhatTheFormatSays(t *testing.T) {
+// The writer's blocks match the output of the simple formattest.Builder, wherever records end and beacons fall.
+func TestBlocksMatchTheReferenceBuilder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		interval := uint32(1024 * rapid.IntRange(1, 4).Draw(t, "interval"))
 		want := formattest.New(interval)
@@ -90,7 +89,7 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 			off := b.off + int64(len(b.bytes))
 			size := rapid.OneOf(
 				rapid.IntRange(0, 5000),
-				rapid.Just(max(0, int(format.NextBeaconOffset(off+1, interval)-off)-format.RecordLen(name, 0))), // it ends at a beacon's place
+				rapid.Just(max(0, int(format.NextBeaconOffset(off+1, interval)-off)-format.RecordLen(name, 0))), // the record ends exactly at a beacon offset
 			).Draw(t, "size")
 			if rapid.IntRange(0, 3).Draw(t, "block") == 0 {
 				got = append(got, b.bytes...)
@@ -113,12 +112,11 @@ func TestBlocksAreWhatTheFormatSays(t *testing.T) {
 	})
 }
 
-// The samples that RustStream wrote come out byte for byte when the same
-// messages are written at the same times, in as many runs.
+// The writer reproduces RustStream's sample files byte for byte, given the same messages and timestamps.
 func TestTheSamplesComeOutByteForByte(t *testing.T) {
 	for _, tt := range []struct {
 		sample string
-		reopen []int // before the record with this index
+		reopen []int // reopen the file before the records with these indexes
 	}{
 		{"two-messages.ss", nil},
 		{"with-headers.ss", nil},
@@ -160,30 +158,30 @@ func TestTheSamplesComeOutByteForByte(t *testing.T) {
 			for i, e := range entries[1:] {
 				for _, at := range tt.reopen {
 					if at == i+1 {
-						closed(t, w)
+						mustClose(t, w)
 						w = open(t, path, o)
 					}
 				}
 				c.ms = times[i+1]
 				put(t, w, e)
 			}
-			closed(t, w)
-			same(t, contents(t, path), want)
+			mustClose(t, w)
+			checkBytes(t, contents(t, path), want)
 		})
 	}
 }
 
-// Behind an end mark RustStream appends in short files; this writer puts the
-// next record in the mark's place, so that a replay finds it.
+// In a short file, RustStream appends after an end mark. This writer overwrites the mark instead, so that
+// a replay finds the new record.
 func TestTheSampleWithAnEndMarkLosesItWhenAppendedTo(t *testing.T) {
 	sample := contents(t, filepath.Join("..", "..", "testdata", "samples", "eos-then-append.ss"))
 	markLen := len(format.AppendEnd(nil, 0))
 	last := format.RecordLen("orders", len("after eos"))
 	path := filepath.Join(folder(t), "e.ss")
-	writeFile(t, path, sample[:len(sample)-last]) // as it was with the mark at its end
+	writeFile(t, path, sample[:len(sample)-last]) // drop the last record, so that the file ends with the mark
 	w := open(t, path, Options{})
 	put(t, w, plain("orders", "after eos")...)
-	closed(t, w)
+	mustClose(t, w)
 	got := contents(t, path)
 	if len(got) != len(sample)-markLen {
 		t.Errorf("got %d bytes, want %d less than %d", len(got), markLen, len(sample))

@@ -23,7 +23,7 @@ import (
 // limitedDir is a directory with little free space until makeRoom is called.
 type limitedDir struct {
 	dir      string
-	cause    error // of writes that find no room
+	cause    error // the error of a write that runs out of space
 	makeRoom func()
 }
 
@@ -65,7 +65,6 @@ func limitFileSize(t *testing.T, limit uint64) limitedDir {
 	return limitedDir{dir: folder(t), cause: unix.EFBIG, makeRoom: widen}
 }
 
-// What is said of a write that failed names the file once.
 func TestFailedWritesNameTheFileOnce(t *testing.T) {
 	cause := &fs.PathError{Op: "write", Path: "/data/orders.ss", Err: unix.ENOSPC}
 	for _, tt := range []struct {
@@ -81,9 +80,9 @@ func TestFailedWritesNameTheFileOnce(t *testing.T) {
 	}
 }
 
-// Records that find no room leave no trace: not in the file, not in the
-// sequences, not in what beacons say. When there is room, writing goes on.
-func TestWantOfRoomIsSurvived(t *testing.T) {
+// A write that runs out of space leaves no trace in the file, the sequence numbers or the beacons.
+// Writing continues once there is space again.
+func TestWriterRecoversFromAFullDisk(t *testing.T) {
 	if !runInSubprocess(t) {
 		return
 	}
@@ -108,13 +107,13 @@ func TestWantOfRoomIsSurvived(t *testing.T) {
 				refusals, parts, sequences := 0, 0, map[string]uint64{}
 				for n := 0; refusals < 3 || n%10 != 0; n++ {
 					if n > 10_000 {
-						t.Fatal("room for everything")
+						t.Fatal("the disk never filled up")
 					}
 					if refusals == 3 {
 						room.makeRoom()
 					}
 					batch := plain(fmt.Sprint("key.", n%7), strings.Repeat("x", 37*n%1500), "y")
-					for i := range 40 { // keys that come or do not
+					for i := range 40 { // new keys, which must be forgotten if their write fails
 						batch = append(batch, plain(fmt.Sprintf("only.%d.%d", n, i), strings.Repeat("z", 53*i))...)
 					}
 					got, errs := try(w, batch)
@@ -135,26 +134,26 @@ func TestWantOfRoomIsSurvived(t *testing.T) {
 					for i, err := range errs[slices.IndexFunc(errs, func(err error) bool { return err != nil }):] {
 						var failed *WriteError
 						if !errors.As(err, &failed) || !failed.Transient || !errors.Is(err, room.cause) || failed.Offset != int64(len(want.Bytes)) {
-							t.Fatalf("batch %d, %d behind the first refusal: got %v", n, i, err)
+							t.Fatalf("batch %d, entry %d after the first refusal: got %v", n, i, err)
 						}
 					}
 					if len(errs) > 1 && errs[0] == nil {
 						parts++
 					}
-					same(t, contents(t, path), want.Bytes)
+					checkBytes(t, contents(t, path), want.Bytes)
 				}
-				closed(t, w)
-				same(t, contents(t, path), want.Bytes)
+				mustClose(t, w)
+				checkBytes(t, contents(t, path), want.Bytes)
 				if parts == 0 {
 					t.Error("no batch was written in part")
 				}
-				t.Logf("%d bytes, %d refusals, %d of them of a part", len(want.Bytes), refusals, parts)
+				t.Logf("%d bytes, %d refusals, %d of them for part of a batch", len(want.Bytes), refusals, parts)
 			})
 		}
 	}
 }
 
-func TestWantOfRoomDuringARotationIsSurvived(t *testing.T) {
+func TestRotationRecoversFromAFullDisk(t *testing.T) {
 	if !runInSubprocess(t) {
 		return
 	}
@@ -176,16 +175,16 @@ func TestWantOfRoomDuringARotationIsSurvived(t *testing.T) {
 			before := contents(t, path)
 			var failed *WriteError
 			for range 3 {
-				if err := refused(t, w, plain("a", body)...); !errors.As(err, &failed) || !failed.Transient {
+				if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &failed) || !failed.Transient {
 					t.Fatalf("got %v", err)
 				}
 			}
-			same(t, contents(t, path), before)
+			checkBytes(t, contents(t, path), before)
 			room.makeRoom()
 			if got := put(t, w, plain("a", body)...); got[0] != 2 {
 				t.Errorf("got %v", got)
 			}
-			closed(t, w)
+			mustClose(t, w)
 			if got := messages(parseAllSegments(t, path)); len(got) != 2 {
 				t.Errorf("got %d records", len(got))
 			}
@@ -210,7 +209,7 @@ func fillDisk(t *testing.T, dir string) {
 	}
 }
 
-func TestOtherFailuresAreNoWantOfRoom(t *testing.T) {
+func TestOtherWriteErrorsAreNotTransient(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "1")...)
@@ -222,7 +221,7 @@ func TestOtherFailuresAreNoWantOfRoom(t *testing.T) {
 	defer readable.Close()
 	w.file.File = readable
 	var failed *WriteError
-	if err := refused(t, w, plain("a", "2")...); !errors.As(err, &failed) || failed.Transient || !errors.Is(err, unix.EBADF) {
+	if err := expectRefused(t, w, plain("a", "2")...); !errors.As(err, &failed) || failed.Transient || !errors.Is(err, unix.EBADF) {
 		t.Errorf("got %v", err)
 	}
 	w.file.File = writable

@@ -17,18 +17,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-// checkNameTaken checks that err names the file.
+// checkNameTaken checks that err is a NameTakenError for path.
 func checkNameTaken(t *testing.T, err error, path string) {
 	t.Helper()
 	var way *NameTakenError
 	if !errors.As(err, &way) || way.Path != path {
-		t.Errorf("got %v, want that %s is in the way", err, path)
+		t.Errorf("got %v, want a NameTakenError for %s", err, path)
 	}
 }
 
-// What has one of the writer's names and is no file is neither waited for nor
-// replaced.
-func TestWhatIsNoFileIsInTheWay(t *testing.T) {
+// A pipe, directory or device at one of the writer's auxiliary paths causes an error. The writer neither
+// blocks on it nor replaces it.
+func TestNonRegularFileAtAnAuxiliaryPathIsRefused(t *testing.T) {
 	kinds := map[string]func(path string) error{
 		"pipe":   func(path string) error { return unix.Mkfifo(path, 0o600) },
 		"folder": func(path string) error { return os.Mkdir(path, 0o700) },
@@ -38,7 +38,7 @@ func TestWhatIsNoFileIsInTheWay(t *testing.T) {
 		for _, suffix := range []string{nextFileSuffix, keyIndexSuffix, keyIndexSuffix + nextFileSuffix} {
 			t.Run(name+suffix, func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
-				closed(t, open(t, path, Options{}))
+				mustClose(t, open(t, path, Options{}))
 				if err := create(path + suffix); err != nil {
 					t.Fatal(err)
 				}
@@ -50,22 +50,22 @@ func TestWhatIsNoFileIsInTheWay(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				defer closed(t, w)
+				defer mustClose(t, w)
 				put(t, w, plain("a", "1")...)
-				checkNameTaken(t, refused(t, w, plain("a", strings.Repeat("x", 500))...), path+suffix)
+				checkNameTaken(t, expectRefused(t, w, plain("a", strings.Repeat("x", 500))...), path+suffix)
 			})
 		}
 	}
 }
 
-// A stream of its own that has the name of a file in the making stays as it is.
-func TestAnotherStreamIsNotTaken(t *testing.T) {
+// Another stream whose path equals this writer's temporary path is left unchanged.
+func TestAnotherStreamAtTheTemporaryPathIsKept(t *testing.T) {
 	for _, records := range []int{0, 10} {
 		for _, missing := range []bool{true, false} {
 			t.Run(fmt.Sprint(records, missing), func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
 				if !missing {
-					closed(t, open(t, path, Options{}))
+					mustClose(t, open(t, path, Options{}))
 				}
 				other := open(t, path+nextFileSuffix, Options{})
 				for range records {
@@ -74,18 +74,18 @@ func TestAnotherStreamIsNotTaken(t *testing.T) {
 				before := contents(t, path+nextFileSuffix)
 				_, err := Open(t.Context(), path, Options{})
 				checkNameTaken(t, err, path+nextFileSuffix)
-				same(t, contents(t, path+nextFileSuffix), before)
+				checkBytes(t, contents(t, path+nextFileSuffix), before)
 				put(t, other, plain("a", "still there")...)
 			})
 		}
 	}
 }
 
-func TestAFileWithASecondNameIsNotInTheMaking(t *testing.T) {
+func TestHardLinkAtTheTemporaryPathLosesNoRecords(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "1")...)
-	closed(t, w)
+	mustClose(t, w)
 	if err := os.Link(path, path+nextFileSuffix); err != nil {
 		t.Fatal(err)
 	}
@@ -95,9 +95,8 @@ func TestAFileWithASecondNameIsNotInTheMaking(t *testing.T) {
 	}
 }
 
-// What a failed rotation could not remove does not keep the next one from
-// succeeding.
-func TestAFileInTheMakingThatIsLeftIsReplaced(t *testing.T) {
+// A temporary file left by a failed rotation does not block the next rotation.
+func TestLeftoverTemporaryFileIsReplaced(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	for i := range 3 {
@@ -126,7 +125,7 @@ func singleRecordFile(t *testing.T, created int64, sequence uint64) string {
 	return path
 }
 
-func exhausted(t *testing.T, err error, path string) {
+func checkExhausted(t *testing.T, err error, path string) {
 	t.Helper()
 	var end *ExhaustedError
 	if !errors.As(err, &end) || end.Path != path || !strings.Contains(err.Error(), path) {
@@ -134,15 +133,15 @@ func exhausted(t *testing.T, err error, path string) {
 	}
 }
 
-// Numbers that cannot rise any more do not begin anew.
-func TestNumbersEnd(t *testing.T) {
+// A sequence, creation time or file number at its maximum causes an error and does not wrap around.
+func TestCountersDoNotWrapAround(t *testing.T) {
 	t.Run("sequence", func(t *testing.T) {
 		path := singleRecordFile(t, startTime, math.MaxUint64-1)
 		w := open(t, path, Options{})
 		if got := put(t, w, plain("a", "1")...); got[0] != math.MaxUint64 {
 			t.Errorf("got %d", got[0])
 		}
-		exhausted(t, refused(t, w, plain("a", "2", "3")...), path)
+		checkExhausted(t, expectRefused(t, w, plain("a", "2", "3")...), path)
 		if got := put(t, w, plain("b", "1")...); got[0] != 1 {
 			t.Errorf("got %d", got[0])
 		}
@@ -150,8 +149,8 @@ func TestNumbersEnd(t *testing.T) {
 	t.Run("created", func(t *testing.T) {
 		path := singleRecordFile(t, math.MaxInt64, 1)
 		w := open(t, path, Options{RotateBytes: 200})
-		exhausted(t, refused(t, w, plain("a", "2")...), path)
-		closed(t, w)
+		checkExhausted(t, expectRefused(t, w, plain("a", "2")...), path)
+		mustClose(t, w)
 		put(t, open(t, path, Options{}), plain("a", "2")...)
 	})
 	t.Run("number", func(t *testing.T) {
@@ -159,12 +158,11 @@ func TestNumbersEnd(t *testing.T) {
 		last := segment.RotatedPath(path, segment.MaxNumber)
 		writeFile(t, last, format.Header{Name: "orders.ss", Created: 1, Interval: 1024}.Append(nil))
 		w := open(t, path, Options{RotateBytes: 200})
-		exhausted(t, refused(t, w, plain("a", "2")...), path)
+		checkExhausted(t, expectRefused(t, w, plain("a", "2")...), path)
 	})
 }
 
-// A rotated file that cannot be read is no reason not to write.
-func TestUnreadableRotatedFilesArePassed(t *testing.T) {
+func TestUnreadableRotatedFileDoesNotPreventWriting(t *testing.T) {
 	for name, bad := range map[string]string{"empty": "", "zeros": strings.Repeat("\x00", 4000), "another kind": "\x1f\x8b\x08" + strings.Repeat("x", 500)} {
 		for _, missing := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, missing), func(t *testing.T) {
@@ -174,7 +172,7 @@ func TestUnreadableRotatedFilesArePassed(t *testing.T) {
 				for _, key := range []string{"a", "b", "c"} {
 					put(t, w, plain(key, strings.Repeat("x", 300))...)
 				}
-				closed(t, w)
+				mustClose(t, w)
 				if err := os.Remove(path + keyIndexSuffix); err != nil {
 					t.Fatal(err)
 				}
@@ -198,7 +196,7 @@ func TestUnreadableRotatedFilesArePassed(t *testing.T) {
 				if err := first.Close(); err != nil {
 					t.Error(err)
 				}
-				same(t, contents(t, segment.RotatedPath(path, 2)), []byte(bad))
+				checkBytes(t, contents(t, segment.RotatedPath(path, 2)), []byte(bad))
 			})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// follow reads a path live from its beginning and passes on every record.
+// follow reads a path from its beginning with a live cursor, and sends every record to the returned channel.
 func follow(t *testing.T, path string) <-chan parsed {
 	t.Helper()
 	r, err := reader.New(path, reader.Options{})
@@ -37,7 +37,7 @@ func follow(t *testing.T, path string) <-chan parsed {
 			}
 			for _, p := range b.Problems {
 				if p.Kind != reader.TornTail {
-					t.Errorf("the reader met: %v", p)
+					t.Errorf("the reader reported: %v", p)
 				}
 			}
 			for _, r := range b.Records {
@@ -48,7 +48,7 @@ func follow(t *testing.T, path string) <-chan parsed {
 	t.Cleanup(func() {
 		c.Close()
 		for range records {
-			// What is left is of no interest.
+			// Drain the channel until the goroutine exits.
 		}
 		if err := r.Close(context.Background()); err != nil {
 			t.Error(err)
@@ -57,24 +57,24 @@ func follow(t *testing.T, path string) <-chan parsed {
 	return records
 }
 
-// A live reader goes on over writers that are killed, cut off what is torn,
-// rotate and set end marks: it gets every record once, and nothing else.
+// A live reader receives every record exactly once while writers are killed, truncate torn tails, rotate
+// and write end marks.
 func TestALiveReaderFollowsWhateverWritersDo(t *testing.T) {
 	const rounds = 4
 	for name, job := range map[string]task{"one file": {}, "rotating": {RotateBytes: 300 << 10}} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
-			closed(t, open(t, path, Options{Interval: 16 << 10}))
+			mustClose(t, open(t, path, Options{Interval: 16 << 10}))
 			records := follow(t, path)
 			job.Path, job.Interval = path, 16<<10
 			last := map[string]uint64{}
 			for round := range rounds {
-				killed(t, job)
+				runAndKill(t, job)
 				o := job.options()
 				o.EndMark = round%2 == 0
 				w := open(t, path, o)
 				put(t, w, plain("d", fmt.Sprint("round ", round))...)
-				closed(t, w)
+				mustClose(t, w)
 				for last["d"] <= uint64(round) {
 					r := waittest.Receive(t, records)
 					last[r.Key]++

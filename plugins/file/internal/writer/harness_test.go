@@ -54,7 +54,7 @@ func open(t testing.TB, path string, o Options) *Writer {
 	return w
 }
 
-func closed(t testing.TB, w *Writer) {
+func mustClose(t testing.TB, w *Writer) {
 	t.Helper()
 	if err := w.Close(t.Context()); err != nil {
 		t.Fatal(err)
@@ -103,12 +103,12 @@ func put(t testing.TB, w *Writer, batch ...Entry) []uint64 {
 	return sequences
 }
 
-func refused(t testing.TB, w *Writer, batch ...Entry) error {
+func expectRefused(t testing.TB, w *Writer, batch ...Entry) error {
 	t.Helper()
 	_, errs := try(w, batch)
 	for i, err := range errs {
 		if err == nil {
-			t.Fatalf("entry %d was taken", i)
+			t.Fatalf("entry %d was accepted", i)
 		}
 	}
 	return errs[0]
@@ -130,7 +130,7 @@ func writeFile(t testing.TB, path string, b []byte) {
 	}
 }
 
-// parsed is a record of a file.
+// parsed is a record that was read back from a file.
 type parsed struct {
 	Key      string
 	Sequence uint64

@@ -30,7 +30,7 @@ func exampleKeyIndex() *keyIndex {
 	}
 }
 
-func TestSideFilesComeBackAsTheyWere(t *testing.T) {
+func TestKeyIndexRoundTrips(t *testing.T) {
 	want := exampleKeyIndex()
 	b := want.encode()
 	got, err := parseKeyIndex(b)
@@ -53,11 +53,11 @@ func TestSideFilesComeBackAsTheyWere(t *testing.T) {
 	}
 }
 
-// What is no side file is not read whole to find that out.
-func TestLongFilesAreNoSideFiles(t *testing.T) {
+// readKeyIndex rejects a huge invalid file without reading all of it.
+func TestHugeFileIsNotAKeyIndex(t *testing.T) {
 	const size = 256 << 20
 	good := exampleKeyIndex().encode()
-	for name, b := range map[string][]byte{"zeros": nil, "another kind": []byte("hello"), "a side file, lengthened": good} {
+	for name, b := range map[string][]byte{"zeros": nil, "another kind": []byte("hello"), "a key index, lengthened": good} {
 		path := filepath.Join(folder(t), "orders.ss.keys")
 		writeFile(t, path, b)
 		if err := os.Truncate(path, size); err != nil {
@@ -79,7 +79,7 @@ func FuzzSideFile(f *testing.F) {
 	f.Add(exampleKeyIndex().encode()[:len(exampleKeyIndex().encode())-keyIndexTailLen])
 	f.Add((&keyIndex{offset: 128}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// As it is, and with an end that lets the rest be looked at.
+		// Parse the input unchanged, and with a valid checksum so that parsing gets past the checksum test.
 		for _, in := range [][]byte{b, binary.BigEndian.AppendUint32(bytes.Clone(b), crc32.Checksum(b, castagnoli))} {
 			s, err := parseKeyIndex(in)
 			if err != nil {
@@ -109,11 +109,11 @@ func longFile(t testing.TB, path string, keys int, size int64, o Options) map[st
 		}
 		put(t, w, batch...)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	return last
 }
 
-// The first publish after reopening a long file reads its end, not all of it.
+// Reopening a long file and appending to it reads only the end of the file.
 func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs long files; make test runs it")
@@ -137,13 +137,13 @@ func TestReopeningReadsTheEndOfALongFile(t *testing.T) {
 				t.Errorf("%d bytes were read, at most %d were expected", w.bytesRead, tt.most)
 			}
 			if _, err := os.Stat(path + keyIndexSuffix); (err == nil) != (tt.keys > 100) {
-				t.Errorf("side file: %v", err)
+				t.Errorf("key index: %v", err)
 			}
 		})
 	}
 }
 
-func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
+func TestMismatchedKeyIndexIsIgnored(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs long files; make test runs it")
 	}
@@ -168,7 +168,7 @@ func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
 			}
 			return err
 		},
-		"behind the end": func(t *testing.T, path string) error {
+		"beyond the end": func(t *testing.T, path string) error {
 			b := contents(t, path)
 			return os.Truncate(path, int64(len(b)-1)) // a torn tail
 		},
@@ -180,7 +180,7 @@ func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
 			if err := change(t, path); err != nil {
 				t.Fatal(err)
 			}
-			if name == "behind the end" {
+			if name == "beyond the end" {
 				last[before[len(before)-1].Key]--
 			}
 			w := open(t, path, Options{})
@@ -189,15 +189,14 @@ func TestSideFilesThatDoNotFitAreNotUsed(t *testing.T) {
 					t.Fatalf("%s goes on with %d after %d", key, got[0], sequence)
 				}
 			}
-			closed(t, w)
+			mustClose(t, w)
 			parse(t, path)
 		})
 	}
 }
 
-// What is written behind the place that the side file describes, by this writer
-// before a crash or by a foreign one, is read.
-func TestSideFilesMayBeOld(t *testing.T) {
+// If the key index is out of date after a crash, Open reads only the records that were written after it.
+func TestStaleKeyIndexIsBroughtUpToDate(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	longFile(t, path, 300, 3<<20, Options{})
 	w := open(t, path, Options{})
@@ -219,8 +218,8 @@ func TestSideFilesMayBeOld(t *testing.T) {
 	}
 }
 
-// Once beacons cannot list all keys, the side file is there, before any crash.
-func TestTheSideFileComesWithTheKeyThatIsOneTooMany(t *testing.T) {
+// The key index is written as soon as a beacon cannot list all keys, so that it exists before any crash.
+func TestKeyIndexIsWrittenOnceKeysFillABeacon(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{Interval: 8192})
 	slots := format.MarkerCapacity(8192)
@@ -229,7 +228,7 @@ func TestTheSideFileComesWithTheKeyThatIsOneTooMany(t *testing.T) {
 		put(t, w, plain(fmt.Sprintf("key.%d", n), "x")...)
 		_, err := os.Stat(path + keyIndexSuffix)
 		if want := n+2 >= slots; (err == nil) != want || !want && !errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("%d keys of %d: side file: %v", n+2, slots, err)
+			t.Errorf("%d keys of %d: key index: %v", n+2, slots, err)
 		}
 	}
 }

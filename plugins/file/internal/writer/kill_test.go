@@ -22,7 +22,7 @@ import (
 // childTask is set for processes that write until they are killed.
 const childTask = "WRITER_TEST_TASK"
 
-// task configures such a child process.
+// task configures a child process that writes until it is killed.
 type task struct {
 	Path        string
 	Interval    uint32
@@ -46,7 +46,7 @@ func body(key string, sequence uint64) []byte {
 	return []byte(strings.Repeat(text, n/len(text)+1))
 }
 
-// writeUntilKilled prints a line for each record that is confirmed.
+// writeUntilKilled appends random batches, and prints a line for each confirmed record.
 func writeUntilKilled(text string) {
 	var job task
 	if err := json.Unmarshal([]byte(text), &job); err != nil {
@@ -74,14 +74,14 @@ func writeUntilKilled(text string) {
 			if err != nil {
 				panic(err)
 			}
-			_, _ = fmt.Fprintf(os.Stdout, "%s %d\n", batch[i].Key, sequence) // unbuffered
+			_, _ = fmt.Fprintf(os.Stdout, "%s %d\n", batch[i].Key, sequence) // unbuffered, so that the kill loses no output
 		})
 	}
 }
 
-// killed kills a child shortly after its first confirmations, and returns the confirmed
+// runAndKill kills a child writer shortly after its first confirmations, and returns the confirmed
 // records.
-func killed(t *testing.T, job task) map[string]uint64 {
+func runAndKill(t *testing.T, job task) map[string]uint64 {
 	t.Helper()
 	text, err := json.Marshal(job)
 	if err != nil {
@@ -126,8 +126,8 @@ func killed(t *testing.T, job task) map[string]uint64 {
 	return confirmed
 }
 
-// A writer is killed at any moment, again and again. What it confirmed is there;
-// what it did not is there whole or not at all, and the sequences go on.
+// After a writer is killed at a random moment, every confirmed record is in the file. Unconfirmed records
+// are complete or absent, and the sequence numbers continue without gaps.
 func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
 	const rounds = 5
 	for name, job := range map[string]task{
@@ -139,8 +139,8 @@ func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
 			job.Path, job.Interval = path, 16<<10
 			torn, records := 0, 0
 			for round := range rounds {
-				confirmed := killed(t, job)
-				left, _ := os.Stat(path) // nil between the renamings of a rotation
+				confirmed := runAndKill(t, job)
+				left, _ := os.Stat(path) // nil if the kill came between the two renames of a rotation
 				w := open(t, path, job.options())
 				if left == nil || w.size != left.Size() {
 					torn++
@@ -159,7 +159,7 @@ func TestKilledWritersLoseNothingTheyConfirmed(t *testing.T) {
 						t.Fatalf("round %d: %s: got %d, want %d", round, key, got[0], next)
 					}
 				}
-				closed(t, w)
+				mustClose(t, w)
 				if round%5 != 4 {
 					continue
 				}

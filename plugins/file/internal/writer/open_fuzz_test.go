@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// Whatever a file holds, it is refused as it is, or nothing but its torn end
-// goes and the next record is found again.
+// For any file content, Open either fails and changes nothing, or removes at most a torn tail.
+// A record that is appended afterwards can be found again.
 func FuzzOpen(f *testing.F) {
 	file := fileWithBeacons()
 	body := file.Bytes[format.HeaderSize:]
@@ -27,23 +27,23 @@ func FuzzOpen(f *testing.F) {
 		writeFile(t, path, before)
 		w, err := Open(t.Context(), path, Options{})
 		if err != nil {
-			same(t, contents(t, path), before)
+			checkBytes(t, contents(t, path), before)
 			return
 		}
 		found, err := index.FindTail(bytes.NewReader(before), int64(len(before)), w.file.Header)
 		if err != nil || found.Damage != nil {
 			t.Fatalf("it was opened with %+v, %v", found, err)
 		}
-		same(t, contents(t, path)[:found.End], before[:found.End])
+		checkBytes(t, contents(t, path)[:found.End], before[:found.End])
 		sequences := put(t, w, plain("fuzz", "the next record")...)
 		off, size, h := w.block.off, w.size, w.file.Header
 		tail, err := index.FindTail(w.file, size, h)
 		if err != nil || tail.Damage != nil || tail.TornBytes != 0 || tail.End != off || off != size {
-			t.Fatalf("behind the next record: %+v, %v; want the end at %d of %d", tail, err, off, size)
+			t.Fatalf("after the next record: %+v, %v; want the end at %d of %d", tail, err, off, size)
 		}
 		if tail.Keys["fuzz"].Sequence != sequences[0] {
 			t.Fatalf("got sequence %d, want %d", tail.Keys["fuzz"].Sequence, sequences[0])
 		}
-		closed(t, w)
+		mustClose(t, w)
 	})
 }

@@ -29,7 +29,7 @@ type machine struct {
 	w         *Writer
 	confirmed []parsed
 	last      map[string]uint64
-	changed   bool // opened anew since the last check
+	changed   bool // whether the writer was reopened since the last check
 }
 
 func (m *machine) open() {
@@ -72,19 +72,19 @@ func (m *machine) Reopen(*rapid.T) {
 	if err := m.w.Close(context.Background()); err != nil {
 		m.t.Fatal(err)
 	}
-	m.another()
+	m.openWithNewOptions()
 }
 
 // Kill simulates a crash that leaves only part of a batch in the file.
 func (m *machine) Kill(*rapid.T) {
 	if m.w.size > m.w.block.off {
-		return // a mark stands there, which is cut off first
+		return // the file ends with an end mark, which a real append would remove first
 	}
 	m.w.beginBlock()
 	for _, e := range m.batch()[:1] {
 		m.w.block.appendRecord(m.w.table, e.Key, nil, e.Payload, len(e.Payload), false, m.now.UnixMilli())
 	}
-	length := format.RecordLen(m.w.table.undo[0].name, 0) // no more than the first record surely has
+	length := format.RecordLen(m.w.table.undo[0].name, 0) // a lower bound of the record's length, so that the write is always torn
 	part := rapid.IntRange(0, length-1).Draw(m.t, "part")
 	if _, err := m.w.file.Write(m.w.block.bytes[:part]); err != nil {
 		m.t.Fatal(err)
@@ -95,10 +95,10 @@ func (m *machine) Kill(*rapid.T) {
 	if err := errors.Join(m.w.file.Close(), m.w.lock.Unlock()); err != nil {
 		m.t.Fatal(err)
 	}
-	m.another()
+	m.openWithNewOptions()
 }
 
-func (m *machine) another() {
+func (m *machine) openWithNewOptions() {
 	if rapid.IntRange(0, 3).Draw(m.t, "side file") == 0 && m.o.Keep == 0 {
 		if err := removeIfExists(m.path + keyIndexSuffix); err != nil {
 			m.t.Fatal(err)
@@ -142,8 +142,7 @@ func (m *machine) Check(t *rapid.T) {
 	}
 }
 
-// Whatever happens to a path, its files hold what was confirmed, once and in
-// order.
+// After any sequence of appends, reopens and crashes, the files hold each confirmed record once and in order.
 func TestFilesHoldWhatWasConfirmed(t *testing.T) {
 	dir := folder(t)
 	rapid.Check(t, func(rt *rapid.T) {

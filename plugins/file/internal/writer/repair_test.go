@@ -22,13 +22,13 @@ func fileWithBeacons() *formattest.Builder {
 	b := formattest.New(1024)
 	b.Prime()
 	b.Add("a", strings.Repeat("x", 200))
-	b.Add("b", strings.Repeat("y", 700)) // cut in its payload
+	b.Add("b", strings.Repeat("y", 700)) // a beacon splits the payload
 	b.Add("a", "")
 	room := int(format.NextBeaconOffset(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
-	b.Add("b", strings.Repeat("z", room-format.RecordLen("b", 0))) // a beacon right behind it
+	b.Add("b", strings.Repeat("z", room-format.RecordLen("b", 0))) // ends exactly at a beacon
 	room = int(format.NextBeaconOffset(int64(len(b.Bytes)), 1024)) - len(b.Bytes)
 	b.Add("a", strings.Repeat("z", room-format.RecordLen("a", 0)-10))
-	b.Add("c", strings.Repeat("w", 1500)) // cut in its head, and again
+	b.Add("c", strings.Repeat("w", 1500)) // one beacon splits the head, and another the payload
 	b.Add("a", "last")
 	return b
 }
@@ -56,7 +56,7 @@ func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 		var torn *TornError
 		switch {
 		case err == nil:
-			closed(t, w) // it was cut between two things
+			mustClose(t, w) // the cut fell on a boundary, so nothing is torn
 			continue
 		case !errors.As(err, &torn):
 			t.Fatalf("cut at %d: %v", size, err)
@@ -64,7 +64,7 @@ func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 		if torn.Path != path || torn.Offset < end || torn.Offset+torn.Bytes != int64(size) {
 			t.Errorf("cut at %d, last record ends at %d: got %+v", size, end, torn)
 		}
-		same(t, contents(t, path), file.Bytes[:size])
+		checkBytes(t, contents(t, path), file.Bytes[:size])
 	}
 }
 
@@ -72,11 +72,11 @@ func TestZerosAtTheEndAreCutOff(t *testing.T) {
 	file := fileWithBeacons()
 	path := filepath.Join(folder(t), "orders.ss")
 	for _, zeros := range []int{1, 31, 500, 5000} {
-		for _, size := range []int{len(file.Bytes), len(file.Bytes) - 5} { // a length that grew before the bytes came
+		for _, size := range []int{len(file.Bytes), len(file.Bytes) - 5} { // a crash can extend a file before its data reaches the disk
 			writeFile(t, path, append(bytes.Clone(file.Bytes[:size]), make([]byte, zeros)...))
 			w := open(t, path, Options{})
 			put(t, w, plain("a", "after")...)
-			closed(t, w)
+			mustClose(t, w)
 			want, _ := completeRecords(file, size)
 			if got := parse(t, path); len(got) != len(want)+1 {
 				t.Errorf("%d bytes and %d zeros: got %d records, want %d", size, zeros, len(got), len(want)+1)
@@ -85,17 +85,17 @@ func TestZerosAtTheEndAreCutOff(t *testing.T) {
 	}
 }
 
-func TestADamagedEndIsNotWritten(t *testing.T) {
+func TestFileWithADamagedEndIsRefusedUnchanged(t *testing.T) {
 	file := formattest.New(1 << 20)
 	file.Prime()
 	file.Add("a", "first")
 	middle := file.Add("a", strings.Repeat("x", 200))
 	last := file.Add("a", "last")
 	for name, change := range map[string]func(b []byte) []byte{
-		"terminator of the last":      func(b []byte) []byte { b[last.End-1] = 0x7f; return b },
-		"key of the last":             func(b []byte) []byte { b[last.At+1] = ' '; return b },
-		"rubbish":                     func(b []byte) []byte { return append(b, strings.Repeat("\xee", 100)...) },
-		"a whole record behind a cut": func(b []byte) []byte { return append(b[:middle.End-150], b[last.At:]...) },
+		"terminator of the last":          func(b []byte) []byte { b[last.End-1] = 0x7f; return b },
+		"key of the last":                 func(b []byte) []byte { b[last.At+1] = ' '; return b },
+		"rubbish":                         func(b []byte) []byte { return append(b, strings.Repeat("\xee", 100)...) },
+		"a whole record after a torn one": func(b []byte) []byte { return append(b[:middle.End-150], b[last.At:]...) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
@@ -106,14 +106,13 @@ func TestADamagedEndIsNotWritten(t *testing.T) {
 			if !errors.As(err, &damaged) || damaged.Path != path || damaged.Err == nil {
 				t.Fatalf("got %v", err)
 			}
-			same(t, contents(t, path), b)
+			checkBytes(t, contents(t, path), b)
 		})
 	}
 }
 
-// A record whose bounds are good is passed as a reader passes it, whatever its
-// payload.
-func TestAPayloadThatIsDamagedIsNotTheEnd(t *testing.T) {
+// A last record with valid framing but a corrupt payload is kept, and the writer appends after it.
+func TestWriterAppendsAfterADamagedPayload(t *testing.T) {
 	file := formattest.New(1 << 20)
 	file.Prime()
 	last := file.Add("a", "last")
@@ -122,13 +121,13 @@ func TestAPayloadThatIsDamagedIsNotTheEnd(t *testing.T) {
 	writeFile(t, path, file.Bytes)
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "next")...)
-	closed(t, w)
-	same(t, contents(t, path)[:len(file.Bytes)], file.Bytes)
+	mustClose(t, w)
+	checkBytes(t, contents(t, path)[:len(file.Bytes)], file.Bytes)
 }
 
-// Damage hides records from who reads all heads, and no record stands behind the
-// beacon that names the last one: its sequence is not given again.
-func TestSequencesGoOnBehindDamage(t *testing.T) {
+// Damage hides the later records from a scan, and only a beacon lists the last sequence. The writer must
+// not reuse that sequence.
+func TestSequencesContinueAfterDamage(t *testing.T) {
 	file := formattest.New(1024)
 	for range 10 {
 		file.Add("a", "x")
@@ -152,12 +151,12 @@ func TestTheNextRecordTakesTheEndMarksPlace(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
 				var want []parsed
-				// The mark goes over all places relative to a beacon's.
+				// Over 90 rounds, the end mark falls at many different offsets relative to a beacon.
 				for i := range 90 {
 					w := open(t, path, Options{EndMark: true, Interval: interval})
 					put(t, w, plain("a", payload)...)
 					want = append(want, parsed{"a", uint64(i + 1), payload})
-					closed(t, w)
+					mustClose(t, w)
 					list := parse(t, path)
 					if list[len(list)-1].Key != format.EndKey {
 						t.Fatalf("round %d: no mark", i)
@@ -166,7 +165,7 @@ func TestTheNextRecordTakesTheEndMarksPlace(t *testing.T) {
 						t.Fatalf("round %d (-want +got)\n%s", i, cmp.Diff(want, got))
 					}
 					if len(list) != len(want)+2 {
-						t.Fatalf("round %d: %d things in the file, want %d", i, len(list), len(want)+2)
+						t.Fatalf("round %d: %d records in the file, want %d", i, len(list), len(want)+2)
 					}
 				}
 			})
@@ -178,21 +177,21 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{EndMark: true})
 	put(t, w, plain("a", "1")...)
-	closed(t, w)
+	mustClose(t, w)
 	before := contents(t, path)
 	for _, mark := range []bool{true, false} {
-		closed(t, open(t, path, Options{EndMark: mark}))
-		same(t, contents(t, path), before)
+		mustClose(t, open(t, path, Options{EndMark: mark}))
+		checkBytes(t, contents(t, path), before)
 	}
 	w = open(t, path, Options{})
 	put(t, w, plain("a", "2")...)
-	closed(t, w)
+	mustClose(t, w)
 	if got := parse(t, path); len(got) != 3 || got[2].Payload != "2" {
 		t.Errorf("got %v", got)
 	}
-	// RustStream leaves the rest of a mark behind a shorter record.
+	// When RustStream overwrites an end mark with a shorter record, the rest of the mark stays in the file.
 	w = open(t, path, Options{EndMark: true})
-	closed(t, w)
+	mustClose(t, w)
 	b := contents(t, path)
 	short := format.AppendRecord(nil, format.Head{Key: "a", Sequence: 3, Time: startTime}, nil)
 	copy(b[len(b)-format.EndLen:], short)
@@ -201,16 +200,16 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	if got := put(t, w, plain("a", "4")...); got[0] != 4 {
 		t.Errorf("got %d", got)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := parse(t, path); len(got) != 5 {
 		t.Errorf("got %v", got)
 	}
 }
 
-func TestNothingIsWrittenWithoutNeed(t *testing.T) {
+func TestOpenAndCloseLeaveTheFileUnchanged(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	file := fileWithBeacons()
 	writeFile(t, path, file.Bytes)
-	closed(t, open(t, path, Options{}))
-	same(t, contents(t, path), file.Bytes)
+	mustClose(t, open(t, path, Options{}))
+	checkBytes(t, contents(t, path), file.Bytes)
 }

@@ -64,7 +64,7 @@ func TestRotationBySize(t *testing.T) {
 			var want []parsed
 			for i := range 40 {
 				if i == 20 {
-					closed(t, w)
+					mustClose(t, w)
 					w = open(t, path, o)
 				}
 				body := strings.Repeat("x", 50*i%700)
@@ -75,7 +75,7 @@ func TestRotationBySize(t *testing.T) {
 					t.Fatalf("record %d: sequence %d", i, got[0])
 				}
 			}
-			closed(t, w)
+			mustClose(t, w)
 			if d := cmp.Diff(want, messages(parseAllSegments(t, path))); d != "" {
 				t.Errorf("(-want +got)\n%s", d)
 			}
@@ -101,7 +101,7 @@ func TestRotationBySize(t *testing.T) {
 	}
 }
 
-func TestABatchGoesOnInTheNextFile(t *testing.T) {
+func TestBatchContinuesInTheNextFile(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 1000})
 	body := strings.Repeat("x", 300)
@@ -109,10 +109,10 @@ func TestABatchGoesOnInTheNextFile(t *testing.T) {
 	if d := cmp.Diff([]uint64{1, 2, 3, 4, 5}, got); d != "" {
 		t.Errorf("(-want +got)\n%s", d)
 	}
-	// A record that is longer than a file may be has one of its own.
+	// A record that exceeds RotateBytes gets a file of its own.
 	long := strings.Repeat("y", 2000)
 	put(t, w, plain("a", long, body)...)
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parseAllSegments(t, path)); len(got) != 7 || got[5].Payload != long {
 		t.Errorf("got %d records", len(got))
 	}
@@ -126,15 +126,15 @@ func TestRotationByAge(t *testing.T) {
 	now := time.UnixMilli(startTime)
 	o := Options{RotateAge: time.Hour, Now: func() time.Time { return now }}
 	w := open(t, path, o)
-	now = now.Add(2 * time.Hour) // a file without records is not left
+	now = now.Add(2 * time.Hour) // a file without records is not rotated, however old
 	put(t, w, plain("a", "1")...)
 	now = now.Add(time.Minute)
 	put(t, w, plain("a", "2")...)
-	closed(t, w)
+	mustClose(t, w)
 	w = open(t, path, o)
 	now = now.Add(59 * time.Minute)
 	put(t, w, plain("a", "3")...)
-	closed(t, w)
+	mustClose(t, w)
 	var files []int
 	list, _ := segment.List(path)
 	for _, s := range list {
@@ -145,7 +145,7 @@ func TestRotationByAge(t *testing.T) {
 	}
 }
 
-func TestOldFilesAreRemovedAndTheirKeysAreNot(t *testing.T) {
+func TestSequencesSurviveTheRemovalOfOldFiles(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	o := Options{RotateBytes: 1000, Keep: 2}
 	w := open(t, path, o)
@@ -153,7 +153,7 @@ func TestOldFilesAreRemovedAndTheirKeysAreNot(t *testing.T) {
 	for range 20 {
 		put(t, w, plain("a", strings.Repeat("x", 500))...)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	list, _ := segment.List(path)
 	if len(list) != 3 || list[0].Number != 18 {
 		t.Errorf("got %v", list)
@@ -169,10 +169,10 @@ func TestAnEndMarkIsLeftOutOfRotatedFiles(t *testing.T) {
 	o := Options{RotateBytes: 300, EndMark: true}
 	w := open(t, path, o)
 	put(t, w, plain("a", "1")...)
-	closed(t, w)
+	mustClose(t, w)
 	w = open(t, path, o)
 	put(t, w, plain("a", strings.Repeat("x", 200))...)
-	closed(t, w)
+	mustClose(t, w)
 	for i, r := range parseAllSegments(t, path) {
 		if r.Key == format.EndKey && i != 4 {
 			t.Errorf("record %d is an end mark", i)
@@ -187,19 +187,19 @@ func TestWithRotationTheSizeLimitRotates(t *testing.T) {
 		put(t, w, plain("a", strings.Repeat("x", 600))...)
 	}
 	var limit *LimitError
-	if err := refused(t, w, plain("a", strings.Repeat("x", 1000))...); !errors.As(err, &limit) {
+	if err := expectRefused(t, w, plain("a", strings.Repeat("x", 1000))...); !errors.As(err, &limit) {
 		t.Errorf("got %v", err)
 	}
 	put(t, w, plain("a", "fits")...)
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parseAllSegments(t, path)); len(got) != 6 || got[5].Sequence != 6 {
 		t.Errorf("got %d records", len(got))
 	}
 }
 
-// A rotation may be cut short anywhere; the next writer finishes it or takes it
-// back, and no key loses its place.
-func TestRotationsCutShortAreMended(t *testing.T) {
+// If a crash interrupts a rotation at any step, the next writer completes it or rolls it back.
+// Every key keeps its sequence.
+func TestInterruptedRotationIsRecovered(t *testing.T) {
 	next := func(path string) string { return path + nextFileSuffix }
 	steps := []struct {
 		name  string
@@ -213,18 +213,18 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			f, _, err := w.createNextFile(time.Now())
 			return errors.Join(err, f.Close())
 		}, 1},
-		{"part of the side file", func(w *Writer) error {
+		{"part of the key index", func(w *Writer) error {
 			f, _, err := w.createNextFile(time.Now())
 			return errors.Join(err, f.Close(), os.WriteFile(w.path+keyIndexSuffix+nextFileSuffix, []byte(keyIndexMagic+"part"), 0o600))
 		}, 1},
-		{"the side file", func(w *Writer) error {
+		{"the key index", func(w *Writer) error {
 			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
 			return errors.Join(err, f.Close())
 		}, 2},
-		{"the side file, and then a foreign write", func(w *Writer) error {
+		{"the key index, and then a foreign write", func(w *Writer) error {
 			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
@@ -233,14 +233,14 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			_, err2 := w.file.Write(more)
 			return errors.Join(err, err2, f.Close())
 		}, 1},
-		{"one name", func(w *Writer) error {
+		{"one rename", func(w *Writer) error {
 			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
 			}
 			return errors.Join(err, f.Close(), os.Rename(w.path, segment.RotatedPath(w.path, w.file.Number)))
 		}, 2},
-		{"both names", func(w *Writer) error {
+		{"both renames", func(w *Writer) error {
 			f, s, err := w.createNextFile(time.Now())
 			if err == nil {
 				_, err = w.writeKeyIndex(s, f)
@@ -262,7 +262,7 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 			if got := put(t, w, append(plain("a", "4"), plain("b", "5")...)...); got[0] != 3 || got[1] != 2 {
 				t.Errorf("got %v", got)
 			}
-			closed(t, w)
+			mustClose(t, w)
 			want := []parsed{{"a", 1, "1"}, {"a", 2, "2"}, {"b", 1, "3"}, {"a", 3, "4"}, {"b", 2, "5"}}
 			var got []parsed
 			for _, r := range messages(parseAllSegments(t, path)) {
@@ -283,8 +283,8 @@ func TestRotationsCutShortAreMended(t *testing.T) {
 	}
 }
 
-// A rotation that fails leaves all as it was, and the next try may succeed.
-func TestAFailedRotationIsTakenBack(t *testing.T) {
+// A failed rotation changes nothing, and a later rotation can succeed.
+func TestFailedRotationIsRolledBack(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 300)
@@ -294,7 +294,7 @@ func TestAFailedRotationIsTakenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		var failed *WriteError
-		if err := refused(t, w, plain("a", body)...); !errors.As(err, &failed) {
+		if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &failed) {
 			t.Errorf("%s: got %v", obstacle, err)
 		}
 		if err := os.Remove(obstacle); err != nil {
@@ -304,18 +304,18 @@ func TestAFailedRotationIsTakenBack(t *testing.T) {
 	if got := put(t, w, plain("a", body)...); got[0] != 2 {
 		t.Errorf("got %d", got)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parseAllSegments(t, path)); len(got) != 2 {
 		t.Errorf("got %d records", len(got))
 	}
 }
 
-// Files that happen to have the names of this writer's stay as they are.
+// Unrelated files at the writer's temporary path or key index path are left unchanged.
 func TestNobodyElsesFilesAreTouched(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	put(t, w, plain("a", "1")...)
-	closed(t, w)
+	mustClose(t, w)
 	before := contents(t, path)
 	for _, text := range []string{"hello", string(before) + "more", strings.Repeat("\x00", 200), strings.Repeat("Ss\x01", 100)} {
 		writeFile(t, path+nextFileSuffix, []byte(text))
@@ -324,41 +324,41 @@ func TestNobodyElsesFilesAreTouched(t *testing.T) {
 		if !errors.As(err, &inTheWay) || inTheWay.Path != path+nextFileSuffix {
 			t.Errorf("%.20q: got %v", text, err)
 		}
-		same(t, contents(t, path+nextFileSuffix), []byte(text))
+		checkBytes(t, contents(t, path+nextFileSuffix), []byte(text))
 	}
-	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:initialSize])} { // these may be this writer's
+	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:initialSize])} { // these could be leftovers of a crashed writer
 		writeFile(t, path+nextFileSuffix, []byte(part))
-		closed(t, open(t, path, Options{}))
+		mustClose(t, open(t, path, Options{}))
 	}
-	same(t, contents(t, path), before)
+	checkBytes(t, contents(t, path), before)
 	writeFile(t, path+keyIndexSuffix, []byte("hello"))
 	w = open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 400)
 	var inTheWay *NameTakenError
-	if err := refused(t, w, plain("a", body)...); !errors.As(err, &inTheWay) || inTheWay.Path != path+keyIndexSuffix {
+	if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &inTheWay) || inTheWay.Path != path+keyIndexSuffix {
 		t.Errorf("got %v", err)
 	}
-	same(t, contents(t, path+keyIndexSuffix), []byte("hello"))
+	checkBytes(t, contents(t, path+keyIndexSuffix), []byte("hello"))
 	if err := os.Remove(path + keyIndexSuffix); err != nil {
 		t.Fatal(err)
 	}
 	put(t, w, plain("a", body)...)
-	closed(t, w)
+	mustClose(t, w)
 }
 
 func TestTheActiveFileMayBeMissing(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{RotateBytes: 500})
 	put(t, w, plain("a", strings.Repeat("x", 300), strings.Repeat("y", 300))...)
-	closed(t, w)
+	mustClose(t, w)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	w = open(t, path, Options{Now: func() time.Time { return time.UnixMilli(startTime) }}) // a clock that went back
+	w = open(t, path, Options{Now: func() time.Time { return time.UnixMilli(startTime) }}) // the clock has gone backwards
 	if got := put(t, w, plain("a", "2")...); got[0] != 2 {
 		t.Errorf("got %d", got)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parseAllSegments(t, path)); len(got) != 2 {
 		t.Errorf("got %v", got)
 	}

@@ -19,7 +19,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 	path := filepath.Join(dir, "orders.ss")
 	for size := format.HeaderSize; size <= len(file.Bytes); size++ {
 		if bytes.Count(file.Bytes[size-20:min(size+20, len(file.Bytes))], file.Bytes[size-1:size]) == 40 && size%64 != 0 {
-			continue // cuts in the middle of a payload are all alike
+			continue // cuts in the middle of a payload are equivalent, so test only a few
 		}
 		writeFile(t, path, file.Bytes[:size])
 		want, end := completeRecords(file, size)

@@ -64,12 +64,12 @@ func TestEachRecordIsConfirmedBySomeSync(t *testing.T) {
 		t.Errorf("%d are confirmed before any sync ended", got)
 	}
 	h.end <- nil
-	<-h.began // one more sync for all the others
+	<-h.began // a single second sync covers the other 20 records
 	if got := confirmed.Load(); got != 1 {
 		t.Errorf("%d are confirmed after the first sync", got)
 	}
 	h.releaseAll(w, nil)
-	closed(t, w)
+	mustClose(t, w)
 	if got := confirmed.Load(); got != 21 {
 		t.Errorf("%d are confirmed after the second", got)
 	}
@@ -88,7 +88,7 @@ func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 	}
 	w.Append(plain("a", "1"), take)
 	<-h.began
-	w.Append(plain("a", "2"), take) // waits for the next sync, which does not come
+	w.Append(plain("a", "2"), take) // waits for a second sync, which never runs
 	h.releaseAll(w, unix.EIO)
 	var failed *SyncError
 	for range 2 {
@@ -96,21 +96,21 @@ func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 	}
-	if err := refused(t, w, plain("a", "3")...); !errors.As(err, &failed) || failed.Unknown {
+	if err := expectRefused(t, w, plain("a", "3")...); !errors.As(err, &failed) || failed.Unknown {
 		t.Errorf("later: %v", err)
 	}
 	before := contents(t, path)
 	if err := w.Close(t.Context()); !errors.As(err, &failed) {
 		t.Errorf("close: %v", err)
 	}
-	same(t, contents(t, path), before)
+	checkBytes(t, contents(t, path), before)
 	w = open(t, path, Options{})
 	if got := put(t, w, plain("a", "4")...); got[0] != 3 {
 		t.Errorf("after reopening: %d", got)
 	}
 }
 
-func TestIntervalsSyncWhatIsNew(t *testing.T) {
+func TestIntervalSyncRunsOnlyAfterWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(folder(t), "orders.ss")
 		w := open(t, path, Options{Sync: SyncInterval, SyncEvery: time.Minute})
@@ -132,14 +132,14 @@ func TestIntervalsSyncWhatIsNew(t *testing.T) {
 			}
 		}
 		put(t, w, plain("a", "1")...)
-		closed(t, w)
+		mustClose(t, w)
 		if got := syncs.Load(); got != 3 {
 			t.Errorf("%d syncs after closing", got)
 		}
 	})
 }
 
-func TestAFailedIntervalEndsTheWriting(t *testing.T) {
+func TestFailedIntervalSyncStopsTheWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := open(t, filepath.Join(folder(t), "orders.ss"), Options{Sync: SyncInterval})
 		w.syncer.mu.Lock()
@@ -149,7 +149,7 @@ func TestAFailedIntervalEndsTheWriting(t *testing.T) {
 		time.Sleep(DefaultSyncEvery)
 		synctest.Wait()
 		var failed *SyncError
-		if err := refused(t, w, plain("a", "2")...); !errors.As(err, &failed) {
+		if err := expectRefused(t, w, plain("a", "2")...); !errors.As(err, &failed) {
 			t.Errorf("got %v", err)
 		}
 		if err := w.Close(t.Context()); !errors.As(err, &failed) {
@@ -176,12 +176,12 @@ func TestAppendWaitsWhereTooManyAreUnconfirmed(t *testing.T) {
 		synctest.Wait()
 		select {
 		case <-appended:
-			t.Error("one more was taken")
+			t.Error("Append did not block at the limit")
 		default:
 		}
 		h.releaseAll(w, nil)
 		<-appended
-		closed(t, w)
+		mustClose(t, w)
 		if got := confirmed.Load(); got != maxPending+2 {
 			t.Errorf("%d are confirmed", got)
 		}
@@ -196,7 +196,7 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := w.Close(ctx); err == nil {
-		t.Error("it was closed during a sync")
+		t.Error("Close succeeded while a sync was running")
 	}
 	h.releaseAll(w, nil)
 	<-w.syncer.ended
@@ -215,7 +215,7 @@ func TestNextWriterDoesNotWaitForTheLastSync(t *testing.T) {
 		t.Error(err)
 	} else {
 		next.Append(plain("a", "2"), func(int, uint64, error) {})
-		closed(t, next)
+		mustClose(t, next)
 	}
 	h.releaseAll(w, nil)
 	if err := <-ended; err != nil {

@@ -21,14 +21,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
-func TestSequencesGoOnPerKeyOverReopening(t *testing.T) {
+func TestSequencesContinuePerKeyAfterReopening(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{})
 	got := put(t, w, append(plain("a", "1", "2"), append(plain("b", "3"), plain("a", "4")...)...)...)
 	if d := cmp.Diff([]uint64{1, 2, 1, 3}, got); d != "" {
 		t.Errorf("(-want +got)\n%s", d)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	w = open(t, path, Options{Existing: true})
 	if got := put(t, w, plain("a", "5")...); got[0] != 4 {
 		t.Errorf("after reopening: got %d", got)
@@ -36,7 +36,7 @@ func TestSequencesGoOnPerKeyOverReopening(t *testing.T) {
 	if got := put(t, w, plain("c", "6")...); got[0] != 1 {
 		t.Errorf("a new key: got %d", got)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	want := []parsed{
 		{format.PrimeKey, 1, "1"},
 		{"a", 1, "1"}, {"a", 2, "2"}, {"b", 1, "3"}, {"a", 3, "4"}, {"a", 4, "5"}, {"c", 1, "6"},
@@ -58,8 +58,8 @@ func TestOnlyOneWriterHasAPath(t *testing.T) {
 	if !errors.As(err, &held) || held.Owner != "endpoint audit" || held.PID != os.Getpid() {
 		t.Errorf("got %v", err)
 	}
-	closed(t, w)
-	closed(t, open(t, path, Options{}))
+	mustClose(t, w)
+	mustClose(t, open(t, path, Options{}))
 }
 
 func TestExistingOnlyCreatesNothing(t *testing.T) {
@@ -73,7 +73,7 @@ func TestExistingOnlyCreatesNothing(t *testing.T) {
 	}
 }
 
-func TestFilesThatHoldNothingAreBegun(t *testing.T) {
+func TestEmptyFilesAreInitialized(t *testing.T) {
 	header := format.Header{Name: "other.ss", Created: startTime, Interval: 2048}
 	for name, b := range map[string][]byte{"empty": nil, "header alone": header.Append(nil)} {
 		t.Run(name, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestFilesThatHoldNothingAreBegun(t *testing.T) {
 				t.Errorf("header: got %+v", w.file.Header)
 			}
 			put(t, w, plain("a", "1")...)
-			closed(t, w)
+			mustClose(t, w)
 			want := []parsed{{format.PrimeKey, 1, "1"}, {"a", 1, "1"}}
 			if d := cmp.Diff(want, parse(t, path)); d != "" {
 				t.Errorf("(-want +got)\n%s", d)
@@ -102,7 +102,7 @@ func TestFilesOfOtherKindsStayAsTheyAre(t *testing.T) {
 	version[2] = 9
 	for name, b := range map[string][]byte{
 		"text": []byte(strings.Repeat("hello\n", 40)), "part of a header": good[:60], "version": version,
-		"rubbish behind the header": append(bytes.Clone(good), strings.Repeat("\xff", 300)...),
+		"rubbish after the header": append(bytes.Clone(good), strings.Repeat("\xff", 300)...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
@@ -113,7 +113,7 @@ func TestFilesOfOtherKindsStayAsTheyAre(t *testing.T) {
 			if !errors.As(err, &kind) && !errors.As(err, &damaged) || !strings.Contains(err.Error(), path) {
 				t.Errorf("got %v", err)
 			}
-			same(t, contents(t, path), b)
+			checkBytes(t, contents(t, path), b)
 			if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
 				t.Errorf("left %v, %v", left, err)
 			}
@@ -126,12 +126,12 @@ func TestOptionsAreChecked(t *testing.T) {
 		{Interval: 1000}, {Sync: 7}, {MaxBytes: -1}, {SyncEvery: -1}, {RotateBytes: -1}, {RotateAge: -1}, {Keep: -1},
 	} {
 		if _, err := Open(t.Context(), filepath.Join(folder(t), "orders.ss"), o); err == nil {
-			t.Errorf("%+v was taken", o)
+			t.Errorf("%+v was accepted", o)
 		}
 	}
 }
 
-func TestEntriesThatCannotBeRecordsAreRefusedAlone(t *testing.T) {
+func TestInvalidEntriesDoNotFailTheirBatch(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{})
 	batch := []Entry{
@@ -159,7 +159,7 @@ func TestEntriesThatCannotBeRecordsAreRefusedAlone(t *testing.T) {
 			}
 		}
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parse(t, path)); len(got) != 2 || got[1].Payload != "last" {
 		t.Errorf("got %v", got)
 	}
@@ -173,7 +173,7 @@ func TestPayloadsThatLookLikeEnvelopesAreWrapped(t *testing.T) {
 		{Key: "a", Payload: []byte("x"), Headers: core.Headers{{Name: "n", Value: []byte("two\nlines")}}},
 	}
 	put(t, w, batch...)
-	closed(t, w)
+	mustClose(t, w)
 	for i, r := range messages(parse(t, path)) {
 		got := entryOf(t, "a", []byte(r.Payload))
 		if !bytes.Equal(got.Payload, batch[i].Payload) || fmt.Sprint(got.Headers) != fmt.Sprint(batch[i].Headers) {
@@ -198,18 +198,18 @@ func TestALongBatchGoesInSeveralWrites(t *testing.T) {
 	if cap(w.block.bytes) > maxReusedBuffer {
 		t.Errorf("a buffer of %d bytes is kept", cap(w.block.bytes))
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := messages(parse(t, path)); len(got) != 7 || len(got[6].Payload) != len(body) {
 		t.Errorf("got %d records", len(got))
 	}
 }
 
-func TestTheSizeLimitIsForGood(t *testing.T) {
+func TestFullFileRefusesAllLaterWrites(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	rec := int64(format.RecordLen("a", 100))
 	o := Options{MaxBytes: initialSize + 3*rec, EndMark: true}
 	w := open(t, path, o)
-	err := refused(t, w, Entry{Key: "a", Payload: make([]byte, 1000)}) // it fits no file of that size
+	err := expectRefused(t, w, Entry{Key: "a", Payload: make([]byte, 1000)}) // too large even for an empty file
 	var limit *LimitError
 	if !errors.As(err, &limit) {
 		t.Fatalf("got %v", err)
@@ -224,10 +224,10 @@ func TestTheSizeLimitIsForGood(t *testing.T) {
 	if limit.Path != path || limit.Limit != o.MaxBytes || limit.Size != o.MaxBytes || limit.Need != rec {
 		t.Errorf("got %+v", limit)
 	}
-	if err := refused(t, w, plain("a", "")...); !errors.As(err, &limit) {
+	if err := expectRefused(t, w, plain("a", "")...); !errors.As(err, &limit) {
 		t.Errorf("later: %v", err)
 	}
-	closed(t, w)
+	mustClose(t, w)
 	if got := parse(t, path); len(got) != 5 || got[4].Key != format.EndKey {
 		t.Errorf("got %v", got)
 	}
@@ -237,26 +237,26 @@ func TestTheSizeLimitIsForGood(t *testing.T) {
 	}
 }
 
-func TestAClosedWriterSaysSo(t *testing.T) {
+func TestClosedWriterReturnsErrClosed(t *testing.T) {
 	w := open(t, filepath.Join(folder(t), "orders.ss"), Options{})
-	closed(t, w)
-	if err := refused(t, w, plain("a", "1")...); !errors.Is(err, ErrClosed) {
+	mustClose(t, w)
+	if err := expectRefused(t, w, plain("a", "1")...); !errors.Is(err, ErrClosed) {
 		t.Errorf("got %v", err)
 	}
-	closed(t, w)
+	mustClose(t, w)
 }
 
 func TestOpenEndsWithItsContext(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "1")...)
-	closed(t, w)
+	mustClose(t, w)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := Open(ctx, path, Options{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
-	closed(t, open(t, path, Options{}))
+	mustClose(t, open(t, path, Options{}))
 }
 
 func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
@@ -288,7 +288,7 @@ func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
 			now = now.Add(pathCheckInterval)
 			var foreign *ExternalChangeError
 			for range 2 {
-				if err := refused(t, w, plain("a", "2", "3")...); !errors.As(err, &foreign) || foreign.Path != path {
+				if err := expectRefused(t, w, plain("a", "2", "3")...); !errors.As(err, &foreign) || foreign.Path != path {
 					t.Errorf("got %v", err)
 				}
 			}
