@@ -15,13 +15,12 @@ import (
 
 // lentBatch is a batch that a host has not released yet.
 type lentBatch struct {
-	deliveries []pluginapi.Delivery // their list is the transport's
+	deliveries []pluginapi.Delivery // a copy, because the transport reuses the slice
 	first      int
 	memory     pluginapi.Memory
 }
 
-// Deliveries stay as they are until their memory is released, whatever is read on
-// meanwhile, and for good where it is not.
+// Later reads do not overwrite a batch's deliveries until the host releases the batch's memory.
 func TestDeliveriesStayUntilReleased(t *testing.T) {
 	const n = 6000
 	text := func(i int) string { return fmt.Sprint(i, " ", strings.Repeat(string(rune('a'+i%26)), i*7%900)) }
@@ -29,7 +28,7 @@ func TestDeliveriesStayUntilReleased(t *testing.T) {
 	out := make([]pluginapi.Outgoing, n)
 	for i := range out {
 		out[i] = servicetest.Message("k", text(i))
-		if i%3 > 0 { // with headers: enveloped
+		if i%3 > 0 { // messages with headers are stored in an envelope
 			out[i] = servicetest.Message("k", text(i), "number", fmt.Sprint(i), "same", "yes")
 		}
 	}

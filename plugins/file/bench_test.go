@@ -23,8 +23,7 @@ var loads = []struct {
 	{"16 KiB", 16 << 10, nil},
 }
 
-// BenchmarkReceive reads a file as the SDK asks for it, in the window that hosts
-// give and without the hop to them.
+// BenchmarkReceive calls Receive directly, 64 messages at a time, without the plugin RPC overhead.
 func BenchmarkReceive(b *testing.B) {
 	for _, load := range loads {
 		b.Run(load.name, func(b *testing.B) {
@@ -63,8 +62,7 @@ func BenchmarkReceive(b *testing.B) {
 	}
 }
 
-// BenchmarkPublish appends as many messages at a time as a publisher that does
-// not wait has under way.
+// BenchmarkPublish publishes single messages, and batches such as an asynchronous publisher produces.
 func BenchmarkPublish(b *testing.B) {
 	for _, load := range loads {
 		for _, size := range []int{1, 64} {

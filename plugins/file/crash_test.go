@@ -38,10 +38,9 @@ func (s *service) kill() {
 	}
 }
 
-// A process that replaces one that was killed goes on where that was: what was
-// appended meanwhile is not passed over, and the start option does not hold
-// again.
-func TestCrashOfThePlugin(t *testing.T) {
+// After the plugin is killed, its replacement resumes at the same position. It does not skip records that
+// were appended in between, and does not apply the start option again.
+func TestRestartedPluginResumesAtItsPosition(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]settings.Start{"from the end": {}, "from the beginning": settings.Beginning()} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +60,7 @@ func TestCrashOfThePlugin(t *testing.T) {
 			for range 3 {
 				s.kill()
 				put(10)
-				// What was on its way in the last moment may come again.
+				// Records that were in flight at the kill may be redelivered.
 				got := s.AwaitRuns(10)
 				for got[len(got)-1] != all[len(all)-1] {
 					got = append(got, s.AwaitRuns(1)...)
@@ -76,10 +75,9 @@ func TestCrashOfThePlugin(t *testing.T) {
 	}
 }
 
-// Receipts of a process that is killed in the middle of writing tell the truth:
-// what was confirmed is in the file. The next process cuts off what is torn and
-// goes on.
-func TestCrashInMidWrite(t *testing.T) {
+// If the plugin is killed during a write, every confirmed message is in the file. The next process
+// truncates the torn record and continues.
+func TestConfirmedMessagesSurviveACrashDuringAWrite(t *testing.T) {
 	t.Parallel()
 	for _, fsync := range []string{settings.FsyncEach, settings.FsyncNone} {
 		t.Run(fsync, func(t *testing.T) { crashInMidWrite(t, fsync) })
@@ -100,7 +98,7 @@ func crashInMidWrite(t *testing.T, fsync string) {
 		all.Go(func() {
 			for n := 0; ; n++ {
 				id := fmt.Sprintf("%d.%d", w, n)
-				// A failure says that it may be in the file or not.
+				// A message whose publish failed may or may not be in the file.
 				if _, err := s.publishers["k"].Publish(t.Context(), core.Message{Payload: []byte(id + " " + filler)}); err != nil {
 					id = ""
 				}
@@ -121,8 +119,8 @@ func crashInMidWrite(t *testing.T, fsync string) {
 		}
 		s.kill()
 	}
-	// The last of these is of the process behind the last kill, which has cut off what
-	// was torn.
+	// Wait for more confirmations than there are writers. At least one then comes from the restarted
+	// process, which has truncated the torn tail.
 	for got := 0; got <= writers; {
 		if id := <-confirmed; id != "" {
 			want, got = append(want, id), got+1

@@ -12,9 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A file that was not there and a group without a position are told of once: it
-// may be that a path or a name is misspelt.
-func TestWhatIsNewIsTold(t *testing.T) {
+// A new file and a new group are each logged once, because the path or the name may be misspelt.
+func TestNewFileAndNewGroupAreLogged(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, readerUsage("orders"))
 	b.put("orders", "a", "b")
@@ -28,24 +27,24 @@ func TestWhatIsNewIsTold(t *testing.T) {
 		`msg="starting new group" group=biling subscription=orders begins_at="sequence 2" position=` + path + `.groups/biling/`: 1,
 	} {
 		if got := strings.Count(b.log.String(), text); got != want {
-			t.Errorf("%q is told %d times, want %d:\n%s", text, got, want, b.log)
+			t.Errorf("%q was logged %d times, want %d:\n%s", text, got, want, b.log)
 		}
 	}
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	b.put("orders", "c")
 	b.end()
 	if strings.Contains(b.log.String(), "created stream file") {
-		t.Errorf("a file that was there is told of:\n%s", b.log)
+		t.Errorf("an existing file was logged as created:\n%s", b.log)
 	}
 }
 
-// Who only reads what another process writes, and would write its failures there,
-// is told what to do with them.
-func TestFailuresOfReadersNeedAnotherPath(t *testing.T) {
-	synctest.Test(t, failuresOfReadersNeedAnotherPath)
+// A service cannot write dead letters or retry copies to a file that another process writes.
+// The error suggests a fix for each kind of publish.
+func TestLockConflictSuggestsAFixForEachPurpose(t *testing.T) {
+	synctest.Test(t, lockConflictSuggestsAFix)
 }
 
-func failuresOfReadersNeedAnotherPath(t *testing.T) {
+func lockConflictSuggestsAFix(t *testing.T) {
 	path := newPath(t)
 	w := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	defer w.end()
@@ -53,14 +52,14 @@ func failuresOfReadersNeedAnotherPath(t *testing.T) {
 		purpose pluginapi.Purpose
 		want    string
 	}{
-		"a dead letter":      {pluginapi.PurposeDeadLetter, "another path with DeadLetterTo"},
-		"copies":             {pluginapi.PurposeRetry, "a group retries without writing copies"},
-		"what is to be said": {pluginapi.PurposeApplication, "let one endpoint write the path"},
+		"a dead letter":          {pluginapi.PurposeDeadLetter, "another path with DeadLetterTo"},
+		"copies":                 {pluginapi.PurposeRetry, "a group retries without writing copies"},
+		"an application message": {pluginapi.PurposeApplication, "let one endpoint write the path"},
 	} {
 		u := readerUsage("orders")
 		u.Destinations = []pluginapi.Target{{Name: "orders", Purpose: tt.purpose}}
 		_, err := connect(t, settings.Settings{Path: path}, u)
-		f := faulted(err)
+		f := asFault(err)
 		if f == nil || f.Code != core.FaultConflict || len(f.Diagnostics) != 1 || !strings.Contains(f.Diagnostics[0].Fix, tt.want) {
 			t.Errorf("%s: connected with %+v, want %q", name, err, tt.want)
 		}

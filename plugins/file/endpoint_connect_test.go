@@ -29,10 +29,9 @@ func readerUsage(keys ...string) pluginapi.Usage {
 	return u
 }
 
-// Any number of endpoints read a file that another one writes, and none of them
-// leaves a lock behind.
+// Several endpoints can read a file while another endpoint writes it. No lock file is left behind.
 func TestManyReadersOfOneWriter(t *testing.T) {
-	t.Parallel() // it waits for the lock
+	t.Parallel() // each refused publish waits for the lock
 	path := newPath(t)
 	var readers []*harness
 	var subs []pluginapi.Subscription
@@ -45,7 +44,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 	for i, b := range readers {
 		ds, _ := b.take(subs[i], 2)
 		servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k 1 stream-sequence=1", "k 2 stream-sequence=2")
-		// A copy that nothing announced cannot be written while another one writes.
+		// An undeclared publish is refused while another endpoint holds the write lock.
 		r := b.publish(servicetest.Message("k", "3"))[0]
 		if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultConflict || r.Fault.Transient || !strings.Contains(r.Fault.Error(), "endpoint in") {
 			t.Errorf("published with %v, %v", r.Status, r.Fault)
@@ -53,7 +52,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 		closeSub(t, subs[i])
 	}
 	w.end()
-	// Then the path is free.
+	// Once the writer has closed, a reader can take the lock and publish.
 	readers[0].put("k", "3")
 	readers[0].end()
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "k 2", "k 3")
@@ -74,7 +73,7 @@ func checkDirEntries(t *testing.T, path string, want ...string) {
 	servicetest.Expect(t, "folder", got, want...)
 }
 
-// Endpoints that find no file at the same time agree on one.
+// Endpoints that connect to a missing file at the same time create only one file.
 func TestFileIsCreatedOnce(t *testing.T) {
 	path := newPath(t)
 	var all sync.WaitGroup
@@ -93,12 +92,12 @@ func TestFileIsCreatedOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	servicetest.Expect(t, "file", contents(t, path)) // no end mark of those that only read
+	servicetest.Expect(t, "file", contents(t, path)) // readers write no end mark
 	checkDirEntries(t, path, "orders.ss")
 }
 
-// A file that is locked before it has a header is waited for.
-func TestFileInTheMaking(t *testing.T) {
+// A reader waits while a locked file has no header yet, and reports a conflict when it times out.
+func TestConnectWaitsForTheHeaderOfALockedFile(t *testing.T) {
 	path := newPath(t)
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -113,14 +112,13 @@ func TestFileInTheMaking(t *testing.T) {
 	e := configure(t, settings.Settings{Path: path}, nil)
 	e.Inspect(readerUsage("k"))
 	_, err := e.Connect(ctx, nil)
-	if f := faulted(err); f == nil || f.Code != core.FaultConflict {
+	if f := asFault(err); f == nil || f.Code != core.FaultConflict {
 		t.Errorf("connected with %v", err)
 	}
 }
 
-// Whatever stands at the path, nothing is written to what is no stream file, and
-// the fault names the path.
-func TestConnectRefuses(t *testing.T) {
+// Connect never writes to a path that is not a stream file, and its fault names the path.
+func TestConnectRefusesAPathThatIsNotAStreamFile(t *testing.T) {
 	dir := tempdir.Real(t)
 	put := func(name, text string) string {
 		path := filepath.Join(dir, name)
@@ -133,21 +131,21 @@ func TestConnectRefuses(t *testing.T) {
 		name, path string
 		want       core.FaultCode
 	}{
-		{"another kind", put("text.ss", strings.Repeat("no stream file\n", 20)), core.FaultInvalid},
-		{"a short one of another kind", put("short.ss", "hello"), core.FaultInvalid},
+		{"a text file", put("text.ss", strings.Repeat("no stream file\n", 20)), core.FaultInvalid},
+		{"a short text file", put("short.ss", "hello"), core.FaultInvalid},
 		{"a directory", dir, core.FaultInvalid},
-		{"no folder", filepath.Join(dir, "none", "orders.ss"), core.FaultNotFound},
+		{"a missing directory", filepath.Join(dir, "none", "orders.ss"), core.FaultNotFound},
 	} {
 		for use, u := range map[string]pluginapi.Usage{"to read": readerUsage("k"), "to write": writerUsage("k")} {
 			t.Run(tt.name+" "+use, func(t *testing.T) {
 				before, _ := os.ReadFile(tt.path)
 				_, err := connect(t, settings.Settings{Path: tt.path}, u)
-				f := faulted(err)
+				f := asFault(err)
 				if f == nil || f.Code != tt.want || f.Transient || !strings.Contains(f.Error(), tt.path) {
 					t.Errorf("connected with %+v", err)
 				}
 				if after, _ := os.ReadFile(tt.path); string(after) != string(before) {
-					t.Errorf("it was written to: %q", after)
+					t.Errorf("the file was modified: %q", after)
 				}
 			})
 		}
@@ -160,9 +158,9 @@ func TestConnectRefuses(t *testing.T) {
 	servicetest.Expect(t, "folder", left, "short.ss", "text.ss")
 }
 
-// A folder that is not there is named in full, and what a shell would have made of
-// the path is told of.
-func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
+// For a missing directory, the error gives the absolute path. If the path looks like a URL or contains
+// ~ or $HOME, the suggested fix explains that paths are not expanded.
+func TestConnectExplainsThatPathsAreNotExpanded(t *testing.T) {
 	t.Chdir(tempdir.Real(t))
 	here, err := os.Getwd()
 	if err != nil {
@@ -175,7 +173,7 @@ func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
 		"file:///tmp/order.ss": "not a URL",
 	} {
 		_, err := connect(t, settings.Settings{Path: path}, readerUsage("k"))
-		f := faulted(err)
+		f := asFault(err)
 		if f == nil || f.Code != core.FaultNotFound || len(f.Diagnostics) != 1 {
 			t.Errorf("%s: connected with %v", path, err)
 			continue
@@ -186,8 +184,8 @@ func TestConnectTellsOfPathsThatAreTakenAsWritten(t *testing.T) {
 	}
 }
 
-// A torn tail is cut off by who writes, or refused where that is wanted; who
-// only reads does not touch it.
+// A writer truncates a torn tail, or refuses to open the file if torn_tail is "refuse".
+// A reader leaves the file unchanged.
 func TestTornTail(t *testing.T) {
 	path := fileWith(t, "k 1", "k 2")
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
@@ -206,7 +204,7 @@ func TestTornTail(t *testing.T) {
 	}
 	open(t, settings.Settings{Path: path, TornTail: settings.TornTailRefuse}, readerUsage("k")).end()
 	_, err = connect(t, settings.Settings{Path: path, TornTail: settings.TornTailRefuse}, writerUsage("k"))
-	if f := faulted(err); f == nil || f.Diagnostics[0].Path != "torn_tail" || !strings.Contains(f.Error(), "offset") {
+	if f := asFault(err); f == nil || f.Diagnostics[0].Path != "torn_tail" || !strings.Contains(f.Error(), "offset") {
 		t.Errorf("connected with %v", err)
 	}
 	if now, err := os.Stat(path); err != nil || now.Size() != fi.Size() {
@@ -218,7 +216,7 @@ func TestTornTail(t *testing.T) {
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "k 2", "k 3")
 }
 
-// An end mark is written by who wrote, and gives way to what is written later.
+// A writer appends an end mark when it closes. The next writer removes the mark before it appends.
 func TestEndMark(t *testing.T) {
 	path := newPath(t)
 	set := settings.Settings{Path: path, EndWithEOS: true}
@@ -227,7 +225,7 @@ func TestEndMark(t *testing.T) {
 	w.end()
 	servicetest.Expect(t, "file", contents(t, path), "k 1", "END")
 	b := open(t, settings.Settings{Path: path}, readerUsage("k"))
-	s := b.subscribe("k", settings.Subscription{}) // the mark stood there already
+	s := b.subscribe("k", settings.Subscription{}) // an end mark that predates the subscription does not end it
 	defer closeSub(t, s)
 	b.expectNothing(s)
 	w = open(t, set, writerUsage("k"))
@@ -240,7 +238,7 @@ func TestEndMark(t *testing.T) {
 }
 
 func TestTwoEndpointsCannotWriteOnePath(t *testing.T) {
-	t.Parallel() // it waits for the lock
+	t.Parallel() // the second endpoint waits for the lock
 	s := newService(t, settings.Settings{})
 	other := s.Endpoint("other", host.Plugin{Name: "file", Path: pluginPath(t)}, settings.Settings{Path: s.path})
 	s.publishes("k")
@@ -248,7 +246,7 @@ func TestTwoEndpointsCannotWriteOnePath(t *testing.T) {
 	s.Launch()
 	err := s.Wait()
 	if err == nil {
-		t.Fatal("it was not refused")
+		t.Fatal("the host started, want a lock conflict")
 	}
 	for _, text := range []string{"endpoint in", "endpoint other", s.path} {
 		if !strings.Contains(err.Error(), text) {
@@ -261,7 +259,7 @@ func TestExistingOnlyCreatesNothing(t *testing.T) {
 	for name, u := range map[string]pluginapi.Usage{"read": readerUsage("k"), "write": writerUsage("k")} {
 		path := newPath(t)
 		_, err := connect(t, settings.Settings{Path: path, ExistingOnly: true}, u)
-		f := faulted(err)
+		f := asFault(err)
 		if f == nil || f.Code != core.FaultNotFound || !strings.Contains(f.Error(), path) || !strings.Contains(fmt.Sprint(f.Diagnostics), "existing_only") {
 			t.Errorf("%s: connected with %+v", name, err)
 		}

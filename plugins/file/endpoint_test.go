@@ -40,11 +40,11 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// All that is wrong with settings is said at once, by field.
-func TestConfigureRefuses(t *testing.T) {
+// Configure reports all invalid settings at once, with one diagnostic for each field.
+func TestConfigureRefusesInvalidSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name, json string
-		want       []string // path: what the fix speaks of
+		want       []string // "field: substring of the suggested fix"
 	}{
 		{"no path", `{}`, []string{"path: set it"}},
 		{"an empty path", `{"path":""}`, []string{"path: at least 1"}},
@@ -57,7 +57,7 @@ func TestConfigureRefuses(t *testing.T) {
 		{"a large interval", `{"path":"a.ss","beacon_interval":4294967296}`, []string{"beacon_interval: multiple of 1024"}},
 		{"keep without rotation", `{"path":"a.ss","rotate":{"keep":2}}`, []string{"rotate.keep: rotate.bytes"}},
 		{"no such fsync", `{"path":"a.ss","fsync":"often"}`, []string{"fsync: interval"}},
-		{"no such treatment", `{"path":"a.ss","torn_tail":"keep"}`, []string{"torn_tail: refuse"}},
+		{"no such torn_tail", `{"path":"a.ss","torn_tail":"keep"}`, []string{"torn_tail: refuse"}},
 		{"a small limit", `{"path":"a.ss","max_bytes":0}`, []string{"max_bytes: at least 1024"}},
 		{"several", `{"path":"x/","beacon_interval":-1,"rotate":{"keep":1}}`, []string{"path: name of the file", "beacon_interval: multiple of 1024", "rotate.keep: rotate.bytes"}},
 	} {
@@ -135,8 +135,7 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// What a receipt is worth is what fsync says.
-func TestInspectConfirms(t *testing.T) {
+func TestConfirmLevelDependsOnFsync(t *testing.T) {
 	for fsync, want := range map[string]core.Confirm{
 		settings.FsyncNone: core.ConfirmHandedOver, settings.FsyncInterval: core.ConfirmHandedOver, settings.FsyncEach: core.ConfirmStored,
 	} {
@@ -152,7 +151,7 @@ func TestInspectRefusesBadNames(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		o    settings.Subscription
-		want string // option: message
+		want string // "option: substring of the message"
 	}{
 		{"", settings.Subscription{}, `name: ""`},
 		{" ", settings.Subscription{}, `name: " "`},
@@ -189,8 +188,8 @@ func checkFinding(t *testing.T, fs []pluginapi.Finding, want string) {
 	}
 }
 
-// One reader has the position of a group at a time, so two in one service are
-// refused before anything is opened.
+// A group's position allows one reader at a time, so Inspect refuses two subscriptions with the same
+// group and name.
 func TestInspectRefusesOnePositionTwice(t *testing.T) {
 	in := func(group string) settings.Subscription { return settings.Subscription{Group: group} }
 	got := inspect(t, settings.Settings{}, pluginapi.Usage{Registrations: []pluginapi.Registration{
@@ -204,8 +203,8 @@ func TestInspectRefusesOnePositionTwice(t *testing.T) {
 	checkFinding(t, got.Registrations[3].Findings, "group: one reader")
 }
 
-// The writer is opened at Connect where something is sure to be published.
-func TestWhatIsSureToBePublished(t *testing.T) {
+// Connect takes the write lock only if the declared usage shows that the service will publish.
+func TestConnectLocksOnlyIfTheServiceWillPublish(t *testing.T) {
 	k := func(r pluginapi.Registration) []pluginapi.Registration {
 		r.Name = "k"
 		return []pluginapi.Registration{r}
@@ -221,8 +220,8 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 		want bool
 	}{
 		{"nothing", pluginapi.Usage{Registrations: k(pluginapi.Registration{})}, false},
-		{"a delayed retry, perhaps", pluginapi.Usage{Registrations: k(pluginapi.Registration{}), Destinations: own}, false},
-		{"a cap", pluginapi.Usage{Registrations: k(pluginapi.Registration{Attempts: 2}), Destinations: own}, true},
+		{"a retry destination without a policy", pluginapi.Usage{Registrations: k(pluginapi.Registration{}), Destinations: own}, false},
+		{"an attempt limit", pluginapi.Usage{Registrations: k(pluginapi.Registration{Attempts: 2}), Destinations: own}, true},
 		{"a backoff", pluginapi.Usage{Registrations: k(pluginapi.Registration{Backoff: time.Second}), Destinations: own}, true},
 		{"a dead letter of a group", pluginapi.Usage{
 			Registrations: k(pluginapi.Registration{DeadLetter: "q", Options: registration(t, 0, "k", billing).Options}),
@@ -230,14 +229,14 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 		}, true},
 		{"copies elsewhere", pluginapi.Usage{Registrations: k(pluginapi.Registration{RetryTo: "t"}), Destinations: own}, true},
 		{"a dead letter elsewhere", pluginapi.Usage{Registrations: k(pluginapi.Registration{DeadLetter: "q@other"}), Destinations: own}, true},
-		{"a cap of a group", pluginapi.Usage{Registrations: group(pluginapi.Registration{Attempts: 2, Backoff: time.Second, DeadLetter: "q@other"}), Destinations: own}, false},
-		{"copies elsewhere of a group", pluginapi.Usage{Registrations: group(pluginapi.Registration{RetryTo: "t"}), Destinations: own}, true},
+		{"a group with an attempt limit", pluginapi.Usage{Registrations: group(pluginapi.Registration{Attempts: 2, Backoff: time.Second, DeadLetter: "q@other"}), Destinations: own}, false},
+		{"a group with RetryTo", pluginapi.Usage{Registrations: group(pluginapi.Registration{RetryTo: "t"}), Destinations: own}, true},
 		{"a publisher", pluginapi.Usage{Destinations: []pluginapi.Target{{Name: "k", Purpose: pluginapi.PurposeApplication}}}, true},
 		{"another endpoint's copies", pluginapi.Usage{Destinations: []pluginapi.Target{{Name: "k", Purpose: pluginapi.PurposeRetry}}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel() // each refusal waits for the lock
-			// One who writes already shows whether the lock is wanted.
+			// With another writer holding the lock, Connect fails exactly when it needs the lock.
 			path := newPath(t)
 			holder := open(t, settings.Settings{Path: path}, writerUsage("k"))
 			_, err := connect(t, settings.Settings{Path: path}, tt.u)
@@ -249,8 +248,8 @@ func TestWhatIsSureToBePublished(t *testing.T) {
 	}
 }
 
-// A replay that starts at the end has nothing to read; with a group it moves the
-// position there.
+// A replay that starts at the end reads nothing, so Inspect warns. With a group there is no warning,
+// because such a replay sets the group's position to the end.
 func TestInspectWarnsOfAnEmptyReplay(t *testing.T) {
 	for _, tt := range []struct {
 		o    settings.Subscription
@@ -269,7 +268,7 @@ func TestInspectWarnsOfAnEmptyReplay(t *testing.T) {
 	}
 }
 
-// atStartup returns the findings that a host acts on at startup, which leaves out mere risks.
+// atStartup returns the findings that a host acts on at startup. It omits risks that are not also warnings.
 func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

@@ -29,7 +29,7 @@ func (s *service) awaitBacklog(want int) {
 
 func TestBacklogHasUnreadRunningAndDelayedRecords(t *testing.T) {
 	t.Parallel()
-	const records = 2000 // more than are prefetched
+	const records = 2000 // more than the window, so that some stay unread
 	path := newPath(t)
 	recreateFile(t, path, records)
 	open(t, settings.Settings{Path: path}, writerUsage("others")).put("others", "1", "2", "3")

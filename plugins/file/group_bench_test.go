@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// BenchmarkReplay replays a file of small records, with a group and everything
-// acked, and without.
+// BenchmarkReplay replays a file of small records, without a group and with a group that acks each one.
 func BenchmarkReplay(b *testing.B) {
 	for name, o := range map[string]settings.Subscription{
 		"plain": {Replay: true},

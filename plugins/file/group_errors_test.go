@@ -19,31 +19,31 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// refusesGroup checks that opening the group fails with the expected fault.
-func (b *harness) refusesGroup(code core.FaultCode, texts ...string) {
+// expectGroupRefused checks that opening the group fails with the expected fault.
+func (b *harness) expectGroupRefused(code core.FaultCode, texts ...string) {
 	b.t.Helper()
 	s, err := b.conn.Subscribe(b.ctx, registration(b.t, 0, "orders", billing))
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || s != nil || f.Code != code || f.Transient || len(f.Diagnostics) != 1 || f.Diagnostics[0].Path != "group" {
 		b.t.Fatalf("subscribed: %+v", err)
 	}
-	said := f.Message + " / " + f.Diagnostics[0].Fix
+	message := f.Message + " / " + f.Diagnostics[0].Fix
 	for _, text := range append(texts, "orders", "billing", "/") {
-		if !strings.Contains(said, text) {
-			b.t.Errorf("%q does not say %q", said, text)
+		if !strings.Contains(message, text) {
+			b.t.Errorf("%q does not contain %q", message, text)
 		}
 	}
 }
 
-// A position that does not belong to the file refuses the start: the records
-// between are neither taken for read nor read twice in silence.
-func TestGroupRefuses(t *testing.T) {
+// Subscribe fails if the saved position does not match the file. Continuing could silently skip or
+// repeat records.
+func TestGroupRefusesAPositionThatDoesNotMatchTheFile(t *testing.T) {
 	for name, tt := range map[string]struct {
 		spoil func(t *testing.T, path, position string)
 		code  core.FaultCode
 		texts []string
 	}{
-		"the file is another one": {
+		"the file was recreated": {
 			spoil: func(t *testing.T, path, _ string) { recreateFile(t, path, 20) },
 			code:  core.FaultConflict, texts: []string{"(ms) no longer exists", "remove", "billing/orders.pos"},
 		},
@@ -55,7 +55,7 @@ func TestGroupRefuses(t *testing.T) {
 			},
 			code: core.FaultConflict, texts: []string{"beyond the end", "power failure", "fsync: each", "remove", "billing/orders.pos"},
 		},
-		"the file was written anew from an older copy": {
+		"the file was truncated and appended to": {
 			spoil: func(t *testing.T, path, _ string) {
 				if err := os.Truncate(path, 300); err != nil {
 					t.Fatal(err)
@@ -87,8 +87,8 @@ func TestGroupRefuses(t *testing.T) {
 			position := filepath.Join(path+".groups", "billing", "orders.pos")
 			tt.spoil(t, path, position)
 			b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
-			b.refusesGroup(tt.code, tt.texts...)
-			// The fix works.
+			b.expectGroupRefused(tt.code, tt.texts...)
+			// The suggested fix, removing the position file, works.
 			if err := os.Remove(position); err != nil {
 				t.Fatal(err)
 			}
@@ -110,14 +110,13 @@ func recreateFile(t *testing.T, path string, n int) {
 	b.end()
 }
 
-// What was handed out and is damaged since is told of, and does not keep the
-// position back.
-func TestGroupTellsOfWhatIsGone(t *testing.T) {
+// An unacked record that was corrupted after its delivery is reported and skipped. The group still catches up.
+func TestGroupReportsACorruptedUnackedRecord(t *testing.T) {
 	path := newPath(t)
 	recreateFile(t, path, 5)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("orders", billing)
-	b.wants(s, "1 1", "2 1", "3 1", "4 1", "5 1")
+	b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1", "5 1")
 	b.closeSub(s)
 	b.end()
 	raw, err := os.ReadFile(path)
@@ -142,8 +141,7 @@ func TestGroupTellsOfWhatIsGone(t *testing.T) {
 	}
 }
 
-// Where no position can be written there is no group.
-func TestGroupWithoutAFolder(t *testing.T) {
+func TestGroupFailsIfItsDirectoryCannotBeCreated(t *testing.T) {
 	path := newPath(t)
 	recreateFile(t, path, 1)
 	b := open(t, settings.Settings{Path: path, Groups: path}, pluginapi.Usage{})
@@ -154,9 +152,8 @@ func TestGroupWithoutAFolder(t *testing.T) {
 	}
 }
 
-// The position of a group that finds nothing for it moves on all the same, over
-// rotations, without being closed.
-func TestGroupMovesOn(t *testing.T) {
+// A running group saves its position across rotations even if no record matches its key.
+func TestIdleGroupAdvancesItsPosition(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
 	set := settings.Settings{Path: path}
@@ -182,21 +179,21 @@ func TestGroupMovesOn(t *testing.T) {
 	b.closeSub(s)
 }
 
-// One reader has a position at a time; who has it is said.
-func TestGroupIsHeld(t *testing.T) {
+// A group's position allows one reader at a time. A second reader's error names the current one.
+func TestGroupRefusesASecondReader(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
 	recreateFile(t, path, 1)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("orders", billing)
 	other := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
-	other.refusesGroup(core.FaultConflict, fmt.Sprint(os.Getpid()), "endpoint in", "another group")
+	other.expectGroupRefused(core.FaultConflict, fmt.Sprint(os.Getpid()), "endpoint in", "another group")
 	b.closeSub(s)
-	other.wants(other.subscribe("orders", billing), "1 1")
+	other.expectDeliveries(other.subscribe("orders", billing), "1 1")
 }
 
-// Positions hold over rotations. What was not settled and is removed with its
-// file is told of; a position whose own file is removed refuses the start.
+// A position stays valid across rotations. An unacked record whose file was deleted is reported once.
+// Subscribe fails if the file that contains the position itself was deleted.
 func TestGroupOverRotations(t *testing.T) {
 	path := newPath(t)
 	set := settings.Settings{Path: path}
@@ -244,7 +241,7 @@ func TestGroupOverRotations(t *testing.T) {
 	b.closeSub(s)
 	b.end()
 
-	// Until the reader comes again the file that it stands in is rotated away.
+	// While the group is closed, rotate the file that contains its position, then delete that file.
 	b = open(t, set, writerUsage("orders"))
 	for range 10 {
 		b.put("orders", payload)
@@ -258,5 +255,5 @@ func TestGroupOverRotations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).refusesGroup(core.FaultConflict, "(ms) no longer exists", "rotate.keep", "remove")
+	open(t, settings.Settings{Path: path}, pluginapi.Usage{}).expectGroupRefused(core.FaultConflict, "(ms) no longer exists", "rotate.keep", "remove")
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A service with a group retries at the source, whose file stays as it is, ends
-// by itself when all is settled, and has nothing to do when it starts again.
-func TestGroupOfAService(t *testing.T) {
+// A replaying group retries without appending to the file, and exits when every record is settled.
+// A second run has nothing to handle.
+func TestServiceWithAGroupRetriesWithoutCopies(t *testing.T) {
 	path := newPath(t)
 	recreateFile(t, path, 4)
 	before := contents(t, path)
@@ -51,9 +51,8 @@ func TestGroupOfAService(t *testing.T) {
 	servicetest.Expect(t, "file", s.ended(), before...)
 }
 
-// A service with a group and a policy reads what another process writes: its
-// retries need no lock.
-func TestGroupBesideAWriter(t *testing.T) {
+// A group's retries need no write lock, so the group can retry while another endpoint writes the file.
+func TestGroupRetriesWhileAnotherEndpointWrites(t *testing.T) {
 	path := newPath(t)
 	recreateFile(t, path, 2)
 	writer := open(t, settings.Settings{Path: path}, writerUsage("orders"))
@@ -65,9 +64,8 @@ func TestGroupBesideAWriter(t *testing.T) {
 	s.ended()
 }
 
-// A plugin that is killed while a handler runs hands out again what was not
-// settled, counted, and nothing else.
-func TestGroupWhosePluginIsKilled(t *testing.T) {
+// If the plugin is killed while a handler runs, only unacked records are redelivered, as the next attempt.
+func TestGroupRedeliversUnackedRecordsAfterAPluginCrash(t *testing.T) {
 	t.Parallel()
 	const records = 30
 	path := newPath(t)
@@ -83,7 +81,7 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 		return nil
 	})
 	s.Launch()
-	waittest.Receive(t, hold) // in order: the acks of those before are on their way
+	waittest.Receive(t, hold) // handlers run in order, so the first nine acks are in flight
 	waittest.Until(t, "the first nine acks are saved", func() bool { return savedPosition(t, path).Unsettled() <= records-9 })
 	first := positionHolder(t, path)
 	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {
@@ -112,8 +110,8 @@ func TestGroupWhosePluginIsKilled(t *testing.T) {
 	s.ended()
 }
 
-// The second service of a group does not start, and says who has the position.
-func TestGroupOfTwoServices(t *testing.T) {
+// A second service with the same group fails to start, and its error names the process that holds the position.
+func TestSecondServiceOfAGroupFailsToStart(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
 	recreateFile(t, path, 1)
@@ -124,14 +122,14 @@ func TestGroupOfTwoServices(t *testing.T) {
 	s.Launch()
 	err := s.Wait()
 	if err == nil {
-		t.Fatalf("it started\n%s", s.Log)
+		t.Fatalf("the second service started\n%s", s.Log)
 	}
 	for _, text := range []string{"orders", "billing", strconv.Itoa(os.Getpid()), path} {
 		if !strings.Contains(err.Error(), text) {
 			t.Errorf("%q does not name %s", err, text)
 		}
 	}
-	b.wants(held, "1 1")
+	b.expectDeliveries(held, "1 1")
 	b.closeSub(held)
 }
 
@@ -159,9 +157,8 @@ func savedPosition(t *testing.T, path string) *position.Tracker {
 	return p
 }
 
-// A record that carries as many attempts as the cap, as a dead letter does, is
-// handled once.
-func TestGroupOfCountedRecords(t *testing.T) {
+// A record whose retry count has already reached the attempt limit, as in a dead letter, still runs once.
+func TestGroupHandlesARecordAtTheAttemptLimitOnce(t *testing.T) {
 	path := newPath(t)
 	w := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	w.publish(servicetest.Message("orders", "1"), servicetest.Message("orders", "2", core.CountHeader, "3"))

@@ -42,7 +42,7 @@ func readUntilKilled(path string) {
 	sub, err := conn.Subscribe(ctx, pluginapi.Registration{Name: "orders", Options: options})
 	check(err)
 	random := rand.New(rand.NewPCG(uint64(os.Getpid()), 7))
-	var hand []pluginapi.Delivery // not settled yet
+	var hand []pluginapi.Delivery // received, but not yet settled
 	for {
 		got, err := sub.Receive(ctx, pluginapi.Room{Messages: 1 + random.IntN(50), Bytes: 1 << 20})
 		check(err)
@@ -52,7 +52,7 @@ func readUntilKilled(path string) {
 			break
 		}
 		random.Shuffle(len(hand), func(i, k int) { hand[i], hand[k] = hand[k], hand[i] })
-		// Where some are kept one is handed back, so that there is more to receive.
+		// If some deliveries stay unsettled, requeue at least one below, so that the next Receive returns.
 		n := len(hand)
 		if n > 20 && hand[0].Attempt < 50 {
 			n = 1 + random.IntN(n)
@@ -103,7 +103,7 @@ type childLog struct {
 	t     *testing.T
 	last  map[string]int // attempt of the last delivery that was seen
 	acked map[string]bool
-	maybe map[string]bool // an ack was under way at a kill
+	maybe map[string]bool // an ack was in flight when the child was killed
 	done  bool
 }
 
@@ -115,7 +115,7 @@ func (w *childLog) read(line string) {
 	}
 	f := strings.Fields(line)
 	if len(f) != 3 {
-		w.t.Fatalf("child says %q", line)
+		w.t.Fatalf("unexpected child output %q", line)
 	}
 	n, err := strconv.Atoi(f[2])
 	if err != nil {
@@ -125,10 +125,10 @@ func (w *childLog) read(line string) {
 	switch f[0] {
 	case "got":
 		if w.acked[p] {
-			w.t.Errorf("record %s comes again, attempt %d, and was acked at %d", p, n, w.last[p])
+			w.t.Errorf("record %s was redelivered as attempt %d after its ack at attempt %d", p, n, w.last[p])
 		}
 		if n <= w.last[p] {
-			w.t.Errorf("record %s comes with attempt %d behind attempt %d", p, n, w.last[p])
+			w.t.Errorf("record %s was delivered as attempt %d after attempt %d", p, n, w.last[p])
 		}
 		w.last[p] = n
 		delete(w.maybe, p)
@@ -138,7 +138,7 @@ func (w *childLog) read(line string) {
 		w.acked[p] = true
 		delete(w.maybe, p)
 	default:
-		w.t.Fatalf("child says %q", line)
+		w.t.Fatalf("unexpected child output %q", line)
 	}
 }
 
@@ -155,10 +155,10 @@ func (w *childLog) round(path string, lines int, meanwhile func(pid int)) {
 	if err := child.Start(); err != nil {
 		w.t.Fatal(err)
 	}
-	said := bufio.NewReader(stdout)
+	output := bufio.NewReader(stdout)
 	for i := 1; ; i++ {
-		line, err := said.ReadString('\n')
-		if err != nil { // half a line of a killed one says nothing
+		line, err := output.ReadString('\n')
+		if err != nil { // ignore a partial line from a killed child
 			break
 		}
 		w.read(strings.TrimSuffix(line, "\n"))
@@ -176,9 +176,9 @@ func (w *childLog) round(path string, lines int, meanwhile func(pid int)) {
 	}
 }
 
-// Readers that are killed at any moment lose nothing and get nothing again that
-// they acked; attempts count every delivery.
-func TestGroupThatIsKilled(t *testing.T) {
+// A reader that is killed at a random moment loses no record, and acked records are not redelivered.
+// Every redelivery has a higher attempt number.
+func TestGroupLosesNothingWhenItsReaderIsKilled(t *testing.T) {
 	t.Parallel()
 	// A child can run about 2,000 records ahead before its output pipe is full.
 	const records, rounds = 16_000, 6
@@ -196,7 +196,7 @@ func TestGroupThatIsKilled(t *testing.T) {
 		if i == 0 {
 			meanwhile = func(pid int) {
 				other := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
-				other.refusesGroup(core.FaultConflict, strconv.Itoa(pid), "endpoint child")
+				other.expectGroupRefused(core.FaultConflict, strconv.Itoa(pid), "endpoint child")
 				other.end()
 			}
 		}
@@ -218,6 +218,6 @@ func TestGroupThatIsKilled(t *testing.T) {
 		}
 	}
 	if lost > 0 || before == 0 {
-		t.Errorf("%d records never came again; %d were acked before the last round", lost, before)
+		t.Errorf("%d records were never redelivered; %d were acked before the last round", lost, before)
 	}
 }

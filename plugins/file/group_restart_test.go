@@ -24,8 +24,8 @@ import (
 // hostChild names the file that a child process serves until it is killed.
 const hostChild = "LONGSHORE_TEST_HOST_CHILD"
 
-// received waits until the service has the given number of deliveries.
-func (s *service) received(n uint64) {
+// awaitReceived waits until the service has the given number of deliveries.
+func (s *service) awaitReceived(n uint64) {
 	s.t.Helper()
 	s.Eventually("the window is full", func() bool { return s.counters().Received >= n })
 }
@@ -45,9 +45,9 @@ func (s *service) beginShutdown() {
 	})
 }
 
-// What waits in the window of a service is no attempt when that is stopped in
-// order, however often and however low the cap.
-func TestGroupOverRestarts(t *testing.T) {
+// A graceful shutdown does not count an attempt for prefetched messages. Repeated restarts therefore
+// cannot push a message over the attempt limit.
+func TestGracefulRestartsCostPrefetchedMessagesNoAttempt(t *testing.T) {
 	const records, window, restarts = 1100, 1024, 4
 	path := newPath(t)
 	recreateFile(t, path, records)
@@ -62,7 +62,7 @@ func TestGroupOverRestarts(t *testing.T) {
 			return nil
 		}, host.MaxAttempts(3), host.DeadLetterTo(s.in.To("dead")))
 		s.Start()
-		s.received(window)
+		s.awaitReceived(window)
 		acked[s.AwaitStarted(1)[0]] = true
 		s.beginShutdown()
 		close(release)
@@ -72,7 +72,7 @@ func TestGroupOverRestarts(t *testing.T) {
 		if n := s.counters(); n.Released < window-2 {
 			t.Errorf("counters %+v", n)
 		}
-		for _, r := range s.RemainingRuns() { // begun before its stop
+		for _, r := range s.RemainingRuns() { // runs that began before shutdown
 			acked[r] = true
 		}
 	}
@@ -89,33 +89,33 @@ func TestGroupOverRestarts(t *testing.T) {
 	s.Log.ExpectNoWarnings(t)
 }
 
-// What a handler was given counts, however a stop ends it, unless the handler
-// has put it off; what waited behind it does not.
-func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
+// At shutdown, a message that reached a handler counts as an attempt, unless the handler snoozed it.
+// Messages that were still queued do not count.
+func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		limit  time.Duration // of the stop
+		limit  time.Duration // the shutdown timeout
 		handle func(ctx context.Context, end <-chan struct{}) error
 		next   int
 	}{
 		"left": {0, func(context.Context, <-chan struct{}) error { return host.Leave() }, 2},
-		"cancelled at the limit": {time.Second, func(ctx context.Context, _ <-chan struct{}) error {
+		"cancelled at the timeout": {time.Second, func(ctx context.Context, _ <-chan struct{}) error {
 			<-ctx.Done()
 			return ctx.Err()
 		}, 2},
-		"not returned at the limit": {time.Second, func(_ context.Context, end <-chan struct{}) error {
+		"still running at the timeout": {time.Second, func(_ context.Context, end <-chan struct{}) error {
 			<-end
 			return nil
 		}, 2},
-		"to be retried later": {0, func(context.Context, <-chan struct{}) error { return host.RetryAfter(time.Hour, nil) }, 2},
-		"put off":             {0, func(context.Context, <-chan struct{}) error { return host.Snooze(time.Minute, nil) }, 1},
+		"delayed retry": {0, func(context.Context, <-chan struct{}) error { return host.RetryAfter(time.Hour, nil) }, 2},
+		"snoozed":       {0, func(context.Context, <-chan struct{}) error { return host.Snooze(time.Minute, nil) }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			path := newPath(t)
 			recreateFile(t, path, 3)
 			want := []string{fmt.Sprintf("1 %d", tt.next), "2 1", "3 1"}
-			// Time is fake, because a plugin has only a moment to save its position after the limit.
+			// Use fake time, because a plugin has only a moment to save its position after the shutdown timeout.
 			synctest.Test(t, func(t *testing.T) {
 				end, begun, hold := make(chan struct{}), make(chan struct{}, 3), make(chan struct{})
 				s := newServiceOn(t, host.Plugin{InProcess: file.New(file.Polling)}, settings.Settings{Path: path}, host.WithDrainLimit(tt.limit))
@@ -124,14 +124,14 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 					if string(m.Value) == "1" {
 						return tt.handle(ctx, end)
 					}
-					<-hold // those behind it are not begun
+					<-hold // block, so that later messages do not start
 					return nil
 				}, host.MaxAttempts(9), host.SnoozeLimit(9, time.Hour), host.DeadLetterTo(s.in.To("dead")))
 				s.Start()
-				s.received(3)
+				s.awaitReceived(3)
 				<-begun
 				if tt.limit == 0 {
-					<-begun // the second one, which is acked
+					<-begun // the second message starts too, and is acked
 					want = []string{want[0], want[2]}
 				}
 				s.beginShutdown()
@@ -144,7 +144,7 @@ func TestGroupCountsWhatHandlersWereGiven(t *testing.T) {
 			})
 			b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 			sub := b.subscribe("orders", billing)
-			b.wants(sub, want...)
+			b.expectDeliveries(sub, want...)
 			b.closeSub(sub)
 		})
 	}
@@ -162,8 +162,8 @@ func serveUntilKilled(path string) {
 	check(h.Run(context.Background()))
 }
 
-// Killing the host counts an attempt for every delivered message. The default window
-// starts with only the running one.
+// Killing the host costs every delivered message an attempt. The default window starts at one message,
+// so only the running message is affected.
 func TestGroupWhoseHostIsKilled(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
@@ -186,17 +186,17 @@ func TestGroupWhoseHostIsKilled(t *testing.T) {
 	}
 	_ = child.Wait()
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
-	s := b.subscribe("orders", billing) // when the plugin has let go of it
-	b.wants(s, "1 2", "2 1", "3 1")
+	s := b.subscribe("orders", billing) // waits until the orphaned plugin has unlocked the position
+	b.expectDeliveries(s, "1 2", "2 1", "3 1")
 	b.closeSub(s)
 }
 
-// An end in order takes back what had no verdict, and leaves what is held.
-func TestGroupFinishes(t *testing.T) {
+// Finish does not count an attempt for a delivery that has no verdict. Requeued and released deliveries count.
+func TestFinishUndoesAttemptsWithoutAVerdict(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")
 	s := b.subscribe("orders", billing)
-	ds := b.wants(s, "1 1", "2 1", "3 1", "4 1", "5 1")
+	ds := b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1", "5 1")
 	b.settle(s, core.VerdictAck, ds[0])
 	delayed := pluginapi.Verdict{Handle: ds[1].Handle, Kind: core.VerdictRequeue, Delay: time.Hour}
 	if r := s.Settle(b.ctx, []pluginapi.Verdict{delayed}); r[0].Status != pluginapi.ResultDone {
@@ -211,11 +211,11 @@ func TestGroupFinishes(t *testing.T) {
 	finish()
 	for range 3 {
 		s = b.subscribe("orders", billing)
-		b.wants(s, "2 2", "3 2", "4 2", "5 1")
+		b.expectDeliveries(s, "2 2", "3 2", "4 2", "5 1")
 		finish()
 	}
 	s = b.subscribe("orders", billing)
-	ds = b.wants(s, "2 2", "3 2", "4 2", "5 1")
+	ds = b.expectDeliveries(s, "2 2", "3 2", "4 2", "5 1")
 	b.settle(s, core.VerdictAck, ds...)
 	finish()
 	s = b.subscribe("orders", billing)

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// failing returns a service whose group fails more records than the plugin can delay.
-func failing(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, records uint64) {
+// startFailingService starts a service whose group retries more records than the plugin's delay queue holds.
+func startFailingService(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, records uint64) {
 	const n = pluginapi.DefaultMaxHeld + 2000
 	path := newPath(t)
 	recreateFile(t, path, n)
@@ -33,7 +33,7 @@ func failing(t *testing.T, rules []host.Rule, opts ...host.Option) (s *service, 
 
 func TestAFullDelayQueueIsReportedAndDoesNotBlockShutdown(t *testing.T) {
 	t.Parallel()
-	s, _ := failing(t, nil)
+	s, _ := startFailingService(t, nil)
 	s.Eventually("health names the fix", func() bool {
 		h := s.Health()
 		return strings.Contains(h.Reason, "retry: local") && strings.Contains(h.Endpoints[0].Subscriptions[0].Reason, "LocalRetries")
@@ -57,7 +57,7 @@ func TestLocalRetriesInAJournalAreNotLimitedByTheDelayQueue(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = j.Close() })
-	s, records := failing(t, []host.Rule{host.LocalRetries()}, host.WithJournal(j))
+	s, records := startFailingService(t, []host.Rule{host.LocalRetries()}, host.WithJournal(j))
 	s.Eventually("every record waits in the journal", func() bool {
 		h := s.Health()
 		return h.Endpoints[0].Subscriptions[0].Counters.Retried == records && uint64(h.Waiting) == records

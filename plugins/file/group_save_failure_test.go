@@ -12,9 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A position that cannot be written is told of once, and verdicts are taken all
-// the same.
-func TestGroupThatCannotBeSaved(t *testing.T) {
+// A failure to save the position is reported once until a save succeeds. Acks still succeed meanwhile.
+func TestGroupReportsASaveFailureOnce(t *testing.T) {
 	tracker, err := position.Open(t.TempDir(), "billing", "orders", "")
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +21,7 @@ func TestGroupThatCannotBeSaved(t *testing.T) {
 	if err := tracker.Reset(position.Place{Created: 1, Offset: 128}); err != nil {
 		t.Fatal(err)
 	}
-	if err := tracker.Close(); err != nil { // no write works any more
+	if err := tracker.Close(); err != nil { // every later save fails
 		t.Fatal(err)
 	}
 	g := &group{name: "orders", settings: settings.Subscription{Group: "billing"}, tracker: tracker, wake: make(chan struct{}, 1)}
@@ -41,16 +40,15 @@ func TestGroupThatCannotBeSaved(t *testing.T) {
 	g.reportSave(nil)
 	g.reportSave(tracker.Save())
 	if rs := g.takeReports(); len(rs) != 1 {
-		t.Errorf("%d reports of the second time", len(rs))
+		t.Errorf("got %d reports for the second failure, want 1", len(rs))
 	}
 	if r := g.Settle(t.Context(), []pluginapi.Verdict{{Handle: es[0], Kind: core.VerdictReject}, {Handle: 7, Kind: core.VerdictAck}}); r[0].Status != pluginapi.ResultUnsupported || r[1].Status != pluginapi.ResultUnsupported {
-		t.Errorf("a reject, and a handle of another owner: %+v", r)
+		t.Errorf("a reject, and a foreign handle: %+v", r)
 	}
 }
 
-// That a position was removed is told, and no reason for it to be said that
-// something comes again.
-func TestGroupWhosePositionIsRemoved(t *testing.T) {
+// A deleted position file is reported as recreated. Nothing was lost, so the report does not warn of redelivery.
+func TestGroupReportsARecreatedPositionFile(t *testing.T) {
 	tracker, err := position.Open(t.TempDir(), "billing", "orders", "")
 	if err != nil {
 		t.Fatal(err)

@@ -52,7 +52,7 @@ func payloadsAndAttempts(ds []pluginapi.Delivery) []string {
 	return out
 }
 
-func (b *harness) wants(s pluginapi.Subscription, want ...string) []pluginapi.Delivery {
+func (b *harness) expectDeliveries(s pluginapi.Subscription, want ...string) []pluginapi.Delivery {
 	b.t.Helper()
 	ds, rs := b.take(s, len(want))
 	if d := cmp.Diff(want, payloadsAndAttempts(ds)); d != "" {
@@ -64,32 +64,32 @@ func (b *harness) wants(s pluginapi.Subscription, want ...string) []pluginapi.De
 	return ds
 }
 
-// What is acked is done with, what is not comes again, and is counted, over
-// requeues and lives.
-func TestGroup(t *testing.T) {
+// Acked records are never redelivered. Other records are, with an attempt number that keeps growing across
+// requeues and restarts.
+func TestGroupRedeliversOnlyUnackedRecords(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4", "5")
 	s := b.subscribe("orders", billing)
-	ds := b.wants(s, "1 1", "2 1", "3 1", "4 1", "5 1")
+	ds := b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1", "5 1")
 	if h := ds[2].Message.Headers; len(h) != 1 || h[0].Name != "stream-sequence" || string(h[0].Value) != "3" {
 		t.Errorf("headers %v", h)
 	}
 	b.settle(s, core.VerdictAck, ds[3], ds[0])
 	b.settle(s, core.VerdictRequeue, ds[4], ds[1])
-	again := b.wants(s, "5 2", "2 2")
+	again := b.expectDeliveries(s, "5 2", "2 2")
 	if d := cmp.Diff(ds[4].Identity, again[0].Identity); d != "" || again[0].Handle == ds[4].Handle {
 		t.Errorf("identity (-want +got):\n%s", d)
 	}
 	s.(pluginapi.Releaser).Release([]any{again[1].Handle})
 	b.expectNothing(s)
 	b.put("orders", "6")
-	b.wants(s, "6 1")
+	b.expectDeliveries(s, "6 1")
 	b.closeSub(s)
 
 	s = b.subscribe("orders", billing)
-	ds = b.wants(s, "2 3", "3 2", "5 3", "6 2")
+	ds = b.expectDeliveries(s, "2 3", "3 2", "5 3", "6 2")
 	b.settle(s, core.VerdictAck, ds...)
 	for _, r := range s.Settle(b.ctx, []pluginapi.Verdict{{Handle: ds[0].Handle, Kind: core.VerdictAck}, {Handle: ds[1].Handle, Kind: core.VerdictRequeue}}) {
 		if r.Status != pluginapi.ResultStale {
@@ -102,13 +102,12 @@ func TestGroup(t *testing.T) {
 
 	b = open(t, settings.Settings{Path: path}, writerUsage("orders"))
 	b.put("orders", "7")
-	b.wants(b.subscribe("orders", billing), "7 1")
-	b.wants(b.subscribe("orders", settings.Subscription{Group: "audit"}), "1 1", "2 1", "3 1")
-	b.wants(b.subscribe("*", billing), "1 1", "2 1", "3 1")
+	b.expectDeliveries(b.subscribe("orders", billing), "7 1")
+	b.expectDeliveries(b.subscribe("orders", settings.Subscription{Group: "audit"}), "1 1", "2 1", "3 1")
+	b.expectDeliveries(b.subscribe("*", billing), "1 1", "2 1", "3 1")
 }
 
-// A start holds as long as the group has no position.
-func TestGroupStart(t *testing.T) {
+func TestStartAppliesOnlyToAGroupWithoutAPosition(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3")
@@ -127,7 +126,7 @@ func TestGroupStart(t *testing.T) {
 			b.t = t
 			o := settings.Subscription{Group: "g-" + name, Start: tt.start}
 			s := b.subscribe("orders", o)
-			b.settle(s, core.VerdictAck, b.wants(s, tt.first...)...)
+			b.settle(s, core.VerdictAck, b.expectDeliveries(s, tt.first...)...)
 			b.closeSub(s)
 			o.Start = settings.Beginning()
 			s = b.subscribe("orders", o)
@@ -135,15 +134,15 @@ func TestGroupStart(t *testing.T) {
 			b.closeSub(s)
 		})
 	}
-	// A position at the end holds for a group that has read nothing yet.
+	// A group that starts at the end saves that position even if it reads nothing.
 	s := b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()})
 	b.closeSub(s)
 	b.put("orders", "4")
-	b.wants(b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()}), "4 1")
+	b.expectDeliveries(b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()}), "4 1")
 }
 
-// A time in the future holds until there is something behind it.
-func TestGroupStartsLater(t *testing.T) {
+// A start time in the future still applies after a restart, until a record is newer than that time.
+func TestGroupKeepsAFutureStartTime(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	o := settings.Subscription{Group: "later", Start: settings.After(time.Now().Add(time.Hour))}
@@ -155,8 +154,7 @@ func TestGroupStartsLater(t *testing.T) {
 	}
 }
 
-// A replay has caught up when all it handed out is settled, and what is handed
-// back until then comes in this run.
+// A replay catches up only when all its deliveries are settled. It redelivers requeued records first.
 func TestGroupCatchesUp(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
@@ -164,11 +162,11 @@ func TestGroupCatchesUp(t *testing.T) {
 	o := billing
 	o.Replay = true
 	s := b.subscribe("orders", o)
-	ds := b.wants(s, "1 1", "2 1", "3 1")
+	ds := b.expectDeliveries(s, "1 1", "2 1", "3 1")
 	b.expectNothing(s)
 	b.settle(s, core.VerdictAck, ds[0])
 	b.settle(s, core.VerdictRequeue, ds[1])
-	again := b.wants(s, "2 2")
+	again := b.expectDeliveries(s, "2 2")
 	b.expectNothing(s)
 	b.settle(s, core.VerdictAck, again...)
 	delayed := pluginapi.Verdict{Handle: ds[2].Handle, Kind: core.VerdictRequeue, Delay: 200 * time.Millisecond}
@@ -189,35 +187,35 @@ func TestGroupCatchesUp(t *testing.T) {
 	b.expectNothing(s)
 	b.closeSub(s)
 	s = b.subscribe("orders", o)
-	ds = b.wants(s, "4 1")
+	ds = b.expectDeliveries(s, "4 1")
 	s.(pluginapi.Releaser).Release([]any{ds[0].Handle})
 	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); err != nil || !got.CaughtUp {
 		t.Errorf("received %+v, %v", got, err)
 	}
 }
 
-// A stream that has ended ends when what was handed out is settled, and goes on
-// when somebody writes behind the mark.
-func TestGroupEnds(t *testing.T) {
+// An end mark ends the subscription only when all deliveries are settled. Records that are appended before
+// then are still delivered.
+func TestGroupEndsAtAnEndMarkOnceSettled(t *testing.T) {
 	t.Parallel()
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path, EndWithEOS: true}, writerUsage("orders"))
 	s := b.subscribe("orders", billing)
 	b.put("orders", "1", "2")
-	b.wants(s, "1 1", "2 1")
+	b.expectDeliveries(s, "1 1", "2 1")
 	b.closeSub(s)
 	b.end()
 
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s = b.subscribe("orders", billing)
-	ds := b.wants(s, "1 2", "2 2")
+	ds := b.expectDeliveries(s, "1 2", "2 2")
 	b.expectNothing(s)
 	b.settle(s, core.VerdictRequeue, ds[1])
 	b.settle(s, core.VerdictAck, ds[0])
-	ds = b.wants(s, "2 3")
+	ds = b.expectDeliveries(s, "2 3")
 	other := open(t, settings.Settings{Path: path, EndWithEOS: true}, writerUsage("orders"))
 	other.put("orders", "3")
-	ds = append(ds, b.wants(s, "3 1")...)
+	ds = append(ds, b.expectDeliveries(s, "3 1")...)
 	other.end()
 	b.settle(s, core.VerdictAck, ds...)
 	if got, err := s.Receive(b.ctx, servicetest.AmpleRoom); !errors.Is(err, io.EOF) || len(got.Deliveries) > 0 {
@@ -225,12 +223,12 @@ func TestGroupEnds(t *testing.T) {
 	}
 }
 
-// After a seek nothing from before is there any more, in the next life neither.
-func TestGroupSeeks(t *testing.T) {
+// A seek discards all earlier deliveries. They are not redelivered after a restart either.
+func TestGroupSeekDiscardsEarlierDeliveries(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3", "4")
 	s := b.subscribe("orders", billing)
-	old := b.wants(s, "1 1", "2 1", "3 1", "4 1")
+	old := b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1")
 	b.settle(s, core.VerdictRequeue, old[0])
 	if err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: old[2].Position}); err != nil {
 		t.Fatal(err)
@@ -238,32 +236,31 @@ func TestGroupSeeks(t *testing.T) {
 	if r := s.Settle(b.ctx, []pluginapi.Verdict{{Handle: old[1].Handle, Kind: core.VerdictAck}}); r[0].Status != pluginapi.ResultStale {
 		t.Errorf("a verdict from before the seek: %v", r)
 	}
-	ds := b.wants(s, "3 1", "4 1")
+	ds := b.expectDeliveries(s, "3 1", "4 1")
 	b.settle(s, core.VerdictAck, ds[0])
 	b.closeSub(s)
 	s = b.subscribe("orders", billing)
-	b.settle(s, core.VerdictAck, b.wants(s, "4 2")...)
+	b.settle(s, core.VerdictAck, b.expectDeliveries(s, "4 2")...)
 	if err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 99")}); err == nil {
-		t.Error("a seek beyond the end works")
+		t.Error("a seek beyond the end succeeded")
 	}
 	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); !isFault(err, core.FaultInvalid, "beyond the end") {
-		t.Errorf("received behind a bad seek: %v", err)
+		t.Errorf("Receive after a failed seek: %v", err)
 	}
 }
 
-// A copy that a run without a group has written counts on.
-func TestGroupCountsCopies(t *testing.T) {
+// A group continues from the retry count in a copy that a subscription without a group wrote.
+func TestGroupContinuesTheRetryCountOfACopy(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.publish(servicetest.Message("orders", "a", core.CountHeader, "2"), servicetest.Message("orders", "b", core.CountHeader, "99999999999"), servicetest.Message("orders", "c", core.CountHeader, "x"))
 	s := b.subscribe("orders", billing)
-	ds := b.wants(s, "a 3", "b 4294967295", "c 1")
+	ds := b.expectDeliveries(s, "a 3", "b 4294967295", "c 1")
 	b.settle(s, core.VerdictRequeue, ds[0])
-	b.wants(s, "a 4")
+	b.expectDeliveries(s, "a 4")
 }
 
-// A record whose header tells of as many deliveries as the cap allows, or more,
-// is handled once all the same.
-func TestGroupCountsCopiesToItsCap(t *testing.T) {
+// A retry count at or above the attempt limit is lowered, so that the record gets one last attempt.
+func TestGroupClampsTheRetryCountToTheAttemptLimit(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("dead"))
 	b.publish(servicetest.Message("dead", "a", core.CountHeader, "1"), servicetest.Message("dead", "b", core.CountHeader, "3"), servicetest.Message("dead", "c", core.CountHeader, "99999999999"))
 	r := registration(t, 0, "dead", billing)
@@ -272,9 +269,9 @@ func TestGroupCountsCopiesToItsCap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ds := b.wants(s, "a 2", "b 3", "c 3")
+	ds := b.expectDeliveries(s, "a 2", "b 3", "c 3")
 	b.settle(s, core.VerdictRequeue, ds...)
-	b.wants(s, "a 3", "b 4", "c 4")
+	b.expectDeliveries(s, "a 3", "b 4", "c 4")
 	b.closeSub(s)
 }
 
@@ -283,9 +280,8 @@ func isFault(err error, code core.FaultCode, text string) bool {
 	return ok && f.Code == code && strings.Contains(f.Error(), text)
 }
 
-// Without room nothing is handed out, and without credit a Receive ends with its
-// context.
-func TestGroupKeepsToItsRoom(t *testing.T) {
+// Receive stays within the given Room. With no room, it delivers nothing and blocks until its context ends.
+func TestGroupReceiveRespectsRoom(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("orders"))
 	b.put("orders", "1", "2", "3")
@@ -308,5 +304,5 @@ func TestGroupKeepsToItsRoom(t *testing.T) {
 	if err != nil || len(got.Deliveries) != 1 || got.Deliveries[0].Attempt != 2 {
 		t.Errorf("received %+v, %v", got, err)
 	}
-	b.wants(s, "2 2", "3 1")
+	b.expectDeliveries(s, "2 2", "3 1")
 }

@@ -43,7 +43,7 @@ func newPath(t testing.TB) string {
 // harness calls an endpoint directly, without a host.
 type harness struct {
 	t    testing.TB
-	ctx  context.Context //nolint:containedctx // of the test
+	ctx  context.Context //nolint:containedctx // the test's context
 	conn pluginapi.Conn
 	log  *servicetest.Log
 	end  func() []byte // closes the endpoint, once
@@ -106,7 +106,7 @@ func open(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...file.O
 	return b
 }
 
-// subscribe opens a subscription and closes it when the test ends.
+// subscribe opens a subscription, and fails the test on an error.
 func (b *harness) subscribe(name string, o settings.Subscription) pluginapi.Subscription {
 	b.t.Helper()
 	s, err := b.conn.Subscribe(b.ctx, registration(b.t, 0, name, o))

@@ -38,7 +38,7 @@ func withoutHeaders(entries []writer.Entry) []writer.Entry {
 	return entries
 }
 
-// What the client writes is read and written on by longshore, and so in turns.
+// The SeaStreamer client and longshore append to one file in turns, and both read all records.
 func TestWritersTakeTurns(t *testing.T) {
 	t.Parallel()
 	for interval, endMark := range map[uint32]bool{1024: true, 3 << 10: false, 1 << 20: false} {
@@ -52,8 +52,8 @@ func TestWritersTakeTurns(t *testing.T) {
 					entries := withoutHeaders(mixedEntries(r.Uint64(), 1+r.IntN(25), 1+r.IntN(8), 1+r.IntN(2500)))
 					all = append(all, entries...)
 					if turn%2 == 0 {
-						// Behind an end mark in a file without a beacon the client's reader stops,
-						// so the client's writer leaves none there.
+						// In a file without a beacon, the client's reader stops at the first end mark.
+						// Write a mark only once the file is long enough to have a beacon.
 						mark := endMark && interval == 1024 && len(content(t, path)) > int(interval)
 						interop.Write(t, path, interop.WriteOptions{Interval: interval, EndMark: mark}, asRecords(entries)...)
 						checkRecords(t, compareReaders(t, path, endReason(mark)), all)
@@ -73,7 +73,7 @@ func compareReaders(t *testing.T, path string, ends ...string) []interop.Record 
 	t.Helper()
 	theirs, why := interop.Replay(t, path)
 	if !slices.Contains(ends, why.Why) {
-		t.Errorf("the client's reader ends by %+v, want one of %q", why, ends)
+		t.Errorf("the client's reader stopped with %+v, want one of %q", why, ends)
 	}
 	if len(theirs) > 0 && theirs[0].Key == primingRecord.Key {
 		theirs = theirs[1:]
@@ -94,9 +94,9 @@ func content(t *testing.T, path string) []byte {
 	return b
 }
 
-// The client's writer leaves its end mark where it appends in a file without a
-// beacon, and its reader stops there. Longshore's reader goes on.
-func TestBehindAnEndMarkOfTheClient(t *testing.T) {
+// When the SeaStreamer client appends to a file without a beacon, it leaves the old end mark in place.
+// Its own reader stops at that mark, but longshore's reader continues.
+func TestReaderContinuesPastTheClientsEndMark(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	entries := withoutHeaders(mixedEntries(1, 6, 2, 50))
@@ -104,20 +104,20 @@ func TestBehindAnEndMarkOfTheClient(t *testing.T) {
 	interop.Write(t, path, interop.WriteOptions{EndMark: true}, asRecords(entries[2:4])...)
 	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if len(problems) > 0 {
-		t.Errorf("longshore's reader complains: %v", problems)
+		t.Errorf("longshore's reader reported problems: %v", problems)
 	}
 	checkRecords(t, records, entries[:4])
 	writeOurs(t, path, writer.Options{EndMark: true}, entries[4:]...)
 	records, _ = readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	checkRecords(t, records, entries)
 	if theirs, end := interop.Replay(t, path); len(theirs) != 2 || end.Why != "eos" {
-		t.Errorf("the client's reader has %d records and ends by %+v", len(theirs), end)
+		t.Errorf("the client's reader has %d records and stopped with %+v", len(theirs), end)
 	}
 }
 
-// Where the client has written a short record over its end mark, the rest of the
-// mark stands behind it: longshore goes on there.
-func TestRestOfAnEndMarkOfTheClient(t *testing.T) {
+// If the SeaStreamer client overwrites its end mark with a shorter record, the rest of the mark stays in
+// the file. Longshore can still read the file and append to it.
+func TestAppendAfterTheClientsPartlyOverwrittenEndMark(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 10, 20, 22, 23, 24} { // at 23 the record is as long as the mark
 		path := filepath.Join(t.TempDir(), fmt.Sprint(n, ".ss"))
@@ -125,15 +125,15 @@ func TestRestOfAnEndMarkOfTheClient(t *testing.T) {
 		short := writer.Entry{Key: "k", Payload: random(2, n)}
 		interop.Write(t, path, interop.WriteOptions{Interval: 1024, EndMark: true}, asRecords([]writer.Entry{first})...)
 		interop.Write(t, path, interop.WriteOptions{}, asRecords([]writer.Entry{short})...)
-		// The client's own reader takes the rest for a damaged record, sometimes.
+		// The client's own reader sometimes reports the rest of the mark as a damaged record.
 		checkRecords(t, compareReaders(t, path, "eof", "error"), []writer.Entry{first, short})
 		writeOurs(t, path, writer.Options{}, first)
 		checkRecords(t, compareReadersStrict(t, path, "eof"), []writer.Entry{first, short, first})
 	}
 }
 
-// The same records at the same times are the same file, byte for byte.
-func TestFilesAreTheClients(t *testing.T) {
+// Given the same records and timestamps, longshore and the SeaStreamer client write identical files.
+func TestFilesAreIdenticalToTheClients(t *testing.T) {
 	t.Parallel()
 	for _, interval := range []uint32{1024, 7 << 10, 1 << 20} {
 		for _, endMark := range []bool{false, true} {
@@ -142,7 +142,7 @@ func TestFilesAreTheClients(t *testing.T) {
 					t.Parallel()
 					r := rand.New(rand.NewPCG(seed, uint64(interval)))
 					entries := withoutHeaders(mixedEntries(seed, 1+r.IntN(150), 1+r.IntN(40), 1+r.IntN(4000)))
-					if seed == 0 { // ends at a beacon's place
+					if seed == 0 { // make the file end exactly at a beacon offset
 						entries = append(entries[:0], writer.Entry{Key: "k", Payload: make([]byte, 1024-128-52-33)})
 					}
 					checkSameBytes(t, interval, endMark, entries)
@@ -203,7 +203,7 @@ func TestClientFollowsOurWriter(t *testing.T) {
 	}
 	follower := interop.Follow(t, path, "--beginning")
 	if r, end := follower.Next(); end != nil || r.Key != primingRecord.Key {
-		t.Fatalf("first comes %+v, %+v", r, end)
+		t.Fatalf("first record: got %+v, %+v", r, end)
 	}
 	var got []interop.Record
 	for i := range 6 {
@@ -215,7 +215,7 @@ func TestClientFollowsOurWriter(t *testing.T) {
 		for range 10 {
 			r, end := follower.Next()
 			if end != nil {
-				t.Fatalf("the client's reader ends by %+v behind %d records", end, len(got))
+				t.Fatalf("the client's reader stopped with %+v after %d records", end, len(got))
 			}
 			got = append(got, r)
 		}
@@ -229,8 +229,7 @@ func TestClientFollowsOurWriter(t *testing.T) {
 	checkRecords(t, got, entries)
 }
 
-// Longshore's live reader follows the client's writer, which comes back behind its
-// end mark.
+// Longshore's live reader follows the client's writer, which appends again after each end mark.
 func TestOurReaderFollowsTheClient(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")

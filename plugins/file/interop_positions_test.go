@@ -16,9 +16,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/writer"
 )
 
-// A position is the same place for both: by sequence and by time, in files of
-// either writer.
-func TestPositionsAreTheClients(t *testing.T) {
+// Longshore and the SeaStreamer client seek to the same record, by sequence and by time, whichever of them
+// wrote the file.
+func TestSeeksMatchTheClients(t *testing.T) {
 	t.Parallel()
 	entries := withoutHeaders(mixedEntries(9, 120, 1, 300))
 	for name, write := range map[string]func(path string){
@@ -35,16 +35,16 @@ func TestPositionsAreTheClients(t *testing.T) {
 				ours, _ := readOurs(t, path, key, reader.Start{Kind: reader.Sequence, Sequence: n})
 				theirs, end := interop.Replay(t, path, "--key", key, "--sequence", fmt.Sprint(n))
 				if diff := cmp.Diff(theirs, ours); diff != "" || len(ours) != len(entries)+1-int(n) {
-					t.Errorf("from sequence %d the client ends by %+v, records (-client +longshore):\n%s", n, end, diff)
+					t.Errorf("from sequence %d the client stopped with %+v, records (-client +longshore):\n%s", n, end, diff)
 				}
 				ms := all[n-1].Time
 				ours, _ = readOurs(t, path, key, reader.Start{Kind: reader.Time, Time: ms})
 				if len(ours) == 0 {
-					continue // the client cannot seek to where nothing is yet
+					continue // the client cannot seek past the last record
 				}
 				theirs, end = interop.Replay(t, path, "--key", key, "--time", fmt.Sprint(ms))
 				if diff := cmp.Diff(theirs, ours); diff != "" {
-					t.Errorf("later than %d the client ends by %+v, records (-client +longshore):\n%s", ms, end, diff)
+					t.Errorf("later than %d the client stopped with %+v, records (-client +longshore):\n%s", ms, end, diff)
 				}
 			}
 		})

@@ -27,7 +27,7 @@ import (
 // primingRecord is the first record of files written by longshore or RustStream.
 var primingRecord = interop.Record{Key: "ruststream-internal", Payload: interop.Bytes("1")}
 
-// clock is a time that a test sets.
+// clock is a fake clock that the test sets.
 type clock struct{ ms int64 }
 
 func (c *clock) now() time.Time { return time.UnixMilli(c.ms) }
@@ -77,7 +77,7 @@ func readOurs(t *testing.T, path, pattern string, start reader.Start) ([]interop
 		t.Fatal(err)
 	}
 	defer c.Close()
-	records := []interop.Record{} // as interop has it
+	records := []interop.Record{} // not nil, to compare equal with interop's empty result
 	var problems []*reader.Problem
 	for {
 		b, err := c.Next(t.Context(), 100, 1<<20)
@@ -101,14 +101,14 @@ func compareReadersStrict(t *testing.T, path, end string) []interop.Record {
 	t.Helper()
 	theirs, why := interop.Replay(t, path)
 	if why.Why != end {
-		t.Errorf("the client's reader ends by %+v, want %q", why, end)
+		t.Errorf("the client's reader stopped with %+v, want %q", why, end)
 	}
 	if len(theirs) > 0 && theirs[0].Key == primingRecord.Key {
 		theirs = theirs[1:]
 	}
 	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
 	if len(problems) > 0 {
-		t.Errorf("longshore's reader complains: %v", problems)
+		t.Errorf("longshore's reader reported problems: %v", problems)
 	}
 	if diff := cmp.Diff(theirs, records); diff != "" {
 		t.Errorf("the records (-client +longshore):\n%s", diff)
@@ -127,7 +127,7 @@ func checkLayout(t *testing.T, path string) []int64 {
 		t.Fatalf("%s: %v", path, err)
 	}
 	if c.End.Why != "eof" {
-		t.Errorf("the client's parser ends by %+v", c.End)
+		t.Errorf("the client's parser stopped with %+v", c.End)
 	}
 	if info, err := os.Stat(path); err != nil || info.Size() != at[len(at)-1] {
 		t.Errorf("%s has %d bytes (%v), %d by its records", path, info.Size(), err, at[len(at)-1])
@@ -156,7 +156,7 @@ func checkRecords(t *testing.T, records []interop.Record, entries []writer.Entry
 // random returns pseudorandom bytes for a seed.
 func random(seed uint64, n int) []byte {
 	b := make([]byte, n)
-	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(b) // it does not fail
+	_, _ = rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8)}).Read(b) // never fails
 	return b
 }
 
@@ -184,7 +184,7 @@ func endReason(endMark bool) string {
 	return "eof"
 }
 
-// What longshore writes is read by the client, record by record.
+// The SeaStreamer client reads every record that longshore writes.
 func TestClientReadsOurFiles(t *testing.T) {
 	t.Parallel()
 	large := []writer.Entry{
@@ -208,7 +208,7 @@ func TestClientReadsOurFiles(t *testing.T) {
 				o := writer.Options{Interval: interval, EndMark: endMark}
 				writeOurs(t, path, o, entries...)
 				checkRecords(t, compareReadersStrict(t, path, endReason(endMark)), entries)
-				// Opened again, with fewer keys.
+				// Reopen the file and append the first half of the entries again.
 				more := entries[:len(entries)/2]
 				writeOurs(t, path, o, more...)
 				checkRecords(t, compareReadersStrict(t, path, endReason(endMark)), append(entries[:len(entries):len(entries)], more...))
@@ -217,7 +217,7 @@ func TestClientReadsOurFiles(t *testing.T) {
 	}
 }
 
-// The files of a rotation are each a file for the client, sequences go on.
+// The client can read each rotated file separately, and sequence numbers continue across the files.
 func TestClientReadsRotatedFiles(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
@@ -232,9 +232,9 @@ func TestClientReadsRotatedFiles(t *testing.T) {
 		checkLayout(t, s.Path)
 		records, end := interop.Replay(t, s.Path)
 		if last := i == len(segments)-1; end.Why != endReason(last) || len(records) < 2 {
-			t.Errorf("%s: %d records, it ends by %+v", s.Path, len(records), end)
+			t.Errorf("%s: %d records, the reader stopped with %+v", s.Path, len(records), end)
 		}
-		theirs = append(theirs, records[1:]...) // without the primer
+		theirs = append(theirs, records[1:]...) // without the priming record
 	}
 	checkRecords(t, theirs, entries)
 	records, problems := readOurs(t, path, "*", reader.Start{Kind: reader.Beginning})
@@ -243,8 +243,7 @@ func TestClientReadsRotatedFiles(t *testing.T) {
 	}
 }
 
-// Payloads that look like an envelope, or like nothing, are the same bytes
-// for either reader, and nobody makes headers of them.
+// Payloads that resemble an envelope, and empty or binary ones, round-trip unchanged and gain no headers.
 func TestPayloadsThatLookLikeEnvelopes(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
@@ -257,25 +256,25 @@ func TestPayloadsThatLookLikeEnvelopes(t *testing.T) {
 	checkRecords(t, records, entries)
 	for i, r := range records {
 		if plain := bytes.Equal(r.Payload, entries[i].Payload); plain == bytes.HasPrefix(entries[i].Payload, []byte("rs")) {
-			t.Errorf("payload %.20q stands in the file as %.20q", entries[i].Payload, r.Payload)
+			t.Errorf("payload %.20q is stored as %.20q", entries[i].Payload, r.Payload)
 		}
 	}
 }
 
-// Whatever is missing of the last bytes of a file, longshore's writer takes
-// up behind the last whole record, and both readers read on without complaint.
+// Wherever a file is cut off, longshore's writer continues after the last complete record. Both readers
+// then read the file without errors.
 func TestAppendAfterATornTail(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]func(at []int64) int64{
-		"in the first record":      func(at []int64) int64 { return at[0] + 5 },
-		"in the head":              func(at []int64) int64 { return at[len(at)-2] + 9 },
-		"in the payload":           func(at []int64) int64 { return at[len(at)-2] + 60 },
-		"in the checksum":          func(at []int64) int64 { return at[len(at)-1] - 2 },
-		"before the closing byte":  func(at []int64) int64 { return at[len(at)-1] - 1 },
-		"at a beacon":              func([]int64) int64 { return 2048 },
-		"in a beacon":              func([]int64) int64 { return 2048 + 20 },
-		"behind a beacon":          func([]int64) int64 { return 2048 + 7 + 27 + int64(len("orders")) },
-		"behind the beacon's head": func([]int64) int64 { return 2048 + 6 },
+		"in the first record":     func(at []int64) int64 { return at[0] + 5 },
+		"in the head":             func(at []int64) int64 { return at[len(at)-2] + 9 },
+		"in the payload":          func(at []int64) int64 { return at[len(at)-2] + 60 },
+		"in the checksum":         func(at []int64) int64 { return at[len(at)-1] - 2 },
+		"before the closing byte": func(at []int64) int64 { return at[len(at)-1] - 1 },
+		"at a beacon":             func([]int64) int64 { return 2048 },
+		"in a beacon":             func([]int64) int64 { return 2048 + 20 },
+		"after a beacon":          func([]int64) int64 { return 2048 + 7 + 27 + int64(len("orders")) },
+		"after the beacon's head": func([]int64) int64 { return 2048 + 6 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -290,7 +289,7 @@ func TestAppendAfterATornTail(t *testing.T) {
 				t.Fatal(err)
 			}
 			whole := 0
-			for _, end := range at[2:] { // at[1] is behind the primer
+			for _, end := range at[2:] { // at[1] is the end of the priming record
 				if end <= cut(at) {
 					whole++
 				}
@@ -305,8 +304,7 @@ func TestAppendAfterATornTail(t *testing.T) {
 	}
 }
 
-// Without a whole header there is nothing to append to.
-func TestTornHeader(t *testing.T) {
+func TestWriterRefusesAFileWithATornHeader(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	writeOurs(t, path, writer.Options{}, mixedEntries(7, 3, 1, 30)...)
@@ -315,7 +313,7 @@ func TestTornHeader(t *testing.T) {
 	}
 	var kind *segment.NotStreamError
 	if _, err := writer.Open(t.Context(), path, writer.Options{}); !errors.As(err, &kind) || kind.Path != path {
-		t.Errorf("got %v, want a *segment.KindError", err)
+		t.Errorf("got %v, want a *segment.NotStreamError", err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Size() != 60 {
 		t.Errorf("the file has %d bytes, %v", info.Size(), err)

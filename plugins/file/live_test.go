@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// One file has many keys, and each subscription its own, patterns several.
+// A file holds many keys. A subscription receives one key, or all keys that match its pattern.
 func TestKeysAndPatterns(t *testing.T) {
 	path := fileWith(t, "orders.eu 1", "orders.us 2", "other 3", "orders 4")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
@@ -42,8 +42,8 @@ func TestKeysAndPatterns(t *testing.T) {
 	}
 }
 
-// Nothing is read beyond the room, and without room nothing at all.
-func TestRoom(t *testing.T) {
+// Receive stays within the given Room, and delivers nothing if there is no room.
+func TestReceiveRespectsRoom(t *testing.T) {
 	b := open(t, settings.Settings{Path: fileWith(t, "k 1111111111", "k 2", "k 3", "k 4")}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Start: settings.Beginning()})
 	defer closeSub(t, s)
@@ -69,8 +69,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// Nothing is acked here.
-func TestSettleIsUnsupported(t *testing.T) {
+func TestSettleIsUnsupportedWithoutAGroup(t *testing.T) {
 	b := open(t, settings.Settings{Path: fileWith(t, "k 1")}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{})
 	defer closeSub(t, s)
@@ -85,8 +84,7 @@ func TestSettleIsUnsupported(t *testing.T) {
 	}
 }
 
-// A bad record is reported, with path, offset and sequence, and not delivered;
-// what is behind it is.
+// A damaged record is skipped and reported with its path, offset and sequence. Later records are delivered.
 func TestDamageIsReported(t *testing.T) {
 	f := formattest.New(format.DefaultInterval)
 	f.Prime()
@@ -121,10 +119,8 @@ func TestDamageIsReported(t *testing.T) {
 	}
 }
 
-// A record with more headers than a message may have is delivered as one that
-// cannot be read.
-func TestUndecodable(t *testing.T) {
-	// rs1 with 65,537 lines "a:".
+func TestRecordWithTooManyHeadersIsDeliveredAsUndecodable(t *testing.T) {
+	// The first record is an rs1 envelope with 65,537 headers.
 	f := formattest.New(format.DefaultInterval)
 	f.Prime()
 	f.Add("k", tooManyHeaders())
@@ -146,8 +142,7 @@ func TestUndecodable(t *testing.T) {
 	}
 }
 
-// Through the transport: what happened to the file is reported, and the
-// subscription goes on with the new one.
+// When the file is replaced, the subscription reports it and continues with the new file.
 func TestReplacedFileIsReported(t *testing.T) {
 	path := fileWith(t, "k 1")
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
@@ -173,8 +168,7 @@ func TestReplacedFileIsReported(t *testing.T) {
 	}
 }
 
-// Rotated files are read before the one that is written, and a live reader
-// follows.
+// A live subscription follows rotations. A replay reads the rotated files first, then the current file.
 func TestRotation(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path, Rotate: settings.Rotate{Bytes: 1024}}, writerUsage("k"))

@@ -61,7 +61,7 @@ func TestSecondWriterIsRefusedAfterAWait(t *testing.T) {
 			defer cancel()
 			start := time.Now()
 			_, err := e.Connect(ctx, nil)
-			if f := faulted(err); f == nil || f.Code != core.FaultConflict || !strings.Contains(f.Error(), "endpoint other in process") {
+			if f := asFault(err); f == nil || f.Code != core.FaultConflict || !strings.Contains(f.Error(), "endpoint other in process") {
 				t.Errorf("connected with %v", err)
 			}
 			if got := time.Since(start); got != want {
@@ -89,7 +89,7 @@ func TestPublishesWaitOnceForEachLockHolder(t *testing.T) {
 	})
 }
 
-// Time is fake so that a slow machine cannot use up the wait.
+// The test uses fake time, so that waiting for the lock cannot time out on a slow machine.
 func TestBriefWritersTakeTurnsOnANewFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := newPath(t)

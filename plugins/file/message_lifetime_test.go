@@ -24,15 +24,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// patternedMessage builds a message in which every byte depends on its identity.
+// patternedMessage builds a message in which every byte is derived from key and n.
 func patternedMessage(key string, n uint64) core.Message {
 	size := int(n*37%1500) + 8
 	if n%97 == 0 {
-		size += int(n * 911 % 300_000) // longer than a frame, and than a chunk
+		size += int(n * 911 % 300_000) // larger than a frame and a chunk
 	}
 	m := core.Message{Name: key, Payload: binary.BigEndian.AppendUint64(nil, n)}
 	m.Payload = fill(m.Payload, key, n, size)
-	for i := range n % 4 { // without one it is no envelope
+	for i := range n % 4 { // every fourth message has no headers, and so no envelope
 		m.Headers = append(m.Headers, core.Header{
 			Name: fmt.Sprintf("h%d-%d", i, n%50), Value: fmt.Appendf(nil, "%s %x", key, fill(nil, key, n+i, int(n%40))),
 		})
@@ -50,8 +50,7 @@ func fill(b []byte, key string, n uint64, size int) []byte {
 	return b[:max(size, 8)]
 }
 
-// checkPatterned describes how a message differs from the patterned message that it
-// claims to be.
+// checkPatterned returns "" if the message is intact, or else describes how it differs from patternedMessage.
 func checkPatterned(key string, payload []byte, headers core.Headers) string {
 	if len(payload) < 8 {
 		return fmt.Sprintf("%s with a payload of %x", key, payload)
@@ -62,7 +61,7 @@ func checkPatterned(key string, payload []byte, headers core.Headers) string {
 	}
 	want := patternedMessage(key, n)
 	if string(payload) != string(want.Payload) {
-		return fmt.Sprintf("%s %d has the payload of another one, or none", key, n)
+		return fmt.Sprintf("%s %d has the wrong payload", key, n)
 	}
 	if len(headers) != len(want.Headers)+1 {
 		return fmt.Sprintf("%s %d has the headers %v", key, n, headers)
@@ -118,18 +117,18 @@ func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 		sub := in.Subscription(s.name, host.Options(settings.Subscription{Replay: true, Group: s.group}),
 			host.Window([]int{300, 3, 40, 7, 1}[i], []int64{0, 5000, 100_000, 0, 1}[i]))
 		want += int64(s.times * n)
-		rules := []host.Rule{host.RetryTo(in.To("again"))} // nothing is
+		rules := []host.Rule{host.RetryTo(in.To("again"))} // unused: these subscriptions never retry
 		if s.group != "" {
 			rules = []host.Rule{host.MaxAttempts(5), host.Workers(3)}
 		}
 		host.Handle(sub, func(_ context.Context, m *host.Message[[]byte]) error {
-			told := checkPatterned(m.Name(), m.Value, m.Headers())
+			diff := checkPatterned(m.Name(), m.Value, m.Headers())
 			if rand.IntN(20) == 0 {
 				time.Sleep(time.Duration(rand.IntN(2000)) * time.Microsecond)
-				told += checkPatterned(m.Name(), m.Value, m.Headers())
+				diff += checkPatterned(m.Name(), m.Value, m.Headers())
 			}
-			if told != "" {
-				t.Errorf("subscription %d, attempt %d: %s", i, m.Attempt(), told)
+			if diff != "" {
+				t.Errorf("subscription %d, attempt %d: %s", i, m.Attempt(), diff)
 			}
 			if keep {
 				mu.Lock()
@@ -152,8 +151,8 @@ func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 		t.Fatalf("the host ended with %v\n%.3000s", err, log)
 	}
 	for _, m := range kept {
-		if told := checkPatterned(m.key, m.payload, m.headers); told != "" {
-			t.Fatalf("kept: %s", told)
+		if diff := checkPatterned(m.key, m.payload, m.headers); diff != "" {
+			t.Fatalf("retained message: %s", diff)
 		}
 	}
 	if got := seen.Load(); got != want {
@@ -161,20 +160,19 @@ func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
 	}
 }
 
-// In the same process nothing that a handler was given is written again at any
-// time, whatever else is read.
-func TestMessagesStayInProcess(t *testing.T) {
+// With an in-process plugin, handlers may retain messages: later reads never overwrite their memory.
+func TestInProcessMessagesAreNeverOverwritten(t *testing.T) {
 	path := newPath(t)
 	writePatterned(t, path, 300, "ka", "kb")
 	readPatterned(t, host.Plugin{Name: "file", InProcess: file.New()}, path, true, 300)
 }
 
-// With a plugin process, whose memory is overwritten as soon as it is given back,
-// handlers are given what was written, however slow they are.
-func TestMessagesOfAProcessAreWhatWasWritten(t *testing.T) {
+// The poison build tag makes the plugin process overwrite memory as soon as it is released.
+// Even slow handlers must still receive intact messages.
+func TestPluginProcessDoesNotReleaseMemoryEarly(t *testing.T) {
 	plugin := filepath.Join(t.TempDir(), "longshore-transport-file")
 	build := exec.CommandContext(t.Context(), "go", "build", "-tags", "poison", "-ldflags=-s -w", "-o", plugin, "./longshore-transport-file")
-	build.Env = append(build.Environ(), "CGO_ENABLED=0") // else all of it is compiled once more
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // otherwise every dependency is compiled again
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the plugin: %v\n%s", err, out)
 	}

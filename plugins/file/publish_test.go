@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-func faulted(err error) *core.Fault {
+func asFault(err error) *core.Fault {
 	f, _ := errors.AsType[*core.Fault](err)
 	return f
 }
@@ -43,7 +43,7 @@ func TestPublishRefuses(t *testing.T) {
 		{"no key", servicetest.Message("", "x"), core.FaultInvalid},
 		{"the key of end marks", servicetest.Message("SEA_STREAMER_INTERNAL", "EOS"), core.FaultInvalid},
 		{"the key of the first record", servicetest.Message("ruststream-internal", "1"), core.FaultInvalid},
-		{"later", late, core.FaultUnsupported},
+		{"delayed delivery", late, core.FaultUnsupported},
 		{"too many headers", many, core.FaultTooLarge},
 		{"too large", servicetest.Message("k", strings.Repeat("x", file.MaxPublish+1)), core.FaultTooLarge},
 	} {
@@ -67,7 +67,7 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-func TestFullFileIsBlamedUnlessTheMessageCouldNeverFit(t *testing.T) {
+func TestPublishDistinguishesAFullFileFromAnOversizedMessage(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t), MaxBytes: 2048}, writerUsage("k"))
 	half := servicetest.Message("k", strings.Repeat("x", 1024))
 	rs := b.publish(servicetest.Message("k", strings.Repeat("x", 2048)), half, half)
@@ -78,7 +78,7 @@ func TestFullFileIsBlamedUnlessTheMessageCouldNeverFit(t *testing.T) {
 	}
 }
 
-func TestFileThatIsNoStreamIsBlamed(t *testing.T) {
+func TestPublishToANonStreamFileIsAConflict(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writerUsage())
 	if err := os.WriteFile(path, []byte(strings.Repeat("text ", 100)), 0o600); err != nil {
@@ -89,8 +89,7 @@ func TestFileThatIsNoStreamIsBlamed(t *testing.T) {
 	}
 }
 
-// A receipt says where its record stands, in words that a start and a seek
-// understand.
+// A receipt holds the record's position, in the form that the start option and Seek accept.
 func TestReceiptsHavePositions(t *testing.T) {
 	for _, fsync := range []string{settings.FsyncNone, settings.FsyncInterval, settings.FsyncEach} {
 		b := open(t, settings.Settings{Path: newPath(t), Fsync: fsync}, writerUsage("k"))
@@ -104,8 +103,7 @@ func TestReceiptsHavePositions(t *testing.T) {
 	}
 }
 
-// What an application publishes leaves behind the number of the delivery that it
-// stems from; copies, dead letters and replies keep it.
+// The stream-sequence header is removed from application messages, but kept on retry copies and dead letters.
 func TestSequenceHeaderOfPublishes(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writerUsage("k"))
@@ -126,7 +124,7 @@ func TestSequenceHeaderOfPublishes(t *testing.T) {
 	servicetest.Expect(t, "file", contents(t, path), want...)
 }
 
-// Payloads and headers of any bytes: what is written is read again byte for byte.
+// Arbitrary bytes in payloads and headers are read back unchanged.
 func TestArbitraryBytesRoundTrip(t *testing.T) {
 	random := make([]byte, 2<<20)
 	r := rand.NewChaCha8([32]byte{8})
@@ -164,14 +162,13 @@ func TestArbitraryBytesRoundTrip(t *testing.T) {
 	}
 }
 
-// An endpoint that is closed publishes nothing more.
-func TestPublishAfterClose(t *testing.T) {
+func TestClosedEndpointRefusesPublishAndSubscribe(t *testing.T) {
 	b := open(t, settings.Settings{Path: newPath(t)}, writerUsage("k"))
 	b.end()
 	if rs := b.publish(servicetest.Message("k", "x")); rs[0].Status != pluginapi.ReceiptRefused || rs[0].Fault.Code != core.FaultClosed {
 		t.Errorf("got %v", rs[0])
 	}
-	if _, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: "k"}); faulted(err) == nil || faulted(err).Code != core.FaultClosed {
+	if _, err := b.conn.Subscribe(b.ctx, pluginapi.Registration{Name: "k"}); asFault(err) == nil || asFault(err).Code != core.FaultClosed {
 		t.Errorf("subscribed with %v", err)
 	}
 }

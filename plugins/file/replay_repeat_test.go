@@ -25,8 +25,8 @@ type growth struct {
 	Dead int    // dead letters
 }
 
-// What fails adds one record for each record that is read, never beyond the
-// cap, and nothing for dead letters.
+// Each failed record appends one retry copy, or a dead letter at the attempt limit. Dead letters cause no
+// further records.
 func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	const n = 10
 	for _, tt := range []struct {
@@ -86,20 +86,20 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	}
 }
 
-// A replay whose copies the next one reads is told of at start, and by Explain.
-func TestReplaysThatGrowAreToldOf(t *testing.T) {
+// Inspect warns about a replay that writes retry copies which the next replay would read again.
+func TestInspectWarnsOfReplaysThatGrowTheFile(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		r     pluginapi.Registration
 		o     settings.Subscription
 		grows bool
 	}{
-		{"cap", pluginapi.Registration{Attempts: 3, DeadLetter: "dlq"}, settings.Subscription{Replay: true}, true},
+		{"attempt limit", pluginapi.Registration{Attempts: 3, DeadLetter: "dlq"}, settings.Subscription{Replay: true}, true},
 		{"backoff", pluginapi.Registration{Backoff: time.Second}, settings.Subscription{Replay: true}, true},
-		{"cap of one", pluginapi.Registration{Attempts: 1}, settings.Subscription{Replay: true}, false},
+		{"attempt limit of one", pluginapi.Registration{Attempts: 1}, settings.Subscription{Replay: true}, false},
 		{"dead letter alone", pluginapi.Registration{DeadLetter: "dlq", Backoff: time.Second}, settings.Subscription{Replay: true}, false},
 		{"nothing declared", pluginapi.Registration{}, settings.Subscription{Replay: true}, false},
-		{"elsewhere", pluginapi.Registration{Attempts: 3, RetryTo: "again"}, settings.Subscription{Replay: true}, false},
+		{"copies go to another key", pluginapi.Registration{Attempts: 3, RetryTo: "again"}, settings.Subscription{Replay: true}, false},
 		{"group", pluginapi.Registration{Attempts: 3}, settings.Subscription{Replay: true, Group: "g"}, false},
 		{"live", pluginapi.Registration{Attempts: 3}, settings.Subscription{}, false},
 	} {

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// Positions come back from hosts, who may have got them anywhere.
+// A host can pass arbitrary bytes as a seek position.
 func FuzzSeekPosition(f *testing.F) {
 	f.Add([]byte("sequence 7"), "k")
 	f.Add([]byte("timestamp 1700000000123"), "*")
@@ -32,7 +32,7 @@ func FuzzSeekPosition(f *testing.F) {
 	})
 }
 
-// So do the places of another process.
+// Resume state comes from another process, so it can be arbitrary bytes too.
 func FuzzResume(f *testing.F) {
 	p := newResumeState(nil, slog.New(slog.DiscardHandler))
 	r := &pluginapi.Registration{ID: 3, Name: "k"}
@@ -49,7 +49,7 @@ func FuzzResume(f *testing.F) {
 		}
 		p.update(r, "{}", reader.Place{Created: 1, Offset: 128}, false)
 		if len(p.close()) == 0 {
-			t.Error("nothing is handed over")
+			t.Error("close returned no resume state")
 		}
 	})
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// A service moves what it reads of a file, with a group and without one: both
-// ways, by a delivery's position and by number.
+// A service can seek backwards and forwards, with or without a group: by position, sequence or time.
 func TestServiceSeeks(t *testing.T) {
 	for name, o := range map[string]settings.Subscription{
 		"without a group": {Start: settings.Beginning()},
@@ -51,7 +50,7 @@ func TestServiceSeeks(t *testing.T) {
 				got := s.AwaitRuns(len(step.want))
 				for i, run := range got {
 					if payloadOfRun(run) != step.want[i] {
-						t.Fatalf("behind %v: %v, want %v", step.to, got, step.want)
+						t.Fatalf("after seeking to %v: got %v, want %v", step.to, got, step.want)
 					}
 				}
 			}
@@ -60,7 +59,7 @@ func TestServiceSeeks(t *testing.T) {
 			}
 			s.put("orders", "new")
 			if got := s.AwaitRuns(1); payloadOfRun(got[0]) != "new" {
-				t.Errorf("behind the latest: %v", got)
+				t.Errorf("after seeking to the end: got %v", got)
 			}
 			s.Stop()
 		})
@@ -74,9 +73,9 @@ func payloadOfRun(run string) string {
 	return payload
 }
 
-// A seek beyond the end is refused; a position of another kind of source too, and
-// the subscription reads on.
-func TestServiceSeeksInVain(t *testing.T) {
+// A seek to another transport's position is refused, and the subscription continues. A seek beyond the end
+// is refused too, and stops the host.
+func TestServiceRefusesInvalidSeeks(t *testing.T) {
 	path := newPath(t)
 	recreateFile(t, path, 2)
 	s := newService(t, settings.Settings{Path: path})

@@ -32,14 +32,14 @@ func numbered(n int) (records []string) {
 // for the priming record.
 func recordTime(i int) time.Time { return time.UnixMilli(formattest.CreatedAt + int64(2*i)) }
 
-// Positions through a real host: no number is off by one, and the header
-// says the true one.
+// With a real host, each start option begins at exactly the right record, and the stream-sequence header
+// has that record's number.
 func TestStartPositionsThroughAHost(t *testing.T) {
 	const n = 20
 	for _, tt := range []struct {
 		name  string
 		start settings.Start
-		first int // of the records that are delivered, n+1 = none of them
+		first int // the first record delivered; n+1 means none of the existing records
 		fails bool
 	}{
 		{"beginning", settings.Beginning(), 1, false},
@@ -53,7 +53,7 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 		{"sequence 99", settings.Sequence(99), 0, true},
 		{"timestamp of 7", settings.After(recordTime(7)), 8, false},
 		{"before the file", settings.After(time.UnixMilli(1)), 1, false},
-		{"behind the file", settings.After(recordTime(n + 1)), n + 1, false},
+		{"after the last record", settings.After(recordTime(n + 1)), n + 1, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newService(t, settings.Settings{Path: fileWith(t, numbered(n)...)})
@@ -90,8 +90,7 @@ func TestStartPositionsThroughAHost(t *testing.T) {
 	}
 }
 
-// A replay begins at the beginning, and at a start where one is given.
-func TestStartsOfReplay(t *testing.T) {
+func TestReplayStartPositions(t *testing.T) {
 	path := fileWith(t, numbered(5)...)
 	for name, tt := range map[string]struct {
 		start settings.Start
@@ -128,7 +127,7 @@ func seekTo(t *testing.T, s pluginapi.Subscription, to pluginapi.Position) error
 	return s.(pluginapi.Seeker).Seek(t.Context(), to)
 }
 
-// A replay can be moved although it has caught up, and catches up again.
+// A replay that has caught up can still seek, and then catches up again.
 func TestSeekOfReplay(t *testing.T) {
 	b := open(t, settings.Settings{Path: fileWith(t, numbered(6)...)}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Replay: true})
@@ -156,13 +155,13 @@ func TestSeekOfReplay(t *testing.T) {
 		}
 		for i := range got {
 			if string(got[i].Position) != string(tt.want[i].Position) || !got[i].PublishedAt.Equal(tt.want[i].PublishedAt) {
-				t.Errorf("%s: delivery %d stands elsewhere", tt.name, i)
+				t.Errorf("%s: delivery %d has a different position or time", tt.name, i)
 			}
 		}
 	}
 }
 
-// What makes no sense is refused, and a live subscription goes on where it was.
+// A seek to an invalid position is refused, and a live subscription continues where it was.
 func TestSeekRefused(t *testing.T) {
 	path := fileWith(t, numbered(6)...)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
@@ -181,16 +180,16 @@ func TestSeekRefused(t *testing.T) {
 		"too short":           string(ds[0].Position[1:]),
 	} {
 		err := seekTo(t, s, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte(value)})
-		if f := faulted(err); f == nil || f.Code != core.FaultInvalid {
+		if f := asFault(err); f == nil || f.Code != core.FaultInvalid {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	if err := seekTo(t, other, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 2")}); err == nil {
-		t.Error("a sequence of all keys was taken")
+		t.Error("a pattern subscription accepted a seek by sequence")
 	}
 	ds, _ = b.take(s, 4)
 	if got := string(ds[3].Message.Payload); got != "6" {
-		t.Errorf("the last one is %s", got)
+		t.Errorf("the last payload is %s", got)
 	}
 }
 
@@ -204,7 +203,7 @@ func TestSeekBeyondTheEnd(t *testing.T) {
 			err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 9")})
 			f, ok := errors.AsType[*core.Fault](err)
 			if !ok || f.Code != core.FaultInvalid || !strings.Contains(f.Error(), "sequence 9") {
-				t.Fatalf("sought with %v", err)
+				t.Fatalf("Seek returned %v", err)
 			}
 			if o.Replay {
 				ds, _ := b.receiveToEnd(s)

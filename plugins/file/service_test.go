@@ -29,7 +29,7 @@ type service struct {
 	publishers map[string]*host.Publisher[core.Message]
 }
 
-// pluginPath is the built plugin.
+// pluginPath returns the path of the plugin binary.
 func pluginPath(t *testing.T) string {
 	t.Helper()
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/file/longshore-transport-file")
@@ -68,8 +68,7 @@ func (s *service) read(name string, o settings.Subscription) *host.Subscription 
 	return s.in.Subscription(name, host.Options(o))
 }
 
-// prefetch is read with a fixed window of 1024, so that a small file is delivered at once,
-// whatever the handler does.
+// prefetch is like read, with a fixed window of 1024, so that a small file is delivered at once.
 func (s *service) prefetch(name string, o settings.Subscription) *host.Subscription {
 	return s.in.Subscription(name, host.Options(o), host.Window(1024, 0))
 }
@@ -130,13 +129,13 @@ func contents(t *testing.T, path string) []string {
 			if r.Sequence != numbers[key] {
 				t.Errorf("record %d of %s has the number %d", numbers[key], key, r.Sequence)
 			}
-			got = append(got, shownRecord(t, &r))
+			got = append(got, formatRecord(t, &r))
 		}
 	}
 	return got
 }
 
-func shownRecord(t *testing.T, r *format.Record) string {
+func formatRecord(t *testing.T, r *format.Record) string {
 	headers, payload, err := envelope.Decode(r.Payload)
 	if err != nil {
 		t.Error(err)

@@ -117,7 +117,7 @@ func TestCopyReplacesStaleSequenceHeader(t *testing.T) {
 	w := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	w.put("k", "first")
 	old := servicetest.Message("k", "x", "Stream-Sequence", "77", "a", "b")
-	old.Purpose = pluginapi.PurposeRetry // a copy keeps what it has
+	old.Purpose = pluginapi.PurposeRetry // retry copies are stored with their sequence header
 	w.publish(old)
 	w.end()
 	s := newService(t, settings.Settings{Path: path})
@@ -144,7 +144,7 @@ func TestCopyBeyondMaxBytesIsLoggedAsLost(t *testing.T) {
 	if s.Log.CountCode("L-LOST") != 1 || !strings.Contains(s.Log.String(), "max_bytes") {
 		t.Errorf("log: %s", s.Log)
 	}
-	for _, later := range []string{payload, "x"} { // also what would fit
+	for _, later := range []string{payload, "x"} { // even a payload that would fit is refused
 		_, err := s.publishers["k"].Publish(t.Context(), core.Message{Payload: []byte(later)})
 		if e, ok := errors.AsType[*host.PublishError](err); !ok || e.MaybeSent {
 			t.Errorf("published later with %v", err)

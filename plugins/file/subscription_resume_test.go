@@ -33,8 +33,7 @@ func (k *resumeRecorder) state() ([]byte, int) {
 	return k.last, k.count
 }
 
-// A process that replaces another one goes on where that was, whatever its
-// options say of the start.
+// A restarted plugin process resumes at the saved position, regardless of the start option.
 func TestResume(t *testing.T) {
 	for name, o := range map[string]settings.Subscription{
 		"live":      {},
@@ -71,8 +70,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// A replay that has caught up has, in the next process too.
-func TestResumeOfReplayThatHasCaughtUp(t *testing.T) {
+func TestResumedReplayStaysCaughtUp(t *testing.T) {
 	path := fileWith(t, "k 1", "k 2")
 	b := open(t, settings.Settings{Path: path}, readerUsage("k"))
 	s := b.subscribe("k", settings.Subscription{Replay: true})
@@ -90,9 +88,9 @@ func TestResumeOfReplayThatHasCaughtUp(t *testing.T) {
 	}
 }
 
-// Another subscription in the place of one begins as its options say, and so
-// does one whose file is not there any more, or whose place is not readable.
-func TestResumeOfAnother(t *testing.T) {
+// The resume state is ignored, and the start option applies, if the subscription's options changed,
+// the file was replaced or the state cannot be parsed.
+func TestResumeStateIsIgnoredIfItDoesNotMatch(t *testing.T) {
 	path := fileWith(t, "k 1", "k 2")
 	b := open(t, settings.Settings{Path: path}, readerUsage("k"))
 	s := b.subscribe("k", settings.Subscription{Start: settings.Beginning()})
@@ -125,9 +123,8 @@ func TestResumeOfAnother(t *testing.T) {
 	}
 }
 
-// Places are handed over with the first batch at once, and not with each of
-// many.
-func TestPlacesAreHandedOver(t *testing.T) {
+// The resume state is saved at Subscribe and at Close, but not after every batch.
+func TestResumeStateIsSavedPeriodically(t *testing.T) {
 	const n = 2000
 	records := make([]string, n)
 	for i := range records {
@@ -140,7 +137,7 @@ func TestPlacesAreHandedOver(t *testing.T) {
 	defer closeSub(t, s)
 	begun, _ := k.state()
 	if len(begun) == 0 {
-		t.Error("the beginning was not handed over")
+		t.Error("no resume state was saved at Subscribe")
 	}
 	for range n {
 		if _, err := s.Receive(b.ctx, pluginapi.Room{Messages: 1, Bytes: 1}); err != nil {
@@ -148,10 +145,10 @@ func TestPlacesAreHandedOver(t *testing.T) {
 		}
 	}
 	if _, count := k.state(); count > n/2 {
-		t.Errorf("handed over %d times for %d batches", count, n)
+		t.Errorf("saved %d times for %d batches", count, n)
 	}
 	last := b.end()
 	if string(last) == string(begun) {
-		t.Error("the end was not handed over")
+		t.Error("Close did not return the final position")
 	}
 }

@@ -75,7 +75,7 @@ func TestParseStartRefuses(t *testing.T) {
 	}
 }
 
-// A start travels as a text among the options.
+// A Start is encoded as a string in the subscription options.
 func TestStartInOptions(t *testing.T) {
 	for _, start := range []settings.Start{{}, settings.Beginning(), settings.Sequence(3), settings.After(time.UnixMilli(5))} {
 		raw, err := pluginapi.EncodeOptions(settings.Subscription{Start: start})
