@@ -18,19 +18,19 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// The group moves to the service and back. The other program reads nothing.
+// The service takes over another program's consumer group, then hands partitions back with its offsets committed.
 func TestAGroupOfAnotherProgramIsJoinedAndHandedBack(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		protocol    kgo.Opt
-		rebalancing string // a state that only this kind of group has
+		rebalancing string // the group's state during a rebalance, which depends on the protocol
 	}{
 		"range":   {kgo.Balancers(kgo.RangeBalancer()), "PreparingRebalance"},
 		"KIP-848": {kgo.ServerSideBalancer(), "Reconciling"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := setup(t, 2)
-			// joinOther returns the commit that the other program finds for its first partition.
+			// joinOther joins as the other program. Its channel receives the committed offset of its first partition.
 			joinOther := func() (*kgo.Client, <-chan int64) {
 				found := make(chan int64, 1)
 				assigned := func(_ context.Context, _ *kgo.Client, gained map[string][]int32) {
@@ -68,7 +68,7 @@ func TestAGroupOfAnotherProgramIsJoinedAndHandedBack(t *testing.T) {
 	}
 }
 
-// awaitState waits until the group, of either kind, has a state and a number of members.
+// awaitState waits until the group, classic or KIP-848, has the given state and number of members.
 func (f *fixture) awaitState(state string, members int) {
 	f.Helper()
 	waittest.Until(f, "the group is "+state, func() bool {
@@ -78,8 +78,8 @@ func (f *fixture) awaitState(state string, members int) {
 	})
 }
 
-// A start that met a partition without a leader commits a time in place of an offset.
-func TestTheBrokerKeepsAStartTime(t *testing.T) {
+// For a partition without a leader, a new group commits a start time instead of an offset. Kafka must preserve it.
+func TestBrokerKeepsACommittedStartTime(t *testing.T) {
 	f := setup(t, 1)
 	at := time.Now().Add(-time.Minute)
 	f.must(f.client.ProduceSync(f.ctx, &kgo.Record{Value: []byte("old"), Timestamp: at.Add(-time.Hour)}, &kgo.Record{Value: []byte("new")}).FirstErr())

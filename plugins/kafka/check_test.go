@@ -19,7 +19,7 @@ func TestFindLooksForATopicAndCreatesNone(t *testing.T) {
 	}
 	f.must(find(false, f.name))
 	f.must(find(true, f.name+"-dead"))
-	for range 2 { // the first request must not make the broker create it
+	for range 2 { // check twice, in case the first request made the broker create the topic
 		f.expectFault(find(false, f.name+"-dead"), core.FaultNotFound, "auto_create")
 	}
 	sources := f.connect().conn.(pluginapi.SourceFinder)

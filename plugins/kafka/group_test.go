@@ -155,10 +155,10 @@ func TestTransactions(t *testing.T) {
 	e.subscribeWith(settings.SubscribeOptions{Temporary: true, Start: "beginning", ReadCommitted: new(false)}).expect("aborted", "committed", "aborted")
 	r := e.subscribe()
 	r.ack(r.expect("committed")...)
-	f.awaitCommit(0, 6) // past the markers and the aborted record, so that no backlog remains
+	f.awaitCommit(0, 6) // the commit skips the transaction markers and the aborted record
 }
 
-// openTransaction produces the record "open" in a transaction that outlasts the test, unless it is ended.
+// openTransaction produces the record "open" in a transaction that stays open until the test ends it.
 func (f *fixture) openTransaction() *kgo.Client {
 	producer := f.newClient(kgo.TransactionalID(f.name), kgo.TransactionTimeout(2*waittest.Timeout))
 	f.must(producer.BeginTransaction())

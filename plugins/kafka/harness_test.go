@@ -161,7 +161,7 @@ func (f *fixture) expectFault(err error, code core.FaultCode, fix string) {
 	}
 }
 
-// service returns a host with an endpoint that has the fixture's settings.
+// service returns a host and a Kafka endpoint with the fixture's settings.
 func (f *fixture) service() (*servicetest.Service, *host.Endpoint) {
 	s := servicetest.New(f.T)
 	return s, s.Endpoint("in", host.Plugin{InProcess: kafka.New()}, f.settings)
@@ -228,7 +228,7 @@ func (e *endpoint) publish(msgs ...pluginapi.Outgoing) {
 	}
 }
 
-// reader is a subscription that buffers deliveries and voids until the test takes them.
+// reader is a subscription that buffers its deliveries and Void notices until the test reads them.
 type reader struct {
 	*endpoint
 	sub        pluginapi.Subscription

@@ -54,7 +54,7 @@ func TestTokensAreRenewedAndAnOutageOfTheirServerIsTemporary(t *testing.T) {
 	lifetime.Store(4)
 	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if down.Load() {
-			w.WriteHeader(http.StatusUnauthorized) // permanent at startup, but not later
+			w.WriteHeader(http.StatusUnauthorized) // a 401 fails startup, but is retried once the endpoint runs
 			return
 		}
 		issued.Add(1)
@@ -66,7 +66,7 @@ func TestTokensAreRenewedAndAnOutageOfTheirServerIsTemporary(t *testing.T) {
 	f.settings = oauthLogin()
 	f.settings.OAuth2 = &settings.OAuth2{TokenURL: tokens.URL, ClientID: "shop", ClientSecret: core.NewSecret("secret")}
 
-	// On a busy machine, such a short token can expire on its way to the broker.
+	// Retry, because on a busy machine a four-second token can expire before it reaches the broker.
 	var r *reader
 	waittest.Until(t, "the subscription is open", func() bool {
 		e, err := f.tryConnect(f.settings, nil)

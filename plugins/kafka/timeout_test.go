@@ -16,7 +16,7 @@ func TestARoundTimesOutOnlyWhenItsTopicGetsNoConfirmations(t *testing.T) {
 	const interval = publishTimeout * 2 / 3
 	for _, tt := range []struct {
 		name      string
-		confirmed []string // the topic of one batch in each interval
+		confirmed []string // after each interval, the broker confirms one batch of the next topic in this list
 		want      time.Duration
 	}{
 		{"dead link", nil, publishTimeout},

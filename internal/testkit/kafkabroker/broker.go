@@ -47,7 +47,7 @@ broker.session.timeout.ms=4000
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAIN:PLAINTEXT,TLS:SSL,LOGIN:SASL_SSL
 `
 
-// Setup is a [daemon.Setup]. The server's URL is a listener without TLS or logins.
+// Setup is a [daemon.Setup]. The server's URL is the address of a listener without TLS or logins.
 func (c Config) Setup(s *daemon.Server) error {
 	jars, err := programtest.Install("jars.sh", "kafkabroker")
 	if err != nil {
@@ -108,7 +108,7 @@ func java(jars, dir string, load bool, args ...string) *exec.Cmd {
 	return exec.Command("java", append(flags, args...)...)
 }
 
-// ready returns nil once the group coordinator answers, which is the last part to start.
+// ready returns nil once the group coordinator answers. The coordinator is the last component to start.
 func ready(ctx context.Context, address string) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RequestRetries(0), kgo.DisableClientMetrics())
 	if err != nil {

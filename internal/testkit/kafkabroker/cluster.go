@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// clusterProperties leave Kafka's timeouts at their defaults. With one partition of offsets, all
-// groups have the same coordinator.
+// clusterProperties leaves Kafka's timeouts at their defaults. The offsets topic has one partition, so
+// all groups have the same coordinator.
 const clusterProperties = `process.roles=broker,controller
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=PEER

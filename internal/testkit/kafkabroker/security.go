@@ -22,9 +22,9 @@ const (
 	Password = "test-password"
 )
 
-// Security describes a broker's secure listeners. The plain listener may still do anything.
+// Security describes a broker's secure listeners. Clients of the plain listener keep all permissions.
 type Security struct {
-	TLSURL        string // requires the client certificate, which may do anything
+	TLSURL        string // requires the client certificate, which has all permissions
 	LoginURL      string // requires TLS and a SASL login
 	CA, Cert, Key string // PEM files for clients
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// failProduces answers a produce request with the error that fail returns for its batch, unless that is nil.
+// failProduces makes the broker reject each produce request for which fail returns an error.
 func (c *cluster) failProduces(fail func(batch []byte) *kerr.Error) {
 	c.ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
@@ -35,8 +35,8 @@ func (c *cluster) failProduces(fail func(batch []byte) *kerr.Error) {
 	})
 }
 
-// sendChain publishes the numbers from first up to end as a chain, in several calls. It returns the
-// first number that was not confirmed.
+// sendChain publishes the numbers in [first, end) as one ordered chain, over several Publish calls.
+// It returns the first number that was not confirmed.
 func (c *cluster) sendChain(conn pluginapi.Conn, chain uint64, first, end int) int {
 	const perCall = 4
 	receipts := make([]pluginapi.Receipt, end)
@@ -69,7 +69,7 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 		case draw == 0:
 			return kerr.TopicAuthorizationFailed
 		case draw == 1 && batch.NumRecords > 1:
-			return kerr.MessageTooLarge // the transport sends the halves
+			return kerr.MessageTooLarge // the transport splits the batch and resends each half
 		}
 		return nil
 	})
@@ -88,8 +88,8 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 	}
 }
 
-// The client sends a full batch at once, while it is still taking the rest of a long chain. If it
-// saw the rejection then, it would store that rest without the rejected records.
+// The client sends a full batch immediately, while the rest of a long chain is still being buffered. If that
+// batch is rejected, the rest must fail too, or it would be stored without its predecessors.
 func TestBatchThatIsRejectedEarlyFailsTheRestOfALongChain(t *testing.T) {
 	t.Parallel()
 	const chains = 3

@@ -26,8 +26,8 @@ func TestRollingDeployRepeatsNoMessage(t *testing.T) {
 		defer mu.Unlock()
 		return len(runs)
 	}
-	// topUp keeps a backlog, so that each step of the deploy finds running and prefetched messages.
-	// It counts only once, because on a busy machine the handlers can be as fast as the producer.
+	// topUp keeps a backlog, so that each step of the deploy has running and prefetched messages. It computes
+	// its target only once, because on a busy machine the handlers can keep up with the producer forever.
 	var produced int
 	topUp := func() {
 		batches := make(map[int32][]string)
@@ -45,7 +45,7 @@ func TestRollingDeployRepeatsNoMessage(t *testing.T) {
 	start := func() *servicetest.Service {
 		var working atomic.Bool
 		s := c.replica(func(_ context.Context, value string) error {
-			time.Sleep(rand.N(40 * time.Millisecond)) // the work; handlers finish out of order
+			time.Sleep(rand.N(40 * time.Millisecond)) // simulate work, so that handlers finish out of order
 			working.Store(true)
 			mu.Lock()
 			defer mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// joinWithRange adds a member of another program, which knows only the range assignor. It reads
-// nothing, so the test can tell from the commits where it would start.
+// joinWithRange adds another program's consumer, which supports only the range assignor. It never polls,
+// so the committed offsets show where it would start.
 func (c *cluster) joinWithRange(options ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	client, err := kgo.NewClient(append(options,
@@ -84,7 +84,7 @@ func TestRangeMemberGetsAPartitionOnlyAfterItsHandlerAndCommit(t *testing.T) {
 		default:
 		}
 	}))
-	c.awaitRequests(kmsg.Heartbeat, 3) // by then the replica knows of the rebalance
+	c.awaitRequests(kmsg.Heartbeat, 3) // after three heartbeats, the replica has learned of the rebalance
 	close(finish)
 	if got := waittest.Receive(t, commitsAtAssignment); got != [2]int64{1, 1} {
 		t.Errorf("got the commits %v when the partition moved, want both records committed", got)

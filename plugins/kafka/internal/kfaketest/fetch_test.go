@@ -26,9 +26,9 @@ func roomFor(messages int) pluginapi.Room {
 	return pluginapi.Room{Messages: messages, Bytes: servicetest.AmpleRoom.Bytes}
 }
 
-// The window is full of one key, and the key has more records than a few fetches return. Its
-// handler is slow: one finishes for each of the metadata requests that the member sends regularly.
-func TestBusyKeyLeavesTheWindowToAnotherPartition(t *testing.T) {
+// One key fills the window and has a large backlog. The test simulates a slow handler by freeing one slot
+// for each periodic metadata request. The other partition must still get its turn soon.
+func TestBusyKeyDoesNotStarveAnotherPartition(t *testing.T) {
 	t.Parallel()
 	const window = 1024
 	c := newCluster(t, 2)
@@ -73,7 +73,7 @@ func TestPausedPartitionContinuesInOrder(t *testing.T) {
 			t.Fatalf("got the record %s, want %d", strings.TrimLeft(got, "0"), i)
 		}
 		m.ack(d)
-		if i < 2 { // be slow, so that the partition is paused
+		if i < 2 { // consume slowly at first, so that the transport pauses the partition
 			c.awaitRequests(kmsg.Metadata, 1)
 		}
 	}
@@ -81,7 +81,7 @@ func TestPausedPartitionContinuesInOrder(t *testing.T) {
 	m.log.ExpectNoWarnings(t)
 }
 
-// The whole backlog fits in one fetch, so the offset of the next shows how much was decompressed.
+// The compressed backlog fits in one fetch, so the second fetch's offset shows how much was decompressed.
 func TestCompressedBacklogIsDecompressedALittleAtATime(t *testing.T) {
 	t.Parallel()
 	const records, recordSize = 128, 256 << 10
@@ -134,7 +134,7 @@ func TestRecordsThatRetentionDeletedAreCountedAsLost(t *testing.T) {
 	waittest.Count(t, "lost messages", 2, func() int { return int(s.Health().Endpoints[0].Lost) })
 }
 
-// After an offset out of range, the client goes back by a minute.
+// After an OffsetOutOfRange error, the client rewinds by one minute, which does not reach the unacked record.
 func TestTruncationRedeliversTheUnackedRecordsBeforeIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -10,8 +10,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Without the void, the old owner's host would go on to handle its prefetched records while the
-// new owner handles them too.
+// A Void tells the old owner's host to drop its prefetched records. Otherwise both owners would handle them.
 func TestRebalanceVoidsTheDeliveriesOfTheMovedPartitionOnly(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// replica starts a host that keeps the order of each partition. A record's first letter is its key.
+// replica starts a host that handles each key's records in order. A payload's first letter is its key.
 func (c *cluster) replica(handle func(ctx context.Context, value string) error) *servicetest.Service {
 	c.t.Helper()
 	s := servicetest.New(c.t)
@@ -34,7 +34,7 @@ func (c *cluster) replica(handle func(ctx context.Context, value string) error) 
 	return s
 }
 
-// writes is a log of finished handlers that replicas share.
+// writes is a log, shared by the replicas, to which each handler appends when it finishes.
 type writes struct{ servicetest.Log }
 
 func (w *writes) add(value string) { _, _ = w.Write([]byte(value + "\n")) }
@@ -68,8 +68,8 @@ func TestScaleOutWaitsForTheRunningHandlerWhileOtherPartitionsContinue(t *testin
 		written.add(value + " second")
 		return nil
 	})
-	// The second replica is in the group, so the first is giving up a partition. Heartbeats
-	// measure how long it waits.
+	// The second replica has joined, so the first is giving up a partition. Let six heartbeats pass while the
+	// handover waits for the blocked handler.
 	c.awaitRequests(kmsg.Heartbeat, 6)
 	c.produce(0, "x1")
 	c.produce(1, "y1")
@@ -94,7 +94,7 @@ func TestScaleOutWaitsForTheRunningHandlerWhileOtherPartitionsContinue(t *testin
 	}
 }
 
-// awaitRequests waits until the broker has had n more requests of a kind.
+// awaitRequests waits until the broker has received n more requests of the given type.
 func (c *cluster) awaitRequests(key kmsg.Key, n int) {
 	c.t.Helper()
 	done := make(chan struct{})
@@ -149,7 +149,7 @@ func (c *cluster) evict() {
 	c.must(left.Error())
 }
 
-// A thawed replica still has its prefetch, and its client has not yet learned of the eviction.
+// A replica that resumes after a long pause still has prefetched records, and may have been evicted meanwhile.
 func TestPrefetchedRecordWaitsUntilTheGroupAcceptsAHeartbeat(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

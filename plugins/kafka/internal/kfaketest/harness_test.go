@@ -43,7 +43,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// cluster is one fake broker on loopback with one topic, and a bare client to look at it.
+// cluster is a fake broker on loopback with one topic, and a plain Kafka client to inspect it.
 type cluster struct {
 	*kfake.Cluster
 	t      *testing.T
@@ -52,7 +52,7 @@ type cluster struct {
 	admin  *kadm.Client
 }
 
-// newCluster starts a broker that ends with the test.
+// newCluster starts a broker that stops when the test ends.
 func newCluster(t *testing.T, partitions int32) *cluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
@@ -112,7 +112,7 @@ func (c *cluster) settings() settings.Settings {
 	return settings.Settings{Brokers: c.ListenAddrs()[0], SessionTimeout: core.Duration(sessionTimeout)}
 }
 
-// connect opens a connection of the transport, which ends with the test.
+// connect opens a transport connection that is closed when the test ends.
 func (c *cluster) connect(s settings.Settings, log *servicetest.Log) pluginapi.Conn {
 	c.t.Helper()
 	conn, err := servicetest.Configure(c.t, kafka.New(), s, nil, log).Connect(c.ctx, nil)
@@ -130,14 +130,14 @@ func (c *cluster) stored() (n int64) {
 	return n
 }
 
-// member is a subscription of the transport. The test takes the host's part.
+// member is a transport subscription that the test drives directly, in place of a host.
 type member struct {
 	c          *cluster
 	sub        pluginapi.Subscription
 	leave      func()
 	log        *servicetest.Log
-	deliveries []pluginapi.Delivery // received, and not taken yet
-	voids      []pluginapi.Void     // all that were received
+	deliveries []pluginapi.Delivery // received, but not yet returned by next
+	voids      []pluginapi.Void     // every Void received so far
 }
 
 // join adds a member with its own connection, as a new replica does.
@@ -173,7 +173,7 @@ func (m *member) awaitLog(words ...string) {
 	waittest.Until(m.c.t, fmt.Sprint("the log has ", words), func() bool { return len(m.log.Lines(words...)) > 0 })
 }
 
-// next takes the next delivery. If it has to ask the transport, it offers room.
+// next returns the next delivery. If none is buffered, it calls Receive with room.
 func (m *member) next(room pluginapi.Room) pluginapi.Delivery {
 	t := m.c.t
 	t.Helper()

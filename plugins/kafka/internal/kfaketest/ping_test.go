@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// The fake cluster keeps listing its silent brokers, as a real one does without a controller quorum.
+// The fake cluster keeps listing unresponsive brokers, as a real one does when it has lost its controller quorum.
 func TestLinkIsDownOnlyWhileMostBrokersAreSilent(t *testing.T) {
 	t.Parallel()
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(3))
@@ -26,8 +26,8 @@ func TestLinkIsDownOnlyWhileMostBrokersAreSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
-	var silent atomic.Int32 // the number of silent brokers; the first is frozen, and the second dead
-	var pings atomic.Int32  // of the third broker
+	var silent atomic.Int32 // how many brokers do not answer; broker 0 hangs, and broker 1 disconnects
+	var pings atomic.Int32  // pings that broker 2 has received
 	cluster.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
 		node := cluster.CurrentNode()

@@ -17,14 +17,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-func TestNewGroupStartsAtStart(t *testing.T) {
+func TestNewGroupFollowsTheStartOption(t *testing.T) {
 	t.Parallel()
 	for start, want := range map[string]string{"": "old", "beginning": "old", "earliest": "old", "end": "new", "latest": "new"} {
 		t.Run(start, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 1)
 			c.produce(0, "old")
-			// The second member must start where the first would have, although that acked nothing.
+			// The first member acks nothing, but it fixes the group's start. The second member must begin there.
 			c.joinWith(settings.SubscribeOptions{Start: start}).leave()
 			c.produce(0, "new")
 			c.joinWith(settings.SubscribeOptions{Start: start}).expect(want)
@@ -47,7 +47,7 @@ func TestAdoptedGroupContinuesAtItsCommit(t *testing.T) {
 	}
 }
 
-// librdkafka commits only the partitions from which it has read something.
+// A librdkafka consumer leaves such a partly committed group: it commits only partitions that it has read from.
 func TestStartAppliesToAPartlyCommittedGroupOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

@@ -26,7 +26,7 @@ func TestCredentialsRenewAtHalfTheirLifetimeAndOutlastAnOutage(t *testing.T) {
 			name        string
 			after       time.Duration
 			down, early bool
-			want        int // the attempt whose credentials are returned, or 0 for an error
+			want        int // the number of the fetch whose credentials are returned, or 0 for an error
 		}{
 			{name: "the first call", want: 1},
 			{name: "before half the lifetime", after: 29 * time.Minute, want: 1},

@@ -25,22 +25,22 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// secret is in every credential, so that one search shows whether any was printed.
+// secret is part of every test credential, so that a single search detects any leaked one.
 const secret = "hunter2"
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// broker is a fake broker with TLS on loopback, whose logins the test decides.
+// broker is a fake TLS broker on loopback. The test decides whether each login succeeds.
 type broker struct {
 	cluster  *kfake.Cluster
-	settings settings.Settings // with its address, authority and mechanism
+	settings settings.Settings // the address, CA and SASL mechanism for connecting to this broker
 
 	mu     sync.Mutex
 	logins []string
 }
 
-// newBroker starts a broker that offers one mechanism. It answers each login with the result of
-// answer, or refuses the login if that is an error.
+// newBroker starts a broker that offers one SASL mechanism. It calls answer for each login, and refuses
+// the login if answer returns an error.
 func newBroker(t *testing.T, mechanism string, answer func(login []byte) (string, error)) *broker {
 	t.Helper()
 	ca, caFile := certtest.NewAuthority(), filepath.Join(t.TempDir(), "ca.pem")
@@ -82,7 +82,7 @@ func (b *broker) lastLogin() string {
 	return b.logins[len(b.logins)-1]
 }
 
-// connect opens a connection and closes it. It fails the test if the error or the log has a secret.
+// connect opens a connection and closes it. It fails the test if the error or the log contains the secret.
 func (b *broker) connect(t *testing.T) error {
 	t.Helper()
 	log := new(servicetest.Log)

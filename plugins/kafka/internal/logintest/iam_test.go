@@ -32,13 +32,13 @@ const (
 
 var staticKey = aws.Credentials{AccessKeyID: "TESTKEY", SecretAccessKey: secret, SessionToken: "session-" + secret}
 
-// isolateAWS leaves the AWS SDK only a region and one profile. It keeps the SDK from reading this
-// machine's files, and from asking a metadata service.
+// isolateAWS gives the AWS SDK only a region and one profile. It keeps the SDK from reading this
+// machine's files and from contacting a metadata service.
 func isolateAWS(t *testing.T, profile string) {
 	t.Helper()
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
-			t.Setenv(name, "") // restores it after the test
+			t.Setenv(name, "") // registers a cleanup that restores the variable
 			os.Unsetenv(name)
 		}
 	}
@@ -51,7 +51,7 @@ func isolateAWS(t *testing.T, profile string) {
 	must(t, os.WriteFile(filepath.Join(home, "config"), []byte("[default]\n"+profile), 0o600))
 }
 
-// verifyIAM accepts a login if the AWS SDK's own signer gives it the same signature with staticKey.
+// verifyIAM accepts a login if its signature matches the one that the AWS SDK computes with staticKey.
 func verifyIAM(login []byte) (string, error) {
 	var fields map[string]string
 	jsonErr := json.Unmarshal(login, &fields)
@@ -75,7 +75,7 @@ func TestThePluginLogsInWithTheHostsAWSVariables(t *testing.T) {
 	t.Setenv("AWS_SESSION_TOKEN", staticKey.SessionToken)
 	b := newBroker(t, "AWS_MSK_IAM", verifyIAM)
 	s := servicetest.New(t)
-	// Env keeps the plugin from the metadata service even if the host fails to pass the variables.
+	// Env disables the metadata service for the plugin, even if the host fails to pass the AWS variables on.
 	s.Endpoint("msk", host.Plugin{Name: "kafka", Path: path, Env: []string{noMetadata}}, b.settings)
 	s.Start()
 	s.Stop()

@@ -55,7 +55,7 @@ func writeToken(w http.ResponseWriter, token string) {
 	fmt.Fprintf(w, `{"access_token":%q,"expires_in":3600}`, token)
 }
 
-func TestClientCredentialsBuyATokenThatIsSentWithTheExtensions(t *testing.T) {
+func TestClientCredentialsTokenIsSentWithTheExtensions(t *testing.T) {
 	t.Parallel()
 	b := newBroker(t, "OAUTHBEARER", acceptToken)
 	b.useTokenServer(t, func(w http.ResponseWriter, r *http.Request) {
@@ -197,7 +197,7 @@ func TestATokenInPlaceOfItsPathIsNotPrinted(t *testing.T) {
 	expectFault(t, b.connect(t), core.FaultInvalid, "instead of its path")
 }
 
-// Publishing needs a new connection, which has to log in.
+// The first publish opens a new connection, which must log in after the token was revoked.
 func TestARevokedTokenIsReplacedBeforeItsExpiry(t *testing.T) {
 	t.Parallel()
 	var valid atomic.Int32
