@@ -14,12 +14,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// moment passes after each step of a contract, because simulated time would otherwise stand still.
-// A delay of that length has therefore ended by the next step.
+// moment is how long each contract step sleeps, because fake time would otherwise stand still.
+// A delay of one moment has therefore expired by the next step.
 const moment = time.Millisecond
 
-// contract drives a subscription to the PostgreSQL queue or to its model. Its methods take names of
-// messages, separated by spaces. The message "a1" has the key "a", and "1" has none.
+// contract drives a subscription to the PostgreSQL queue or to its simulation. Its methods take message names,
+// separated by spaces. The message "a1" has the key "a", and "1" has no key.
 type contract struct {
 	*testing.T
 	sub       pluginapi.Subscription
@@ -27,7 +27,7 @@ type contract struct {
 	store     func(key, payload string)
 	restart   func()
 
-	handles map[string]any // of each message's latest delivery
+	handles map[string]any // the handle of each message's latest delivery
 }
 
 func (c *contract) publish(names string) { c.publishPadded(names, 0) }
@@ -38,7 +38,7 @@ func (c *contract) publishPadded(names string, padding int) {
 	}
 }
 
-// expect receives the batches, each with room for that many messages. "a1#2" is the second attempt of "a1".
+// expect receives and checks each batch, with room for the given number of messages. "a1#2" is attempt 2 of "a1".
 func (c *contract) expect(messages int, batches ...string) {
 	c.Helper()
 	c.expectWithin(pluginapi.Room{Messages: messages, Bytes: 1 << 20}, batches...)
@@ -61,7 +61,7 @@ func (c *contract) receive(room pluginapi.Room) string {
 		c.handles = make(map[string]any)
 	}
 	var names []string
-	for len(names) == 0 { // a batch may have only voids
+	for len(names) == 0 { // a batch may contain only Void notices
 		batch, err := c.sub.Receive(ctx, room)
 		if err != nil {
 			c.Fatal(err)
@@ -94,14 +94,14 @@ func (c *contract) refund(names string, delay time.Duration) {
 	c.apply(names, pluginapi.Verdict{Kind: core.VerdictRequeue, Delay: delay, Refund: true})
 }
 
-// expire shortens the leases, and lets them end.
+// expire shortens the leases of the named messages, and waits until they expire.
 func (c *contract) expire(names string) {
 	c.Helper()
 	c.apply(names, pluginapi.Verdict{Kind: core.VerdictExtend, Hold: moment})
 	time.Sleep(moment)
 }
 
-// apply is like settle, for a verdict that must succeed.
+// apply is like settle, but fails the test unless every verdict succeeds.
 func (c *contract) apply(names string, v pluginapi.Verdict) {
 	c.Helper()
 	for _, result := range c.settle(names, v) {

@@ -51,14 +51,14 @@ func simulatedContract(t *testing.T, keepOrder bool) *contract {
 	return &contract{T: t, sub: sub, keepOrder: keepOrder, store: store, restart: q.Restart}
 }
 
-// contractRule is a behaviour that the PostgreSQL queue shares with its model in package leasetest.
+// contractRule is a behaviour that both the PostgreSQL queue and its simulation in package leasetest must have.
 type contractRule struct {
 	keepOrder bool
-	restarts  bool // it needs a server of its own
+	restarts  bool // the check restarts the server, so it cannot use the shared one
 	check     func(*contract)
 }
 
-// testContract has a subtest for each rule, in which run checks the rule on an empty queue.
+// testContract runs a subtest for each rule. run must check the rule on an empty queue.
 func testContract(t *testing.T, run func(*testing.T, contractRule)) {
 	for name, rule := range map[string]contractRule{
 		"capabilities":                        {check: checkCapabilities},
@@ -82,14 +82,14 @@ func testContract(t *testing.T, run func(*testing.T, contractRule)) {
 	}
 }
 
-// MaxHold is the default lease.
+// The simulation reports the same capabilities as the real queue, including the default lease as MaxHold.
 func checkCapabilities(c *contract) {
 	if diff := cmp.Diff(c.sub.Profiles(), []core.Capabilities{simulatedCapabilities(c.keepOrder)}); diff != "" {
 		c.Errorf("capabilities (-got +want):\n%s", diff)
 	}
 }
 
-// Refunded messages come first, in publish order. The others follow in the order in which they became due.
+// Refunded messages (requeued without using an attempt) come first, in publish order. The others follow by due time.
 func checkReturnedMessages(c *contract) {
 	c.publish("a1 b1 c1 d1 e1 f1")
 	c.expect(5, "a1 b1 c1 d1 e1")
@@ -118,7 +118,7 @@ func checkDelayedRefund(c *contract) {
 	c.expect(1, "3#2", "2", "4")
 }
 
-// The message that fills the room is the last one. The others keep their places and attempts.
+// A batch ends with the message that reaches the byte limit. Later messages keep their order and attempt counts.
 func checkByteRoom(c *contract) {
 	c.publishPadded("1", 10)
 	c.publishPadded("2 3", 1000)
@@ -129,7 +129,7 @@ func checkByteRoom(c *contract) {
 	c.expect(1, "5")
 }
 
-// The second claim has room for two more large messages, so it does not reach message 4.
+// The size of recent messages limits a claim. The second claim takes only two messages, and leaves 4 untouched.
 func checkClaimSize(c *contract) {
 	c.publishPadded("1 2 3 4", 1000)
 	c.expect(1, "1")
@@ -138,7 +138,7 @@ func checkClaimSize(c *contract) {
 	c.expect(1, "1#2", "4")
 }
 
-// A claim that is full of retries admits one new message, which then precedes later retries.
+// A claim that is full of retries still admits one new message, which is then delivered before later retries.
 func checkAdmission(c *contract) {
 	c.publish("1 2 3 4")
 	c.expect(2, "1 2")
@@ -158,10 +158,10 @@ func checkKeyLocks(c *contract) {
 	c.expect(2, "a1 a2", "b1")
 	c.requeue("a1", 0)
 	c.publish("b2 1")
-	c.expect(10, "1") // a2 and b1 are leased
+	c.expect(10, "1") // keys a and b are locked, because a2 and b1 are leased
 	c.requeue("b1", time.Hour)
 	c.refund("a2", 0)
-	c.expect(10, "a1#2 a2") // no claim has admitted a3 yet
+	c.expect(10, "a1#2 a2") // a3 is missing, because no claim has admitted it yet
 	c.refund("a1", 0)
 	c.refund("a2", time.Hour)
 	c.publish("2")
@@ -191,7 +191,7 @@ func checkSharedRoom(c *contract) {
 	c.expect(4, "a1 a2 b1 b2")
 }
 
-// A message that waits behind its key becomes due at the ack that releases the key.
+// A message that is blocked by its key becomes due only when its predecessor is acked.
 func checkReleasedKey(c *contract) {
 	c.publish("a1 a2 b1")
 	c.expect(3, "a1 a2 b1")
@@ -202,13 +202,13 @@ func checkReleasedKey(c *contract) {
 	c.expect(1, "b1#2", "a2")
 }
 
-// Leases outlast a restart, but their acks are refused and refunded.
+// Leases survive a server restart, but an ack from before it is refused, and the message keeps its attempt.
 func checkRestart(c *contract) {
 	c.publish("a1 b1")
 	c.expect(2, "a1 b1")
 	c.restart()
 	c.publish("c1 d1")
-	c.expect(1, "c1") // the transport has reconnected
+	c.expect(1, "c1") // this delivery shows that the transport has reconnected
 	c.requeue("a1", 0)
 	result := c.settle("b1", pluginapi.Verdict{Kind: core.VerdictAck})[0]
 	if result.Status != pluginapi.ResultFailed || result.Fault.Code != core.FaultConflict || result.Fault.Transient {

@@ -87,7 +87,7 @@ func TestMessageRunsAgainIfItsAckReachesAnotherServer(t *testing.T) {
 
 func TestCancelledWaitForTheStandbyIsNotConfirmed(t *testing.T) {
 	t.Parallel()
-	// Only the plugin waits for the missing standby, because it overrides synchronous_commit.
+	// Only the plugin's commits wait for the missing standby, because the plugin overrides synchronous_commit=off.
 	s := pgtest.New(t, "fsync=off", "synchronous_standby_names=*", "synchronous_commit=off", "client_min_messages=error")
 	f := fixtureAt(t, s.URL("postgres"))
 	f.db.exec(postgres.MigrationSQL())
@@ -115,7 +115,7 @@ func TestRestoredDumpKeepsUnackedMessages(t *testing.T) {
 	q, slow = newQueue(f.db, "t"), newQueue(f.newClient(), "t")
 	q.expectDrained(10, "[1 4]")
 
-	// Sooner or later, the new server issues the transaction ID that a restored message has.
+	// Simulate the new server reusing the transaction ID that is stored in the restored messages.
 	slow.exec("BEGIN")
 	q.exec("UPDATE messages SET xid = $1::text::xid8", value[string](slow.client, "SELECT pg_current_xact_id()::text"))
 	q.publish(5, []string{"new"}, 0)
@@ -208,7 +208,7 @@ func TestTLSVerifiesTheServer(t *testing.T) {
 	check(t, authority.Write(path("trusted"), ""))
 	check(t, certtest.NewAuthority().Write(path("other"), ""))
 	check(t, authority.Issue("127.0.0.1").Write(path("server.crt"), path("server.key")))
-	for _, name := range []string{"server.crt", "server.key"} { // the server must own them
+	for _, name := range []string{"server.crt", "server.key"} { // write the files through the server, which must own them
 		pem, err := os.ReadFile(path(name))
 		check(t, err)
 		s.Exec(t, fmt.Sprintf(`COPY (SELECT string_to_table('%s', E'\n')) TO PROGRAM 'umask 077; cat > %s'`, pem, name))

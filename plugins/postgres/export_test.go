@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
-// Sweep does what a session does once a minute.
+// Sweep runs the cleanup of expired deduplication IDs and temporary groups that a session runs every minute.
 func Sweep(ctx context.Context, s settings.Settings) error {
 	s.MaxConnections = 1
 	db, err := openDatabase(&s)

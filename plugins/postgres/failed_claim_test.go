@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// The kinds of packets that proxyClaims tells apart.
+// These are the kinds of packet that the proxy from proxyClaims recognizes.
 const (
 	claimReply = iota + 1
 	readRequest
@@ -32,7 +32,7 @@ func (f *fixture) proxyClaims(delay time.Duration) (proxy *tcpproxy.Proxy) {
 	classify := func(from *bufio.Reader, address string) ([]byte, int, error) {
 		packet, kind, err := tcpproxy.Chunks(from, address)
 		switch {
-		case bytes.Contains(packet, []byte("locations\x00")): // the name of a column
+		case bytes.Contains(packet, []byte("locations\x00")): // a column name that only the reply to a claim contains
 			kind = claimReply
 			time.Sleep(delay)
 		case bytes.Contains(packet, []byte(".read(")):
@@ -72,7 +72,7 @@ func TestMessagesOfAFailedClaimKeepTheirPlacesAndAttempts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.produce("0", "1", "2", "3", "4")
-			newQueue(f.db, "t").claim(true, 1, lease) // another replica keeps its message
+			newQueue(f.db, "t").claim(true, 1, lease) // another replica leases message 0, which must not be refunded
 			proxy := f.proxyClaims(c.delay)
 			proxy.CutAt(c.direction, c.kind, 1, tcpproxy.Before)
 			f.subscribe(f.connect(), options{Group: "g", Lease: core.Duration(lease)}).expectFirstAttempts("1", "2")

@@ -17,7 +17,7 @@ const (
 	revokeByDefault = "ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC"
 	revokeByHand    = "REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA longshore_queue FROM PUBLIC"
 
-	// version1Grants is the manual's grant of functions, for those that version 1 has.
+	// version1Grants is the manual's GRANT EXECUTE block, limited to the functions of schema version 1.
 	version1Grants = `GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA longshore_queue TO shipping;
 		GRANT EXECUTE ON FUNCTION publish, store, check_name, has_expired, first_uses, notify_readers TO web`
 
@@ -37,7 +37,7 @@ func documentedGrants(t *testing.T) (tables, functions string) {
 	return blocks[0][1], blocks[1][1]
 }
 
-// roles is a fixture with the manual's two roles. Its later connections use the service's role.
+// roles is a fixture with the manual's service and publisher roles. New connections use the service role.
 type roles struct {
 	*fixture
 	service, publisher string
@@ -46,18 +46,18 @@ type roles struct {
 func newRoles(t *testing.T) roles {
 	r := roles{fixture: emptyFixture(t)}
 	r.service = r.useNewRole()
-	r.publisher = r.service + " Publisher" // it needs quotes
+	r.publisher = r.service + " Publisher" // a name that needs quoting in SQL
 	r.db.exec(`CREATE ROLE "` + r.publisher + `"`)
 	return r
 }
 
-// grant runs statements that have the manual's names for the roles.
+// grant runs GRANT statements from the manual, replacing its role names with the test's.
 func (r roles) grant(sql string) {
 	r.Helper()
 	r.db.exec(strings.NewReplacer("shipping", r.service, "web", `"`+r.publisher+`"`).Replace(sql))
 }
 
-// expectLeastPrivileges checks that both roles can do their work, and that only the service may call the other functions.
+// expectLeastPrivileges checks that the service can call every function, and the publisher only those for publishing.
 func (r roles) expectLeastPrivileges() {
 	r.Helper()
 	callableBy := func(role string) string {
@@ -69,7 +69,7 @@ func (r roles) expectLeastPrivileges() {
 	r.db.expectRows(callableBy(r.publisher), "(check_name) (first_uses) (has_expired) (notify_readers) (publish) (publish_bytes) (store)")
 	r.roundTrip(r.connect())
 	r.db.exec(`SET ROLE "` + r.publisher + `"`)
-	r.db.exec("SET search_path = longshore_queue") // the manual's SQL resets it
+	r.db.exec("SET search_path = longshore_queue") // the SQL from the manual resets it
 	r.db.exec(everyFormOfPublish)
 }
 
@@ -82,7 +82,7 @@ func TestDocumentedGrantsSufficeWithoutExecuteForPublic(t *testing.T) {
 	r.expectLeastPrivileges()
 }
 
-// The roles got their privileges at version 1. The upgrade to version 2 did not pass them on.
+// The roles were granted privileges at schema version 1. An earlier upgrade to version 2 did not extend them.
 func TestUpgradeGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
 	tables, _ := documentedGrants(t)
 	forEachOldVersion(t, func(t *testing.T, version int) {

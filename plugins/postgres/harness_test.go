@@ -25,7 +25,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
-// longLease does not expire, however slow the machine is.
+// longLease is long enough never to expire during a test.
 const longLease = core.Duration(time.Hour)
 
 // reporter is what testing.T and rapid.T have in common.
@@ -81,7 +81,7 @@ func (c client) expectError(sql, code, text string) {
 	}
 }
 
-// fixture is a test with a database of its own. Its helpers use the topic "t".
+// fixture gives a test its own database. Its helpers use the topic "t".
 type fixture struct {
 	*testing.T
 	db       client
@@ -136,7 +136,7 @@ func (f *fixture) psql(script string) error {
 	return nil
 }
 
-// produce publishes with the SQL function.
+// produce publishes by calling the SQL function publish directly.
 func (f *fixture) produce(payloads ...string) {
 	f.Helper()
 	f.db.exec("SELECT longshore_queue.publish('t', p) FROM unnest($1::text[]) p", payloads)

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// list returns the start of each payload that the pages of a query have, and the number of pages.
+// list reads all pages of a query. It returns the first five characters of each payload, and the page count.
 func (f *fixture) list(conn pluginapi.Conn, q pluginapi.QueueQuery) (payloads []string, pages int) {
 	f.Helper()
 	q.Limit, q.MaxBytes = 100, 1<<20
@@ -84,7 +84,7 @@ func TestAChangeStaysInItsGroup(t *testing.T) {
 	f.db.expectRows("SELECT group_name, messages FROM status ORDER BY 1", "(first,1) (second,0)")
 }
 
-func TestLookingCreatesNoSchemaButSeesALaterOne(t *testing.T) {
+func TestListingCreatesNoSchemaButSeesALaterOne(t *testing.T) {
 	f := emptyFixture(t)
 	conn, q := f.connect(), pluginapi.QueueQuery{Queue: pluginapi.Queue{Name: "t"}}
 	got, _ := f.list(conn, q)

@@ -23,7 +23,7 @@ func (s subscription) requeue(d pluginapi.Delivery, lastError string) pluginapi.
 	return s.Settle(s.t.Context(), []pluginapi.Verdict{{Handle: d.Handle, Kind: core.VerdictRequeue, LastError: lastError}})[0].Status
 }
 
-// expectLastErrors checks the errors of the group's messages, oldest first.
+// expectLastErrors checks the LastError of each of the group's messages, oldest first.
 func (f *fixture) expectLastErrors(conn pluginapi.Conn, want ...string) {
 	f.Helper()
 	query := pluginapi.QueueQuery{Queue: pluginapi.Queue{Name: "t", Group: "g"}, Limit: 1000, MaxBytes: 1 << 30}
@@ -85,7 +85,7 @@ func TestLostLeaseStoresNoError(t *testing.T) {
 	sub := f.subscribe(conn, options{Group: "g", Lease: longLease})
 	f.produce("1")
 	d := sub.expect("1")[0]
-	f.db.exec("UPDATE deliveries SET lease = 7") // another replica has claimed it
+	f.db.exec("UPDATE deliveries SET lease = 7") // simulate another replica claiming the message
 	if status := sub.requeue(d, "late"); status != pluginapi.ResultStale {
 		t.Errorf("got the status %v, want stale", status)
 	}
@@ -129,7 +129,7 @@ func TestNackSucceedsIfItsErrorCannotBeStored(t *testing.T) {
 	}
 }
 
-// The server logs the text of a query that fails or is slow.
+// The server logs the text of slow and failed queries, so handler errors must not appear in that text.
 func TestErrorIsNotInTheTextOfAQuery(t *testing.T) {
 	f := newFixture(t)
 	f.db.exec(`CREATE TABLE public.queries (query text);

@@ -19,20 +19,20 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// modelLease is the lease of every claim. The model's times are whole hours, so real time does not matter.
+// modelLease is the lease of every claim. The model moves time in whole hours, so real time does not matter.
 const modelLease = 2 * time.Hour
 
-// modelMessage is what the model knows about a message.
+// modelMessage is the expected state of one message.
 type modelMessage struct {
 	number  int
 	key     string
 	delayed bool
-	// The values of model.events at these events, or 0 before them.
+	// When each event happened, as a value of the counter model.events; 0 if it has not happened yet.
 	published, committed, firstLeased int
 
-	unordered bool // an unordered claim may have admitted it
+	unordered bool // a claim without KeepOrder may have admitted the message, so its order is not checked
 	due       time.Duration
-	token     int64 // of its last claim, until a verdict ends the lease
+	token     int64 // the token of the claim that leased the message, or 0 after a verdict ends the lease
 	attempt   int
 }
 
@@ -52,7 +52,7 @@ type modelPublisher struct {
 	pending []*modelMessage
 }
 
-// model checks the SQL functions of one group against what they promise.
+// model runs the SQL functions on one group, and checks their results against the expected state.
 type model struct {
 	queue
 	ordered    *rapid.Generator[bool]
@@ -61,8 +61,8 @@ type model struct {
 
 	now        time.Duration
 	events     int
-	unacked    []*modelMessage // committed
-	deliveries []leased        // without a final verdict, including stale ones
+	unacked    []*modelMessage // committed messages that are not yet acked
+	deliveries []leased        // deliveries without a final verdict, including stale ones
 }
 
 // smallMigration lowers the limits of the SQL functions, so that a few messages reach them.
@@ -161,7 +161,7 @@ func (m *model) commit(p *modelPublisher) {
 	p.pending = nil
 }
 
-// wait lets time pass, in which the server may restart.
+// wait advances time, and sometimes simulates a server restart.
 func (m *model) wait(t *rapid.T) {
 	m.pass(hours(t, "time", 2, 1))
 	if rapid.IntRange(0, 5).Draw(t, "restart") == 5 {
@@ -172,7 +172,7 @@ func (m *model) wait(t *rapid.T) {
 func (m *model) pass(d time.Duration) {
 	for _, p := range m.publishers {
 		for _, msg := range p.pending {
-			msg.due += d // advance cannot see it
+			msg.due += d // advance cannot update uncommitted rows, so they stay as far from due as before
 		}
 	}
 	m.now += d
@@ -183,7 +183,7 @@ func drawRoom(t *rapid.T) int { return rapid.SampledFrom([]int{2, 1, 3, 5, 100})
 
 func (m *model) claimOnce(t *rapid.T) { m.checkClaim(m.ordered.Draw(t, "ordered"), drawRoom(t)) }
 
-// checkClaim makes a claim, and reports whether it was idle.
+// checkClaim runs one claim and checks it against the model. It reports whether the claim found no work.
 func (m *model) checkClaim(ordered bool, room int) (idle bool) {
 	for _, msg := range m.unacked {
 		msg.unordered = msg.unordered || !ordered && msg.firstLeased == 0
@@ -215,10 +215,10 @@ func (m *model) find(number int) *modelMessage {
 	return nil
 }
 
-// claimAll claims until the group is idle. Every message must then have a reason to wait.
+// claimAll claims until no work is left, then checks that every message is leased, delayed or blocked by its key.
 func (m *model) claimAll(t *rapid.T) {
 	ordered, room := m.ordered.Draw(t, "ordered"), drawRoom(t)
-	for idle := 0; idle < 2; { // the first idle claim may have admitted late messages
+	for idle := 0; idle < 2; { // repeat once, because an empty claim may still have admitted messages that committed late
 		if m.checkClaim(ordered, room) {
 			idle++
 		}
@@ -257,7 +257,7 @@ func (m *model) checkSettle(verdicts []verdict) {
 		v := verdicts[i]
 		msg := m.find(v.number)
 		current := msg != nil && msg.token == v.token
-		if applied && !current || !applied && current && msg.due > m.now { // an expired lease may go either way
+		if applied && !current || !applied && current && msg.due > m.now { // a verdict on an expired lease may succeed or fail
 			m.Fatalf("at %v, %+v applied: %t, but the model has %+v", m.now, v, applied, msg)
 		}
 		if applied && v.action == "e" {
@@ -278,7 +278,7 @@ func (m *model) checkSettle(verdicts []verdict) {
 	}
 }
 
-// listAll checks the list of the queue, and returns the ID of each message by its number.
+// listAll checks ListQueued against the model, and returns the ID of each message by its number.
 func (m *model) listAll(t *rapid.T) map[int]string {
 	ids := make(map[int]string)
 	q := pluginapi.QueueQuery{Queue: pluginapi.Queue{Name: m.topic, Group: "g"}, Limit: 20, MaxBytes: 1 << 20}
@@ -304,7 +304,7 @@ func (m *model) listAll(t *rapid.T) map[int]string {
 
 func (m *model) isLeased(msg *modelMessage) bool { return msg.token != 0 && msg.due > m.now }
 
-// changeSome acts as an operator. Later claims check that no key is stuck or out of order.
+// changeSome deletes messages or runs them now, as an operator would. Later claims check the order of keys.
 func (m *model) changeSome(t *rapid.T) {
 	if len(m.unacked) == 0 {
 		t.Skip()
@@ -345,7 +345,7 @@ func (m *model) checkKeyHolders(*rapid.T) {
 	}
 }
 
-// finish acks every message, and checks that the tables are empty once the markers have expired.
+// finish acks every message, and checks that the tables are empty once their marker rows have expired.
 func (m *model) finish(t *rapid.T) {
 	for _, p := range m.publishers {
 		m.commit(p)

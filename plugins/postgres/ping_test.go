@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres/settings"
 )
 
-// A restart stands in for a failover from a frozen primary, whose connections are all in use.
+// The test uses a restart to simulate a failover in which all old connections hang on the frozen primary.
 func TestPingFailsIfANewConnectionReachesAnotherServer(t *testing.T) {
 	t.Parallel()
 	pg := pgtest.New(t, "fsync=off")
@@ -60,7 +60,7 @@ func TestSessionLeasesNothingOnAnotherServer(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	db.server = 1 // as if its first ping had reached an earlier server
+	db.server = 1 // pretend that the first ping reached a different server
 	if _, _, err := r.claim(t.Context(), pluginapi.Room{Messages: 1, Bytes: 100}); err == nil || !strings.Contains(err.Error(), "failed over") {
 		t.Errorf("the claim returned %v", err)
 	}

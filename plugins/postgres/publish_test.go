@@ -55,7 +55,7 @@ func TestSQLPublishDeliversPayloadsAndHeaders(t *testing.T) {
 	}
 }
 
-// Drivers bind a string as text, as varchar or without a type.
+// Depending on the client library, a string parameter arrives as text, as varchar or without a type.
 func TestSQLPublishResolvesForEveryMixOfTypes(t *testing.T) {
 	f := newFixture(t)
 	calls := 0
@@ -161,7 +161,7 @@ func TestPublishesNotifyTheirTopic(t *testing.T) {
 	}
 }
 
-// PostgreSQL lets only one notifying transaction commit at a time.
+// NOTIFY serializes commits in PostgreSQL, so concurrent publishers must not all send one.
 func TestOnlyOneConcurrentPublisherNotifiesWhateverItsTopic(t *testing.T) {
 	f := newFixture(t)
 	began := time.Now()
@@ -169,7 +169,7 @@ func TestOnlyOneConcurrentPublisherNotifiesWhateverItsTopic(t *testing.T) {
 	for i := range publishers {
 		f.newClient().exec(fmt.Sprintf("BEGIN; SELECT publish('topic %d', '')", i))
 	}
-	seconds := int(time.Since(began)/time.Second) + 2 // each may have a notifier
+	seconds := int(time.Since(began)/time.Second) + 2 // the notify lock changes every second, so each second can add one notifier
 	const locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 	if got := value[int](f.db, locks); got < 1 || got > seconds {
 		t.Errorf("%d of %d publishers notify, want 1 to %d", got, publishers, seconds)

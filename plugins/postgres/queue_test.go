@@ -33,7 +33,7 @@ type leased struct {
 	number, attempt int
 }
 
-// verdict has an action of the SQL function settle.
+// verdict is one input of the SQL function settle. Its action is "a" (ack), "e" (extend), "r" (requeue) or "u" (undo).
 type verdict struct {
 	leased
 	action string
@@ -82,7 +82,7 @@ func (q queue) claim(ordered bool, room int, lease time.Duration) (all []leased,
 	return all, more
 }
 
-// settle reports which of the verdicts were applied.
+// settle sends the verdicts and reports which of them were applied.
 func (q queue) settle(verdicts ...verdict) []bool {
 	q.Helper()
 	var ids, tokens, microseconds []int64
@@ -175,7 +175,7 @@ func TestRefundedMessagesKeepTheirPlacesUnlessDelayed(t *testing.T) {
 	}
 }
 
-// Two keys share the room of three evenly, which leaves room for one more message.
+// The two keys get one message each out of a room of three. A new message must not take the remaining slot.
 func TestNewMessageDoesNotOvertakeARefundedOneBehindKeys(t *testing.T) {
 	q := newQueue(newFixture(t).db, "t")
 	q.publish(1, []string{"a", "a", "b", "", ""}, 0)
@@ -273,7 +273,7 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing
 	f.db.expectRows("SELECT max(version) FROM migrations", fmt.Sprintf("(%d)", latestVersion))
 }
 
-// From 1000 late messages, the cursor moves back instead of admitting them all at once.
+// If 1000 or more messages commit after the cursor has passed them, it rewinds instead of admitting all at once.
 func TestLargeLateCommitIsDeliveredOnceAndInOrder(t *testing.T) {
 	f := newFixture(t)
 	for _, late := range []int{999, 1000, 1500} {
@@ -364,7 +364,7 @@ func TestPollFindsEveryReasonForAClaim(t *testing.T) {
 	f.db.exec("UPDATE deliveries SET due = now() WHERE group_id = $1 AND due IS NOT NULL", groups["due"].group)
 	f.db.exec("UPDATE cursors SET server_start = 'epoch' WHERE group_id = $1", groups["restarted"].group)
 	f.db.exec("SELECT remove_group('removed', 'g')")
-	f.db.exec("UPDATE cursors SET due_from = now() WHERE group_id <> $1", groups["due"].group) // however slow the test is
+	f.db.exec("UPDATE cursors SET due_from = now() WHERE group_id <> $1", groups["due"].group) // keep the result independent of how long the test takes
 	got := value[[]int32](f.db, "SELECT poll($1)", ids)
 	slices.Sort(got)
 	if want := ids[1:]; !slices.Equal(got, want) {

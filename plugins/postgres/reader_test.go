@@ -27,7 +27,7 @@ import (
 func TestLargeMessagesStayWithinTheByteWindowWithoutUsingAttempts(t *testing.T) {
 	t.Parallel()
 	const count, size = 10, 100_000
-	large := strings.Repeat("x", size) // the server can compress it
+	large := strings.Repeat("x", size) // compressible, so the stored size is much smaller than the real size
 	for name, m := range map[string]pluginapi.Outgoing{"payload": message(large), "header": servicetest.Message("t", "", "h", large)} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
@@ -80,7 +80,7 @@ func TestMessagesOfMixedSizesArriveInOrderThroughASmallByteWindow(t *testing.T) 
 				deliveries := sub.receive(pluginapi.Room{Messages: 50, Bytes: 4000}).Deliveries
 				for _, d := range deliveries {
 					key := ""
-					if c.keepOrder { // other keys may overtake a locked one
+					if c.keepOrder { // with KeepOrder, only messages with the same key must stay in order
 						key = d.Message.Headers.Value("partition-key")
 					}
 					number := string(d.Message.Payload[:3])
@@ -177,7 +177,7 @@ func TestIdleSubscriptionsShareOnePoll(t *testing.T) {
 	s.Stop()
 }
 
-// A publisher that overlaps with a notifying one sends no notification itself.
+// Of several concurrent publishers only one sends a notification, so readers must poll for the other topics.
 func TestNotificationOfAnyTopicIsFollowedByAPoll(t *testing.T) {
 	f := newFixture(t)
 	_, polls := f.countClaimsAndPolls()

@@ -137,7 +137,7 @@ func checkOldSchemaStaysInUse(t *testing.T, version int) {
 	}
 }
 
-// The open transaction has the locks of a backup, a publisher and a claim.
+// The upgrade runs while an open transaction holds the locks of a backup, a publisher and a claim.
 func TestUpgradeWaitsForNoTransactionAndKeepsLeases(t *testing.T) {
 	f := emptyFixture(t)
 	f.createVersion(1)
@@ -206,7 +206,7 @@ func TestServiceRunsWithTheDocumentedGrants(t *testing.T) {
 	f.newClient().exec(maintenanceCalls)
 }
 
-// maintenanceCalls has the calls that a round trip does not make.
+// maintenanceCalls uses the functions and views that roundTrip does not reach.
 const maintenanceCalls = `SELECT backlog(1), sweep('epoch'), create_group('t', 'h', true); SELECT remove_group('t', 'h');
 	TABLE status; TABLE abandoned; UPDATE dedup_ids SET expires_at = now(); SELECT sweep('epoch')`
 
@@ -225,7 +225,7 @@ func TestProgramPublishesWithTheDocumentedGrants(t *testing.T) {
 	f.expectStored("1", "2")
 }
 
-// A table without a replica identity refuses updates and deletes once it is published.
+// PostgreSQL refuses updates and deletes on a table in a publication unless it has a replica identity.
 func TestWorksUnderAPublicationOfAllTables(t *testing.T) {
 	f := newFixture(t)
 	f.db.exec("CREATE PUBLICATION everything FOR ALL TABLES")

@@ -12,11 +12,11 @@ import (
 
 const (
 	holdSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT"
-	// Acks still count after so short a lease, and claims pass its dead index entries at once.
+	// shortLease expires at once, so claims move past its dead index entries. Acks still succeed after it expires.
 	shortLease = time.Microsecond
 )
 
-// work returns how many blocks and index entries of the transport's schema a call reads.
+// work runs call, and returns how many blocks and index entries it read in the transport's schema.
 func (q queue) work(call func()) int {
 	const query = `SELECT sum(pg_stat_get_xact_blocks_fetched(oid) + pg_stat_get_xact_tuples_returned(oid))::bigint
 		FROM pg_class WHERE relnamespace = 'longshore_queue'::regnamespace`
@@ -45,7 +45,7 @@ func TestWorkDoesNotGrowWhileASnapshotIsHeld(t *testing.T) {
 	}
 }
 
-// checkSteadyWork compares the work for a few messages before and after the dead rows have grown fivefold.
+// checkSteadyWork checks that claims and acks do not get much more expensive when the dead rows grow fivefold.
 func checkSteadyWork(f *fixture, ordered bool, keyCount int) {
 	f.newClient().exec(holdSnapshot)
 	q := newQueue(f.db, "t")
@@ -60,7 +60,7 @@ func checkSteadyWork(f *fixture, ordered bool, keyCount int) {
 			q.drain(ordered, 1000, shortLease)
 		}
 		for i := range 50 {
-			if i == 30 { // by now, hot keys have markers after the large rounds
+			if i == 30 { // discard the warm-up, in which busy keys get the marker rows that end their index scans
 				work = 0
 			}
 			q.publish(0, keys[i:i+2], 0)

@@ -22,7 +22,7 @@ func configure(t *testing.T, url string) pluginapi.Endpoint {
 }
 
 func TestMalformedURLIsRefusedWithoutShowingThePassword(t *testing.T) {
-	// A URL that is wrongly accepted leads to this listener, even if it names no host.
+	// If a malformed URL is wrongly accepted, the connection goes to this listener, even if the URL has no host.
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -16,9 +16,9 @@ const (
 	maxRereads  = 8    // claims for which a lease counts as recent
 )
 
-// choose returns up to n messages in the order of their places, as the SQL function claim does.
-// Those that have been due the longest are chosen. A new message is due from when a claim admits
-// it, and each claim looks for at least one.
+// choose picks up to n messages as the SQL function claim does, and returns them in admission order.
+// It prefers those that have been due the longest. A new message becomes due when a claim admits it,
+// and each claim tries to admit at least one.
 func (q *Queue) choose(n int) []*Message {
 	lines := q.admittedByKey()
 	due := q.longestDue(n)
@@ -68,8 +68,8 @@ func (q *Queue) longestDue(n int) (due []*Message) {
 	return due[:min(n, len(due))]
 }
 
-// arrivals returns the messages to admit: up to n whose keys are free, and the blocked ones before them.
-// A claim that has other work leaves the blocked ones, from the first that waits for a recent lease.
+// arrivals returns the messages to admit: up to n whose keys are free, and the blocked messages before them.
+// If the claim has other work, it stops before the first blocked message whose key was leased recently.
 func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready, blocked []*Message) {
 	examinable := maxExamined
 	if hasDue {
@@ -101,8 +101,8 @@ func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready
 	return ready, blocked
 }
 
-// chooseDue returns the due messages that have no key, and a run of each due key that is not locked.
-// The keys share the rest of the room evenly.
+// chooseDue returns the due messages without a key, and the oldest messages of each due key that is not locked.
+// The keys share the remaining room evenly.
 func chooseDue(lines map[string][]*Message, due []*Message, room int) (chosen []*Message) {
 	keys := make(map[string]bool)
 	for _, m := range due {
@@ -120,7 +120,7 @@ func chooseDue(lines map[string][]*Message, due []*Message, room int) (chosen []
 		}
 		for _, m := range line {
 			if !m.Leased() {
-				m.behindKey, m.token = true, 0 // its last holder can no longer extend it
+				m.behindKey, m.token = true, 0 // the previous claim can no longer extend the lease
 			}
 		}
 	}

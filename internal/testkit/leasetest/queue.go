@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package leasetest is a source that leases its messages, for tests that run package driver under
-// simulated time. With Refunds it models the PostgreSQL queue, and that plugin's contract test runs
-// on both. Without Refunds it is like SQS.
+// Package leasetest simulates a broker that leases its messages, for tests of package driver under fake time.
+// With the Refunds capability it models the PostgreSQL queue, and that plugin's contract test checks
+// both. Without Refunds it behaves like SQS.
 package leasetest
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// Lease is the default lease of both brokers.
+// Lease is the default lease of both simulated brokers.
 const Lease = 30 * time.Second
 
 var errRestarted = &core.Fault{Code: core.FaultConflict, Message: "the broker has restarted since the message was fetched"}
@@ -32,8 +32,8 @@ func Refunding() core.Capabilities {
 	}
 }
 
-// Limited returns the capabilities of a FIFO queue that gives a message up after some deliveries.
-// It accepts an ack from any earlier delivery.
+// Limited returns the capabilities of a FIFO queue that drops a message after the given number of
+// deliveries. It accepts an ack from any earlier delivery.
 func Limited(deliveries uint32) core.Capabilities {
 	c := Refunding()
 	c.Refunds, c.FansOut, c.MaxDeliveries = false, false, deliveries
@@ -44,16 +44,16 @@ func Limited(deliveries uint32) core.Capabilities {
 type Message struct {
 	Key        string // empty unless the queue orders keys
 	Payload    []byte
-	Deliveries uint32 // without the refunded ones
+	Deliveries uint32 // not counting refunded deliveries
 	Acked      bool
-	GivenUp    bool // at the delivery limit
+	GivenUp    bool // the queue dropped the message at its delivery limit
 
 	item      wire.Item
-	index     int       // in Queue.all
-	place     int       // the order in which claims admitted the messages, or 0 before that
-	behindKey bool      // it is not due until its key is released
-	due       time.Time // the end of its lease or delay, or else since when it has been ready
-	token     int       // of the claim that holds it, or 0
+	index     int       // index in Queue.all
+	place     int       // position in the order of admission, or 0 if no claim has admitted the message
+	behindKey bool      // the message is not due until its key is released
+	due       time.Time // when the lease or delay ends, or else when the message became ready
+	token     int       // token of the claim that holds the lease, or 0
 }
 
 // Leased reports whether a lease or a retry delay keeps the message from being claimed.
@@ -76,12 +76,12 @@ type Queue struct {
 
 	mu          sync.Mutex
 	all         []*Message // oldest first
-	unacked     []*Message // likewise
+	unacked     []*Message // oldest first
 	claims      int
 	restarts    int
 	cursor      int // the index of the first message that the next claim reads
 	lastPlace   int
-	averageSize int64 // of the last claim's messages; the real plugin has one for each subscription
+	averageSize int64 // average message size in the last claim; the real plugin tracks it per subscription
 }
 
 // NewQueue returns a Queue for the broker's queue with that name, which nobody else may read.
@@ -99,14 +99,14 @@ func (q *Queue) Each(visit func(*Message)) {
 	}
 }
 
-// Restart keeps the leases. A refunding queue then refuses their acks, and refunds them instead.
+// Restart simulates a server restart, which leases survive. With Refunds, their acks are then refused and refunded.
 func (q *Queue) Restart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.restarts++
 }
 
-// untimed is how the Queue reads the broker, which thus never takes a message back.
+// untimed is the profile with which the Queue reads the memory broker. It has no ack timeout, so no redelivery.
 var untimed = core.Capabilities{Ack: core.AckSingle}
 
 func (q *Queue) readPublished() {
@@ -143,7 +143,7 @@ func (q *Queue) canClaim() bool {
 	return len(q.available()) > 0
 }
 
-// claim leases messages. A refunding queue at once returns those beyond the room's bytes.
+// claim leases messages. With Refunds, it immediately refunds those that exceed room.Bytes.
 func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -153,7 +153,7 @@ func (q *Queue) claim(room pluginapi.Room) (deliveries []pluginapi.Delivery) {
 		limit = min(limit, room.Bytes/max(q.averageSize, 1)+1)
 	}
 	var chosen []*Message
-	for limit > 0 && len(chosen) == 0 && len(q.available()) > 0 { // the longest due may all have locked keys
+	for limit > 0 && len(chosen) == 0 && len(q.available()) > 0 { // repeat, because the keys of the longest-due messages may all be locked
 		chosen = q.choose(int(limit))
 	}
 	var bytes int64
@@ -208,7 +208,7 @@ func (q *Queue) settle(v pluginapi.Verdict) error {
 	return nil
 }
 
-// refund returns the message and its attempt. Without a delay, it comes before all other due messages.
+// refund requeues the message and undoes its attempt. Without a delay, it precedes all other due messages.
 func (m *Message) refund(delay time.Duration) {
 	m.Deliveries--
 	m.due, m.token = time.Time{}, 0

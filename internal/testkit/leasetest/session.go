@@ -16,7 +16,7 @@ import (
 
 const (
 	pollInterval = 250 * time.Millisecond
-	batchSize    = 10 // of the fetches and acks of a queue without refunds
+	batchSize    = 10 // limits fetches and acks for a queue without Refunds
 )
 
 // Fault is a way in which a Session's verdicts fail.
@@ -38,14 +38,14 @@ var (
 type Session struct {
 	// Call makes a round trip to the broker. By default that takes no time, and never fails.
 	Call func(atBroker func()) error
-	// Has reports whether a fault lasts now. By default none does.
+	// Has reports whether a fault is currently active. By default none is.
 	Has func(Fault) bool
 	// Excess is how many messages a fetch takes beyond its room.
 	Excess int
 
 	queue   *Queue
-	settled chan struct{} // a verdict may have freed a message or a key
-	acks    int           // during LosesAcks
+	settled chan struct{} // signaled after verdicts, which may have freed a message or a key
+	acks    int           // number of acks seen while LosesAcks is active
 }
 
 // NewSession returns a session without faults.
@@ -90,7 +90,7 @@ func (s *Session) Read(_ context.Context, sub *driver.Subscription) error {
 	})
 }
 
-// awaitMessage returns false if ctx ends first.
+// awaitMessage waits until a message can be claimed. It returns false if ctx ends first.
 func (s *Session) awaitMessage(ctx context.Context) bool {
 	poll := time.NewTicker(pollInterval)
 	defer poll.Stop()

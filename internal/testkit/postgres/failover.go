@@ -78,7 +78,7 @@ func (s *Server) copyTo(dir string) error {
 // nothing answers.
 func (s *Server) Freeze(tb testing.TB) {
 	tb.Helper()
-	// Each child has a process group of its own. Stop the parent first, so that the list is complete.
+	// Each child has its own process group. Stop the parent first, so that it cannot start more children.
 	conn := s.connect(tb)
 	defer func() { _ = conn.Close(context.Background()) }()
 	s.daemon.Process.Signal(syscall.SIGSTOP)

@@ -143,7 +143,7 @@ func (s *Server) Stop() {
 func (s *Server) ShutDown(tb testing.TB) {
 	tb.Helper()
 	s.daemon.Process.Signal(syscall.SIGINT)
-	if err := s.daemon.Process.Stop(); err != nil { // its SIGTERM alone would wait for the clients
+	if err := s.daemon.Process.Stop(); err != nil { // Stop sends SIGTERM, which without the SIGINT would wait for the clients
 		tb.Fatal(err)
 	}
 }
@@ -221,6 +221,6 @@ func (s *Shared) Restart() error {
 func (s *Shared) Close() {
 	if s.server.daemon != nil {
 		s.server.Stop()
-		_ = s.server.daemon.Close() // the next run removes a directory that is left
+		_ = s.server.daemon.Close() // the next test run removes a leftover directory
 	}
 }
