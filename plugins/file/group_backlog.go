@@ -13,12 +13,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/reader"
 )
 
-// backlogInterval is the pause between two counts, and the timeout of each. The first count of a
-// large backlog can take several turns.
+// backlogInterval is the pause between two counts, and the timeout of each. Counting a large backlog
+// for the first time can take several intervals.
 const backlogInterval = 5 * time.Second
 
-// backlog counts the records that a group has not finished. It counts in the background, and only
-// while its result is asked for.
+// backlog counts a group's unread and unacked records. It counts in the background, and only while
+// stats keeps being called.
 type backlog struct {
 	tracker *position.Tracker
 	counter *reader.Counter
@@ -27,8 +27,8 @@ type backlog struct {
 
 	mu      sync.Mutex
 	latest  pluginapi.Stats
-	started time.Time          // of the latest count
-	ended   time.Time          // likewise
+	started time.Time          // when the latest count started
+	ended   time.Time          // when the latest count ended
 	cancel  context.CancelFunc // ends the running count; nil if there is none
 	closed  bool
 }
@@ -39,7 +39,7 @@ func (b *backlog) stats() pluginapi.Stats {
 	defer b.mu.Unlock()
 	switch {
 	case b.cancel != nil && time.Since(b.started) > backlogInterval:
-		return pluginapi.Stats{} // a read hangs
+		return pluginapi.Stats{} // the count is stuck in a read, so the backlog is unknown
 	case b.cancel == nil && !b.closed && time.Since(b.ended) >= backlogInterval:
 		ctx, cancel := context.WithTimeout(context.Background(), backlogInterval)
 		b.started, b.cancel = time.Now(), cancel
@@ -51,7 +51,7 @@ func (b *backlog) stats() pluginapi.Stats {
 func (b *backlog) count(ctx context.Context) {
 	var result pluginapi.Stats
 	began := time.Now()
-	unacked := b.tracker.Unacked() // now, because Unread takes the cursor's position when it starts
+	unacked := b.tracker.Unacked() // read this just before Unread takes the cursor's position, so that the two agree
 	if unread, err := b.counter.Unread(ctx); err != nil {
 		b.log.Debug("count the backlog", "error", err)
 	} else {

@@ -10,18 +10,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
-// defaultSpanBytes is the length at which a span is complete. A count rereads at most one span, and
-// a Counter keeps 24 bytes for each.
+// defaultSpanBytes is the target length of a [span]. Each count rereads at most one span, and a
+// Counter uses 24 bytes of memory for each span.
 const defaultSpanBytes = 2 << 20
 
-// progress is what a [Counter] needs to know about its cursor.
+// progress is the part of a cursor's state that a [Counter] reads.
 type progress struct {
 	at    Place
 	after int64 // the cursor skips records up to this time
-	atEnd bool  // it waits for new records, or is a replay that has stopped
+	atEnd bool  // the cursor waits for new records, or is a replay that has stopped
 }
 
-// shareProgress lets a Counter see the cursor's position, which Next keeps locked while it waits.
+// shareProgress copies the cursor's position for a Counter, because Next holds c.mu while it waits.
 // The caller holds c.mu.
 func (c *Cursor) shareProgress(waiting bool) {
 	p := progress{at: Place{Created: c.created, Offset: c.off}, after: math.MinInt64, atEnd: waiting || c.paused}
@@ -33,15 +33,15 @@ func (c *Cursor) shareProgress(waiting bool) {
 	c.progress = p
 }
 
-// Counter counts the records that a cursor has yet to return. Sequence numbers cannot tell that,
-// because a pattern matches unknown keys and other writers restart their sequences. So it reads
-// the records, and remembers the counts to read each only once.
+// Counter counts the records that a cursor has yet to return. It cannot subtract sequence numbers,
+// because a pattern matches unknown keys and other writers restart their sequences. It reads the
+// records instead, and caches the counts so that it reads each record only once.
 //
 // One goroutine at a time can use a Counter, concurrently with the cursor.
 type Counter struct {
 	cursor    *Cursor
 	spanBytes int64 // defaultSpanBytes, unless a test overrides it
-	after     int64 // the progress.after with which files were counted
+	after     int64 // the value of progress.after for which the cached counts are valid
 	files     map[sourceKey]*countedFile
 }
 
@@ -100,7 +100,7 @@ func (k *Counter) Unread(ctx context.Context) (int, error) {
 // countFile counts the records of s from off on. It also opens the next file, if there is one.
 func (k *Counter) countFile(ctx context.Context, s *source, off int64) (n int, next *source, err error) {
 	r := k.cursor.r
-	sealed, _, err := r.checkSealed(s, forceRead) // first, so that the file's last records are counted
+	sealed, _, err := r.checkSealed(s, forceRead) // check before counting, so that a rotated file's last records are included
 	if err != nil {
 		return 0, nil, err
 	}
@@ -140,7 +140,7 @@ func (k *Counter) startSpansAt(ctx context.Context, f *countedFile, off int64) e
 	if _, err := k.extend(ctx, f, &rest, f.spans[0].to); err != nil {
 		return err
 	}
-	if rest.to != f.spans[0].to { // damage has moved the boundary, so later spans do not fit
+	if rest.to != f.spans[0].to { // corrupt data moved the span's end, so the later spans are invalid
 		f.spans = f.spans[:1]
 	}
 	f.spans[0] = rest
@@ -159,7 +159,7 @@ func (k *Counter) extendSpans(ctx context.Context, f *countedFile) error {
 }
 
 // extend adds records to sp until it reaches the offset limit or the end of the file. It bypasses
-// the cache, where it would evict the chunks that cursors need.
+// the cache, so that it does not evict the chunks that cursors need.
 func (k *Counter) extend(ctx context.Context, f *countedFile, sp *span, limit int64) (atEOF bool, err error) {
 	for sp.to < limit {
 		if err := ctx.Err(); err != nil {

@@ -22,7 +22,7 @@ type Cursor struct {
 	closeOnce sync.Once
 
 	progressMu sync.Mutex
-	progress   progress // for a Counter
+	progress   progress // a copy of the position, which a Counter can read while Next runs
 
 	mu               sync.Mutex
 	src              *source // the file being read; nil while there is none

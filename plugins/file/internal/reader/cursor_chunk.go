@@ -45,8 +45,8 @@ func (c *Cursor) readChunk(ch *chunk, l limits, b *Batch) {
 	}
 }
 
-// trackChunk notes that the current batch took n records from ch, so that its memory can be
-// recycled later. A chunk without any is not kept, because one batch can skip a whole file.
+// trackChunk notes that the current batch took n records from ch, so that its memory can be recycled
+// later. If n is 0 the chunk is not retained, because one batch can skip a whole file.
 func (c *Cursor) trackChunk(ch *chunk, n int) {
 	if n > 0 {
 		ch.loanCount.Add(1)

@@ -29,7 +29,7 @@ func (c *Cursor) Lend(l *Loan) {
 	defer c.mu.Unlock()
 	l.r = c.r
 	l.chunks = append(l.chunks[:0], c.borrowed...)
-	c.dropLastBatch() // the next call of Next may be far off
+	c.dropLastBatch() // do this now, because the next call of Next may come much later
 }
 
 // Release allows the payloads' memory to be recycled. It is safe to call concurrently

@@ -77,7 +77,7 @@ type Reader struct {
 	watcher   *watcher
 	cache     cache
 	slab      slab
-	// reading is a semaphore for reads. Each can take several MiB, and more than one for each CPU gain little.
+	// reading limits concurrent reads. Each can use several MiB, and more than one per CPU gains little.
 	reading chan struct{}
 
 	tailGrace   time.Duration // the constant tailGrace, unless a test overrides it
