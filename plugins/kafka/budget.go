@@ -13,9 +13,9 @@ const (
 	// minFetchTarget and maxFetchTarget are the range of budget.target.
 	minFetchTarget = 512 << 10
 	maxFetchTarget = 4 << 20
-	// fetchLimit is the size of the client's buffered records at which it stops decompressing.
+	// fetchLimit is how many bytes of records the client may buffer before decompression stops.
 	fetchLimit = 2 * maxFetchTarget
-	// minFetchBytes is the least that a fetch asks for. A broker returns at least one batch anyway.
+	// minFetchBytes is the minimum size of a fetch. A broker returns at least one batch anyway.
 	minFetchBytes = 8 << 10
 	// partitionsPerFetch is how many partitions with a backlog share a fetch.
 	partitionsPerFetch = 4
@@ -29,16 +29,16 @@ var errOverBudget = errors.New("too many records are buffered")
 // budget limits the memory of the records that the client buffers between two polls.
 //
 // Kafka limits a fetch by its compressed size, and the client decompresses all of it at once. A
-// budget therefore stops decompressing at fetchLimit. So that little is fetched twice, it also
-// adapts the size of the fetches to how much the records expand.
+// budget therefore stops decompressing at fetchLimit. The rest has to be fetched again, so the budget
+// also adapts the fetch size to the compression ratio.
 type budget struct {
 	decompressor kgo.Decompressor
 
 	// These are used only by the goroutine that polls.
 	target     int64 // how much memory the buffered records should take, and the limit of fetchBytes
-	fetchBytes int64 // what one fetch asks for
+	fetchBytes int64 // the size limit of one fetch
 
-	// The batches since the last poll.
+	// These count the bytes of the batches read since the last poll.
 	compressed, inMemory atomic.Int64
 }
 
@@ -63,7 +63,7 @@ func (b *budget) Decompress(batch []byte, codec kgo.CompressionCodecType) ([]byt
 
 // OnFetchBatchRead implements [kgo.HookFetchBatchRead].
 func (b *budget) OnFetchBatchRead(_ kgo.BrokerMetadata, _ string, _ int32, m kgo.FetchBatchMetrics) {
-	if m.NumRecords > 0 { // it is also called for a batch that Decompress refused
+	if m.NumRecords > 0 { // the client also calls this hook for a batch that Decompress refused
 		b.compressed.Add(int64(m.CompressedBytes))
 		b.inMemory.Add(int64(m.UncompressedBytes + m.NumRecords*recordOverhead))
 	}
@@ -75,12 +75,12 @@ func (b *budget) adapt(starved bool) {
 	if starved {
 		b.target = min(b.target+b.target/4, maxFetchTarget)
 	} else {
-		// Shrink more slowly than it grows, so that few polls wait.
+		// Shrink slowly, so that few polls have to wait for a fetch.
 		b.target = max(b.target-b.target/32, minFetchTarget)
 	}
 }
 
-// polled renews the budget after a poll has emptied the client's buffer.
+// polled resets the byte counts and adjusts the fetch size, after a poll has emptied the client's buffer.
 func (b *budget) polled(client *kgo.Client) {
 	compressed, inMemory := b.compressed.Swap(0), b.inMemory.Swap(0)
 	switch {

@@ -14,10 +14,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// link is a record's place in a chain, or zero. See [pluginapi.Outgoing].
+// link is a record's position in a chain of ordered publishes, or zero. See [pluginapi.Outgoing].
 //
-// Within one call of the client, idempotent writes keep a partition's order: if a record fails, so do
-// those that are buffered behind it. Links extend that to the records that come later.
+// Idempotent writes keep a partition's order only among the records that the client has buffered: if one
+// fails, so do the later ones. Links extend that guarantee to records that are published afterwards.
 type link struct{ chain, index uint64 }
 
 func (p publish) chained() bool { return p.link.chain != 0 }
@@ -43,9 +43,9 @@ func refuseChained(round []publish, broken func(publish) bool) []publish {
 	})
 }
 
-// responseGate is a client hook that delays brokers' responses while a chain is being buffered.
-// The client takes records one by one. If the first ones failed before it had the last ones, those
-// would be stored ahead of them. Buffering must therefore never wait for a response.
+// responseGate is a client hook that delays broker responses while a chain is being buffered. The client
+// accepts records one by one. If the first ones failed before the last ones were buffered, the last ones
+// would be stored out of order. Buffering holds the gate, so it must never wait for a response.
 type responseGate struct{ buffering sync.RWMutex }
 
 // OnBrokerRead implements [kgo.HookBrokerRead].
@@ -59,7 +59,7 @@ func (g *responseGate) produce(ctx context.Context, client *kgo.Client, records 
 	results := make(kgo.ProduceResults, 0, len(records))
 	waiting, finish := context.WithCancel(context.WithoutCancel(ctx))
 	defer finish()
-	collect := func(r *kgo.Record, err error) { // the client makes one call at a time
+	collect := func(r *kgo.Record, err error) { // the client never calls this concurrently
 		results = append(results, kgo.ProduceResult{Record: r, Err: err})
 		if len(results) == len(records) {
 			finish()

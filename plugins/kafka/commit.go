@@ -135,7 +135,7 @@ func (m *member) commits(ctx context.Context) (starts, error) {
 }
 
 // backlog returns the group's lag: the number of offsets between its committed offsets and the end
-// of the topic. That includes the records behind an open transaction, which cannot be read yet.
+// of the topic. That includes the records after an open transaction, which cannot be read yet.
 func (m *member) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	began := time.Now()
 	commits, err := m.commits(ctx)
@@ -151,7 +151,7 @@ func (m *member) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	}
 	oldest, oldestErr := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionBeginning})
 	ends, endsErr := m.highWatermarks(ctx)
-	// Ask for these last, so that records which arrive in between do not look blocked.
+	// Look up the readable offsets last, so that records which arrive meanwhile do not count as blocked.
 	readable, err := m.offsetsAt(ctx, pluginapi.Position{Kind: pluginapi.PositionEnd})
 	var lag, blocked int64
 	for id, end := range ends {

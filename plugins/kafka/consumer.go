@@ -36,8 +36,8 @@ type consumer struct {
 	budget     *budget
 	paused     []int32              // the partitions that the client does not fetch
 	checkedAt  time.Time            // when the client was last polled, or paused was updated
-	shares     []share              // reused
-	deliveries []pluginapi.Delivery // reused
+	shares     []share              // scratch space
+	deliveries []pluginapi.Delivery // scratch space
 
 	// ownership is held during a commit, a seek and the last step of a revoke. It ensures that a
 	// partition is not given up while its offset is being committed. Lock it before mu.
@@ -45,9 +45,9 @@ type consumer struct {
 	mu        sync.Mutex // guards the fields below and those of each partition
 	// partitions holds the partitions that this consumer owns.
 	partitions  map[int32]*partition
-	queuedBytes int           // the memory of the records in their queues
+	queuedBytes int           // memory used by the records in the partitions' queues
 	commitErr   error         // set while commits keep failing
-	fetching    *runningFetch // the latest one, or nil
+	fetching    *runningFetch // the latest call of fetch, or nil
 	progress    chan struct{} // signaled when there may be something to commit
 }
 
@@ -101,8 +101,8 @@ func (c *consumer) newClient(ctx context.Context, options ...kgo.Opt) (*kgo.Clie
 	return c.session.newClient(ctx, append(options, c.budget.options()...)...)
 }
 
-// addPartitions makes a temporary subscription read all n partitions of the topic. Each partition
-// that it adds starts where first says.
+// addPartitions makes a temporary subscription read all n partitions of the topic. first gives the
+// start of each partition that is added.
 func (c *consumer) addPartitions(n int, first starts) {
 	c.ownership.Lock()
 	defer c.ownership.Unlock()

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// readAheadTime is how much of a partition's work is delivered beyond the host's room. It saves
-	// fast handlers from waiting for fetch. The other partitions wait behind those records, so a slow
-	// partition gets none.
+	// readAheadTime is how much extra work, measured in handler time, each partition delivers beyond the
+	// host's free window. It keeps fast handlers from waiting for fetch. A slow partition gets no extra
+	// records, because the other partitions would wait behind them.
 	readAheadTime = 10 * time.Millisecond
-	// maxReadAhead limits the records beyond the host's room, for all partitions together.
+	// maxReadAhead limits those extra records, for all partitions together.
 	maxReadAhead = 2048
 )
 
@@ -28,7 +28,7 @@ type share struct {
 	records   []*kgo.Record
 }
 
-// deliver passes queued records to the host, which has room for so many messages.
+// deliver passes queued records to the host. room is the number of free slots in the host's window.
 func (c *consumer) deliver(room int) {
 	c.mu.Lock()
 	c.divide(room)
@@ -64,8 +64,8 @@ func (c *consumer) divide(room int) {
 	}
 }
 
-// fillLevel returns the number of unacked deliveries to which room can raise the partitions that
-// have the fewest. shares must be sorted by that number.
+// fillLevel returns how many unacked deliveries the least busy partitions would each have if room were
+// spread over them to even them out. shares must be sorted by their number of unacked deliveries.
 func fillLevel(shares []share, room int) (level int) {
 	total := room
 	for i, s := range shares {
@@ -115,7 +115,7 @@ func (c *consumer) convert() {
 		if p.unacked() == 0 {
 			p.finish(p.read)
 		}
-		clear(s.records) // they share the queue's array, which would keep them in memory
+		clear(s.records) // the records share the queue's array, which would keep them in memory
 	}
 	clear(c.shares)
 	c.shares = c.shares[:0]
@@ -124,11 +124,11 @@ func (c *consumer) convert() {
 // pace measures how fast a partition's deliveries are acked.
 type pace struct {
 	since time.Time
-	acked int64 // the partition's count at that time
+	acked int64 // the partition's ack count at the time since
 	ahead int64
 }
 
-// readAhead returns how many deliveries are acked in readAheadTime, given the count so far.
+// readAhead estimates how many deliveries are acked per readAheadTime. acked is the total so far.
 func (p *pace) readAhead(now time.Time, acked int64) int {
 	if elapsed := now.Sub(p.since); elapsed >= readAheadTime {
 		fit := (acked - p.acked) * int64(readAheadTime) / int64(elapsed)

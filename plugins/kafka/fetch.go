@@ -23,14 +23,14 @@ const (
 	fetchWait = 500 * time.Millisecond
 	// refillInterval is the time between polls of the client while records are queued.
 	refillInterval = 100 * time.Millisecond
-	// stockTime is how long a partition's queue must last for the partition to be paused. It exceeds
+	// stockTime is the amount of queued work, in handler time, at which a partition is paused. It exceeds
 	// fetchWait, so that a resumed partition is fetched before its queue is empty.
 	stockTime = 2 * fetchWait
-	// maxQueuedBytes is the size of the partitions' queues at which the client is no longer polled.
+	// maxQueuedBytes is the total size of the partitions' queues at which polling stops.
 	maxQueuedBytes = 4 * maxFetchTarget
 )
 
-// runningFetch is a call of consumer.fetch.
+// runningFetch lets interruptFetch cancel a call of consumer.fetch and wait for it.
 type runningFetch struct {
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -68,8 +68,8 @@ func (c *consumer) interruptFetch() {
 	}
 }
 
-// refill polls the client if the queues are empty, and then waits for records. It also polls,
-// without waiting, while a slow partition would keep the queues from emptying soon.
+// refill moves fetched records from the client to the queues. If the queues are empty, it waits for records.
+// Otherwise it polls without waiting, and only while a slow partition is paused.
 func (c *consumer) refill(ctx context.Context, queuedBytes int) error {
 	if queuedBytes == 0 {
 		c.pauseStocked()
@@ -104,7 +104,7 @@ func hasBacklog(fetches kgo.Fetches) (found bool) {
 func (c *consumer) pauseStocked() {
 	elapsed := max(time.Since(c.checkedAt), refillInterval)
 	c.checkedAt = time.Now()
-	// With slow handlers the checks are far apart, so a queue must also outlast the next two.
+	// With slow handlers the checks are far apart, so a queue must also last for the next two checks.
 	intervals := 2 + float64(stockTime)/float64(elapsed)
 	var stocked []int32
 	c.mu.Lock()

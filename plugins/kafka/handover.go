@@ -38,7 +38,7 @@ func (m *member) revoked(ctx context.Context, client *kgo.Client, partitions map
 		m.session.log.Warn("cannot commit before a rebalance; expect duplicates", "topic", m.sub.Name, "error", err)
 	}
 	m.forget(ids)
-	if m.eager { // it reads nothing until the join is complete
+	if m.eager { // an eager member reads nothing until it has rejoined
 		m.mu.Lock()
 		m.outSince = time.Now()
 		m.mu.Unlock()
@@ -74,8 +74,8 @@ func (m *member) stopReading(ids []int32) (scopes []string) {
 	return scopes
 }
 
-// evicted reports whether the member has had to join under a new ID. Its partitions may then have
-// been with another member for some time.
+// evicted reports whether the member had to rejoin under a new ID. Another member may then have owned
+// its partitions in between.
 func (m *member) evicted(client *kgo.Client) bool {
 	current, _ := client.GroupMetadata()
 	m.mu.Lock()
@@ -106,8 +106,8 @@ func (m *member) forget(ids []int32) {
 	}
 }
 
-// confirm checks that the member is still in the group, and returns how long it would stay there
-// in silence. It sends a heartbeat of its own, because the client does not report its results.
+// confirm checks that the member is still in the group, and returns how long it keeps its partitions without
+// another heartbeat. It sends its own heartbeat, because the client does not report heartbeat results.
 func (m *member) confirm(ctx context.Context) (time.Duration, error) {
 	request := kmsg.NewPtrHeartbeatRequest()
 	request.Group, request.InstanceID = m.options.Group, &m.instanceID
@@ -130,8 +130,8 @@ func (m *member) confirm(ctx context.Context) (time.Duration, error) {
 	return validFor, nil
 }
 
-// ownershipAfter returns how long a silent member keeps its partitions after a heartbeat that ended
-// with err. A rebalance evicts a member that has not joined again within rebalanceTimeout, even if
+// ownershipAfter returns how long a member keeps its partitions without further heartbeats, given the result
+// of the last one. A rebalance evicts a member that has not rejoined within rebalanceTimeout, even if
 // its session lasts longer.
 func ownershipAfter(err error, session time.Duration) (time.Duration, error) {
 	switch {

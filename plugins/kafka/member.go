@@ -41,10 +41,10 @@ const (
 type member struct {
 	*consumer
 	ctx        context.Context //nolint:containedctx // the context of the Read call
-	first      starts          // from the start option; empty for the beginning, and after the first join
+	first      starts          // start positions from the start option; empty for "beginning", and after the first join
 	instanceID string          // static member ID; a restarted plugin replaces its old session at once
 	replaces   bool            // an earlier member may have had this instanceID; false after the first join
-	eager      bool            // it gives up all its partitions before each join; see balancers
+	eager      bool            // the member gives up all its partitions before each join; see balancers
 	polling    atomic.Bool     // startup no longer waits for joinDone
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
@@ -137,7 +137,7 @@ func (m *member) leave() {
 	}
 }
 
-// reportProblemsUntil tells the host whether the subscription is healthy, until stop is closed.
+// reportProblemsUntil reports the subscription's health to the host, until stop is closed.
 func (m *member) reportProblemsUntil(stop <-chan struct{}) {
 	tick := time.NewTicker(problemInterval)
 	defer tick.Stop()
@@ -189,7 +189,7 @@ func (m *member) reportJoin(err error) {
 
 // assigned runs after each join, with the partitions that the member has gained.
 func (m *member) assigned(ctx context.Context, client *kgo.Client, gained map[string][]int32) {
-	m.interruptFetch() // it may have records from when the member last owned a gained partition
+	m.interruptFetch() // the fetch may hold records from an earlier assignment of the same partition
 	m.ownership.Lock()
 	defer m.ownership.Unlock()
 	id, _ := client.GroupMetadata()

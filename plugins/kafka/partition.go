@@ -23,16 +23,16 @@ type partition struct {
 	consumer *consumer
 	id       int32
 	scope    string
-	leaving  bool // it is being given up, so its records are no longer delivered
+	leaving  bool // the partition is being revoked, so its records are no longer delivered
 
 	read      kgo.EpochOffset // the offset after the last record or transaction marker taken from queue
 	finished  kgo.EpochOffset // the offset to commit; all records before it are acked
 	committed int64
 
 	queue       []*kgo.Record // fetched, and not delivered yet
-	sent, acked int64         // counts of deliveries
+	sent, acked int64         // total numbers of delivered and acked records
 	taken       int           // how many records have left queue since consumer.checkedAt
-	servedAt    time.Time     // when the last one did
+	servedAt    time.Time     // when records were last taken from queue
 	pace        pace
 }
 
@@ -52,7 +52,7 @@ func (p *partition) moveTo(offset int64) {
 	p.acked = p.sent
 }
 
-// unacked returns the number of deliveries from the first unacked one on.
+// unacked returns the number of deliveries since the first unacked one, including that one.
 func (p *partition) unacked() int { return int(p.sent - p.acked) }
 
 // nextToFetch returns the offset after the last fetched record.
@@ -112,7 +112,7 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func
 		h := v.Handle.(*handle)
 		p := h.partition
 		p.consumer.mu.Lock()
-		if h.number > p.acked { // otherwise a seek has moved the partition since
+		if h.number > p.acked { // otherwise the ack predates a seek and is ignored
 			p.acked = h.number
 			p.finish(h.next)
 		}
@@ -120,8 +120,8 @@ func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, _ func
 	}
 }
 
-// reportExpired logs and counts the records that retention has deleted. In a compacted or
-// transactional topic, some of the offsets were no messages.
+// reportExpired logs and counts the records that retention has deleted. It counts offsets, so it can
+// overestimate the loss in a compacted or transactional topic.
 func (c *consumer) reportExpired(p *partition, from, to int64) {
 	c.session.log.Error("records were deleted before they were read; raise the topic's retention, or read faster",
 		"partition", p.scope, "offsets", fmt.Sprintf("%d to %d", from, to-1))

@@ -28,12 +28,12 @@ const (
 
 // pinger checks that the cluster answers.
 //
-// Brokers do not tell clients that the controllers have lost their quorum. The list of brokers
-// then stops changing, so the sign of it is that many listed brokers stay silent.
+// Brokers do not report that the controllers have lost their quorum. The list of brokers just stops
+// changing, so the pinger infers the loss when many listed brokers stay unresponsive.
 type pinger struct {
-	listed      []kmsg.MetadataResponseBroker // from the latest answer, by ID
-	total       int                           // brokers in that answer, including those beyond maxPinged
-	silentSince time.Time                     // since when half of the brokers are silent; zero if fewer are
+	listed      []kmsg.MetadataResponseBroker // brokers in the latest metadata response, sorted by ID
+	total       int                           // number of brokers in that response, including those beyond maxPinged
+	silentSince time.Time                     // when at least half of the brokers stopped answering; zero otherwise
 }
 
 // Ping returns a fault if no broker answers, or if half of them have not answered for delistTime.
@@ -66,7 +66,7 @@ func (s *session) Ping(ctx context.Context) error {
 		"the cluster still lists brokers that do not answer (%s); it may have lost its controller quorum, or they may be cut off from here", strings.Join(silent, ", "))}
 }
 
-// askListed asks the listed brokers at the same time, so that a frozen one does not hide the
+// askListed pings the listed brokers concurrently, so that a frozen one does not delay the
 // others. It returns the addresses of those that did not answer.
 func (p *pinger) askListed(ctx context.Context, s *session) (silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)

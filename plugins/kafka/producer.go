@@ -15,12 +15,12 @@ import (
 // refreshTimeout is short, because the request may go to a frozen broker and delays the next ping.
 const refreshTimeout = time.Second
 
-// producers are the clients that publish, until AbortPublishes replaces them.
+// producers holds the clients that publish. AbortPublishes replaces the whole set.
 type producers struct {
 	ctx    context.Context //nolint:containedctx // canceled by close
 	cancel context.CancelFunc
 	normal producer
-	gate   responseGate // of normal
+	gate   responseGate // hook of the normal producer
 	large  producer     // publishes the records above max_message_size; see largeOptions
 }
 
@@ -85,8 +85,8 @@ func (p *producer) current() (client *kgo.Client, err error) {
 	return p.client, err
 }
 
-// discard closes client, unless it has already been replaced. It cannot send anything without a
-// producer ID, so it cannot overtake its successor.
+// discard closes client, unless it has already been replaced. The client has no producer ID, so it
+// cannot send old records after its replacement has started.
 func (p *producer) discard(client *kgo.Client) {
 	p.mu.Lock()
 	isCurrent := p.client == client
@@ -99,7 +99,7 @@ func (p *producer) discard(client *kgo.Client) {
 	}
 }
 
-// forget makes the client drop what it knows about a topic.
+// forget makes the client drop its cached state for a topic.
 func (p *producer) forget(topic string) {
 	p.mu.Lock()
 	client := p.client
@@ -109,8 +109,8 @@ func (p *producer) forget(topic string) {
 	}
 }
 
-// refreshBrokers updates the client's list of brokers if it has more than the working ones. That ends
-// its requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
+// refreshBrokers updates the client's broker list if it has more than working entries. That ends the client's
+// requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
 // broker several times in a row, and waits ten seconds each time.
 func (p *producer) refreshBrokers(ctx context.Context, working int) {
 	p.mu.Lock()

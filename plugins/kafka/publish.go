@@ -29,21 +29,21 @@ const (
 	requestOverhead = 2 << 10
 )
 
-// destination is what a session remembers about a topic that it publishes to. Only the topic's
-// running round uses it.
+// destination is a session's state for a topic that it publishes to. Only the topic's running
+// sendRound uses it.
 type destination struct {
 	name    string
 	id      [16]byte    // the topic's ID at the last successful check
-	via     *producers  // of that check
+	via     *producers  // the producers in use at that check
 	client  *kgo.Client // the producer's client at that check
 	checked bool        // the last check succeeded, and no publish has had an unknown outcome since
-	next    link        // continues the latest chain since that check; zero if there was none
+	next    link        // the link expected next in the latest chain; zero if there was no chain since that check
 }
 
 // publish is a queued record and the callback for its receipt.
 type publish struct {
 	record *kgo.Record
-	via    *producers // the session's when the record was queued
+	via    *producers // the session's producers when the record was queued
 	large  bool       // above max_message_size
 	link   link
 	index  int
@@ -63,7 +63,7 @@ func (s *session) producerOptions() []kgo.Opt {
 	}
 	return []kgo.Opt{
 		kgo.ProducerBatchCompression(codecs[s.settings.Compression]), kgo.ProducerBatchMaxBytes(s.settings.MaxMessageSize),
-		// A request has a batch for each partition, and some brokers limit the size of the whole.
+		// A request holds one batch for each partition, and some brokers limit its total size.
 		kgo.BrokerMaxWriteBytes(max(s.settings.MaxMessageSize, minRequestBytes) + requestOverhead),
 		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(stickyBytes, true, true, hasher)),
 		kgo.AllowIdempotentProduceCancellation(), // otherwise a record that was sent never times out
@@ -99,7 +99,7 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 		p := publish{record: r, via: via, large: m.Message.Size() > limit, link: link{m.Chain, m.ChainIndex}, index: i, done: done}
 		byTopic[r.Topic] = append(byTopic[r.Topic], p)
 	}
-	// Add a topic's records together, or its first record would take a round of its own.
+	// Queue each topic's records in one call. Otherwise the first record would be sent alone.
 	for name, publishes := range byTopic {
 		s.queue.Add(name, publishes...)
 	}
@@ -129,9 +129,9 @@ func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
 	}
 }
 
-// nextRun returns how many of the first records are sent together. A large record is sent alone.
-// So is a topic's first chained record, because the client buffers records later, outside the
-// responseGate, if it does not know their topic yet.
+// nextRun returns how many records from the start of round can be sent together. A large record is sent
+// alone. So is a topic's first chained record, because for an unknown topic the client buffers records
+// asynchronously, where the responseGate cannot protect them.
 func (d *destination) nextRun(round []publish) int {
 	alone := func(p publish) bool { return p.large || p.chained() && d.next == link{} }
 	if i := slices.IndexFunc(round, alone); i >= 0 {
@@ -144,7 +144,7 @@ func (d *destination) nextRun(round []publish) int {
 // broker refuses a producer ID. It runs before records are sent, so that they can be reported as
 // definitely not sent. The same error from a produce request would leave their outcome unknown.
 //
-// It remembers only topics that exist, because handlers can publish to any number of others.
+// It caches only topics that exist, because handlers can publish to any number of missing ones.
 func (s *session) openDestination(name string, via *producers) (*destination, *core.Fault) {
 	s.mu.Lock()
 	known := s.destinations[name]
@@ -200,7 +200,7 @@ func (s *session) produce(ctx context.Context, d *destination, round []publish) 
 			continue
 		}
 		if errors.Is(err, ctx.Err()) {
-			err = context.Cause(ctx) // tells a timeout from an abort
+			err = context.Cause(ctx) // distinguishes a timeout from an abort
 		}
 		switch f := fault("publish to "+d.name, err); {
 		case f.Code != core.FaultTooLarge && f.Code != core.FaultInvalid:

@@ -96,7 +96,7 @@ func dial(ctx context.Context, e driver.Endpoint[settings.Settings], iam login.I
 	return s, nil
 }
 
-// dialFault explains why the first connection failed. answered says whether a broker had answered
+// dialFault explains why the first connection failed. answered is true if a broker had answered
 // any request by then.
 func (s *session) dialFault(err error, answered bool) *core.Fault {
 	// A broker that requires SASL answers the ApiVersions request and then disconnects. A proxy

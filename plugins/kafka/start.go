@@ -18,17 +18,17 @@ import (
 const (
 	// clockSkew is how far a producer's clock may be behind ours.
 	clockSkew = time.Minute
-	// startTimePrefix begins the metadata of a commit that has a start time in place of an offset.
-	// Other clients see a partition without a commit. The format is stored in brokers.
+	// startTimePrefix begins the metadata of a commit that holds a start time instead of an offset.
+	// Other clients see a partition without a commit. Brokers store this format, so it must not change.
 	startTimePrefix = "longshore starts at "
 )
 
-// starts says where to read partitions from. A partition with neither an offset nor a time is read
+// starts holds the start position of each partition. A partition with neither an offset nor a time is read
 // from its beginning.
 type starts struct {
 	offsets offsets
-	// times holds the partitions that had no leader to ask for an offset. The client looks their
-	// time up when a leader is back.
+	// times holds a start time for each partition whose offset could not be looked up, because it had no
+	// leader. The client resolves the time to an offset once a leader is back.
 	times map[int32]time.Time
 }
 
@@ -40,7 +40,7 @@ func (s starts) has(id int32) bool {
 	return hasOffset || hasTime
 }
 
-// of returns the client's form of a partition's start.
+// of returns a partition's start position as a kgo.Offset.
 func (s starts) of(id int32) kgo.Offset {
 	if offset, ok := s.offsets[id]; ok {
 		return kgo.NewOffset().At(offset)
@@ -142,8 +142,8 @@ func (m *member) resumeAt(ctx context.Context, commits map[string]map[int32]kgo.
 	return commits, m.applyStartTimes(ctx, commits[m.sub.Name])
 }
 
-// skipExpired records the committed offsets. If the records at one have been deleted, it skips to
-// the oldest remaining offset and reports the loss. Checking here detects the loss even if no
+// skipExpired moves each partition to its committed offset. If retention has deleted the records there, it
+// skips to the oldest remaining offset and reports the loss. Checking here detects the loss even if no
 // further record arrives.
 func (m *member) skipExpired(ctx context.Context, commits map[int32]kgo.Offset) {
 	// One silent broker must not delay the other partitions. If the lookup fails, the loss is

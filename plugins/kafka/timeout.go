@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// roundTimeouts is a client hook that restarts a round's timeout whenever a broker confirms a batch
-// for its topic. On a slow link, records would otherwise time out behind those that are getting through.
+// roundTimeouts is a client hook that restarts a topic's publish timeout whenever a broker confirms one of its
+// batches. On a slow link, queued records would otherwise time out although earlier ones are getting through.
 type roundTimeouts struct {
 	mu     sync.Mutex
 	timers map[string]*time.Timer // by topic, while its round runs

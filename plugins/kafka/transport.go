@@ -32,7 +32,7 @@ const (
 // transport implements [login.Transport].
 type transport struct{ pluginapi.Transport }
 
-// New returns the transport. It has every login but Amazon MSK's IAM, which package mskiam adds.
+// New returns the transport. It supports every login except Amazon MSK's IAM, which package mskiam adds.
 func New() pluginapi.Transport { return transport{newTransport(nil)} }
 
 // WithIAM returns a transport that gets AWS credentials from iam.

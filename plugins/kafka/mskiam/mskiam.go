@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package mskiam is the Kafka transport with Amazon MSK's IAM login. It is apart from package kafka
+// Package mskiam is the Kafka transport with Amazon MSK's IAM login. It is separate from package kafka
 // because it links the AWS SDK. Only a program that runs the transport in its own process needs it.
 // The plugin executable already has IAM.
 package mskiam
@@ -25,7 +25,7 @@ func New() pluginapi.Transport {
 	return kafka.New().(login.Transport).WithIAM(credentials)
 }
 
-// credentials reloads the chain for each renewal, because the SDK reads its files only once.
+// credentials reloads the SDK's credential chain for each renewal, because the SDK reads its files only once.
 func credentials(ctx context.Context) (auth aws.Auth, expiry time.Time, err error) {
 	chain, err := config.LoadDefaultConfig(ctx)
 	if err != nil {

@@ -24,12 +24,12 @@ type cache[T any] struct {
 	fetch func(context.Context) (value T, expiry time.Time, err error)
 	log   *slog.Logger
 
-	turn    chan struct{} // full while a call uses the fields below; unlike a mutex, it can be awaited with a context
+	turn    chan struct{} // a lock for the fields below; unlike a mutex, waiting for it can be canceled
 	value   T
 	expiry  time.Time
 	renewAt time.Time
 	retryAt time.Time // the earliest time of the next attempt
-	err     error     // of the last attempt
+	err     error     // the error of the last attempt
 }
 
 func newCache[T any](log *slog.Logger, fetch func(context.Context) (T, time.Time, error)) *cache[T] {
@@ -66,7 +66,7 @@ func (c *cache[T]) renew(ctx context.Context) {
 	defer cancel()
 	value, expiry, err := c.fetch(limited)
 	if ctx.Err() != nil {
-		return // one client was closed, which says nothing about the server
+		return // the caller's client was closed, which is not a server failure
 	}
 	if err != nil && c.err == nil && !c.expiry.IsZero() {
 		c.log.Warn("cannot renew the login; retrying", "error", err)

@@ -23,7 +23,7 @@ type Transport interface {
 	WithIAM(IAMSource) pluginapi.Transport
 }
 
-// iamMechanism is AWS_MSK_IAM.
+// iamMechanism implements the SASL mechanism AWS_MSK_IAM.
 type iamMechanism struct{ credentials *cache[aws.Auth] }
 
 func newIAM(source IAMSource, log *slog.Logger) Login {
@@ -41,7 +41,7 @@ func (m iamMechanism) Authenticate(ctx context.Context, host string) (sasl.Sessi
 		return nil, nil, err
 	}
 	session, first, err := auth.AsManagedStreamingIAMMechanism().Authenticate(ctx, host)
-	if err != nil { // the broker's name has no region
+	if err != nil { // no region could be derived from the broker's host name
 		return nil, nil, &Error{Message: "sign the IAM login: " + err.Error() + "; set AWS_REGION", Denied: true}
 	}
 	return session, first, nil

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
 )
 
-// Login is how an endpoint logs in. All its clients share one Login.
+// Login holds an endpoint's SASL configuration. All the endpoint's clients share one Login.
 type Login struct {
 	// Mechanism is nil if the endpoint does not log in.
 	Mechanism sasl.Mechanism
@@ -82,7 +82,7 @@ func password(s *settings.Settings) (string, error) {
 	return secret.Password(s.Password, "password_file", s.PasswordFile)
 }
 
-// fileError makes the error of a credential file temporary, because a rotation may be half done.
+// fileError marks an error from reading a credential file as temporary, because the file may be mid-rotation.
 func fileError(err error) error {
 	if err == nil {
 		return nil

@@ -23,8 +23,8 @@ const oauthFix = "check the token's expiry, issuer, audience and scope, and sasl
 // extensionPattern matches a SASL extension as RFC 7628 defines it, without control characters.
 var extensionPattern = regexp.MustCompile(`^([A-Za-z]+)=([ -~]+)$`)
 
-// oauthMechanism is OAUTHBEARER. It adds to the client's mechanism that a refused token is
-// replaced, and that the refusal is temporary.
+// oauthMechanism wraps the client's OAUTHBEARER mechanism. If a broker refuses a token, it reports a
+// temporary error and gets a new token for the next login.
 type oauthMechanism struct {
 	sasl.Mechanism
 	refused atomic.Bool // a broker has refused a token since the last login began
@@ -47,7 +47,7 @@ func newOAuth(s *settings.Settings, log *slog.Logger) (Login, error) {
 	return Login{Mechanism: m, Fix: oauthFix, Exposes: "token"}, nil
 }
 
-// newTokenSource returns a function that gets the token. With early set, it avoids a cached one.
+// newTokenSource returns a function that gets the token. If early is set, that function skips the cache.
 func newTokenSource(s *settings.Settings, log *slog.Logger) (func(ctx context.Context, early bool) (string, error), error) {
 	if s.TokenFile != "" {
 		_, err := readToken("token_file", s.TokenFile)
