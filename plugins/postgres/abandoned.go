@@ -12,15 +12,15 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// abandonedQuery describes up to ten abandoned groups of the topic $1, or of all if it is empty.
+// abandonedQuery describes up to ten abandoned groups of the topic $1, or of all topics if $1 is empty.
 const abandonedQuery = `SELECT ARRAY(
 	SELECT format(CASE WHEN group_name IS NULL THEN 'the topic %2$s has had messages but no group since %3$s'
 		ELSE 'the group %s of the topic %s has had no replica since %s' END, to_json(group_name), to_json(topic), to_char(since, 'YYYY-MM-DD'))
 	FROM longshore_queue.abandoned WHERE $1 IN ('', topic) ORDER BY since LIMIT 10)`
 
-// FindDestination warns of a sequence that hides messages, of the topic's abandoned groups, which
-// keep every message, and of a missing migration. Every topic exists, so the only sign of a mistyped
-// one is that it has no group. For dead letters, that is usual.
+// FindDestination warns about a misconfigured ID sequence, abandoned groups and a missing migration.
+// It also warns if the topic has no group, which is the only sign of a mistyped name. Dead-letter topics
+// often have no group, so they are exempt from that warning.
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if err := s.checkTopic(ctx, to.Name); err != nil || to.Subscribed || to.Purpose == pluginapi.PurposeDeadLetter {
 		return err
@@ -32,7 +32,7 @@ func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) erro
 	return &pluginapi.Finding{Warning: true, Message: "the topic has no readers, so its messages pile up", Fix: "correct its name, or start its consumer"}
 }
 
-// FindSource is like FindDestination.
+// FindSource warns about a misconfigured ID sequence, abandoned groups and a missing migration.
 func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
 	return s.checkTopic(ctx, source.Name)
 }

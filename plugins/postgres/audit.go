@@ -9,15 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// A group's cursor relies on message IDs that only grow. They do not if the sequence has a cache, or
-// has been reset. An audit finds the messages that the cursor has passed for that reason.
+// A group's cursor relies on message IDs that only grow. That fails if the ID sequence has a cache or
+// has been reset, and the cursor then skips messages. An audit finds these hidden messages.
 
 const (
-	// An audit follows the previous one after auditInterval, or after auditRest times its duration if
-	// that is longer. It reads the dead rows that a held snapshot keeps.
+	// The pause between audits is auditInterval, or auditRest times the last audit's duration if that is
+	// longer. An audit can be slow, because it reads the dead rows that an old snapshot keeps alive.
 	auditInterval = 5 * time.Second
 	auditRest     = 100
-	// resetListed is how long the host lists a reset after its messages were found.
+	// resetListed is how long the warning about a reset sequence stays in the host's health.
 	resetListed = 10 * time.Minute
 )
 
@@ -31,15 +31,15 @@ const (
 const cachesIDsSQL = `EXISTS (SELECT FROM pg_sequence
 	WHERE seqrelid = pg_get_serial_sequence('longshore_queue.messages', 'id')::regclass AND seqcache > 1)`
 
-// hasHiddenSQL is whether the group g has a message behind its cursor that no claim will find. Claims do
-// find those of the transactions that were open at the time.
+// hasHiddenSQL tests whether the cursor of the group g has passed a message that no claim will find. It ignores
+// messages from transactions that were still open at the time, because claims do find those.
 const hasHiddenSQL = `EXISTS (
 	SELECT FROM (SELECT * FROM longshore_queue.cursors WHERE group_id = g.id ORDER BY version DESC LIMIT 1) c
 	JOIN longshore_queue.messages m ON m.topic = g.topic AND m.slot = g.slot AND m.id <= c.last_id
 	WHERE c.server_start = pg_postmaster_start_time() AND (m.xid >= c.horizon OR pg_visible_in_snapshot(m.xid, c.snapshot))
 		AND (SELECT true FROM longshore_queue.deliveries WHERE message_id = m.id AND group_id = g.id) IS NULL)`
 
-// audit checks the sequence, and the groups g that match a condition on $1.
+// audit reports whether the ID sequence has a cache, and whether a group matching condition has hidden messages.
 func (db *database) audit(ctx context.Context, condition string, arg any) (cachesIDs, hasHidden bool, err error) {
 	err = db.transact(ctx, func(b *pgx.Batch) {
 		b.Queue("SET LOCAL enable_seqscan = off")
@@ -50,8 +50,8 @@ func (db *database) audit(ctx context.Context, condition string, arg any) (cache
 	return cachesIDs, hasHidden, err
 }
 
-// rewind makes the group's next claim start over, as it does on a new server. It counts the deliveries
-// again, in case they were truncated too.
+// rewind makes the group's next claim scan from the beginning, as after a server restart. It also recounts
+// the deliveries, in case that table was truncated too.
 func (db *database) rewind(ctx context.Context, group int32) error {
 	return db.transact(ctx, func(b *pgx.Batch) {
 		b.Queue("SET LOCAL search_path = longshore_queue, pg_temp")
@@ -61,7 +61,7 @@ func (db *database) rewind(ctx context.Context, group int32) error {
 	})
 }
 
-// auditCursor has hidden messages delivered, and tells the host of the cause, until ctx ends.
+// auditCursor audits r's group until ctx ends. It rewinds the cursor to hidden messages, and reports the cause.
 func (s *session) auditCursor(ctx context.Context, r *reader) {
 	var resetAt time.Time
 	for rest := auditInterval; sleep(ctx, rest, nil); {
@@ -74,7 +74,7 @@ func (s *session) auditCursor(ctx context.Context, r *reader) {
 		}
 		switch {
 		case err != nil:
-			s.log.Debug("audit the group's cursor", "topic", r.sub.Name, "error", err) // claims report an outage
+			s.log.Debug("audit the group's cursor", "topic", r.sub.Name, "error", err) // failing claims already report an outage
 		case cachesIDs:
 			r.sub.SetWarning(s.db.inSchema(cacheWarning + ": " + cacheFix))
 		case hasHidden:

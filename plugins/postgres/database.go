@@ -24,7 +24,7 @@ const (
 	connectTimeout = 3 * time.Second
 	// callTimeout ends a call on a dead connection, for which the kernel would wait 15 minutes.
 	callTimeout = 20 * time.Second
-	// lockTimeout frees a connection whose query waits for somebody's open transaction.
+	// lockTimeout frees a connection whose query is blocked by another open transaction.
 	lockTimeout = "3s"
 )
 
@@ -37,9 +37,9 @@ type database struct {
 	url    core.Secret
 	schema string
 	pool   *pgxpool.Pool
-	open   context.Context //nolint:containedctx // ends at close
+	open   context.Context //nolint:containedctx // canceled by close
 	cancel context.CancelFunc
-	server int64 // the start of the server that answered the first ping; see pgclient.ServerStartSQL
+	server int64 // start time of the server that answered the first ping; see pgclient.ServerStartSQL
 }
 
 func openDatabase(s *settings.Settings) (*database, error) {
@@ -68,12 +68,12 @@ func (db *database) configure(c *pgx.ConnConfig) {
 	c.RuntimeParams["datestyle"] = "ISO" // pgx can parse no other
 	c.RuntimeParams["standard_conforming_strings"] = "on"
 	c.OnNotice = func(conn *pgconn.PgConn, n *pgconn.Notice) {
-		// A commit whose wait for the standby is cancelled succeeds, with only this warning.
+		// If the wait for the standby is cancelled, the commit still succeeds. This warning is the only sign.
 		if n.Routine == "SyncRepWaitForLSN" {
 			conn.CustomData()[cancelledWaitKey] = true
 		}
 	}
-	// pgx dials to cancel the query of a broken connection, which must not delay close.
+	// pgx opens a new connection to cancel the query of a broken one. That dial must not delay close.
 	dial := c.DialFunc
 	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -87,7 +87,7 @@ func (db *database) configure(c *pgx.ConnConfig) {
 	}
 }
 
-// inSchema puts the name of the endpoint's schema into one of this package's queries or messages.
+// inSchema replaces the default schema name in a query or message with the endpoint's schema.
 func (db *database) inSchema(text string) string {
 	return strings.ReplaceAll(text, defaultSchema, db.schema)
 }
@@ -103,7 +103,7 @@ func (db *database) connect(ctx context.Context) (*pgx.Conn, error) {
 
 // close makes running calls return, and waits for them.
 func (db *database) close() {
-	// Idle connections say goodbye first, so that the server logs no error.
+	// Close idle connections cleanly first, so that the server logs no error.
 	for _, conn := range db.pool.AcquireAllIdle(db.open) {
 		_ = conn.Conn().Close(db.open)
 		conn.Release()
@@ -112,8 +112,8 @@ func (db *database) close() {
 	db.pool.Close()
 }
 
-// use calls f with a connection, and converts its error for the driver. If ctx ends or the call
-// times out, the connection is reset before use returns, so no more of the query can arrive.
+// use calls f with a connection, and converts its error for the driver. If ctx ends or the call times
+// out, use resets the connection before it returns, so that no more of the query can reach the server.
 func (db *database) use(ctx context.Context, f func(context.Context, *pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -171,7 +171,7 @@ func queueRow(b *pgx.Batch, query string, args []any, results ...any) {
 	b.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(results...) })
 }
 
-// ping fails unless the first server is still the primary, so that the driver dials again. A new
+// ping fails if the server has restarted or is no longer the primary, which makes the driver reconnect. A new
 // connection can reach a promoted standby while other calls still wait for a frozen primary.
 func (db *database) ping(ctx context.Context) error {
 	return db.use(ctx, func(ctx context.Context, conn *pgx.Conn) error {

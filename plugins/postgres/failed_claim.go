@@ -17,7 +17,7 @@ import (
 type failedClaim struct {
 	pending   bool
 	token     int64
-	delivered []int64 // the messages that the driver did get
+	delivered []int64 // IDs of the messages that did reach the driver
 }
 
 // failedClaims keeps each subscription's failedClaim through reconnects.
@@ -31,7 +31,7 @@ func newFailedClaims() *failedClaims {
 	return &failedClaims{byStopping: make(map[<-chan struct{}]*failedClaim)}
 }
 
-// of returns the record of a subscription, and forgets those of the subscriptions that have stopped.
+// of returns a subscription's failedClaim. It also drops the entries of subscriptions that have stopped.
 func (f *failedClaims) of(sub *driver.Subscription) *failedClaim {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -67,7 +67,7 @@ const refundQuery = `SELECT settle($1, array_agg(message_id), array_agg(lease), 
 	ORDER BY due DESC LIMIT 100000
 ) recent WHERE lease = $3 AND message_id <> ALL ($4::bigint[])`
 
-// refundFailedClaim returns the messages of a failed claim to their places, if there was one.
+// refundFailedClaim requeues the messages of a failed claim, if any. They keep their order and attempt counts.
 func (r *reader) refundFailedClaim(ctx context.Context) error {
 	if !r.failed.pending {
 		return nil

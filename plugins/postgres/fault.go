@@ -18,8 +18,8 @@ var (
 	errServerChanged = errors.New("PostgreSQL has restarted or failed over")
 )
 
-// faultBySQLState has the errors that leave the connection usable, or that reconnecting would not fix.
-// A key is a code or its class. The message is the fix.
+// faultBySQLState lists the errors that leave the connection usable, or that reconnecting would not fix.
+// Each key is an SQLSTATE code or its two-character class. Each Message is the suggested fix.
 var faultBySQLState = map[string]core.Fault{
 	"28":    {Code: core.FaultDenied, Message: "check the user name, the password and the server's pg_hba.conf"},
 	"3D000": {Code: core.FaultNotFound, Message: "create the database, or correct its name"},
@@ -34,7 +34,7 @@ var faultBySQLState = map[string]core.Fault{
 	"P0002": {Code: core.FaultNotFound, Transient: true, Message: "stop its replicas first, or they create it again"},
 }
 
-// convert returns a fault if err certainly had no effect. Any other error makes the driver reconnect.
+// convert returns a fault if the failed call certainly had no effect, or else a plain error, which causes a reconnect.
 func (db *database) convert(err error) error {
 	if err == nil {
 		return nil

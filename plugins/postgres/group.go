@@ -52,7 +52,7 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	signal(s.listener.needed)
 
 	var background sync.WaitGroup
-	defer background.Wait() // Poll ends ctx
+	defer background.Wait() // Poll cancels ctx when it returns
 	background.Go(func() { s.auditCursor(ctx, r) })
 	background.Go(func() {
 		for sleep(ctx, rejoinInterval, nil) {
@@ -83,7 +83,7 @@ func (s *session) join(ctx context.Context, g group, existed bool) (id int32, er
 	var created, isFirst bool
 	const query = "SELECT * FROM longshore_queue.join_group($1, $2, $3)"
 	if err := s.db.transact(ctx, func(b *pgx.Batch) {
-		// A new group that a crash undid would miss the messages until it is created again.
+		// Make the commit durable. If a crash undid a new group, it would miss messages until it is recreated.
 		b.Queue("SELECT " + pgclient.FlushCommitSQL)
 		queueRow(b, query, []any{g.topic, g.name, g.temporary}, &id, &created, &isFirst)
 	}); err != nil {

@@ -26,8 +26,8 @@ type inspector struct {
 	store  string
 }
 
-// storeIdentityQuery has the same result through any host name or pooler, and on a promoted standby.
-// The command line reads the schema's name from its start.
+// storeIdentityQuery identifies the database. The result is the same through any host name or pooler, and on
+// a promoted standby. It starts with the schema name, which the command line parses.
 const storeIdentityQuery = `SELECT format('longshore_queue@%s/%s', system_identifier, oid)
 FROM pg_control_system(), pg_database WHERE datname = current_database()`
 
@@ -39,7 +39,7 @@ func newInspector(ctx context.Context, db *database, schema *schema) *inspector 
 
 func (i *inspector) QueueStore() string { return i.store }
 
-// transact runs statements, unless nobody has created the schema yet.
+// transact runs statements in a transaction. It does nothing if the schema does not exist yet.
 func (i *inspector) transact(ctx context.Context, queue func(*pgx.Batch)) error {
 	if exists := i.schema.exists(); !exists {
 		err := i.db.call(ctx, "SELECT to_regclass('longshore_queue.messages') IS NOT NULL", nil, &exists)
@@ -60,7 +60,7 @@ func (i *inspector) Queues(ctx context.Context) (queues []pluginapi.Queue, err e
 	return queues, err
 }
 
-// withGroup defines g as the group $2 of the topic $1. An empty name stands for the messages that
+// withGroup is a CTE that defines g as the group $2 of the topic $1. An empty name selects the messages that
 // wait for the topic's first group.
 const withGroup = `WITH g AS MATERIALIZED (
 	SELECT id, topic, slot FROM groups WHERE topic = $1 AND name = $2
@@ -68,9 +68,9 @@ const withGroup = `WITH g AS MATERIALIZED (
 	SELECT NULL, $1, 0 WHERE $2 = '' AND NOT EXISTS (SELECT FROM groups WHERE topic = $1 AND slot = 0)
 )`
 
-// withIDs and withNewest also define listed as some of the group's messages, with their positions in
-// the list. The first has the messages with the IDs $3. The second has the $5 messages before the
-// ID $3, and needs no lookup for each. Each OFFSET keeps the planner to a lookup by ID.
+// withIDs and withNewest add the CTE listed: some of the group's messages, with their positions in the list.
+// withIDs selects the IDs $3. withNewest selects the $5 messages before the ID $3, in one scan.
+// Each OFFSET 0 forces the planner to look rows up by ID.
 const (
 	withIDs = withGroup + `, listed AS (
 	SELECT m.*, g.id AS group_id, u.position FROM g, unnest($3::bigint[]) WITH ORDINALITY u (id, position),
@@ -83,7 +83,7 @@ const (
 )`
 )
 
-// andQueued defines queued as the listed messages. It is the one place that decides their state.
+// andQueued adds the CTE queued, which gives each listed message its state. No other query computes states.
 const andQueued = `, queued AS (
 	SELECT m.*, coalesce(d.attempt, 0) AS attempt, d.message_id IS NOT NULL AS admitted, wait.due, CASE
 		WHEN wait.due > now() AND d.lease IS NOT NULL THEN 'leased'
@@ -100,14 +100,14 @@ const andQueued = `, queued AS (
 	CROSS JOIN LATERAL (SELECT CASE WHEN d.message_id IS NULL THEN m.not_before ELSE d.due END AS due) wait
 )`
 
-// stateNames has the names of andQueued, by pluginapi.QueuedState.
+// stateNames maps each pluginapi.QueuedState to the state name that andQueued uses.
 var stateNames = []string{
 	pluginapi.QueuedReady: "ready", pluginapi.QueuedDelayed: "delayed", pluginapi.QueuedRetrying: "retrying",
 	pluginapi.QueuedHeld: "held", pluginapi.QueuedLeased: "leased",
 }
 
 // Both scans examine the $4 rows before the ID $3. They return the IDs that may match, the number of
-// rows, and the last row's ID. Scanning the deliveries passes over a backlog that no replica has reached.
+// rows, and the last row's ID. scanDeliveries skips the backlog that no replica has reached yet.
 const (
 	scanMessages = withGroup + `
 	SELECT array_agg(m.id) FILTER (WHERE ($5 = '' OR key = hashtextextended($5, 0))
@@ -127,7 +127,7 @@ SELECT id, state, attempt, published_at, due, headers, payload, total >= $6 FROM
 	WHERE $4 IN ('', state) ORDER BY position LIMIT $5
 ) page WHERE total - size < $6`
 
-// ListQueued takes no lock.
+// ListQueued returns one page of a queue's messages. It takes no lock.
 func (i *inspector) ListQueued(ctx context.Context, q pluginapi.QueueQuery) (page pluginapi.QueuePage, err error) {
 	if q.State < 0 || int(q.State) >= len(stateNames) {
 		return page, nil
@@ -158,7 +158,7 @@ func (i *inspector) listMatching(ctx context.Context, q pluginapi.QueueQuery, be
 	}
 	slices.Sort(ids)
 	slices.Reverse(ids)
-	if q.State == pluginapi.QueuedDelayed && len(ids) > q.Limit { // the scan has filtered them, so most will match
+	if q.State == pluginapi.QueuedDelayed && len(ids) > q.Limit { // the scan has already filtered by delay, so most IDs will match
 		ids = ids[:q.Limit]
 		page.Next, page.Skipped = strconv.FormatInt(ids[q.Limit-1], 10), 0
 	}
@@ -189,8 +189,8 @@ func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery, before int
 	return ids, page, err
 }
 
-// readPage returns the messages that with lists, where selection is its $3. isFull means that they
-// have reached one of the query's limits.
+// readPage reads the messages that the CTE in with selects, passing selection as its $3. isFull reports
+// whether they reached the query's count or size limit.
 func (i *inspector) readPage(ctx context.Context, q pluginapi.QueueQuery, with string, selection any) (messages []pluginapi.QueuedMessage, isFull bool, err error) {
 	err = i.transact(ctx, func(b *pgx.Batch) {
 		// Without the cursor, the simple protocol would send payloads in hexadecimal, which is much slower.
@@ -228,7 +228,7 @@ func collectQueued(rows pgx.Rows, topic string) (messages []pluginapi.QueuedMess
 	return messages, isFull, err
 }
 
-// parseIDs leaves out the strings that are not IDs.
+// parseIDs parses message IDs, and skips invalid ones.
 func parseIDs(texts []string) (ids []int64) {
 	for _, text := range texts {
 		if id, err := strconv.ParseInt(text, 10, 64); err == nil && strconv.FormatInt(id, 10) == text {

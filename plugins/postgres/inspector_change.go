@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// deleteQuery makes the first remaining message of each key due, unless it has a due time. It cannot
-// use release_keys, which would let the successor of a message in the middle overtake the first.
+// deleteQuery deletes messages that are not leased, and unblocks the first remaining message of each key. It cannot
+// use release_keys, which would let the successor of a deleted middle message overtake the first one.
 const deleteQuery = withIDs + andQueued + `, deleted AS (
 	DELETE FROM messages WHERE ctid = ANY (ARRAY(SELECT location FROM queued WHERE state <> 'leased')) RETURNING id
 ), undelivered AS (
@@ -29,8 +29,8 @@ const deleteQuery = withIDs + andQueued + `, deleted AS (
 )
 SELECT array_agg(id::text) FROM deleted`
 
-// runQuery only ends delays, and leaves the order of keys to the next claim. It updates a message only
-// while that has no delivery, which would have its location.
+// runQuery ends the delays of messages, and leaves key order to the next claim. It updates a message's row only
+// if the message has no delivery, because a delivery stores the row's location, which an update changes.
 const runQuery = withIDs + andQueued + `, chosen AS (
 	SELECT id, location, admitted FROM queued WHERE state IN ('delayed', 'retrying')
 ), unread AS (
@@ -50,7 +50,7 @@ func (i *inspector) RunQueued(ctx context.Context, q pluginapi.Queue, ids []stri
 	return i.change(ctx, runQuery, q, ids)
 }
 
-// change runs a query under the locks that keep the group from being created, and from claiming.
+// change runs a query while it holds the topic's and the group's locks, which block group creation and claims.
 func (i *inspector) change(ctx context.Context, query string, q pluginapi.Queue, ids []string) (changed []string, err error) {
 	if err := i.transact(ctx, func(b *pgx.Batch) {
 		b.Queue("SELECT lock_topic($1), "+pgclient.FlushCommitSQL, q.Name)

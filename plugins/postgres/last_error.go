@@ -13,11 +13,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// storeErrorsTimeout limits how long the errors can delay their nacks.
+// storeErrorsTimeout limits how long storing handler errors can delay the nacks.
 const storeErrorsTimeout = 3 * time.Second
 
-// errorStore keeps the last error of each requeued message. It uses a transaction of its own, so that
-// an error cannot make its nack fail.
+// errorStore stores the last handler error of each requeued message. It uses a separate transaction, so that
+// a failure to store the error cannot fail the nack.
 type errorStore struct {
 	db      *database
 	schema  *schema
@@ -25,7 +25,7 @@ type errorStore struct {
 	failing atomic.Bool // the last write has failed, and that was logged
 }
 
-// save stores the errors that verdicts have. It must run before the verdicts end the leases.
+// save stores the LastError of each verdict. It must run before the verdicts end the leases.
 func (s *errorStore) save(ctx context.Context, verdicts []pluginapi.Verdict) {
 	var ids, tokens []int64
 	var texts [][]byte // the database's encoding may be unable to store them as text

@@ -19,7 +19,7 @@ const (
 
 var errPooled = errors.New("the connection goes through a pooler")
 
-// listener passes the schema's notifications to the poller. Without it, readers are only slower.
+// listener passes the schema's notifications to the poller. Without it, readers still work, but more slowly.
 type listener struct {
 	db     *database
 	poller *poller
@@ -58,11 +58,11 @@ func (l *listener) listen(ctx context.Context) error {
 	}
 }
 
-// subscribe starts to listen. Repeating it tests the connection.
+// subscribe runs LISTEN. Calling it again tests the connection.
 func (l *listener) subscribe(ctx context.Context, conn *pgx.Conn) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	// A pooler makes up the process ID. LISTEN would send notifications to its other clients.
+	// Detect a pooler, which reports a fake process ID. Through a pooler, other clients would get the notifications.
 	var pid uint32
 	if err := conn.QueryRow(ctx, "SELECT pg_backend_pid()").Scan(&pid); err != nil {
 		return err

@@ -20,7 +20,7 @@ func (s *session) maintain(ctx context.Context) {
 			continue
 		}
 		if i%sweepsPerHour == 0 {
-			sweptTo = time.Unix(0, 0) // for IDs that were locked or uncommitted when a sweep passed them
+			sweptTo = time.Unix(0, 0) // rescan for IDs that were locked or uncommitted during an earlier sweep
 			s.logAbandoned(ctx)
 			if err := s.db.call(ctx, "SELECT longshore_queue.remove_leftovers()", nil, nil); err != nil && ctx.Err() == nil {
 				s.log.Warn("could not delete the last messages of removed groups", "error", err)
@@ -34,7 +34,7 @@ func (s *session) maintain(ctx context.Context) {
 	}
 }
 
-// sweep removes what has expired since a time, and returns the time for the next call.
+// sweep removes the entries that expired after since, and returns the value of since for the next call.
 func (db *database) sweep(ctx context.Context, since time.Time) (next time.Time, err error) {
 	for more := true; more && err == nil; {
 		err = db.call(ctx, "SELECT * FROM longshore_queue.sweep($1)", []any{since}, &since, &more)

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// defaultSchema stands for the endpoint's schema in the SQL files, and in all queries and messages.
+// defaultSchema is the placeholder for the endpoint's schema in the SQL files, and in all queries and messages.
 const defaultSchema = "longshore_queue"
 
 const schemaNameFix = "use a schema of its own, such as staging_queue, with up to 63 lower-case letters, digits and underscores"
@@ -33,8 +33,8 @@ var schemaFiles embed.FS
 //go:embed schema/grants.sql
 var grantsBlock string
 
-// oldestCompatible has an element for each version of the schema: the oldest version whose plugin
-// still works with it.
+// oldestCompatible has one element for each schema version. The element is the oldest plugin schema version
+// that still works with it.
 var oldestCompatible = []int{1, 1, 1, 1}
 
 // migrationScript is a single statement, so it is atomic with any tool. The annotations keep goose
@@ -94,7 +94,7 @@ func MigrationSQL() string {
 	return fmt.Sprintf(migrationScript, len(oldestCompatible), steps.String(), grantsBlock)
 }
 
-// MigrationSQLFor is like [MigrationSQL], for an endpoint with the setting schema.
+// MigrationSQLFor is like [MigrationSQL], for a schema other than the default.
 func MigrationSQLFor(schema string) (string, error) {
 	if !isSchemaName(schema) {
 		return "", fmt.Errorf("invalid schema name %q: %s", schema, schemaNameFix)

@@ -9,11 +9,11 @@ import (
 	"time"
 )
 
-// followUpDelay is the time from a notification to the poll for messages that were published
-// beside it, without one of their own.
+// followUpDelay is the time from a notification to the next poll. That poll finds the messages of
+// concurrent publishers, which send no notification.
 const followUpDelay = 25 * time.Millisecond
 
-// poller wakes a session's readers. One query finds out which of the waiting ones have messages.
+// poller wakes a session's readers. A single query finds the waiting readers that have messages.
 type poller struct {
 	db       *database
 	schema   *schema
@@ -28,7 +28,7 @@ func newPoller(db *database, schema *schema, interval time.Duration) *poller {
 	return &poller{db: db, schema: schema, interval: interval, notified: make(chan struct{}, 1), readers: make(map[*reader]struct{})}
 }
 
-// watch wakes r until the returned function is called.
+// watch registers r for wakeups until the returned function is called.
 func (p *poller) watch(r *reader) (stop func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +65,7 @@ func (p *poller) wake(matches func(*reader) bool) {
 // notify handles a notification for a topic.
 func (p *poller) notify(topic string) {
 	p.wake(func(r *reader) bool { return r.sub.Name == topic })
-	// In older schemas, each topic has its own notifier, and a poll takes a claim for each reader.
+	// Skip the follow-up poll on older schemas, where each topic is notified and a poll costs one claim per reader.
 	if p.schema.hasPoll() {
 		signal(p.notified)
 	}
@@ -92,8 +92,8 @@ func (p *poller) waitingGroups() (groups []int32) {
 	return groups
 }
 
-// poll returns the groups that need a claim. After an error that is all of them, so that their
-// claims report it.
+// poll returns the groups that may have messages to claim. After an error it returns all groups, so that
+// their claims report the error.
 func (p *poller) poll(ctx context.Context, groups []int32) (due []int32) {
 	if !p.schema.hasPoll() || p.db.call(ctx, "SELECT longshore_queue.poll($1)", []any{groups}, &due) != nil {
 		return groups

@@ -21,8 +21,8 @@ const (
 	maxBatchBytes = 4 << 20
 )
 
-// storeQuery publishes a batch. Its settings last for the transaction: the commit is durable, its
-// warnings reach the client, and the server notices a client that vanishes before it.
+// storeQuery publishes a batch. Its transaction-local settings make the commit durable, send the commit's
+// warnings to the client, and let the server notice a client that disconnects before the commit.
 const storeQuery = `SELECT longshore_queue.store($1, $2, $3, $4, $5, $6, true) FROM (SELECT
 	set_config('synchronous_commit', replace(current_setting('synchronous_commit'), 'off', 'on'), true),
 	set_config('client_min_messages', 'warning', true),
@@ -45,12 +45,12 @@ type publisher struct {
 
 	mu     sync.Mutex
 	epoch  *epoch
-	chains map[string]chainLink // the next message of each topic's chain
+	chains map[string]chainLink // for each topic, the link expected next in its chain of ordered publishes
 }
 
-// An epoch is the publishes that one call of AbortPublishes ends.
+// An epoch groups the publishes between two calls of AbortPublishes, so that they can be aborted together.
 type epoch struct {
-	ctx     context.Context //nolint:containedctx // ends at the abort
+	ctx     context.Context //nolint:containedctx // canceled by abort
 	abort   context.CancelFunc
 	sending sync.RWMutex // held for reading during each query
 }
@@ -89,7 +89,7 @@ func (p *publisher) Send(_ context.Context, msgs []pluginapi.Outgoing, done func
 	}
 }
 
-// AbortPublishes waits only for the running queries to reset their connections.
+// AbortPublishes cancels all pending publishes. It waits only for running queries to reset their connections.
 func (p *publisher) AbortPublishes(context.Context) error {
 	p.mu.Lock()
 	aborted := p.epoch
@@ -164,7 +164,7 @@ func (p *publisher) store(topic string, batch []outgoing) error {
 	return err
 }
 
-// storeArguments selects the extended protocol, which keeps payloads out of the server's log.
+// storeArguments builds storeQuery's arguments. It selects the extended protocol, so the server logs no payloads.
 func storeArguments(topic string, batch []outgoing) []any {
 	n := len(batch)
 	payloads, keys, dedupIDs := make([][]byte, n), make([][]byte, n), make([][]byte, n)

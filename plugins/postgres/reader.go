@@ -37,21 +37,21 @@ type reader struct {
 	lease        time.Duration
 	pollInterval time.Duration
 	wake         chan struct{} // signaled when messages may have become available
-	waiting      atomic.Bool   // for wake
+	waiting      atomic.Bool   // the reader is waiting on wake
 	failed       *failedClaim
 	pacer        *settlePacer
 
-	averageSize int64 // of the last messages; 0 before the first
+	averageSize int64 // average size of the last claim's messages; 0 before the first claim
 }
 
 // handle identifies one delivery. It stays valid through a reconnect.
 type handle struct {
 	origin
 	message int64
-	token   int64 // of the claim
+	token   int64 // identifies the claim that leased the message
 }
 
-// origin is where a claim was made.
+// origin identifies the group and server on which a claim was made.
 type origin struct {
 	group  int32
 	server int64 // see pgclient.ServerStartSQL
@@ -71,7 +71,7 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 		return err
 	}
 	for wait := minPollInterval; ctx.Err() == nil; {
-		// An interrupted claim could leave messages leased to nobody.
+		// Do not cancel a running claim, which could leave messages leased with no consumer.
 		found, more, err := r.claim(context.WithoutCancel(ctx), room)
 		r.pacer.setAwaited(more || r.sub.KeepOrder)
 		switch {
@@ -85,7 +85,7 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 	return nil
 }
 
-// await waits until r is woken. A wait below the poll interval also ends by itself.
+// await waits until r is woken. If wait is shorter than the poll interval, it also returns after wait.
 func (r *reader) await(ctx context.Context, wait time.Duration) {
 	r.waiting.Store(true)
 	defer r.waiting.Store(false)
@@ -99,8 +99,8 @@ func (r *reader) await(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// claimQuery leases nothing and has no row unless the server has the start $6. On another server,
-// the next ping closes the session, which could interrupt the claim.
+// claimQuery leases nothing and returns no row unless the server's start time is $6. After a restart or
+// failover, the next ping closes the session, which could interrupt the claim.
 const claimQuery = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5) WHERE " + pgclient.ServerStartSQL + " = $6"
 
 // claim leases messages and passes them to the driver. more means that another claim may find some.
@@ -121,7 +121,7 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 		deliveries, err = r.load(ctx, c, room.Bytes, began)
 	}
 	if err != nil {
-		r.failed.record(c.token, deliveries) // before Put, which replaces the handles
+		r.failed.record(c.token, deliveries) // call this before Put, which replaces the handles
 	}
 	if len(deliveries) > 0 {
 		r.sub.Put(deliveries...)
@@ -135,15 +135,15 @@ func (r *reader) load(ctx context.Context, c claimed, maxBytes int64, began time
 	deliveries, others, readErr := r.read(ctx, c, maxBytes)
 	_, settleErr := r.db.settle(ctx, others)
 	var renewErr error
-	// The driver starts its own clock for the leases now, and allows for a tenth to have passed.
+	// The driver times the leases from now, assuming that at most a tenth of each has passed. Renew them otherwise.
 	if time.Since(began) > r.lease/10 {
 		deliveries, renewErr = r.renew(ctx, deliveries)
 	}
 	return deliveries, cmp.Or(readErr, settleErr, renewErr)
 }
 
-// read returns the first claimed messages, up to about maxBytes, and verdicts for the others. It
-// returns those verdicts after an error too.
+// read returns the first claimed messages, up to about maxBytes, and the changes that refund the others.
+// It returns those changes even with an error.
 func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliveries []pluginapi.Delivery, others []change, err error) {
 	deliveries = make([]pluginapi.Delivery, 0, len(c.ids))
 	var (
@@ -156,7 +156,7 @@ func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliverie
 	add := func() {
 		h, attempt := handle{c.origin, c.ids[count], c.token}, c.attempts[count]
 		count++
-		if !publishedAt.Valid { // somebody has deleted the message, and its delivery must not block its key
+		if !publishedAt.Valid { // the message was deleted, so ack its delivery to unblock its key
 			others = append(others, change{h, actionAck, 0})
 			return
 		}
@@ -196,8 +196,8 @@ func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) ([]
 	}), err
 }
 
-// handBack makes deliveries due at once. Their attempts stay used, because a handler has left them.
-// It also refunds a failed claim, since no fetch follows.
+// handBack requeues deliveries without a delay. Their attempts still count, because a handler has run.
+// It also refunds a failed claim, because no further fetch will do that.
 func (r *reader) handBack(ctx context.Context, handles []any) error {
 	changes := make([]change, len(handles))
 	for i, h := range handles {
@@ -209,8 +209,8 @@ func (r *reader) handBack(ctx context.Context, handles []any) error {
 	return r.refundFailedClaim(ctx)
 }
 
-// backlogQuery adds the group's retries and delayed messages to its backlog. The limits keep it short,
-// and the messages beyond them count as ordinary ones.
+// backlogQuery counts the group's backlog, retries and delayed messages. Its LIMITs keep it fast, and
+// messages beyond them count as ordinary backlog.
 const backlogQuery = `SELECT b.unread, b.admitted, waiting.retries, waiting.delayed, ahead.delayed
 FROM groups g, cursor_of(g.id) c, backlog(g.id) b, LATERAL (
 	SELECT count(*) FILTER (WHERE attempt > 0) AS retries, count(*) FILTER (WHERE attempt = 0) AS delayed FROM (
@@ -236,7 +236,7 @@ func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	}, err
 }
 
-// pairHeaders ignores an element after the last pair; see lastError.
+// pairHeaders converts alternating names and values to headers. It ignores an unpaired last element; see lastError.
 func pairHeaders(flat [][]byte) (headers core.Headers) {
 	for i := 0; i+1 < len(flat); i += 2 {
 		headers = append(headers, core.Header{Name: string(flat[i]), Value: flat[i+1]})
@@ -244,8 +244,8 @@ func pairHeaders(flat [][]byte) (headers core.Headers) {
 	return headers
 }
 
-// identity includes the time, because a failover to an asynchronous standby can reuse an ID.
+// identity returns a message's identity. It includes the time, because a failover can reuse an ID.
 func identity(id int64, publishedAt time.Time) []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 16), uint64(id))      //nolint:gosec // only the bits matter
-	return binary.BigEndian.AppendUint64(b, uint64(publishedAt.UnixMicro())) //nolint:gosec // likewise
+	return binary.BigEndian.AppendUint64(b, uint64(publishedAt.UnixMicro())) //nolint:gosec // only the bits matter
 }

@@ -25,7 +25,7 @@ const (
 	versionWithErrors        = 4
 )
 
-// inspectQuery returns whether the schema has its table migrations, whether the role may migrate it,
+// inspectQuery returns whether the schema has a migrations table, whether the role may migrate it,
 // and whether its name is a reserved word.
 const inspectQuery = `SELECT tableowner IS NOT NULL,
 	pg_has_role(coalesce(tableowner, current_user), 'USAGE') AND coalesce(
@@ -43,7 +43,7 @@ type schema struct {
 	mayMigrate atomic.Bool
 }
 
-// checkSchema fails if the schema is neither usable nor can be created.
+// checkSchema inspects the schema. It fails if the schema is unusable, or is missing and cannot be created.
 func checkSchema(ctx context.Context, db *database, skipMigration bool, log *slog.Logger) (*schema, error) {
 	var exists, mayMigrate, isReserved bool
 	if err := db.call(ctx, inspectQuery, nil, &exists, &mayMigrate, &isReserved); err != nil {

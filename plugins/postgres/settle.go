@@ -69,12 +69,12 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	s.poller.wake(func(r *reader) bool { return r.group == group && (isDue || r.sub.KeepOrder) })
 }
 
-// settle applies changes, and returns a result for each delivery whose lease was still held. That is
+// settle applies changes, and returns a result for each delivery whose lease was still held. Each result is
 // nil or errOtherServer.
 func (db *database) settle(ctx context.Context, changes []change) (results map[handle]error, err error) {
 	results = make(map[handle]error, len(changes))
 	for len(changes) > 0 {
-		// The origin differs only after a restart, or after the group was removed and created again.
+		// A batch must have one origin. Origins differ only after a server restart, or after the group was recreated.
 		n := min(len(changes), maxClaim)
 		if other := slices.IndexFunc(changes[:n], func(c change) bool { return c.origin != changes[0].origin }); other > 0 {
 			n = other
@@ -87,8 +87,8 @@ func (db *database) settle(ctx context.Context, changes []change) (results map[h
 	return results, nil
 }
 
-// settleQuery turns acks into undos unless the server has the start $6. A failover to an asynchronous
-// standby may have undone the work that they stand for.
+// settleQuery turns acks into undos unless the server's start time is $6. A failover to an asynchronous
+// standby may have lost the handlers' writes, so the messages must run again.
 const settleQuery = `SELECT longshore_queue.settle($1, $2, $3, CASE WHEN same THEN $4::"char"[] ELSE array_replace($4::"char"[], 'a', 'u') END, $5), same
 	FROM (SELECT ` + pgclient.ServerStartSQL + ` = $6 AS same) server`
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// settlePause is several times as long as a commit on a local disk, and far below the shortest lease.
+// settlePause is the pause between batches of acks: several local commits long, and far below the shortest lease.
 const settlePause = 10 * time.Millisecond
 
 // settlePacer keeps a subscription's acks from delaying its new messages.
@@ -35,7 +35,7 @@ func (p *settlePacer) setAwaited(awaited bool) {
 	}
 }
 
-// await waits for the turn of the next batch. Call done when that has been sent.
+// await waits until the next batch of acks may be sent. Call done after sending it.
 func (p *settlePacer) await(ctx context.Context) (done func()) {
 	if left := settlePause - time.Since(*p.lastEnd.Load()); left > 0 && p.keepingUp.Load() {
 		sleep(ctx, left, p.behind)

@@ -21,7 +21,7 @@ import (
 const Name = "postgres"
 
 const (
-	// The schema's functions have the same two limits.
+	// The SQL functions enforce the same two limits.
 	maxNameBytes    = 255
 	maxMessageBytes = 16 << 20
 
@@ -60,8 +60,8 @@ func New() pluginapi.Transport {
 	}.Transport()
 }
 
-// connectionVariables returns the variables that can complete a URL. The host warns if it withholds
-// one, because the plugin could then use another server or login than the service does.
+// connectionVariables returns the environment variables that can complete a URL. The host warns if it does not
+// pass one to the plugin, which could then use a different server or login than the service.
 func connectionVariables() []string {
 	return []string{"PGHOST", "PGPORT", "PGDATABASE", "PGUSER", "PGPASS*", "PGSERVICE*", "PGSSL*"}
 }
@@ -69,7 +69,7 @@ func connectionVariables() []string {
 // checkSettings checks only the URL's form, because parsing it reads files. pgx would take an empty
 // URL to mean a local server.
 func checkSettings(s *settings.Settings) error {
-	// Services with an ambiguous URL must keep working, so their errors are hidden instead.
+	// Accept an ambiguous URL, because existing services use such URLs. Its connection errors are redacted instead.
 	if problem, fix := pgclient.CheckForm(s.URL.Reveal()); problem != "" && !pgclient.IsAmbiguous(s.URL.Reveal()) {
 		return invalid("url", problem, fix)
 	}
