@@ -179,7 +179,7 @@ func TestInspectRefusesBadNames(t *testing.T) {
 	}
 }
 
-// checkFinding checks for exactly one finding.
+// checkFinding checks that fs is a single error that matches want, which has the form "option: message".
 func checkFinding(t *testing.T, fs []pluginapi.Finding, want string) {
 	t.Helper()
 	option, message, _ := strings.Cut(want, ": ")

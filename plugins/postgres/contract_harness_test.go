@@ -61,7 +61,7 @@ func (c *contract) receive(room pluginapi.Room) string {
 		c.handles = make(map[string]any)
 	}
 	var names []string
-	for len(names) == 0 { // a batch may contain only Void notices
+	for len(names) == 0 { // skip batches that contain no deliveries
 		batch, err := c.sub.Receive(ctx, room)
 		if err != nil {
 			c.Fatal(err)

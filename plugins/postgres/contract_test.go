@@ -89,7 +89,7 @@ func checkCapabilities(c *contract) {
 	}
 }
 
-// Refunded messages (requeued without using an attempt) come first, in publish order. The others follow by due time.
+// Refunded messages (requeued at no cost in attempts) come first, in publish order. Others follow by due time.
 func checkReturnedMessages(c *contract) {
 	c.publish("a1 b1 c1 d1 e1 f1")
 	c.expect(5, "a1 b1 c1 d1 e1")

@@ -57,7 +57,7 @@ func (r roles) grant(sql string) {
 	r.db.exec(strings.NewReplacer("shipping", r.service, "web", `"`+r.publisher+`"`).Replace(sql))
 }
 
-// expectLeastPrivileges checks that the service can call every function, and the publisher only those for publishing.
+// expectLeastPrivileges checks that the service can call every function, and the publisher can only publish.
 func (r roles) expectLeastPrivileges() {
 	r.Helper()
 	callableBy := func(role string) string {
@@ -69,7 +69,7 @@ func (r roles) expectLeastPrivileges() {
 	r.db.expectRows(callableBy(r.publisher), "(check_name) (first_uses) (has_expired) (notify_readers) (publish) (publish_bytes) (store)")
 	r.roundTrip(r.connect())
 	r.db.exec(`SET ROLE "` + r.publisher + `"`)
-	r.db.exec("SET search_path = longshore_queue") // the SQL from the manual resets it
+	r.db.exec("SET search_path = longshore_queue") // the manual's grants end with RESET search_path
 	r.db.exec(everyFormOfPublish)
 }
 

@@ -33,7 +33,7 @@ type leased struct {
 	number, attempt int
 }
 
-// verdict is one input of the SQL function settle. Its action is "a" (ack), "e" (extend), "r" (requeue) or "u" (undo).
+// verdict is an input of the SQL function settle. Its action is (a)ck, (e)xtend, (r)equeue or (u)ndo.
 type verdict struct {
 	leased
 	action string

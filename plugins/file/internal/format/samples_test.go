@@ -143,8 +143,8 @@ func reencode(t *testing.T, dst, file []byte, r *Record) []byte {
 	return dst
 }
 
-// Each beacon in the sample holds one marker, and the keys take turns. The writer reopened the file before
-// the last beacon, which restarted the running checksum from the last record.
+// Each beacon in the sample lists one key, and the keys take turns. The writer reopened the file before the
+// last beacon, so that beacon's running checksum does not cover all earlier records.
 func TestSampleBeacons(t *testing.T) {
 	file := sample(t, "with-beacons.ss")
 	_, recs := records(t, file)

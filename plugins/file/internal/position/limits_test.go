@@ -83,7 +83,7 @@ func TestSizeIsBounded(t *testing.T) {
 		if err := tr.Save(); err != nil {
 			t.Fatal(err)
 		}
-		for range 20 { // each requeue logs a change
+		for range 20 { // each round appends a change to the position file
 			if err := tr.Settle([]Verdict{{Entry: es[0], Requeue: true}}); err != nil {
 				t.Fatal(err)
 			}
