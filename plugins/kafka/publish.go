@@ -67,7 +67,7 @@ func (s *session) producerOptions() []kgo.Opt {
 		kgo.BrokerMaxWriteBytes(max(s.settings.MaxMessageSize, minRequestBytes) + requestOverhead),
 		kgo.RecordPartitioner(kgo.UniformBytesPartitioner(stickyBytes, true, true, hasher)),
 		kgo.AllowIdempotentProduceCancellation(), // otherwise a record that was sent never times out
-		kgo.MaxBufferedRecords(math.MaxInt32),    // the host's window is the limit; see responseGate
+		kgo.MaxBufferedRecords(math.MaxInt32),    // buffering must never block (see responseGate); the host's window limits it
 		kgo.WithHooks(&s.timeouts),
 	}
 }

@@ -65,7 +65,7 @@ func (db *database) configure(c *pgx.ConnConfig) {
 	c.ValidateConnect = requireWritable
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "longshore-transport-postgres")
 	c.RuntimeParams["client_encoding"] = "UTF8"
-	c.RuntimeParams["datestyle"] = "ISO" // pgx can parse no other
+	c.RuntimeParams["datestyle"] = "ISO" // pgx can parse only this date style
 	c.RuntimeParams["standard_conforming_strings"] = "on"
 	c.OnNotice = func(conn *pgconn.PgConn, n *pgconn.Notice) {
 		// If the wait for the standby is cancelled, the commit still succeeds. This warning is the only sign.

@@ -34,7 +34,7 @@ var faultBySQLState = map[string]core.Fault{
 	"P0002": {Code: core.FaultNotFound, Transient: true, Message: "stop its replicas first, or they create it again"},
 }
 
-// convert returns a fault if the failed call certainly had no effect, or else a plain error, which causes a reconnect.
+// convert returns a fault if the failed call certainly had no effect. Other errors make the driver reconnect.
 func (db *database) convert(err error) error {
 	if err == nil {
 		return nil

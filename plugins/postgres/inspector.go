@@ -189,8 +189,8 @@ func (i *inspector) scan(ctx context.Context, q pluginapi.QueueQuery, before int
 	return ids, page, err
 }
 
-// readPage reads the messages that the CTE in with selects, passing selection as its $3. isFull reports
-// whether they reached the query's count or size limit.
+// readPage reads one page. with is withIDs or withNewest, and selection is that query's $3. isFull reports
+// whether the page reached the query's count or size limit.
 func (i *inspector) readPage(ctx context.Context, q pluginapi.QueueQuery, with string, selection any) (messages []pluginapi.QueuedMessage, isFull bool, err error) {
 	err = i.transact(ctx, func(b *pgx.Batch) {
 		// Without the cursor, the simple protocol would send payloads in hexadecimal, which is much slower.

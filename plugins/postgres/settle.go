@@ -74,7 +74,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 func (db *database) settle(ctx context.Context, changes []change) (results map[handle]error, err error) {
 	results = make(map[handle]error, len(changes))
 	for len(changes) > 0 {
-		// A batch must have one origin. Origins differ only after a server restart, or after the group was recreated.
+		// A batch must have one origin. Origins differ only if the server restarted or the group was recreated.
 		n := min(len(changes), maxClaim)
 		if other := slices.IndexFunc(changes[:n], func(c change) bool { return c.origin != changes[0].origin }); other > 0 {
 			n = other

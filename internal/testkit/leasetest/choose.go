@@ -24,7 +24,7 @@ func (q *Queue) choose(n int) []*Message {
 	due := q.longestDue(n)
 	ready, blocked := q.arrivals(lines, max(n-len(due), 1), len(due) > 0)
 	chosen := chooseDue(lines, due, n)
-	hasRoom := len(due) < n // otherwise more messages may be due
+	hasRoom := len(due) < n // if due is full, more may be due, and new messages must not overtake them
 	runs := make(map[string]int)
 	for _, m := range ready {
 		if m.Key != "" {
