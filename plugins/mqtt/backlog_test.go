@@ -32,10 +32,10 @@ type backlog struct {
 	n      int
 
 	receiveMaximum int
-	duplicates     int // allowed
+	duplicates     int // the number of duplicate runs that the test tolerates
 
 	handled atomic.Int64 // retries, counting duplicates
-	seen    sync.Map     // their payloads
+	seen    sync.Map     // the payloads of the handled retries
 }
 
 func newBacklog(t *testing.T, n int) *backlog {
@@ -76,7 +76,7 @@ func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal
 	j := b.open()
 	s := servicetest.New(b.t, host.WithJournal(j))
 	s.CloseAtExit(j)
-	set := kept(at(b.broker.URL(), clientID))
+	set := persistent(settingsFor(b.broker.URL(), clientID))
 	set.ReceiveMaximum = b.receiveMaximum
 	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, set)
 	host.Handle(in.Subscription(b.broker.Name("orders")), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -133,7 +133,7 @@ func TestShutdownDuringABurstDuplicatesNoRetry(t *testing.T) {
 	b.finish(func(bool) {})
 }
 
-// With a receive maximum of 1 the published copies wait at the broker, which forgets them.
+// With a receive maximum of 1, published copies queue at the broker, which loses them when it restarts.
 func TestRetriesLostWithTheSessionArePublishedAgain(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 100)
@@ -170,14 +170,14 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 	}
 }
 
-// A group's copies may go to another member, so their rows must not wait for them.
+// In a group, another member may receive a copy, so the journal cannot keep its row until it is handled.
 func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 0)
 	for group, want := range map[string]string{"": "until they are handled", "workers": "rate limited"} {
 		j := b.open()
 		s := servicetest.New(t, host.WithJournal(j))
-		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.broker.URL(), clientID)))
+		in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor(b.broker.URL(), clientID)))
 		s.Handle(in.Subscription("orders", host.Options(settings.SubscribeOptions{Group: group})), servicetest.Always(nil), host.Backoff(host.Constant(time.Second)))
 		tables, err := s.Explain(t.Context())
 		if err != nil || j.Close() != nil {

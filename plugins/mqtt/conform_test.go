@@ -21,14 +21,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// runConformance runs the conformance cases that match only against the broker at
-// address. A proxy cuts the connection, and Paho reads what the plugin publishes.
+// runConformance runs the conformance cases whose names match the pattern only, against the broker
+// at address. A proxy cuts the connection, and a Paho client reads what the plugin publishes.
 func runConformance(t *testing.T, address string, change func(*settings.Settings), o settings.SubscribeOptions, only string) {
 	t.Helper()
 	collect := external.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
-	smallPackets(&set) // make cards covers the default, which is slow
+	smallPackets(&set) // the default size is slow to test, and "make cards" covers it
 	change(&set)
 	responder := "echo/" + rand.Text()
 	connectAs(t, "mqtt://"+address, responder).responder(responder, echo)
@@ -44,7 +44,7 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 	}, plugintest.Only(regexp.MustCompile(only)))
 }
 
-// make cards runs the whole suite on Mosquitto with a persistent session, at QoS 0 and
+// "make cards" runs the whole suite on Mosquitto with a persistent session, at QoS 0 and
 // 1. This test adds the cases that need hooks, and those that other settings affect.
 func TestConformance(t *testing.T) {
 	t.Parallel()
@@ -56,11 +56,11 @@ func TestConformance(t *testing.T) {
 		o             settings.SubscribeOptions
 		only          string
 	}{
-		{"persistent session", address, keptSession, settings.SubscribeOptions{}, "^request/"},
+		{"persistent session", address, persistentSession, settings.SubscribeOptions{}, "^request/"},
 		{"clean session", address, cleanSession, settings.SubscribeOptions{}, "^(inspect|unsettled|stop)/"},
-		{"QoS 2", address, keptSession, settings.SubscribeOptions{QoS: new(2)}, "^(settle|copy|unsettled)/"},
-		{"ordered acks", address, func(s *settings.Settings) { keptSession(s); s.OrderedAcks = true }, settings.SubscribeOptions{}, "^(settle|unsettled)/"},
-		{"embedded broker", embed(t, false).address, keptSession, settings.SubscribeOptions{}, "^(settle/(ack|order|random-order)$|publish/(receipts|order|headers-repeats)$|unsettled/)"},
+		{"QoS 2", address, persistentSession, settings.SubscribeOptions{QoS: new(2)}, "^(settle|copy|unsettled)/"},
+		{"ordered acks", address, func(s *settings.Settings) { persistentSession(s); s.OrderedAcks = true }, settings.SubscribeOptions{}, "^(settle|unsettled)/"},
+		{"embedded broker", embed(t, false).address, persistentSession, settings.SubscribeOptions{}, "^(settle/(ack|order|random-order)$|publish/(receipts|order|headers-repeats)$|unsettled/)"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

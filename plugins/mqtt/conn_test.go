@@ -27,13 +27,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Subscriptions of one filter are one at the server, and take turns; each ack is
-// a PUBACK.
+// Two subscriptions to one filter share a single SUBSCRIBE and receive alternate messages.
 func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	u := topics(t, b.Name("jobs"), b.Name("jobs"))
-	d := opened(t, at(b.URL(), b.Name("shop")), u)
+	d := opened(t, settingsFor(b.URL(), b.Name("shop")), u)
 	first, second := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "1", "2", "3", "4")
 	one, _ := d.receive(first, 2)
@@ -49,7 +48,7 @@ func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	if n := len(b.Lines("Received SUBSCRIBE from shop")); n != 1 {
 		t.Errorf("subscribed %d times", n)
 	}
-	// One of two goes on alone.
+	// After one subscription closes, the other receives every message.
 	if err := second.Close(d.ctx); err != nil {
 		t.Error(err)
 	}
@@ -63,11 +62,10 @@ func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	}
 }
 
-// A subscription with a connection of its own has a receive maximum of its own.
-func TestOwnConnection(t *testing.T) {
+func TestDedicatedConnectionHasItsOwnReceiveMaximum(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
-	set := at(b.URL(), b.Name("shop"))
+	set := settingsFor(b.URL(), b.Name("shop"))
 	set.ReceiveMaximum = 1
 	u := usage(registration(t, b.Name("slow"), settings.SubscribeOptions{}), registration(t, b.Name("quick"), settings.SubscribeOptions{Connection: "own"}))
 	d := opened(t, set, u)
@@ -88,21 +86,21 @@ func TestOwnConnection(t *testing.T) {
 	}
 	d.ack(slow, held...)
 	d.receive(slow, 1)
-	// One that was not inspected opens its connection when it is subscribed to.
+	// A subscription that Inspect did not see opens its connection in Subscribe.
 	late := d.subscribe(registration(t, b.Name("late"), settings.SubscribeOptions{Connection: "later"}))
 	b.PublishAll(mosquitto.Message{Topic: "late", QoS: 1}, "x")
 	d.receive(late, 1)
 	b.Await(1, "New client connected", "as shop-later")
 }
 
-// The link is down while any of the connections is, with a reason; what was in hand
-// is void before it is up again.
-func TestLinkStates(t *testing.T) {
+// The link is reported down, with a reason, while any connection is down. Unacked deliveries are
+// voided before it is reported up again.
+func TestLinkStateFollowsDisconnectAndReconnect(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
 	u := usage(registration(t, b.Name("a"), settings.SubscribeOptions{}), registration(t, b.Name("b"), settings.SubscribeOptions{Connection: "own"}))
-	d := opened(t, kept(at(p.URL(), b.Name("shop"))), u)
+	d := opened(t, persistent(settingsFor(p.URL(), b.Name("shop"))), u)
 	a := d.subscribe(u.Registrations[0])
 	d.subscribe(u.Registrations[1])
 	s := d.states()
@@ -133,17 +131,15 @@ func TestLinkStates(t *testing.T) {
 	b.Await(1, "Received PUBACK from shop")
 	d.close()
 	if l := s.last(); !l.Up {
-		t.Errorf("an orderly end is told as %+v", l)
+		t.Errorf("link state after Close: got %+v, want up", l)
 	}
 }
 
-// All that was subscribed to is subscribed to again after each loss of the
-// session, which the log tells.
-func TestResubscribes(t *testing.T) {
+func TestEachSessionLossIsLoggedAndResubscribes(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})
 	u := usage(registration(t, "a/+", settings.SubscribeOptions{Filter: true}), registration(t, "b", settings.SubscribeOptions{}))
-	d := opened(t, at(b.URL(), "shop"), u)
+	d := opened(t, settingsFor(b.URL(), "shop"), u)
 	subs := []pluginapi.Subscription{d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])}
 	for round := 1; round <= 2; round++ {
 		b.Stop()
@@ -172,7 +168,7 @@ func TestGroupIsRejoinedAfterABrokerRestartWithoutRetainedMessages(t *testing.T)
 	t.Parallel()
 	b := mosquitto.Start(t, restartable)
 	u := usage(registration(t, "jobs", settings.SubscribeOptions{Group: "g"}))
-	d := opened(t, kept(at(b.URL(), "shop")), u)
+	d := opened(t, persistent(settingsFor(b.URL(), "shop")), u)
 	sub := d.subscribe(u.Registrations[0])
 	b.Publish(mosquitto.Message{Topic: "jobs", Payload: []byte("retained"), QoS: 1, Retain: true})
 	got, _ := d.receive(sub, 1)
@@ -186,45 +182,44 @@ func TestGroupIsRejoinedAfterABrokerRestartWithoutRetainedMessages(t *testing.T)
 	servicetest.Expect(t, "jobs", texts(got), "new")
 }
 
-// A server that cuts the session's life short narrows what comes again.
+// If the server shortens the session expiry, the profile no longer promises redelivery.
 func TestProfileReportsWhetherSessionPersists(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	short := embedWith(t, func(p *packets.Properties) { p.SessionExpiryInterval, p.SessionExpiryIntervalFlag = 0, true })
 	u := topics(t, b.Name("a"))
-	reconnects := at(b.URL(), b.Name("shop"))
+	reconnects := settingsFor(b.URL(), b.Name("shop"))
 	reconnects.SessionExpiry = core.Duration(time.Hour)
 	for _, tt := range []struct {
-		set  settings.Settings
-		want core.Unsettled
-		text string
-		told int
+		set    settings.Settings
+		want   core.Unsettled
+		text   string
+		logged int
 	}{
-		{at(b.URL(), b.Name("shop")), core.UnsettledLost, "the session is not persistent: ", 1},
+		{settingsFor(b.URL(), b.Name("shop")), core.UnsettledLost, "the session is not persistent: ", 1},
 		{reconnects, core.UnsettledLost, "the session is not persistent across restarts: ", 1},
-		{kept(at(b.URL(), b.Name("shop"))), core.UnsettledOnResume, "the session is not persistent", 0},
-		{kept(at("mqtt://"+short.address, b.Name("shop"))), core.UnsettledLost, "shorter session expiry", 1},
+		{persistent(settingsFor(b.URL(), b.Name("shop"))), core.UnsettledOnResume, "the session is not persistent", 0},
+		{persistent(settingsFor("mqtt://"+short.address, b.Name("shop"))), core.UnsettledLost, "shorter session expiry", 1},
 	} {
 		d := opened(t, tt.set, u)
 		if got := d.subscribe(u.Registrations[0]).Profiles()[0].Unsettled; got != tt.want {
 			t.Errorf("unsettled %v, want %v", got, tt.want)
 		}
-		if n := len(d.log.Lines(tt.text, "fix=")); n != tt.told {
-			t.Errorf("told %d times\n%s", n, d.log)
+		if n := len(d.log.Lines(tt.text, "fix=")); n != tt.logged {
+			t.Errorf("logged %d times\n%s", n, d.log)
 		}
 		d.close()
 	}
 }
 
-// A subscription that ends is taken back where the session is not kept, and goes on
-// at the server where it is; both can be opened again.
-func TestReopen(t *testing.T) {
+// Closing a subscription unsubscribes only if the session is not persistent.
+func TestSubscriptionCanBeReopened(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	for client, keeps := range map[string]bool{"lost": false, "held": true} {
-		set := at(b.URL(), b.Name(client))
+		set := settingsFor(b.URL(), b.Name(client))
 		if keeps {
-			set = kept(set)
+			set = persistent(set)
 		}
 		u := topics(t, b.Name("a"))
 		d := opened(t, set, u)
@@ -253,13 +248,12 @@ func TestReopen(t *testing.T) {
 	}
 }
 
-// Who stops waiting for the server's answer is told so, and may ask again.
-func TestSubscribeCanceled(t *testing.T) {
+func TestSubscribeCanBeRetriedAfterATimeout(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
 	u := topics(t, b.Name("a"))
-	d := opened(t, at(p.URL(), b.Name("shop")), u)
+	d := opened(t, settingsFor(p.URL(), b.Name("shop")), u)
 	p.Stall(proxy.ToClient)
 	ctx, cancel := context.WithTimeout(d.ctx, 100*time.Millisecond)
 	defer cancel()
@@ -273,13 +267,11 @@ func TestSubscribeCanceled(t *testing.T) {
 	d.receive(s, 1)
 }
 
-// Close returns within its context whatever the server does, and says that it did
-// not wait for everything.
-func TestCloseWithin(t *testing.T) {
+func TestCloseReturnsDeadlineErrorWhenServerStalls(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	set := at(p.URL(), b.Name("shop"))
+	set := settingsFor(p.URL(), b.Name("shop"))
 	set.KeepAlive = new(core.Duration(0)) // only the context can end the wait
 	e := servicetest.Configure(t, mqtt.New(), set, nil, nil)
 	c, err := e.Connect(t.Context(), nil)
@@ -302,15 +294,14 @@ func TestCloseWithin(t *testing.T) {
 	}
 }
 
-// The will is the server's word for a client that is gone: published when its host
-// is, or the connection, and not when the endpoint is closed.
-func TestWill(t *testing.T) {
+// The server publishes the will when the connection is cut or the host dies, but not after Close.
+func TestWillIsPublishedOnlyAfterAnUncleanDisconnect(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	s := b.Subscribe(1, []string{"gone/#"})
 	p := proxy.Start(t, b.Address())
 	set := func(client string) settings.Settings {
-		s := at(p.URL(), b.Name(client))
+		s := settingsFor(p.URL(), b.Name(client))
 		s.Will = &settings.Will{Topic: b.Name("gone/" + client), Payload: "bye", ContentType: "text/plain"}
 		return s
 	}
@@ -321,7 +312,7 @@ func TestWill(t *testing.T) {
 	p.Cut()
 	waittest.Until(t, "the link went down and up", func() bool { return len(link.all()) == 3 })
 	cut.close()
-	abandoned(t, set("left"))
+	connectAndAbandon(t, set("left"))
 	got := s.Strings(2)
 	got = append(got, s.Drain()...)
 	slices.Sort(got)
@@ -330,8 +321,8 @@ func TestWill(t *testing.T) {
 	}
 }
 
-// abandoned connects an endpoint whose host is gone then.
-func abandoned(t *testing.T, set settings.Settings) {
+// connectAndAbandon connects an endpoint and then simulates the death of its host.
+func connectAndAbandon(t *testing.T, set settings.Settings) {
 	t.Helper()
 	raw, err := pluginapi.EncodeSettings(set)
 	if err != nil {

@@ -26,8 +26,8 @@ func (d *direct) roundTrip(name string) {
 	d.t.Helper()
 	s := d.subscribe(registration(d.t, name, settings.SubscribeOptions{}))
 	payload := strings.Repeat("x", 2<<20)
-	d.confirmed(servicetest.Message(name, payload))
-	got := d.one(s)
+	d.mustPublish(servicetest.Message(name, payload))
+	got := d.receiveOne(s)
 	if string(got.Message.Payload) != payload {
 		d.t.Errorf("got %d bytes, want %d", len(got.Message.Payload), len(payload))
 	}
@@ -38,7 +38,7 @@ func TestDefaultsAdmitLargeMessagesAndGenerateClientIDs(t *testing.T) {
 	t.Parallel()
 	url := "tcp://" + embed(t, false).address
 	first, second := connectAs(t, url, ""), connectAs(t, url, "")
-	first.roundTrip("first") // fails if the second took its session over
+	first.roundTrip("first") // fails if the two share a client id, since the second would take over the session
 	second.roundTrip("second")
 }
 
@@ -62,13 +62,13 @@ func TestSecureWebSocketWithALPN(t *testing.T) {
 	})
 	front := httptest.NewTLSServer(mux)
 	t.Cleanup(front.Close)
-	set := at("wss://"+front.Listener.Addr().String(), "")
+	set := settingsFor("wss://"+front.Listener.Addr().String(), "")
 	set.TLSCA, set.TLSALPN = filepath.Join(t.TempDir(), "ca.pem"), "other, http/1.1"
 	os.WriteFile(set.TLSCA, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: front.Certificate().Raw}), 0o600)
 	opened(t, set, pluginapi.Usage{}).roundTrip("t")
 
 	set.URL += "/wrong"
-	_, err := try(t, set, pluginapi.Usage{})
+	_, err := tryOpen(t, set, pluginapi.Usage{})
 	if f := fault(t, err); f.Transient || !strings.Contains(f.Message, "404") || f.Diagnostics[0].Path != "url" {
 		t.Errorf("wrong path: got %+v", f)
 	}
@@ -77,7 +77,7 @@ func TestSecureWebSocketWithALPN(t *testing.T) {
 func TestShorterSessionExpiryIsLogged(t *testing.T) {
 	t.Parallel()
 	broker := embedWith(t, func(p *packets.Properties) { p.SessionExpiryInterval, p.SessionExpiryIntervalFlag = 60, true })
-	d := connectAs(t, "mqtt://"+broker.address, "shop", keptSession)
+	d := connectAs(t, "mqtt://"+broker.address, "shop", persistentSession)
 	if len(d.log.Lines("level=WARN", "session_expiry=1h", "granted=1m0s")) != 1 {
 		t.Errorf("no warning in:\n%s", d.log)
 	}
@@ -87,5 +87,5 @@ func TestShorterSessionExpiryIsLogged(t *testing.T) {
 func TestPublishWithLargeHeadersIsConfirmed(t *testing.T) {
 	t.Parallel()
 	value := strings.Repeat("x", 60_000)
-	connectAs(t, "mqtt://"+embed(t, false).address, "").confirmed(servicetest.Message("t", "x", "a", value, "b", value))
+	connectAs(t, "mqtt://"+embed(t, false).address, "").mustPublish(servicetest.Message("t", "x", "a", value, "b", value))
 }

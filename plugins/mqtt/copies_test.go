@@ -19,16 +19,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// copyOf is what a host publishes in place of a delivery.
+// copyOf returns the message that a host would publish to retry or dead-letter x.
 func copyOf(x *pluginapi.Delivery, to string, purpose pluginapi.Purpose) pluginapi.Outgoing {
 	return pluginapi.Outgoing{
 		Message: core.Message{Name: to, Payload: x.Message.Payload, Headers: x.Message.Headers}, Purpose: purpose, Carry: x.Carry,
 	}
 }
 
-// A copy has its delivery's QoS, at least 1, and what is left of its expiry; a dead
-// letter does not expire; neither is retained.
-func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
+// A copy has its delivery's QoS (at least 1) and remaining expiry. A dead letter does not expire.
+// Neither is retained.
+func TestCopyInheritsQoSAndExpiry(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	d := connectAs(t, b.URL(), b.Name("svc"))
@@ -36,9 +36,9 @@ func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 	watch := b.Subscribe(2, []string{"retry", "dead"})
 	for qos := range 3 {
 		b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: qos, Retain: true, Expiry: 600})
-		x := d.one(s)
+		x := d.receiveOne(s)
 		for topic, purpose := range map[string]pluginapi.Purpose{"retry": pluginapi.PurposeRetry, "dead": pluginapi.PurposeDeadLetter} {
-			d.confirmed(copyOf(&x, b.Name(topic), purpose))
+			d.mustPublish(copyOf(&x, b.Name(topic), purpose))
 			got := watch.Messages(1)[0]
 			expires := topic == "retry"
 			if got.Topic != topic || got.QoS != max(qos, 1) || got.Retain || (got.Expiry > 0) != expires || got.Expiry > 600 {
@@ -50,29 +50,28 @@ func TestCopiesKeepWhatTheyStemFrom(t *testing.T) {
 		t.Errorf("retained: %v", late)
 	}
 	x := pluginapi.Delivery{Message: core.Message{Payload: []byte("x")}, Carry: []byte("of another transport")}
-	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
+	d.mustPublish(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
 	if got := watch.Messages(1)[0]; got.QoS != 1 || got.Expiry != 0 {
 		t.Errorf("a foreign delivery's copy has QoS %d, expiry %d", got.QoS, got.Expiry)
 	}
 }
 
-// A copy of what has expired is not sent, is done with, and is told of. Its dead
-// letter leaves.
-func TestCopyOfExpired(t *testing.T) {
+// The retry copy of an expired message is confirmed and logged, but not sent. Its dead letter is sent.
+func TestExpiredMessageIsDeadLetteredButNotRetried(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	d := connectAs(t, b.URL(), b.Name("svc"))
 	s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{}))
 	watch := b.Subscribe(1, []string{"retry", "dead"})
 	b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1, Expiry: 600})
-	x := d.one(s)
+	x := d.receiveOne(s)
 	life, ok := carry.Parse(x.Carry)
 	if left, expires := life.Expiry(time.Now()); !ok || !expires || left == 0 || left > 600 {
 		t.Fatalf("the delivery carries %+v", life)
 	}
-	life.Deadline = time.Now().UnixMilli() // it is over
+	life.Deadline = time.Now().UnixMilli() // the message expires now
 	x.Carry = carry.Append(nil, &life)
-	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), copyOf(&x, b.Name("dead"), pluginapi.PurposeDeadLetter))
+	d.mustPublish(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), copyOf(&x, b.Name("dead"), pluginapi.PurposeDeadLetter))
 	servicetest.Expect(t, "messages", watch.Drain(), "dead x")
 	waittest.Until(t, "the expired copy is logged", func() bool { return len(d.log.Lines("level=WARN", "expired")) > 0 })
 	if lines := d.log.Lines("level=WARN", "expired"); len(lines) != 1 || !strings.Contains(lines[0], "topic="+b.Name("retry")) {
@@ -89,9 +88,9 @@ func TestCopiesOverReconnect(t *testing.T) {
 		acked  bool
 		sent   bool
 	}{
-		"comes again": {keptSession, false, false},
-		"acked":       {keptSession, true, true},
-		"gone":        {cleanSession, false, true},
+		"redelivered": {persistentSession, false, false},
+		"acked":       {persistentSession, true, true},
+		"lost":        {cleanSession, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -101,7 +100,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 			s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{}))
 			watch := b.Subscribe(1, []string{"retry"})
 			b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1})
-			x := d.one(s)
+			x := d.receiveOne(s)
 			if tt.acked {
 				s.Settle(d.ctx, []pluginapi.Verdict{{Handle: x.Handle, Kind: core.VerdictAck}})
 				p.Await(proxy.ToServer, proxy.Puback, 1)
@@ -114,7 +113,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 			})
 			p.Refuse()
 			p.Cut()
-			<-down // what is written before may have arrived
+			<-down // a copy written before the disconnect might reach the broker
 			waiting := make(chan pluginapi.Receipt, 1)
 			d.conn.Publish(d.ctx, []pluginapi.Outgoing{copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry)}, func(_ int, r pluginapi.Receipt) { waiting <- r })
 			p.Resume()
@@ -133,20 +132,19 @@ func TestCopiesOverReconnect(t *testing.T) {
 	}
 }
 
-// Copies leave over the connection that their delivery came on: what becomes of
-// the one is known where the other is.
-func TestCopiesOfOwnConnection(t *testing.T) {
+// A copy uses its delivery's connection, because only that connection knows if the delivery will return.
+func TestCopyUsesTheConnectionOfItsDelivery(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	d := connectAs(t, b.URL(), b.Name("svc"))
 	s := d.subscribe(registration(t, b.Name("in"), settings.SubscribeOptions{Connection: "own"}))
 	b.Publish(mosquitto.Message{Topic: "in", Payload: []byte("x"), QoS: 1})
-	x := d.one(s)
-	d.confirmed(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), servicetest.Message(b.Name("other"), "y"), copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
+	x := d.receiveOne(s)
+	d.mustPublish(copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry), servicetest.Message(b.Name("other"), "y"), copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry))
 	if n := len(b.Await(2, "Received PUBLISH from svc-own")); n != 2 {
 		t.Errorf("%d copies over the delivery's own connection", n)
 	}
 	if n := len(b.Await(1, "Received PUBLISH from svc ")); n != 1 {
-		t.Errorf("%d messages over the endpoint's", n)
+		t.Errorf("%d messages over the default connection, want 1", n)
 	}
 }

@@ -21,18 +21,18 @@ import (
 // direct is an endpoint that is called without a host.
 type direct struct {
 	t     testing.TB
-	ctx   context.Context //nolint:containedctx // of the test
+	ctx   context.Context //nolint:containedctx // bounds the test's calls
 	conn  pluginapi.Conn
 	log   *servicetest.Log
-	close func() // once
+	close func() // safe to call twice
 }
 
-// at are settings of an endpoint at a URL.
-func at(url, client string) settings.Settings {
+// settingsFor returns settings with the given URL and client id.
+func settingsFor(url, client string) settings.Settings {
 	return settings.Settings{URL: settings.URL(url), ClientID: client}
 }
 
-// topics are registrations with the options by default.
+// topics returns a Usage that subscribes to each name with default options.
 func topics(t testing.TB, names ...string) pluginapi.Usage {
 	t.Helper()
 	var rs []pluginapi.Registration
@@ -42,7 +42,7 @@ func topics(t testing.TB, names ...string) pluginapi.Usage {
 	return usage(rs...)
 }
 
-// unopened is an endpoint that is used so, and is not connected yet.
+// unopened configures an endpoint and inspects u, but does not connect.
 func unopened(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, pluginapi.Endpoint) {
 	t.Helper()
 	d := &direct{t: t, log: &servicetest.Log{}}
@@ -51,23 +51,23 @@ func unopened(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, 
 	return d, e
 }
 
-// late is a context whose deadline passes when a test says so.
-type late struct {
-	context.Context //nolint:containedctx // it is one
+// manualDeadline is a context whose deadline expires when the test closes passed.
+type manualDeadline struct {
+	context.Context //nolint:containedctx // this type is a context
 	passed          chan struct{}
 }
 
-// overdue returns such a context, and what has its deadline pass.
-func overdue(t testing.TB) (ctx context.Context, pass func()) {
-	l := late{t.Context(), make(chan struct{})}
+// withManualDeadline returns a context, and a function that makes its deadline expire.
+func withManualDeadline(t testing.TB) (ctx context.Context, pass func()) {
+	l := manualDeadline{t.Context(), make(chan struct{})}
 	pass = sync.OnceFunc(func() { close(l.passed) })
 	t.Cleanup(pass)
 	return l, pass
 }
 
-func (l late) Done() <-chan struct{} { return l.passed }
+func (l manualDeadline) Done() <-chan struct{} { return l.passed }
 
-func (l late) Err() error {
+func (l manualDeadline) Err() error {
 	select {
 	case <-l.passed:
 		return context.DeadlineExceeded
@@ -76,8 +76,8 @@ func (l late) Err() error {
 	}
 }
 
-// try connects an endpoint that is used so.
-func try(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, error) {
+// tryOpen configures an endpoint, inspects u and connects. The endpoint is closed when the test ends.
+func tryOpen(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, error) {
 	t.Helper()
 	d, e := unopened(t, set, u)
 	within, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
@@ -101,20 +101,20 @@ func try(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, error
 	return d, nil
 }
 
-// opened connects an endpoint that is used so.
+// opened is like tryOpen, but fails the test on an error.
 func opened(t testing.TB, set settings.Settings, u pluginapi.Usage) *direct {
 	t.Helper()
-	d, err := try(t, set, u)
+	d, err := tryOpen(t, set, u)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return d
 }
 
-// connectAs connects an endpoint with a client id, whose use nobody has inspected.
+// connectAs connects an endpoint with the given client id and an empty Usage.
 func connectAs(t testing.TB, url, client string, change ...func(*settings.Settings)) *direct {
 	t.Helper()
-	set := at(url, client)
+	set := settingsFor(url, client)
 	for _, f := range change {
 		f(&set)
 	}
@@ -132,7 +132,7 @@ func (d *direct) subscribe(r pluginapi.Registration) pluginapi.Subscription {
 	return s
 }
 
-// receive receives n deliveries, as copies, and all voids before them.
+// receive returns clones of the next n deliveries, and the voids that arrived in the meantime.
 func (d *direct) receive(s pluginapi.Subscription, n int) (ds []pluginapi.Delivery, voids []pluginapi.Void) {
 	d.t.Helper()
 	for len(ds) < n {
@@ -152,14 +152,13 @@ func (d *direct) receive(s pluginapi.Subscription, n int) (ds []pluginapi.Delive
 	return ds, voids
 }
 
-// one receives one delivery, as a copy.
-func (d *direct) one(s pluginapi.Subscription) pluginapi.Delivery {
+// receiveOne returns a clone of the next delivery.
+func (d *direct) receiveOne(s pluginapi.Subscription) pluginapi.Delivery {
 	d.t.Helper()
 	ds, _ := d.receive(s, 1)
 	return ds[0]
 }
 
-// ack acks deliveries.
 func (d *direct) ack(s pluginapi.Subscription, ds ...pluginapi.Delivery) {
 	d.t.Helper()
 	vs := make([]pluginapi.Verdict, len(ds))
@@ -173,7 +172,7 @@ func (d *direct) ack(s pluginapi.Subscription, ds ...pluginapi.Delivery) {
 	}
 }
 
-// texts are the payloads of deliveries.
+// texts returns the payloads of ds as strings.
 func texts(ds []pluginapi.Delivery) []string {
 	var out []string
 	for _, d := range ds {
@@ -182,7 +181,7 @@ func texts(ds []pluginapi.Delivery) []string {
 	return out
 }
 
-// options are options of a message.
+// options encodes publish options.
 func options(t testing.TB, o settings.PublishOptions) pluginapi.Options {
 	t.Helper()
 	x, err := pluginapi.EncodeOptions(o)
@@ -209,8 +208,8 @@ func (d *direct) publish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	return servicetest.Publish(d.ctx, d.t, d.conn, msgs...)
 }
 
-// confirmed publishes what must be confirmed.
-func (d *direct) confirmed(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
+// mustPublish publishes msgs and fails the test unless all are confirmed.
+func (d *direct) mustPublish(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	d.t.Helper()
 	rs := d.publish(msgs...)
 	for i, r := range rs {
@@ -221,10 +220,10 @@ func (d *direct) confirmed(msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	return rs
 }
 
-// states are the link states that an endpoint has told.
+// states records the link states that an endpoint has reported.
 type states struct {
-	mu   sync.Mutex
-	told []pluginapi.LinkState
+	mu       sync.Mutex
+	reported []pluginapi.LinkState
 }
 
 func (d *direct) states() *states {
@@ -232,7 +231,7 @@ func (d *direct) states() *states {
 	d.conn.(pluginapi.LinkReporter).ReportLink(func(l pluginapi.LinkState) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.told = append(s.told, l)
+		s.reported = append(s.reported, l)
 	})
 	return s
 }
@@ -240,7 +239,7 @@ func (d *direct) states() *states {
 func (s *states) all() []pluginapi.LinkState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Clone(s.told)
+	return slices.Clone(s.reported)
 }
 
 func (s *states) last() pluginapi.LinkState {
@@ -248,8 +247,8 @@ func (s *states) last() pluginapi.LinkState {
 	return all[len(all)-1]
 }
 
-// responder answers requests to a topic until the test ends. answer returns the
-// replies to one; nil messages are none.
+// responder answers requests on topic until the test ends. It sends one reply for each string that
+// answer returns.
 func (d *direct) responder(topic string, answer func(m core.Message) []string) {
 	d.t.Helper()
 	s, err := d.conn.Subscribe(d.ctx, pluginapi.Registration{Name: topic})
@@ -286,15 +285,15 @@ func (d *direct) responder(topic string, answer func(m core.Message) []string) {
 	})
 }
 
-// echo answers with what it is asked.
+// echo replies with the request's payload.
 func echo(m core.Message) []string { return []string{string(m.Payload)} }
 
-// fault returns the fault that an error must be.
+// fault returns err as a *core.Fault, or fails the test.
 func fault(t testing.TB, err error) *core.Fault {
 	t.Helper()
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok {
-		t.Fatalf("%v is no fault", err)
+		t.Fatalf("%v is not a fault", err)
 	}
 	return f
 }

@@ -25,32 +25,32 @@ type embedded struct {
 	address string
 }
 
-// anybody admits every client, denies topics under closed/, and lets a test edit CONNACK.
-type anybody struct {
+// allowAll admits every client, denies topics under closed/, and lets a test edit CONNACK.
+type allowAll struct {
 	mochi.HookBase
 	connack func(*packets.Properties)
 }
 
-func (*anybody) ID() string { return "anybody" }
+func (*allowAll) ID() string { return "anybody" }
 
-func (*anybody) Provides(what byte) bool {
+func (*allowAll) Provides(what byte) bool {
 	return what == mochi.OnConnectAuthenticate || what == mochi.OnACLCheck || what == mochi.OnPacketEncode
 }
 
-func (*anybody) OnConnectAuthenticate(*mochi.Client, packets.Packet) bool { return true }
+func (*allowAll) OnConnectAuthenticate(*mochi.Client, packets.Packet) bool { return true }
 
-func (*anybody) OnACLCheck(_ *mochi.Client, topic string, _ bool) bool {
+func (*allowAll) OnACLCheck(_ *mochi.Client, topic string, _ bool) bool {
 	return !strings.HasPrefix(topic, "closed/")
 }
 
-func (a *anybody) OnPacketEncode(_ *mochi.Client, p packets.Packet) packets.Packet {
+func (a *allowAll) OnPacketEncode(_ *mochi.Client, p packets.Packet) packets.Packet {
 	if p.FixedHeader.Type == packets.Connack {
 		a.connack(&p.Properties)
 	}
 	return p
 }
 
-// embed starts one, a plain one without subscription identifiers.
+// embed starts an embedded broker. If plain is true, it does not support subscription identifiers.
 func embed(t *testing.T, plain bool) *embedded {
 	t.Helper()
 	return embedWith(t, func(p *packets.Properties) {
@@ -60,12 +60,12 @@ func embed(t *testing.T, plain bool) *embedded {
 	})
 }
 
-// embedWith starts one whose CONNACKs are changed.
+// embedWith starts an embedded broker that passes the properties of each CONNACK to connack for editing.
 func embedWith(t *testing.T, connack func(*packets.Properties)) *embedded {
 	t.Helper()
 	o := &mochi.Options{InlineClient: true, Capabilities: mochi.NewDefaultServerCapabilities(), Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}
 	e := &embedded{t: t, server: mochi.New(o)}
-	if err := e.server.AddHook(&anybody{connack: connack}, nil); err != nil {
+	if err := e.server.AddHook(&allowAll{connack: connack}, nil); err != nil {
 		t.Fatal(err)
 	}
 	l := listeners.NewTCP(listeners.Config{ID: "t", Address: "127.0.0.1:0"})
@@ -105,8 +105,7 @@ func (e *embedded) publish(topic, payload string) {
 	}
 }
 
-// publishUnreadable publishes at QoS 1 with a user property that is not UTF-8, which
-// Mosquitto lets nobody do.
+// publishUnreadable publishes at QoS 1 with a user property that is not UTF-8. Mosquitto rejects these.
 func (e *embedded) publishUnreadable(topic, payload string) {
 	e.t.Helper()
 	err := e.server.InjectPacket(e.server.NewClient(nil, "t", "unreadable", true), packets.Packet{
@@ -118,8 +117,8 @@ func (e *embedded) publishUnreadable(topic, payload string) {
 	}
 }
 
-// startError checks that a start is refused with a text that has all of texts.
-func startError(t *testing.T, s *servicetest.Service, texts ...string) {
+// expectStartError checks that s fails to start with an error that contains all of texts.
+func expectStartError(t *testing.T, s *servicetest.Service, texts ...string) {
 	t.Helper()
 	err := s.Wait()
 	if _, ok := errors.AsType[*host.StartError](err); !ok {

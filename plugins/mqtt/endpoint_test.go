@@ -37,13 +37,13 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// All that is wrong with settings is said at once, by field, before any I/O.
-func TestConfigureRefuses(t *testing.T) {
+// Configure reports all invalid settings at once, each under its field name.
+func TestConfigureRejectsInvalidSettings(t *testing.T) {
 	const id = `"client_id":"c",`
 	const url = `"url":"mqtt://broker",` + id
 	for _, tt := range []struct {
 		name, json string
-		want       []string // path: what message and fix speak of, by semicolons
+		want       []string // "path: word; word", where each word must appear in the message or the fix
 	}{
 		{"nothing", `{}`, []string{"url: mqtt://; missing"}},
 		{"persistent without an id", `{"url":"mqtt://broker","clean_start":false}`, []string{"client_id: missing; clean_start"}},
@@ -59,7 +59,7 @@ func TestConfigureRefuses(t *testing.T) {
 		{"bare IPv6", `{` + id + `"url":"mqtt://::1"}`, []string{"url: brackets"}},
 		{"a path", `{` + id + `"url":"mqtt://broker/orders"}`, []string{"url: mqtt://broker/orders; path"}},
 		{"bad escapes", `{` + id + `"url":"mqtt://ann:100%@broker"}`, []string{"url: percent sign; %25"}},
-		{"an open slash", `{` + id + `"url":"mqtt://ann:a/b@broker"}`, []string{"url: percent-encoded; %2F"}},
+		{"an unescaped slash", `{` + id + `"url":"mqtt://ann:a/b@broker"}`, []string{"url: percent-encoded; %2F"}},
 		{"two users", `{` + id + `"url":"mqtt://ann@broker","username":"bob"}`, []string{"username: url"}},
 		{"two passwords", `{` + id + `"url":"mqtt://ann:x@broker","password":"y"}`, []string{"password: url"}},
 		{"a control character", `{"url":"mqtt://broker","client_id":"a\u0007","username":"b\u0000"}`, []string{"client_id: U+0007", "username: U+0000"}},
@@ -68,16 +68,16 @@ func TestConfigureRefuses(t *testing.T) {
 		{"a fractional keep-alive", `{` + url + `"keep_alive":"1500ms"}`, []string{"keep_alive: 1.5s; 65535"}},
 		{"a long keep-alive", `{` + url + `"keep_alive":"65536s"}`, []string{"keep_alive: 18h12m16s; 65535"}},
 		{"a fraction", `{` + url + `"session_expiry":"1.5s"}`, []string{"session_expiry: 1.5s; whole seconds; 4294967294"}},
-		{"for ever", `{` + url + `"session_expiry":"4294967295s"}`, []string{"session_expiry: 4294967294"}},
+		{"an infinite session expiry", `{` + url + `"session_expiry":"4294967295s"}`, []string{"session_expiry: 4294967294"}},
 		{"limits", `{` + url + `"max_packet_size":100,"receive_maximum":0,"publish_window":65536,"qos0_queue":0,"connect_timeout":"1ms"}`,
 			[]string{"max_packet_size: at least 1024", "receive_maximum: at least 1", "publish_window: at most 65279", "qos0_queue: at least 1", "connect_timeout: at least 100ms"}},
-		{"TLS without TLS", `{` + url + `"tls_ca":"a","tls_cert":"b","tls_key":"c","tls_server_name":"d"}`,
+		{"TLS settings with a plain URL", `{` + url + `"tls_ca":"a","tls_cert":"b","tls_key":"c","tls_server_name":"d"}`,
 			[]string{"tls_ca: mqtts", "tls_cert: mqtts", "tls_key: mqtts", "tls_server_name: mqtts"}},
-		{"half a certificate", `{` + id + `"url":"mqtts://broker","tls_cert":"b"}`, []string{"tls_key: tls_cert"}},
-		{"the other half", `{` + id + `"url":"mqtts://broker","tls_key":"b"}`, []string{"tls_cert: tls_key"}},
+		{"a certificate without a key", `{` + id + `"url":"mqtts://broker","tls_cert":"b"}`, []string{"tls_key: tls_cert"}},
+		{"a key without a certificate", `{` + id + `"url":"mqtts://broker","tls_key":"b"}`, []string{"tls_cert: tls_key"}},
 		{"a bad will", `{` + url + `"will":{"topic":"a/+","delay":"1ms","expiry":"1500ms","content_type":"\u0001"}}`,
 			[]string{"will.topic: a/+", "will.content_type: U+0001", "will.delay: whole seconds", "will.expiry: whole seconds"}},
-		{"a will after the session", `{` + url + `"session_expiry":"1m","will":{"topic":"a","delay":"61s"}}`,
+		{"a will delay longer than the session", `{` + url + `"session_expiry":"1m","will":{"topic":"a","delay":"61s"}}`,
 			[]string{"will.delay: is 1m1s; expires after 1m0s; raise session_expiry"}},
 		{"a large will", `{` + url + `"will":{"topic":"a","payload":"` + strings.Repeat("x", 1<<16) + `"}}`, []string{"will.payload: 65536 bytes; 65535"}},
 		{"a bad birth", `{` + url + `"birth":{"topic":"a/+","content_type":"\u0001"}}`, []string{"birth.topic: a/+", "birth.content_type: U+0001"}},
@@ -104,8 +104,7 @@ func TestConfigureRefuses(t *testing.T) {
 	}
 }
 
-// No message about settings shows a password.
-func TestConfigureHidesPasswords(t *testing.T) {
+func TestConfigureErrorsHidePasswords(t *testing.T) {
 	for _, s := range []string{
 		`"url":"mqtt://ann:hunter2@broker:x"`, `"url":"mqtt://ann:hunter2%@broker"`, `"url":"ann:hunter2@broker"`, `"url":"amqp://ann:hunter2@broker"`,
 		`"url":"mqtt://ann:hunter2@broker/x"`, `"url":"mqtt://ann:hunter2/3@broker"`, `"url":"mqtt://ann:hunter2@"`,
@@ -121,11 +120,11 @@ func TestConfigureHidesPasswords(t *testing.T) {
 	}
 }
 
-func TestConfigureTakes(t *testing.T) {
+func TestConfigureAcceptsValidSettings(t *testing.T) {
 	for _, s := range []string{
 		`"url":"mqtt://broker"`, `"url":"MQTT://broker:1883/"`, `"url":"mqtts://broker.example"`, `"url":"mqtt://[::1]"`, `"url":"mqtts://[::1]:8884"`,
 		`"url":"mqtt://ann@127.0.0.1","keep_alive":"0s"`, `"url":"mqtt://ann:p%40ss%2F@broker","keep_alive":"65535s"`, `"url":"mqtt://broker","password":"x"`,
-		`"url":"mqtts://broker","tls_cert":"a.pem","tls_key":"b.pem","tls_ca":"c.pem","tls_server_name":"d"`, // files are read when it connects
+		`"url":"mqtts://broker","tls_cert":"a.pem","tls_key":"b.pem","tls_ca":"c.pem","tls_server_name":"d"`, // the files are not read until Connect
 		`"url":"mqtts://broker","keep_alive":"1s"`,
 		`"url":"mqtt://broker","clean_start":false,"session_expiry":"4294967294s","will":{"topic":"gone","qos":0}`,
 	} {

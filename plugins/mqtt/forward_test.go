@@ -24,17 +24,18 @@ import (
 // hour is an expiry in seconds that outlasts any test.
 const hour = 3600
 
-// startGateway forwards in/+ to out through a second plugin process, in the order of each topic.
+// startGateway starts a service that forwards in/+ to out through a second plugin process. It keeps
+// the order within each topic.
 func startGateway(t *testing.T, b *mosquitto.Broker, uplinkURL, journalPath string) *service {
 	t.Helper()
 	j, err := journal.Open(journalPath)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newServiceWith(t, b, host.WithJournal(j), keptSession)
+	s := newServiceWith(t, b, host.WithJournal(j), persistentSession)
 	s.CloseAtExit(j)
-	uplink := s.Endpoint("uplink", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, at(uplinkURL, b.Name("uplink")))
-	host.Handle[[]byte](s.readsWith("in/+", settings.SubscribeOptions{Filter: true, RetainAsPublished: true}), nil,
+	uplink := s.Endpoint("uplink", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(uplinkURL, b.Name("uplink")))
+	host.Handle[[]byte](s.subscriptionWith("in/+", settings.SubscribeOptions{Filter: true, RetainAsPublished: true}), nil,
 		host.ForwardWith(uplink.To(b.Name("out")), host.Forwarding{Options: settings.PublishOptions{AsReceived: true}}),
 		host.ByKeyFunc(func(m core.Message) string { return m.Name }), host.KeepOrder(), host.MaxAttempts(2), host.StoreDeadLetters())
 	s.Start()
@@ -74,7 +75,7 @@ func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
 	s := startGateway(t, b, uplink.URL(), path)
 	uplink.Refuse()
 	uplink.Cut()
-	// The first message of each topic waits as a stored publish. The others are held.
+	// The first message of each topic is parked in the journal. Later ones are held to keep the order.
 	messages := []mosquitto.Message{
 		{Topic: "in/a", Payload: []byte("stored, expired"), QoS: 1, Expiry: shortExpiry},
 		{Topic: "in/a", Payload: []byte("held, expired"), QoS: 1, Expiry: shortExpiry},
@@ -99,7 +100,7 @@ func TestForwardKeepsRetainAndExpiryThroughTheJournal(t *testing.T) {
 		return slices.ContainsFunc(s.Health().Endpoints, func(e host.EndpointHealth) bool { return e.Name == "uplink" && e.Lost == 2 })
 	})
 	s.Stop()
-	s.codes(nil)
+	s.expectCodes(nil)
 	if len(s.Log.Lines("expired messages were not sent")) == 0 {
 		t.Errorf("the expired forwards are not logged:\n%s", s.Log)
 	}
@@ -125,7 +126,7 @@ func TestAsReceivedWithOtherOptionsAndCarries(t *testing.T) {
 	} {
 		m := servicetest.Message(b.Name("out"), "x", "mqtt-retained", "true")
 		m.Options, m.Carry = options(t, tt.options), tt.carry
-		d.confirmed(m)
+		d.mustPublish(m)
 		servicetest.Expect(t, tt.name, retainAndExpiry(out.Messages(1)), tt.want)
 	}
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// script is a running script of the guide.
+// script is a running shell script from the MQTT guide.
 type script struct {
 	t     *testing.T
 	lines chan string
@@ -60,7 +60,7 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			s.lines <- lines.Text()
 		}
-		_ = cmd.Wait() // it is killed, unless it has ended
+		_ = cmd.Wait() // an error is expected, since the cleanup kills the script
 	}()
 	t.Cleanup(func() {
 		cancel()
@@ -79,7 +79,7 @@ func (s *script) line() string {
 // guideEndpoint attaches the plugin to a service.
 func guideEndpoint(t *testing.T, s *servicetest.Service, b *mosquitto.Broker, client string) *host.Endpoint {
 	t.Helper()
-	return s.Endpoint(client, host.Plugin{Name: "mqtt", Path: pluginPath(t)}, at(b.URL(), client))
+	return s.Endpoint(client, host.Plugin{Name: "mqtt", Path: pluginPath(t)}, settingsFor(b.URL(), client))
 }
 
 func TestGuideFirstSteps(t *testing.T) {
@@ -147,8 +147,7 @@ func TestGuideAnswer(t *testing.T) {
 	s.Stop()
 }
 
-// Two members of a group share what is published.
-func TestGuideShare(t *testing.T) {
+func TestGuideGroupMembersShareMessages(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{})
 	s := servicetest.New(t)

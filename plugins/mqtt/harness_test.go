@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// atExit stops what the tests share.
+// atExit holds the functions that stop shared brokers after the last test.
 var atExit []func()
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,7 @@ func pluginPath(t *testing.T) string {
 	return programtest.Path(t, "github.com/longshore-go/longshore/plugins/mqtt/longshore-transport-mqtt")
 }
 
-// killPlugin ends the process that a line of the log tells of as kill -9 does.
+// killPlugin sends SIGKILL to the process whose pid appears in a log line.
 func killPlugin(t *testing.T, line string) {
 	t.Helper()
 	var pid int
@@ -44,14 +44,14 @@ func killPlugin(t *testing.T, line string) {
 	}
 }
 
-// kept are settings with a session that the server keeps.
-func kept(set settings.Settings) settings.Settings {
+// persistent returns set with a persistent session.
+func persistent(set settings.Settings) settings.Settings {
 	set.CleanStart, set.SessionExpiry = new(false), core.Duration(time.Hour)
 	return set
 }
 
-// keptSession has the server keep the session over a reconnect.
-func keptSession(s *settings.Settings) {
+// persistentSession enables a persistent session in s.
+func persistentSession(s *settings.Settings) {
 	s.CleanStart, s.SessionExpiry = new(false), core.Duration(time.Hour)
 }
 

@@ -25,7 +25,7 @@ func TestHiveMQ(t *testing.T) {
 
 	// Most consumer cases hold a message while they wait for more, which stalls HiveMQ.
 	t.Run("conformance", func(t *testing.T) {
-		runConformance(t, broker.Address, keptSession, settings.SubscribeOptions{},
+		runConformance(t, broker.Address, persistentSession, settings.SubscribeOptions{},
 			"^(inspect/|request/|publish/(receipts|order|confirms|flush|half-close|headers|payload))")
 	})
 
@@ -35,8 +35,8 @@ func TestHiveMQ(t *testing.T) {
 		d := connectAs(t, url, "")
 		exact := d.subscribe(registration(t, "overlap/a", settings.SubscribeOptions{}))
 		wildcard := d.subscribe(registration(t, "overlap/#", settings.SubscribeOptions{Filter: true}))
-		d.confirmed(servicetest.Message("overlap/a", "x"))
-		servicetest.Expect(t, "deliveries", texts([]pluginapi.Delivery{d.one(exact), d.one(wildcard)}), "x", "x")
+		d.mustPublish(servicetest.Message("overlap/a", "x"))
+		servicetest.Expect(t, "deliveries", texts([]pluginapi.Delivery{d.receiveOne(exact), d.receiveOne(wildcard)}), "x", "x")
 	})
 
 	t.Run("Latin-1 text is retried and dead-lettered", func(t *testing.T) {
@@ -45,9 +45,9 @@ func TestHiveMQ(t *testing.T) {
 		peer := connectAs(t, url, "")
 		dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 		s.Start()
-		peer.confirmed(servicetest.Message("latin", "caf\xe9", "content-type", "text/plain; charset=iso-8859-1"))
+		peer.mustPublish(servicetest.Message("latin", "caf\xe9", "content-type", "text/plain; charset=iso-8859-1"))
 		s.AwaitRuns(2)
-		servicetest.Expect(t, "dead letter", []string{string(peer.one(dead).Message.Payload)}, "caf\xe9")
+		servicetest.Expect(t, "dead letter", []string{string(peer.receiveOne(dead).Message.Payload)}, "caf\xe9")
 		s.Stop()
 	})
 
@@ -55,15 +55,15 @@ func TestHiveMQ(t *testing.T) {
 		for qos := 1; qos <= 2; qos++ {
 			name := fmt.Sprint("resume", qos)
 			r := registration(t, name, settings.SubscribeOptions{QoS: &qos})
-			d := opened(t, kept(at(url, name)), usage(r))
+			d := opened(t, persistent(settingsFor(url, name)), usage(r))
 			s := d.subscribe(r)
-			d.confirmed(servicetest.Message(name, "acked"))
-			d.ack(s, d.one(s))
-			d.confirmed(outgoing(t, name, 1, settings.PublishOptions{QoS: &qos})...)
-			d.one(s)
+			d.mustPublish(servicetest.Message(name, "acked"))
+			d.ack(s, d.receiveOne(s))
+			d.mustPublish(outgoing(t, name, 1, settings.PublishOptions{QoS: &qos})...)
+			d.receiveOne(s)
 			d.close()
 
-			d = opened(t, kept(at(url, name)), usage(r))
+			d = opened(t, persistent(settingsFor(url, name)), usage(r))
 			got, _ := d.receive(d.subscribe(r), 1)
 			servicetest.Expect(t, "redelivered", texts(got), "0")
 		}
@@ -72,17 +72,17 @@ func TestHiveMQ(t *testing.T) {
 	t.Run("one unacked message stalls delivery", func(t *testing.T) {
 		d := connectAs(t, url, "")
 		s := d.subscribe(registration(t, "stall", settings.SubscribeOptions{}))
-		d.confirmed(servicetest.Message("stall", "first"))
-		first := d.one(s)
-		d.confirmed(outgoing(t, "stall", 59, settings.PublishOptions{})...)
+		d.mustPublish(servicetest.Message("stall", "first"))
+		first := d.receiveOne(s)
+		d.mustPublish(outgoing(t, "stall", 59, settings.PublishOptions{})...)
 		ctx, cancel := context.WithTimeout(d.ctx, time.Second)
 		defer cancel()
 		if b, _ := s.Receive(ctx, servicetest.AmpleRoom); len(b.Deliveries) > 0 {
-			t.Fatalf("got %d messages behind an unacked one; update the manual", len(b.Deliveries))
+			t.Fatalf("got %d messages while one was unacked; update the manual", len(b.Deliveries))
 		}
 		d.ack(s, first)
 		for range 59 {
-			d.ack(s, d.one(s))
+			d.ack(s, d.receiveOne(s))
 		}
 	})
 }

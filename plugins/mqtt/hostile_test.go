@@ -22,27 +22,27 @@ import (
 // hostile is a server that misbehaves on its second connection and is correct on
 // all others.
 type hostile struct {
-	t      *testing.T
-	ln     net.Listener
-	manner func(*guest)
+	t         *testing.T
+	ln        net.Listener
+	misbehave func(*serverConn)
 
 	mu    sync.Mutex
 	all   []net.Conn
 	ended sync.WaitGroup
 }
 
-// guest is one connection of its.
-type guest struct {
+// serverConn is the server's end of one connection.
+type serverConn struct {
 	net.Conn
 }
 
-func newHostile(t *testing.T, manner func(*guest)) *hostile {
+func newHostile(t *testing.T, misbehave func(*serverConn)) *hostile {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &hostile{t: t, ln: ln, manner: manner}
+	h := &hostile{t: t, ln: ln, misbehave: misbehave}
 	h.ended.Go(h.accept)
 	t.Cleanup(func() {
 		ln.Close()
@@ -67,22 +67,22 @@ func (h *hostile) accept() {
 		h.mu.Unlock()
 		h.ended.Go(func() {
 			defer nc.Close()
-			g := &guest{Conn: nc}
+			g := &serverConn{Conn: nc}
 			if g.next() == nil {
 				return
 			}
 			if n == 2 {
-				h.manner(g)
+				h.misbehave(g)
 				return
 			}
-			g.say("\x20\x03\x00\x00\x00")
-			g.honest(n == 1)
+			g.write("\x20\x03\x00\x00\x00")
+			g.serveCorrectly(n == 1)
 		})
 	}
 }
 
 // next returns the next packet, or nil when the connection ends.
-func (g *guest) next() *packets.ControlPacket {
+func (g *serverConn) next() *packets.ControlPacket {
 	p, _ := packets.ReadPacket(g.Conn)
 	return p
 }
@@ -92,38 +92,37 @@ func ackPacket(typ byte, id uint16, rest string) string {
 	return framed(typ<<4|packets.NewControlPacket(typ).Flags, string(binary.BigEndian.AppendUint16(nil, id))+rest)
 }
 
-func (g *guest) say(s string) error {
+func (g *serverConn) write(s string) error {
 	_, err := io.WriteString(g.Conn, s)
 	return err
 }
 
-// lingers reads until the client ends the connection, or has had time for all that
-// was sent.
-func (g *guest) lingers() {
+// drainBriefly discards input until the client disconnects, or has had 200 ms to process what was sent.
+func (g *serverConn) drainBriefly() {
 	_ = g.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
-	g.hangs()
+	g.drain()
 }
 
-// hangs reads until the client ends the connection.
-func (g *guest) hangs() { _, _ = io.Copy(io.Discard, g.Conn) }
+// drain discards input until the client disconnects.
+func (g *serverConn) drain() { _, _ = io.Copy(io.Discard, g.Conn) }
 
-// publishOf is a PUBLISH to t with properties.
+// publishOf encodes a PUBLISH packet for the topic "t".
 func publishOf(qos, flags byte, id uint16, payload, properties string) string {
 	body := []byte("\x00\x01t")
 	if qos > 0 {
 		body = binary.BigEndian.AppendUint16(body, id)
 	}
-	body = append(body, sizeOf(len(properties))...)
+	body = append(body, varint(len(properties))...)
 	body = append(body, properties...)
 	body = append(body, payload...)
 	return framed(packets.PUBLISH<<4|qos<<1|flags, string(body))
 }
 
 func framed(head byte, body string) string {
-	return string(append(append([]byte{head}, sizeOf(len(body))...), body...))
+	return string(append(append([]byte{head}, varint(len(body))...), body...))
 }
 
-func sizeOf(n int) []byte {
+func varint(n int) []byte {
 	var b []byte
 	for {
 		x := byte(n & 0x7F)
@@ -135,9 +134,9 @@ func sizeOf(n int) []byte {
 	}
 }
 
-// honest answers as a server should, and sends "good" behind a SUBSCRIBE. The first
-// connection it ends then.
-func (g *guest) honest(first bool) {
+// serveCorrectly acts as a correct server. After a SUBACK it publishes "good", or closes the
+// connection if first is true.
+func (g *serverConn) serveCorrectly(first bool) {
 	for {
 		p := g.next()
 		if p == nil {
@@ -145,95 +144,95 @@ func (g *guest) honest(first bool) {
 		}
 		switch p.Type {
 		case packets.SUBSCRIBE:
-			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01"))
+			_ = g.write(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01"))
 			if first {
 				return
 			}
-			_ = g.say(publishOf(1, 0, 7, "good", ""))
+			_ = g.write(publishOf(1, 0, 7, "good", ""))
 		case packets.UNSUBSCRIBE:
-			_ = g.say(ackPacket(packets.UNSUBACK, p.PacketID(), "\x00\x00"))
+			_ = g.write(ackPacket(packets.UNSUBACK, p.PacketID(), "\x00\x00"))
 		case packets.PUBLISH:
 			q := p.Content.(*packets.Publish)
 			switch q.QoS {
 			case 1:
-				_ = g.say(ackPacket(packets.PUBACK, q.PacketID, ""))
+				_ = g.write(ackPacket(packets.PUBACK, q.PacketID, ""))
 			case 2:
-				_ = g.say(ackPacket(packets.PUBREC, q.PacketID, ""))
+				_ = g.write(ackPacket(packets.PUBREC, q.PacketID, ""))
 			}
 		case packets.PUBREL:
-			_ = g.say(ackPacket(packets.PUBCOMP, p.PacketID(), ""))
+			_ = g.write(ackPacket(packets.PUBCOMP, p.PacketID(), ""))
 		case packets.PINGREQ:
-			_ = g.say("\xd0\x00")
+			_ = g.write("\xd0\x00")
 		}
 	}
 }
 
 const accepted = "\x20\x03\x00\x00\x00"
 
-// manners are the ways in which a server misbehaves. Package client tests malformed
-// packets and handshakes.
-func manners() map[string]func(*guest) {
-	return map[string]func(*guest){
-		"ends at once": func(g *guest) { _ = g.say(accepted) },
-		"too few codes": func(g *guest) {
-			_ = g.say(accepted)
+// misbehaviors returns the ways in which the server misbehaves. Malformed packets and handshakes are
+// tested in package client.
+func misbehaviors() map[string]func(*serverConn) {
+	return map[string]func(*serverConn){
+		"closes after CONNACK": func(g *serverConn) { _ = g.write(accepted) },
+		"too few codes": func(g *serverConn) {
+			_ = g.write(accepted)
 			p := g.next()
-			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00"))
-			g.hangs()
+			_ = g.write(ackPacket(packets.SUBACK, p.PacketID(), "\x00"))
+			g.drain()
 		},
-		"too many codes": func(g *guest) {
-			_ = g.say(accepted)
+		"too many codes": func(g *serverConn) {
+			_ = g.write(accepted)
 			p := g.next()
-			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01\x01"))
-			g.hangs()
+			_ = g.write(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x01\x01"))
+			g.drain()
 		},
-		"strange codes": func(g *guest) {
-			_ = g.say(accepted)
+		"strange codes": func(g *serverConn) {
+			_ = g.write(accepted)
 			p := g.next()
-			_ = g.say(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x55"))
-			g.lingers()
+			_ = g.write(ackPacket(packets.SUBACK, p.PacketID(), "\x00\x55"))
+			g.drainBriefly()
 		},
-		"answers to nothing": func(g *guest) {
-			_ = g.say(accepted)
+		"acks for unknown packets": func(g *serverConn) {
+			_ = g.write(accepted)
 			for id := uint16(1); id < 500; id++ {
 				for _, typ := range []byte{packets.PUBACK, packets.PUBREC, packets.PUBCOMP} {
-					_ = g.say(ackPacket(typ, id*100, ""))
+					_ = g.write(ackPacket(typ, id*100, ""))
 				}
 			}
-			g.lingers()
+			g.drainBriefly()
 		},
-		"PUBREL without end": func(g *guest) {
-			g.floods(func(i int) string { return ackPacket(packets.PUBREL, uint16(i)|1, "") })
+		"flood of PUBREL": func(g *serverConn) {
+			g.flood(func(i int) string { return ackPacket(packets.PUBREL, uint16(i)|1, "") })
 		},
-		"DUP without end": func(g *guest) { g.floods(func(int) string { return publishOf(2, 8, 3, "dup", "") }) },
-		"PUBREC without end": func(g *guest) {
-			g.floods(func(i int) string { return ackPacket(packets.PUBREC, uint16(i)|1, "") })
+		"flood of DUP": func(g *serverConn) { g.flood(func(int) string { return publishOf(2, 8, 3, "dup", "") }) },
+		"flood of PUBREC": func(g *serverConn) {
+			g.flood(func(i int) string { return ackPacket(packets.PUBREC, uint16(i)|1, "") })
 		},
-		"QoS 0 without end": func(g *guest) { g.floods(func(int) string { return publishOf(0, 0, 0, "flood", "") }) },
-		"QoS 1 without end": func(g *guest) { g.floods(func(i int) string { return publishOf(1, 0, uint16(i)|1, "flood", "") }) },
-		"large without end": func(g *guest) {
-			g.floods(func(i int) string { return publishOf(1, 0, uint16(i)|1, strings.Repeat("x", 100<<10), "") })
+		"flood of QoS 0": func(g *serverConn) { g.flood(func(int) string { return publishOf(0, 0, 0, "flood", "") }) },
+		"flood of QoS 1": func(g *serverConn) { g.flood(func(i int) string { return publishOf(1, 0, uint16(i)|1, "flood", "") }) },
+		"flood of large messages": func(g *serverConn) {
+			g.flood(func(i int) string { return publishOf(1, 0, uint16(i)|1, strings.Repeat("x", 100<<10), "") })
 		},
-		"identifiers of nobody": func(g *guest) {
-			_ = g.say(accepted + publishOf(1, 0, 1, "nobody's", "\x0b\x01\x0b\xff\xff\xff\x7f"+strings.Repeat("\x0b\x05", 100)))
-			g.lingers()
+		"unknown subscription identifiers": func(g *serverConn) {
+			_ = g.write(accepted + publishOf(1, 0, 1, "nobody's", "\x0b\x01\x0b\xff\xff\xff\x7f"+strings.Repeat("\x0b\x05", 100)))
+			g.drainBriefly()
 		},
-		"many properties": func(g *guest) {
-			_ = g.say(accepted + publishOf(1, 0, 1, "many", strings.Repeat("\x26\x00\x01n\x00\x01v", 100_000)))
-			g.lingers()
+		"many properties": func(g *serverConn) {
+			_ = g.write(accepted + publishOf(1, 0, 1, "many", strings.Repeat("\x26\x00\x01n\x00\x01v", 100_000)))
+			g.drainBriefly()
 		},
-		"session out of nowhere": func(g *guest) { _ = g.say("\x20\x03\x01\x00\x00"); g.honest(true) },
-		"small limits": func(g *guest) {
-			_ = g.say("\x20\x0d\x00\x00\x0a\x27\x00\x00\x00\x01\x21\x00\x01\x24\x00")
-			g.honest(true)
+		"unexpected session present": func(g *serverConn) { _ = g.write("\x20\x03\x01\x00\x00"); g.serveCorrectly(true) },
+		"small limits": func(g *serverConn) {
+			_ = g.write("\x20\x0d\x00\x00\x0a\x27\x00\x00\x00\x01\x21\x00\x01\x24\x00")
+			g.serveCorrectly(true)
 		},
-		"receive maximum 0": func(g *guest) { _ = g.say("\x20\x06\x00\x00\x03\x21\x00\x00"); g.hangs() },
+		"receive maximum 0": func(g *serverConn) { _ = g.write("\x20\x06\x00\x00\x03\x21\x00\x00"); g.drain() },
 	}
 }
 
-// floods sends without an end, and reads nothing.
-func (g *guest) floods(next func(i int) string) {
-	_ = g.say(accepted)
+// flood sends the packets that next returns for half a second, without reading.
+func (g *serverConn) flood(next func(i int) string) {
+	_ = g.write(accepted)
 	var b strings.Builder
 	limit := time.Now().Add(time.Second / 2)
 	for i := 0; time.Now().Before(limit); {
@@ -243,22 +242,22 @@ func (g *guest) floods(next func(i int) string) {
 			b.WriteString(next(i))
 		}
 		_ = g.SetWriteDeadline(limit)
-		if g.say(b.String()) != nil {
+		if g.write(b.String()) != nil {
 			return
 		}
 	}
 }
 
-// Whatever a server does, the endpoint comes back when it behaves, what is published
-// has its receipt, and memory is bounded.
+// After any misbehavior, the endpoint recovers on the next connection, every publish gets a receipt,
+// and memory stays bounded.
 func TestHostileServers(t *testing.T) {
 	t.Parallel()
-	for name, manner := range manners() {
+	for name, misbehave := range misbehaviors() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := newHostile(t, manner)
+			h := newHostile(t, misbehave)
 			r := registration(t, "t", settings.SubscribeOptions{})
-			set := at("mqtt://"+h.ln.Addr().String(), "svc")
+			set := settingsFor("mqtt://"+h.ln.Addr().String(), "svc")
 			smallPackets(&set)
 			d := opened(t, set, usage(r))
 			s := d.subscribe(r)
@@ -276,7 +275,7 @@ func TestHostileServers(t *testing.T) {
 				if b.Memory != nil {
 					b.Memory.Release()
 				}
-				if n := inUse(); n > most {
+				if n := heapInUse(); n > maxHeap {
 					t.Fatalf("%d MiB in use", n>>20)
 				}
 			}
@@ -290,10 +289,10 @@ func TestHostileServers(t *testing.T) {
 	}
 }
 
-// most is what several servers that flood may have in queues and buffers together.
-const most = 512 << 20
+// maxHeap is the heap limit for all the parallel flood tests together.
+const maxHeap = 512 << 20
 
-func inUse() uint64 {
+func heapInUse() uint64 {
 	sample := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(sample)
 	return sample[0].Value.Uint64()

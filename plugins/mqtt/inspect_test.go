@@ -17,18 +17,18 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// nowhere are settings of an endpoint that is not connected.
-func nowhere() settings.Settings {
+// offlineSettings returns settings for an endpoint that is never connected.
+func offlineSettings() settings.Settings {
 	return settings.Settings{URL: "mqtt://127.0.0.1:1", ClientID: "shop"}
 }
 
-// configure configures an endpoint that logs nowhere.
+// configure configures an endpoint without a log.
 func configure(t testing.TB, set settings.Settings) pluginapi.Endpoint {
 	t.Helper()
 	return servicetest.Configure(t, mqtt.New(), set, nil, nil)
 }
 
-// registration is one with options.
+// registration returns a Registration with the encoded options o.
 func registration(t testing.TB, name string, o settings.SubscribeOptions) pluginapi.Registration {
 	t.Helper()
 	options, err := pluginapi.EncodeOptions(o)
@@ -38,7 +38,7 @@ func registration(t testing.TB, name string, o settings.SubscribeOptions) plugin
 	return pluginapi.Registration{Name: name, Options: options}
 }
 
-// usage is that of a service with these subscriptions.
+// usage numbers the registrations and returns them as a Usage.
 func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 	for i := range rs {
 		rs[i].ID = uint32(i)
@@ -46,9 +46,9 @@ func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 	return pluginapi.Usage{Registrations: rs}
 }
 
-// finds says what is wrong with findings that should be one which names all
-// words.
-func finds(got []pluginapi.Finding, warning bool, words string) string {
+// checkFinding returns "" if got is a single finding that contains all words, which are separated by
+// "; ". Otherwise it describes the mismatch.
+func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
 	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
 		return fmt.Sprintf("got %+v", got)
 	}
@@ -60,13 +60,12 @@ func finds(got []pluginapi.Finding, warning bool, words string) string {
 	return ""
 }
 
-// What a subscription can do depends on its QoS, its kind of name, and whether
-// the server keeps the session.
+// A subscription's profiles depend on its QoS, on whether it is a filter, and on session persistence.
 func TestInspectProfiles(t *testing.T) {
-	kept := kept(nowhere())
-	resumed := nowhere()
+	resumable := persistent(offlineSettings())
+	resumed := offlineSettings()
 	resumed.SessionExpiry = core.Duration(3600e9)
-	reused := nowhere()
+	reused := offlineSettings()
 	reused.CleanStart = new(false)
 	lost := core.Capabilities{Ack: core.AckSingle, Address: "jobs", Order: core.OrderTotal}
 	returning := lost
@@ -79,16 +78,16 @@ func TestInspectProfiles(t *testing.T) {
 		o    settings.SubscribeOptions
 		want []core.Capabilities
 	}{
-		{"by default", nowhere(), "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
-		{"kept", kept, "jobs", settings.SubscribeOptions{}, []core.Capabilities{returning, without}},
-		{"kept, QoS 2", kept, "jobs", settings.SubscribeOptions{QoS: new(2)}, []core.Capabilities{returning, without}},
+		{"by default", offlineSettings(), "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
+		{"persistent", resumable, "jobs", settings.SubscribeOptions{}, []core.Capabilities{returning, without}},
+		{"persistent, QoS 2", resumable, "jobs", settings.SubscribeOptions{QoS: new(2)}, []core.Capabilities{returning, without}},
 		{"an expiry alone", resumed, "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
 		{"clean_start alone", reused, "jobs", settings.SubscribeOptions{}, []core.Capabilities{lost, without}},
-		{"QoS 0", kept, "jobs", settings.SubscribeOptions{QoS: new(0)}, []core.Capabilities{without}},
-		{"shared", kept, "jobs", settings.SubscribeOptions{Group: "workers"}, []core.Capabilities{returning, without}},
-		{"a filter", kept, "jobs/+", settings.SubscribeOptions{Filter: true}, []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume}, {}}},
-		{"a filter without wildcards", nowhere(), "jobs", settings.SubscribeOptions{Filter: true}, []core.Capabilities{{Ack: core.AckSingle}, {}}},
-		{"nothing local", nowhere(), "jobs", settings.SubscribeOptions{NoLocal: true, QoS: new(0)}, []core.Capabilities{{Order: core.OrderTotal}}},
+		{"QoS 0", resumable, "jobs", settings.SubscribeOptions{QoS: new(0)}, []core.Capabilities{without}},
+		{"shared", resumable, "jobs", settings.SubscribeOptions{Group: "workers"}, []core.Capabilities{returning, without}},
+		{"a filter", resumable, "jobs/+", settings.SubscribeOptions{Filter: true}, []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume}, {}}},
+		{"a filter without wildcards", offlineSettings(), "jobs", settings.SubscribeOptions{Filter: true}, []core.Capabilities{{Ack: core.AckSingle}, {}}},
+		{"no_local", offlineSettings(), "jobs", settings.SubscribeOptions{NoLocal: true, QoS: new(0)}, []core.Capabilities{{Order: core.OrderTotal}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for i := range tt.want {
@@ -101,7 +100,7 @@ func TestInspectProfiles(t *testing.T) {
 			ceilings := mqtt.New().Describe().Ceilings
 			for _, p := range got.Profiles {
 				if p.Address != "" {
-					p.Address = ceilings[0].Address // stands for any
+					p.Address = ceilings[0].Address // the ceiling's address is a placeholder for any address
 				}
 				if p.Wider(ceilings[0]) != "" && p.Wider(ceilings[1]) != "" && p.Wider(ceilings[2]) != "" {
 					t.Errorf("%+v is wider than every ceiling", p)
@@ -111,11 +110,10 @@ func TestInspectProfiles(t *testing.T) {
 	}
 }
 
-// Copies of what a filter delivers need a destination: the engine refuses the
-// rest.
+// A filter is not a topic that copies can be published to, so core.Check requires RetryTo.
 func TestInspectFilterNeedsRetryDestination(t *testing.T) {
 	for row, o := range map[string]settings.SubscribeOptions{"filter": {Filter: true}, "shared filter": {Filter: true, Group: "g"}} {
-		got := configure(t, nowhere()).Inspect(usage(registration(t, "a/+", o))).Registrations[0]
+		got := configure(t, offlineSettings()).Inspect(usage(registration(t, "a/+", o))).Registrations[0]
 		for _, p := range []core.Policy{{}, {MaxAttempts: 3}} {
 			found := core.Check(p, got.Profiles, core.Route{}, core.Route{}, core.Declared{Cap: p.MaxAttempts > 0})
 			if len(found) == 0 || found[0].Warning || found[0].Option != "RetryTo" {
@@ -130,7 +128,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	for _, tt := range []struct {
 		name, reg string
 		o         settings.SubscribeOptions
-		words     string // of the finding
+		words     string // expected in the finding
 	}{
 		{"+ in a topic", "a/+", settings.SubscribeOptions{}, "name; a/+; filter: true"},
 		{"# in a topic", "#", settings.SubscribeOptions{}, "name; #; filter: true"},
@@ -145,37 +143,36 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"/ in a group", "a", settings.SubscribeOptions{Group: "g/h"}, "group; g/h; without /"},
 		{"+ in a group", "a", settings.SubscribeOptions{Group: "g+"}, "group; g+; without /"},
 		{"# in a group", "a/+", settings.SubscribeOptions{Filter: true, Group: "#"}, "group; #; without /"},
-		{"nothing local in a group", "a", settings.SubscribeOptions{Group: "g", NoLocal: true}, "no_local; a; g; remove"},
+		{"no_local in a group", "a", settings.SubscribeOptions{Group: "g", NoLocal: true}, "no_local; a; g; remove"},
 		{"a bad connection", "a", settings.SubscribeOptions{Connection: "x\x00"}, "connection; U+0000; client id"},
 		{"QoS 3", "a", settings.SubscribeOptions{QoS: new(3)}, "qos; at most 2"},
 		{"no such handling", "a", settings.SubscribeOptions{RetainHandling: "once"}, "retain_handling; once; always; never"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := configure(t, nowhere()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
-			if wrong := finds(got[0].Findings, false, tt.words); wrong != "" {
+			got := configure(t, offlineSettings()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
+			if wrong := checkFinding(got[0].Findings, false, tt.words); wrong != "" {
 				t.Error(wrong)
 			}
 		})
 	}
-	// An empty group given as such is another thing than none.
+	// An explicit empty group is an error, unlike an omitted one.
 	empty := pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(`{"group":""}`))}
-	got := configure(t, nowhere()).Inspect(usage(empty)).Registrations
-	if wrong := finds(got[0].Findings, false, "group; at least 1"); wrong != "" {
+	got := configure(t, offlineSettings()).Inspect(usage(empty)).Registrations
+	if wrong := checkFinding(got[0].Findings, false, "group; at least 1"); wrong != "" {
 		t.Errorf("empty group: %s", wrong)
 	}
 }
 
-// collision are two topics with one subscription identifier.
+// collision holds two topics that hash to the same subscription identifier.
 var collision = [...]string{"t/4458", "t/78842"}
 
-// A connection subscribes to a filter once: its subscriptions take turns, and
-// must want the same of the server.
+// A connection subscribes to each filter only once, so subscriptions that share one need equal options.
 func TestInspectSameFilter(t *testing.T) {
 	plain := settings.SubscribeOptions{}
 	for _, tt := range []struct {
 		name          string
 		first, second pluginapi.Registration
-		words         string // of the second one's finding, "" = none
+		words         string // expected in the second registration's finding; "" means no finding
 	}{
 		{"alike", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(1), RetainHandling: "new"}), ""},
 		{"topic and filter", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{Filter: true}), ""},
@@ -185,25 +182,25 @@ func TestInspectSameFilter(t *testing.T) {
 		{"one in a group", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Group: "g"}), ""},
 		{"two groups", registration(t, "a", settings.SubscribeOptions{Group: "g"}), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Group: "h"}), ""},
 		{"two connections", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(2), Connection: "b"}), ""},
-		{"overlapping", registration(t, "a/b", plain), registration(t, "a/#", settings.SubscribeOptions{QoS: new(2), Filter: true}), ""}, // known when connected
+		{"overlapping", registration(t, "a/b", plain), registration(t, "a/#", settings.SubscribeOptions{QoS: new(2), Filter: true}), ""}, // can only be checked after connecting
 		{"one identifier", registration(t, collision[0], plain), registration(t, collision[1], plain), collision[0] + "; " + collision[1] + "; identifier; connection"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := configure(t, nowhere()).Inspect(usage(tt.first, tt.second)).Registrations
+			got := configure(t, offlineSettings()).Inspect(usage(tt.first, tt.second)).Registrations
 			if len(atStartup(got[0].Findings)) > 0 {
 				t.Errorf("the first: %+v", got[0].Findings)
 			}
-			if wrong := finds(atStartup(got[1].Findings), false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(atStartup(got[1].Findings)) > 0 {
+			if wrong := checkFinding(atStartup(got[1].Findings), false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(atStartup(got[1].Findings)) > 0 {
 				t.Errorf("the second: %+v", got[1].Findings)
 			}
 		})
 	}
 }
 
-// Subscriptions of one connection share what may be unsettled on it.
+// Subscriptions on one connection share its limit on unacked messages.
 func TestInspectShares(t *testing.T) {
 	own := settings.SubscribeOptions{Connection: "own"}
-	got := configure(t, nowhere()).Inspect(usage(
+	got := configure(t, offlineSettings()).Inspect(usage(
 		registration(t, "a", settings.SubscribeOptions{}), registration(t, "+", settings.SubscribeOptions{}), registration(t, "b", own),
 		registration(t, "c", settings.SubscribeOptions{}), registration(t, "d", own), registration(t, "e", settings.SubscribeOptions{Connection: "alone"}),
 	)).Registrations
@@ -214,8 +211,7 @@ func TestInspectShares(t *testing.T) {
 	}
 }
 
-// Who gets what is published to a topic.
-func TestInspectDestinations(t *testing.T) {
+func TestInspectListsSubscriptionsThatReceiveADestination(t *testing.T) {
 	filter := func(o settings.SubscribeOptions) settings.SubscribeOptions { o.Filter = true; return o }
 	plain := settings.SubscribeOptions{}
 	u := usage(
@@ -248,7 +244,7 @@ func TestInspectDestinations(t *testing.T) {
 		{"$SYS/x", pluginapi.PurposeApplication, nil, nil, nil},
 	} {
 		u.Destinations = []pluginapi.Target{{Name: tt.name, Purpose: tt.purpose, For: tt.users}}
-		got := configure(t, nowhere()).Inspect(u).Destinations[0]
+		got := configure(t, offlineSettings()).Inspect(u).Destinations[0]
 		if diff := cmp.Diff(tt.to, got.ReturnsTo); diff != "" || len(atStartup(got.Findings)) > 0 {
 			t.Errorf("%s for %v of %v: %s %+v", tt.name, tt.purpose, tt.users, diff, got.Findings)
 		}
@@ -258,24 +254,24 @@ func TestInspectDestinations(t *testing.T) {
 	}
 }
 
-// A receipt means that the server has the message, but for one of QoS 0; it is
-// kept for those that are away where their session is.
+// Above QoS 0, a receipt means that the server has stored the message. The server keeps it for an
+// offline subscriber only if that subscriber's session is persistent.
 func TestInspectPublishing(t *testing.T) {
-	kept := kept(nowhere())
-	kept.MaxPacketSize = 64 << 10
+	resumable := persistent(offlineSettings())
+	resumable.MaxPacketSize = 64 << 10
 	for _, tt := range []struct {
 		name string
 		set  settings.Settings
 		o    settings.PublishOptions
-		qos  int // of who reads it, -1: nobody here
+		qos  int // the QoS of this service's subscription to the topic, or -1 if it has none
 		want core.Publishing
 	}{
-		{"elsewhere", nowhere(), settings.PublishOptions{}, -1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
-		{"elsewhere, QoS 0", nowhere(), settings.PublishOptions{QoS: new(0)}, -1, core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
-		{"here", nowhere(), settings.PublishOptions{}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: mqtt.MaxMessage}},
-		{"here, retained", nowhere(), settings.PublishOptions{Retain: true}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
-		{"here, kept", kept, settings.PublishOptions{QoS: new(2)}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 64<<10 - 512}},
-		{"here, kept, QoS 0", kept, settings.PublishOptions{}, 0, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: 64<<10 - 512}},
+		{"elsewhere", offlineSettings(), settings.PublishOptions{}, -1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
+		{"elsewhere, QoS 0", offlineSettings(), settings.PublishOptions{QoS: new(0)}, -1, core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
+		{"here", offlineSettings(), settings.PublishOptions{}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: mqtt.MaxMessage}},
+		{"here, retained", offlineSettings(), settings.PublishOptions{Retain: true}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: mqtt.MaxMessage}},
+		{"here, persistent", resumable, settings.PublishOptions{QoS: new(2)}, 1, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, MaxBytes: 64<<10 - 512}},
+		{"here, persistent, QoS 0", resumable, settings.PublishOptions{}, 0, core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainNothing, MaxBytes: 64<<10 - 512}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var u pluginapi.Usage
@@ -310,19 +306,18 @@ func TestInspectRefusesDestinations(t *testing.T) {
 		{"a", `{"ttl":"1s"}`, "ttl; not known"},
 	} {
 		for _, p := range []pluginapi.Purpose{pluginapi.PurposeApplication, pluginapi.PurposeRetry, pluginapi.PurposeDeadLetter} {
-			got := configure(t, nowhere()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
+			got := configure(t, offlineSettings()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 				{Name: tt.name, Purpose: p, Options: pluginapi.NewOptions([]byte(tt.options))},
 			}}).Destinations[0]
-			if wrong := finds(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
+			if wrong := checkFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
 				t.Errorf("%q %s for %v: %s, returns to %v", tt.name, tt.options, p, wrong, got.ReturnsTo)
 			}
 		}
 	}
 }
 
-// The last Inspect counts.
-func TestInspectAgain(t *testing.T) {
-	e := configure(t, nowhere())
+func TestInspectReplacesThePreviousUsage(t *testing.T) {
+	e := configure(t, offlineSettings())
 	u := usage(registration(t, "a", settings.SubscribeOptions{}), registration(t, "b", settings.SubscribeOptions{}))
 	u.Destinations = []pluginapi.Target{{Name: "a"}, {Name: "b"}}
 	first := e.Inspect(u)
@@ -336,7 +331,7 @@ func TestInspectAgain(t *testing.T) {
 	}
 }
 
-// atStartup returns the findings that a host acts on at startup, which leaves out mere risks.
+// atStartup returns the findings that a host acts on at startup. It omits those that are only risks.
 func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

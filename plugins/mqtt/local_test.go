@@ -29,7 +29,7 @@ func localService(t *testing.T, b *mosquitto.Broker, client, journalPath string)
 		opts = append(opts, host.WithJournal(j))
 	}
 	s := servicetest.New(t, opts...)
-	return s, s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(b.URL(), b.Name(client))))
+	return s, s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor(b.URL(), b.Name(client))))
 }
 
 func TestLocalRetriesDoNotReachOtherSubscribers(t *testing.T) {

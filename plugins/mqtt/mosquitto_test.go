@@ -43,7 +43,7 @@ func newService(t *testing.T, b *mosquitto.Broker, changes ...func(*settings.Set
 func newServiceWith(t *testing.T, b *mosquitto.Broker, option host.Option, changes ...func(*settings.Settings)) *service {
 	t.Helper()
 	s := &service{Service: servicetest.New(t, option), t: t, b: b}
-	set := at(b.URL(), b.Name(clientID))
+	set := settingsFor(b.URL(), b.Name(clientID))
 	for _, change := range changes {
 		change(&set)
 	}
@@ -62,13 +62,13 @@ func receiveMaximum(n int) func(*settings.Settings) {
 
 func cleanSession(*settings.Settings) {}
 
-// reads returns a subscription to a topic.
-func (s *service) reads(topic string, qos int, more ...host.SubscriptionOption) *host.Subscription {
+// subscription returns a subscription to topic at the given QoS.
+func (s *service) subscription(topic string, qos int, more ...host.SubscriptionOption) *host.Subscription {
 	return s.in.Subscription(s.b.Name(topic), append(more, host.Options(settings.SubscribeOptions{QoS: new(qos)}))...)
 }
 
-// readsWith returns a QoS 1 subscription with options.
-func (s *service) readsWith(name string, o settings.SubscribeOptions) *host.Subscription {
+// subscriptionWith returns a subscription with the options o.
+func (s *service) subscriptionWith(name string, o settings.SubscribeOptions) *host.Subscription {
 	return s.in.Subscription(s.b.Name(name), host.Options(o))
 }
 
@@ -94,14 +94,13 @@ func (s *service) local(runs []string) (out []string) {
 	return out
 }
 
-// untilAttempt returns a handler that says the same before an attempt and acks
-// that one.
-func untilAttempt(n uint64, says error) func(*host.Message[[]byte]) error {
+// untilAttempt returns a handler that returns result before attempt n, and acks from then on.
+func untilAttempt(n uint64, result error) func(*host.Message[[]byte]) error {
 	return func(m *host.Message[[]byte]) error {
 		if m.Attempt() >= n {
 			return nil
 		}
-		return says
+		return result
 	}
 }
 
@@ -111,16 +110,16 @@ func (s *service) put(topic, payload string, qos int) {
 	s.b.Publish(mosquitto.Message{Topic: topic, Payload: []byte(payload), QoS: qos})
 }
 
-// stop stops the service and waits until the broker has logged all of it.
+// stop stops the service and waits until the broker has logged its DISCONNECT.
 func (s *service) stop() {
 	s.t.Helper()
 	s.Stop()
 	s.b.Await(1, "Received DISCONNECT from "+clientID)
 }
 
-// codes compares how often lines with codes were logged. Those that are not named
-// may not be there, but L-CHECK, L-DECL and L-ERR.
-func (s *service) codes(want map[string]int) {
+// expectCodes checks how often each log code appears. A code that is not in want must not appear.
+// L-CHECK, L-DECL and L-ERR are not checked.
+func (s *service) expectCodes(want map[string]int) {
 	s.t.Helper()
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT", "L-HELD",
@@ -131,19 +130,19 @@ func (s *service) codes(want map[string]int) {
 	}
 }
 
-// kill ends the plugin's process as kill -9 does.
+// kill sends SIGKILL to the plugin process and waits until the host restarts it.
 func (s *service) kill() {
 	s.t.Helper()
 	started := s.Log.Lines("plugin process started")
 	killPlugin(s.t, started[len(started)-1])
-	s.Eventually("another one is started", func() bool { return len(s.Log.Lines("plugin process started")) > len(started) })
+	s.Eventually("the plugin is restarted", func() bool { return len(s.Log.Lines("plugin process started")) > len(started) })
 }
 
 // expectRedelivery checks that the next service with the same client id receives x again.
 func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
 	t.Helper()
-	s := newService(t, b, keptSession)
-	s.Handle(s.reads("t", qos), func(m *host.Message[[]byte]) error {
+	s := newService(t, b, persistentSession)
+	s.Handle(s.subscription("t", qos), func(m *host.Message[[]byte]) error {
 		if m.Header("mqtt-redelivered") != "true" {
 			t.Errorf("not marked as redelivered: %v", m.Headers())
 		}
@@ -159,14 +158,14 @@ func expectRedelivery(t *testing.T, b *mosquitto.Broker, qos int) {
 func expectNoRedelivery(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings)) {
 	t.Helper()
 	s := newService(t, b, session)
-	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Handle(s.subscription("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.put("t", "new", 1)
 	servicetest.Expect(t, "runs after a restart", s.AwaitRuns(1), "t 1 new")
 	s.Stop()
 }
 
-// numbers are payloads from 1 to n.
+// numbers returns the payloads "1" to n.
 func numbers(n int) []string {
 	var out []string
 	for i := range n {
@@ -175,7 +174,7 @@ func numbers(n int) []string {
 	return out
 }
 
-// copied is what a copy looks like.
+// copied formats a retry copy as a mosquitto subscriber reports it.
 func copied(name, payload string, count int) string {
 	return fmt.Sprintf("%s %s x-ruststream-retry-count=%d", name, payload, count)
 }

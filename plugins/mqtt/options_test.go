@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Options are what they are, however many kinds take turns in the same memory.
-func TestPublishOptionsOf(t *testing.T) {
+// The cache must return the right options even when the caller reuses one buffer for different ones.
+func TestPublishOptionsCache(t *testing.T) {
 	var p publishOptions
 	var memory []byte
 	for kinds := 1; kinds <= 7; kinds++ {
@@ -24,16 +24,16 @@ func TestPublishOptionsOf(t *testing.T) {
 		}
 	}
 	if o, err := p.of(pluginapi.Options{}); err != nil || *o.QoS != 1 || o.Retain {
-		t.Errorf("none are read as %+v, %v", o, err)
+		t.Errorf("empty options are read as %+v, %v", o, err)
 	}
 	if _, err := p.of(pluginapi.NewOptions([]byte(`{"qos":3}`))); err == nil {
-		t.Error("QoS 3 is taken")
+		t.Error("QoS 3 was accepted")
 	}
 	two, other := pluginapi.NewOptions([]byte(`{"qos":2}`)), pluginapi.NewOptions([]byte(`{"qos":0}`))
 	if n := testing.AllocsPerRun(100, func() {
 		_, _ = p.of(two)
 		_, _ = p.of(other)
 	}); n > 0 {
-		t.Errorf("%v allocations where two kinds take turns", n)
+		t.Errorf("%v allocations when two sets of options alternate, want 0", n)
 	}
 }

@@ -12,27 +12,27 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// merged is a service at a server that sends one packet for all filters, naming
-// their identifiers. Its handlers wait for the test.
+// merged is a service with two overlapping filters, on a broker that sends one packet for both.
+// Its two handlers block until the test sends their results on x and y.
 type merged struct {
 	*servicetest.Service
-	far  *embedded
-	p    *proxy.Proxy
-	x, y chan error
+	broker *embedded
+	p      *proxy.Proxy
+	x, y   chan error
 }
 
 func newMerged(t *testing.T) *merged {
 	t.Helper()
-	m := &merged{Service: servicetest.New(t), far: embed(t, false), x: make(chan error), y: make(chan error)}
-	m.p = proxy.Start(t, m.far.address)
+	m := &merged{Service: servicetest.New(t), broker: embed(t, false), x: make(chan error), y: make(chan error)}
+	m.p = proxy.Start(t, m.broker.address)
 	set := settings.Settings{URL: settings.URL(m.p.URL()), ClientID: clientID}
-	keptSession(&set)
+	persistentSession(&set)
 	in := m.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, set)
 	m.Handle(in.Subscription("a/b"), func(*host.Message[[]byte]) error { return <-m.x }, m.RecordSettlements())
 	m.Handle(in.Subscription("a/#", host.Options(settings.SubscribeOptions{Filter: true})), func(*host.Message[[]byte]) error { return <-m.y },
 		host.RetryTo(in.To("r")))
 	m.Start()
-	m.far.publish("a/b", "x")
+	m.broker.publish("a/b", "x")
 	servicetest.Expect(t, "runs", m.AwaitStarted(2), "a/b 1 x", "a/b 1 x")
 	m.p.Await(proxy.ToClient, proxy.Publish, 1)
 	if n := m.p.Count(proxy.ToClient, proxy.Publish); n != 1 {
@@ -58,7 +58,7 @@ func TestMergedPacketIsAckedOnlyWhenBothHandlersAck(t *testing.T) {
 	m.p.Cut()
 	servicetest.Expect(t, "runs on the next connection", m.AwaitStarted(2), "a/b 1 x", "a/b 1 x")
 	if n := m.p.Count(proxy.ToServer, proxy.Puback); n != 0 {
-		t.Errorf("%d acks of what was left", n)
+		t.Errorf("got %d acks of the released message, want 0", n)
 	}
 	m.x <- nil
 	m.y <- nil
@@ -100,7 +100,7 @@ func TestOverlapWithoutSubscriptionIdentifiersNeedsOwnConnection(t *testing.T) {
 	}
 	refused := service("")
 	refused.Launch()
-	startError(t, refused, "a/b", "a/#", "identifier", "connection")
+	expectStartError(t, refused, "a/b", "a/#", "identifier", "connection")
 
 	s := service("other")
 	s.Start()

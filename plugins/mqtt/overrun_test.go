@@ -13,17 +13,17 @@ import (
 )
 
 // Mosquitto 2.0.11 sends the whole backlog after a few acks, and runs out of packet
-// identifiers. The confirmation of a publish comes after all of it.
+// identifiers. The PUBACK for a publish arrives only after that backlog.
 func TestBacklogBeyondThePacketIdentifiersDrainsWithoutReconnects(t *testing.T) {
 	t.Parallel()
 	const n, batch = 68_000, 100
 	b := mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Quiet: true, Lines: []string{"max_queued_messages 100000"}})
-	u, set := topics(t, "t"), kept(at(b.URL(), clientID))
+	u, set := topics(t, "t"), persistent(settingsFor(b.URL(), clientID))
 	d := opened(t, set, u)
 	d.subscribe(u.Registrations[0])
 	d.close()
 	backlog := numbers(n)
-	for part := range slices.Chunk(backlog, n/2) { // mosquitto_pub has too few identifiers for all
+	for part := range slices.Chunk(backlog, n/2) { // mosquitto_pub would run out of packet identifiers in a single run
 		b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, part...)
 	}
 
@@ -38,21 +38,21 @@ func TestBacklogBeyondThePacketIdentifiersDrainsWithoutReconnects(t *testing.T) 
 		}
 		d.ack(s, ds...)
 		if seen == 0 {
-			d.confirmed(servicetest.Message("out", "x"))
+			d.mustPublish(servicetest.Message("out", "x"))
 		}
 		seen += len(ds)
 	}
 	if all := states.all(); len(all) != 1 {
 		t.Errorf("the connection changed: %+v", all)
 	}
-	// Its answer shows that the broker has read all acks, which can take longer than a close waits.
-	d.confirmed(servicetest.Message("out", "y"))
+	// This PUBACK shows that the broker has read all acks, which can take longer than Close waits.
+	d.mustPublish(servicetest.Message("out", "y"))
 	d.close()
 
 	d = opened(t, set, u)
 	s = d.subscribe(u.Registrations[0])
-	d.confirmed(servicetest.Message("t", "last"))
-	if got := d.one(s).Message.Payload; string(got) != "last" {
+	d.mustPublish(servicetest.Message("t", "last"))
+	if got := d.receiveOne(s).Message.Payload; string(got) != "last" {
 		t.Errorf("message %s was not acked", got)
 	}
 }

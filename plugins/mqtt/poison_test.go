@@ -15,15 +15,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// A message that makes the server end the connection is not sent for ever:
-// Mosquitto does so at a topic of more than 200 levels, without an answer. What is
-// published around it arrives.
-func TestMessageThatEndsConnections(t *testing.T) {
+// Mosquitto drops the connection, without an ack, if a topic has more than 200 levels. The plugin must
+// give up on that message and still deliver the others.
+func TestMessageThatCausesDisconnectsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		qos     int
 		session func(*settings.Settings)
-	}{"QoS 0": {0, cleanSession}, "QoS 1": {1, cleanSession}, "QoS 2": {2, cleanSession}, "QoS 2, persistent session": {2, keptSession}} {
+	}{"QoS 0": {0, cleanSession}, "QoS 1": {1, cleanSession}, "QoS 2": {2, cleanSession}, "QoS 2, persistent session": {2, persistentSession}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := shared.For(t)
@@ -47,14 +46,14 @@ func TestMessageThatEndsConnections(t *testing.T) {
 	}
 }
 
-// A filter that makes the server end the connection is not asked for any longer
-// than its subscription is waited for, in a kept session either.
-func TestFilterThatEndsConnections(t *testing.T) {
+// A filter that makes the server disconnect is no longer requested once Subscribe has timed out, even in
+// a persistent session. Other subscriptions then work again.
+func TestFilterThatCausesDisconnectsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	deep, good := registration(t, strings.Repeat("a/", 250)+"a", settings.SubscribeOptions{}), registration(t, b.Name("t"), settings.SubscribeOptions{})
-	set := at(b.URL(), b.Name("svc"))
-	keptSession(&set)
+	set := settingsFor(b.URL(), b.Name("svc"))
+	persistentSession(&set)
 	d := opened(t, set, usage(deep, good))
 	s := d.subscribe(good)
 	ctx, cancel := context.WithTimeout(d.ctx, 500*time.Millisecond)
@@ -62,7 +61,7 @@ func TestFilterThatEndsConnections(t *testing.T) {
 	if _, err := d.conn.Subscribe(ctx, deep); err == nil {
 		t.Fatal("the filter is granted")
 	}
-	d.confirmed(outgoing(t, b.Name("t"), 1, settings.PublishOptions{})...)
+	d.mustPublish(outgoing(t, b.Name("t"), 1, settings.PublishOptions{})...)
 	ds, _ := d.receive(s, 1)
 	d.ack(s, ds...)
 }

@@ -20,8 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// Options and headers become what a foreign client sees.
-func TestPublishOptions(t *testing.T) {
+func TestPublishOptionsAndHeadersReachOtherClients(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	sub := b.Subscribe(2, []string{"#"})
@@ -31,7 +30,7 @@ func TestPublishOptions(t *testing.T) {
 	plain := servicetest.Message(b.Name("plain"), "")
 	quick := servicetest.Message(b.Name("quick"), "x")
 	quick.Options = options(t, settings.PublishOptions{QoS: new(0)})
-	d.confirmed(m, plain, quick)
+	d.mustPublish(m, plain, quick)
 	got := sub.Messages(3)
 	slices.SortFunc(got, func(x, y mosquitto.Message) int { return strings.Compare(x.Topic, y.Topic) })
 	servicetest.Expect(t, "messages", []string{got[0].String(), got[1].String(), got[2].String()},
@@ -47,7 +46,7 @@ func TestPublishOptions(t *testing.T) {
 	}
 }
 
-func TestPublishRefuses(t *testing.T) {
+func TestPublishRefusesInvalidMessages(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	d := connectAs(t, b.URL(), b.Name("pub"), smallPackets)
@@ -90,8 +89,7 @@ func TestPublishRefuses(t *testing.T) {
 	}
 }
 
-// The broker's limit is kept to before any byte of a message is written.
-func TestServersPacketSize(t *testing.T) {
+func TestPublishChecksBrokerLimitsBeforeWriting(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_packet_size 1048576", "max_qos 1", "retain_available false"}})
 	p := proxy.Start(t, b.Address())
@@ -111,38 +109,36 @@ func TestServersPacketSize(t *testing.T) {
 	}
 }
 
-// Nobody has subscribed: the publish succeeds, and says so.
-func TestPublishUnrouted(t *testing.T) {
+func TestPublishWithoutSubscribersIsConfirmedAsUnrouted(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	b.Subscribe(0, []string{"read"})
 	d := connectAs(t, b.URL(), b.Name("pub"))
 	msgs := append(outgoing(t, b.Name("nobody"), 2, settings.PublishOptions{}), outgoing(t, b.Name("read"), 1, settings.PublishOptions{})...)
 	msgs[1].Options = options(t, settings.PublishOptions{QoS: new(2)})
-	rs := d.confirmed(msgs...)
+	rs := d.mustPublish(msgs...)
 	if !rs[0].Unrouted || rs[2].Unrouted {
 		t.Errorf("receipts %+v", rs)
 	}
 }
 
-// Mosquitto disconnects after its answer.
+// Mosquitto disconnects after it denies a publish.
 func TestDeniedPublishIsTransient(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Users: map[string]string{"ann": "secret"}, ACL: []string{"user ann", "topic write ok/#"}})
 	for _, qos := range []int{1, 2} {
-		d := connectAs(t, b.URL(), fmt.Sprint("pub", qos), keptSession, func(s *settings.Settings) {
+		d := connectAs(t, b.URL(), fmt.Sprint("pub", qos), persistentSession, func(s *settings.Settings) {
 			s.Username, s.Password = "ann", core.NewSecret("secret")
 		})
 		r := d.publish(outgoing(t, "no", 1, settings.PublishOptions{QoS: new(qos)})...)[0]
 		if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultDenied || !r.Fault.Transient || !strings.Contains(r.Fault.Message, "not authorized (0x87)") {
 			t.Errorf("QoS %d: %d %v", qos, r.Status, r.Fault)
 		}
-		d.confirmed(outgoing(t, "ok/x", 1, settings.PublishOptions{QoS: new(2)})...)
+		d.mustPublish(outgoing(t, "ok/x", 1, settings.PublishOptions{QoS: new(2)})...)
 	}
 }
 
-// Outgoing: the connection is cut again and again in the middle of
-// handshakes, and everything arrives once.
+// The connection is cut repeatedly during QoS 2 handshakes, and every message still arrives exactly once.
 func TestExactlyOnceOverCuts(t *testing.T) {
 	t.Parallel()
 	for name, cut := range map[string]struct {
@@ -161,12 +157,12 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 			b := shared.For(t)
 			sub := b.Subscribe(1, []string{"jobs"})
 			p := proxy.Start(t, b.Address())
-			d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
+			d := connectAs(t, p.URL(), b.Name("pub"), persistentSession)
 			const n, every = 21, 7
 			for k := range n / every {
 				p.CutAt(cut.d, cut.of, every*(k+1), cut.at)
 			}
-			d.confirmed(outgoing(t, b.Name("jobs"), n, settings.PublishOptions{QoS: new(2)})...)
+			d.mustPublish(outgoing(t, b.Name("jobs"), n, settings.PublishOptions{QoS: new(2)})...)
 			want := make([]string, n)
 			for i := range want {
 				want[i] = fmt.Sprintf("jobs %d", i)
@@ -179,14 +175,13 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 	}
 }
 
-// Under load, with the connection cut at places that nobody chose, everything of QoS 2
-// arrives once, and everything of QoS 1.
+// With cuts under load, QoS 2 messages arrive exactly once and QoS 1 messages at least once.
 func TestCutsUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	sub := b.Subscribe(1, []string{"#"})
 	p := proxy.Start(t, b.Address())
-	d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
+	d := connectAs(t, p.URL(), b.Name("pub"), persistentSession)
 	const n, rounds = 400, 2
 	for k := range rounds {
 		p.CutAt(proxy.ToClient, proxy.Pubrec, 130*(k+1), proxy.Before)
@@ -223,11 +218,10 @@ func TestCutsUnderLoad(t *testing.T) {
 	if p.Accepted() < rounds {
 		t.Errorf("%d connections", p.Accepted())
 	}
-	t.Logf("%d connections, %d doubled at QoS 1", p.Accepted(), doubled)
+	t.Logf("%d connections, %d duplicates at QoS 1", p.Accepted(), doubled)
 }
 
-// Without a session that is kept nothing of QoS 1 is lost, and what is unknown of
-// QoS 2 is said to be.
+// With a clean session, a cut loses no QoS 1 message. An interrupted QoS 2 publish is reported as unknown.
 func TestNewSessionOverCuts(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
@@ -254,13 +248,12 @@ func TestNewSessionOverCuts(t *testing.T) {
 		}
 	}
 	if unknown == 0 {
-		t.Error("nothing is unknown")
+		t.Error("no receipt has the status unknown")
 	}
 }
 
-// A shutdown right after the last publish loses nothing, though a handshake
-// of QoS 2 is open, and though the connection is cut then.
-func TestTailAtClose(t *testing.T) {
+// Close right after the last publish loses nothing, even if the connection is cut during the handshakes.
+func TestCloseFlushesPendingPublishes(t *testing.T) {
 	t.Parallel()
 	for _, qos := range []int{1, 2} {
 		for _, cuts := range []bool{false, true} {
@@ -269,7 +262,7 @@ func TestTailAtClose(t *testing.T) {
 				b := shared.For(t)
 				sub := b.Subscribe(1, []string{"tail"})
 				p := proxy.Start(t, b.Address())
-				d := connectAs(t, p.URL(), b.Name("pub"), keptSession)
+				d := connectAs(t, p.URL(), b.Name("pub"), persistentSession)
 				if cuts {
 					p.CutAt(proxy.ToClient, map[int]int{1: proxy.Puback, 2: proxy.Pubrec}[qos], 50, proxy.Before)
 				}
@@ -303,13 +296,12 @@ func TestTailAtClose(t *testing.T) {
 	}
 }
 
-// The broker is stopped and started again: what it had not confirmed is published
-// when it is back.
+// Messages published while the broker is down are sent when it is back.
 func TestPublishOverBrokerRestart(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, restartable)
-	d := connectAs(t, b.URL(), "pub", keptSession)
-	d.confirmed(outgoing(t, "t", 1, settings.PublishOptions{})...)
+	d := connectAs(t, b.URL(), "pub", persistentSession)
+	d.mustPublish(outgoing(t, "t", 1, settings.PublishOptions{})...)
 	b.Stop()
 	done := make(chan pluginapi.Receipt, 20)
 	d.conn.Publish(d.ctx, outgoing(t, "t", 10, settings.PublishOptions{QoS: new(2)}), func(_ int, r pluginapi.Receipt) { done <- r })
@@ -321,9 +313,9 @@ func TestPublishOverBrokerRestart(t *testing.T) {
 	}
 }
 
-// A receipt of QoS 0 waits for nothing but its own write, whoever writes it: it is
-// published while the connection reads, and nothing is written behind it.
-func TestQuickReceiptsWhileReading(t *testing.T) {
+// A QoS 0 publish is confirmed as soon as it is written, even if the connection is busy reading and no
+// later write flushes it.
+func TestQoS0IsConfirmedWhileConnectionReads(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	d := connectAs(t, b.URL(), b.Name("both"))
@@ -335,7 +327,7 @@ func TestQuickReceiptsWhileReading(t *testing.T) {
 		other.conn.Publish(d.ctx, in, func(int, pluginapi.Receipt) {})
 		for range in {
 			<-came
-			d.confirmed(out...)
+			d.mustPublish(out...)
 		}
 	}
 }

@@ -19,21 +19,21 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// held is a service behind a proxy, with a subscription to t whose first run
-// waits for the test.
+// held is a service that connects through a proxy and subscribes to t. Its handler's first run blocks
+// until the test sends a result.
 type held struct {
 	*service
 	p    *proxy.Proxy
 	goOn chan error // the result of the first run
 }
 
-// hold returns such a service with its first run in flight. Later runs return then.
+// hold starts a held service and waits for the first run to begin. Later runs return the error then.
 func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), then error, rules ...host.Rule) *held {
 	t.Helper()
 	h := &held{p: proxy.Start(t, b.Address()), goOn: make(chan error, 1)}
 	h.service = newService(t, b, session, through(h.p))
 	var ran atomic.Bool
-	h.Handle(h.reads("t", 1), func(*host.Message[[]byte]) error {
+	h.Handle(h.subscription("t", 1), func(*host.Message[[]byte]) error {
 		if !ran.Swap(true) {
 			return <-h.goOn
 		}
@@ -45,17 +45,17 @@ func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), t
 	return h
 }
 
-// lost cuts the connection and waits until the service has seen it; none is made
-// until back.
-func (h *held) lost() {
+// disconnect cuts the connection and waits until the service logs it. New connections are refused
+// until reconnect is called.
+func (h *held) disconnect() {
 	h.t.Helper()
 	h.p.Refuse()
 	h.p.Cut()
 	h.Eventually("the disconnect is logged", func() bool { return len(h.Log.Lines("level=WARN", "endpoint=in", "no connection", "reason=")) > 0 })
 }
 
-// back lets the service connect, and waits until its session is there.
-func (h *held) back(session string) {
+// reconnect accepts connections again, and waits until the service logs the session as "resumed" or "lost".
+func (h *held) reconnect(session string) {
 	h.t.Helper()
 	h.p.Resume()
 	h.Eventually("the reconnect is logged", func() bool { return len(h.Log.Lines("MQTT connected again: session "+session)) > 0 })
@@ -63,7 +63,7 @@ func (h *held) back(session string) {
 
 func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	t.Parallel()
-	h := hold(t, mosquitto.Start(t, restartable), keptSession, nil)
+	h := hold(t, mosquitto.Start(t, restartable), persistentSession, nil)
 	h.b.Stop()
 	h.b.Configure(mosquitto.Config{Persistent: true, DefaultLimits: true, Users: map[string]string{"ann": "secret"}})
 	h.b.Start()
@@ -76,13 +76,13 @@ func TestServiceOutlastsRefusedCredentials(t *testing.T) {
 	servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
 	h.Eventually("the service is ready", func() bool { return h.Health().Ready })
 	h.stop()
-	h.codes(nil)
+	h.expectCodes(nil)
 }
 
 func TestRenewedCertificatesAreUsedWithoutARestart(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{TLS: true, ClientCertificates: true, DefaultLimits: true})
-	set := at(b.URL(), clientID)
+	set := settingsFor(b.URL(), clientID)
 	set.TLSCA = b.CA()
 	set.TLSCert, set.TLSKey = b.Certificate()
 	d := opened(t, set, topics(t, "a"))
@@ -95,7 +95,7 @@ func TestRenewedCertificatesAreUsedWithoutARestart(t *testing.T) {
 	})
 	b.RenewCertificates()
 	b.Start()
-	d.confirmed(servicetest.Message("a", "1"))
+	d.mustPublish(servicetest.Message("a", "1"))
 	d.receive(s, 1)
 	if l := states.last(); !l.Up {
 		t.Errorf("got %+v", l)
@@ -108,31 +108,31 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			during := func(h *held, session string) {
-				h.lost()
+				h.disconnect()
 				if early {
 					h.goOn <- host.Retry(nil)
 				}
-				h.back(session)
+				h.reconnect(session)
 				if !early {
 					h.goOn <- host.Retry(nil)
 				}
 			}
 			t.Run("session resumes", func(t *testing.T) {
-				h := hold(t, shared.For(t), keptSession, nil)
+				h := hold(t, shared.For(t), persistentSession, nil)
 				during(h, "resumed")
 				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 1 x")
 				h.stop()
-				h.sent("out PUBACK #1")
-				h.inOrder("in PUBLISH t q1 #1", "in PUBLISH t q1 dup #1", "out PUBACK #1")
-				h.codes(nil)
+				h.expectSent("out PUBACK #1")
+				h.expectInOrder("in PUBLISH t q1 #1", "in PUBLISH t q1 dup #1", "out PUBACK #1")
+				h.expectCodes(nil)
 			})
 			t.Run("new session", func(t *testing.T) {
 				h := hold(t, shared.For(t), cleanSession, nil)
 				during(h, "lost")
 				servicetest.Expect(t, "runs", h.AwaitRuns(1), "t 2 x")
 				h.stop()
-				h.sent("out PUBLISH t q1 @1", "out PUBACK #1") // the ack is the copy's
-				h.codes(nil)
+				h.expectSent("out PUBLISH t q1 @1", "out PUBACK #1") // only the copy is acked
+				h.expectCodes(nil)
 			})
 		})
 	}
@@ -141,31 +141,31 @@ func TestRetryAcrossReconnectIsCopiedOnlyIfNotRedelivered(t *testing.T) {
 func TestLateAckDoesNotSettleMessageWithSamePacketID(t *testing.T) {
 	t.Parallel()
 	h := hold(t, shared.For(t), cleanSession, host.Leave(), host.Workers(2))
-	h.lost()
-	h.back("lost")
+	h.disconnect()
+	h.reconnect("lost")
 	h.b.Await(2, "Sending SUBACK to "+clientID) // the reconnect is logged before the broker has the subscription
 	h.put("t", "stranger", 1)
 	servicetest.Expect(t, "runs", h.AwaitStarted(1), "t 1 stranger")
 	h.goOn <- nil
 	h.AwaitRuns(0)
 	h.stop()
-	if n := h.passed("in PUBLISH t q1 #1"); n != 2 {
+	if n := h.countPackets("in PUBLISH t q1 #1"); n != 2 {
 		t.Errorf("%d deliveries have this packet id", n)
 	}
-	h.sent()
-	h.codes(nil)
+	h.expectSent()
+	h.expectCodes(nil)
 }
 
-// Handlers that are busy over a restart of the broker: nothing is lost, also where
-// the plugin is killed right behind their acks, and nobody else's packet is acked.
+// The broker restarts while handlers are running, and the plugin is killed as they finish. No message may
+// be lost, and no ack may name a packet id that the restarted broker has not delivered.
 func TestBrokerRestartAndPluginCrashLoseNothing(t *testing.T) {
 	t.Parallel()
 	const busy, more = 3, 30
-	s := newService(t, mosquitto.Start(t, restartable), keptSession, receiveMaximum(busy))
+	s := newService(t, mosquitto.Start(t, restartable), persistentSession, receiveMaximum(busy))
 	var waiting atomic.Int32
 	goOn := make(chan struct{})
 	marked := make(chan string, 1000)
-	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 1), func(m *host.Message[[]byte]) error {
 		if m.Header("mqtt-redelivered") == "true" {
 			marked <- string(m.Value)
 		}
@@ -212,8 +212,8 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 	const n = 21
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	s := newService(t, b, keptSession, through(p))
-	s.Handle(s.reads("t", 2), servicetest.Always(nil))
+	s := newService(t, b, persistentSession, through(p))
+	s.Handle(s.subscription("t", 2), servicetest.Always(nil))
 	s.Start()
 	for i, payload := range numbers(n) {
 		if i%7 == 6 {
@@ -231,16 +231,16 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 	}
 }
 
-// A PUBREL for what a former process has received is answered, and its packet
-// identifier is free again.
+// The restarted plugin must answer a PUBREL for a message that the killed process received. Otherwise the
+// broker never frees the packet identifier.
 func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 	t.Parallel()
 	const n = 5
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	s := newService(t, b, keptSession, through(p), receiveMaximum(1))
+	s := newService(t, b, persistentSession, through(p), receiveMaximum(1))
 	goOn := make(chan struct{})
-	s.Handle(s.reads("t", 2), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 2), func(m *host.Message[[]byte]) error {
 		if string(m.Value) == "cut" {
 			<-goOn
 		}
@@ -251,7 +251,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 	s.AwaitStarted(1)
 	p.Stall(proxy.ToClient)
 	close(goOn)
-	s.b.Await(1, "Sending PUBREL to "+clientID) // which does not arrive
+	s.b.Await(1, "Sending PUBREL to "+clientID) // the stalled proxy does not forward it
 	s.kill()
 	p.Resume()
 	for _, payload := range numbers(n) {
@@ -272,7 +272,7 @@ func TestQoS2HandshakeCompletesAfterPluginCrash(t *testing.T) {
 		}
 	}
 	if more := got["t 1 cut"]; more > 1 {
-		t.Errorf("what was cut is handled %d times", 1+more)
+		t.Errorf("the interrupted message is handled %d times", 1+more)
 	}
 }
 
@@ -281,8 +281,8 @@ func TestRetainedMessageIsNotRepeatedOnReconnect(t *testing.T) {
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
 	b.Publish(mosquitto.Message{Topic: "r/1", Payload: []byte("x"), QoS: 1, Retain: true})
-	s := newService(t, b, keptSession, through(p))
-	s.Handle(s.readsWith("r/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("b")))
+	s := newService(t, b, persistentSession, through(p))
+	s.Handle(s.subscriptionWith("r/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("b")))
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "r/1 1 x")
 	b.Await(1, "Received PUBACK from "+clientID)

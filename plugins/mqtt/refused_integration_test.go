@@ -19,9 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// What will not change ends Connect at once, with its reason in words, and nothing
-// more is tried.
-func TestRefusedForGood(t *testing.T) {
+func TestPermanentRefusalFailsConnectWithoutRetry(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name   string
@@ -33,9 +31,9 @@ func TestRefusedForGood(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := proxy.Start(t, mosquitto.Start(t, tt.broker).Address())
-			set := at(p.URL(), "shop")
+			set := settingsFor(p.URL(), "shop")
 			set.Username, set.Password = "ann", core.NewSecret("hunter2")
-			d, err := try(t, set, pluginapi.Usage{}) // with the first answer: else its limit would be the reason
+			d, err := tryOpen(t, set, pluginapi.Usage{}) // must fail on the first CONNACK, not on the timeout
 			f := fault(t, err)
 			if f.Code != core.FaultDenied || f.Transient || len(f.Diagnostics) == 0 {
 				t.Fatalf("%+v", err)
@@ -55,12 +53,11 @@ func TestRefusedForGood(t *testing.T) {
 	}
 }
 
-// What is granted less is warned of, and its profiles are narrower.
-func TestGrantedLess(t *testing.T) {
+func TestLowerGrantedQoSIsLoggedAndNarrowsProfiles(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_qos 0"}})
 	u := topics(t, "a")
-	d := opened(t, kept(at(b.URL(), "shop")), u)
+	d := opened(t, persistent(settingsFor(b.URL(), "shop")), u)
 	s := d.subscribe(u.Registrations[0])
 	if got := s.Profiles(); len(got) != 1 || got[0].Ack != core.AckNone || got[0].Address != "a" {
 		t.Errorf("profiles %v", got)
@@ -74,11 +71,11 @@ func TestGrantedLess(t *testing.T) {
 	}
 }
 
-// Options that do not fit are refused where nothing was inspected, too.
-func TestSubscribeRefuses(t *testing.T) {
+// Subscribe validates its options even if Inspect has not seen them.
+func TestSubscribeRefusesInvalidOptions(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
-	d := opened(t, at(b.URL(), b.Name("shop")), pluginapi.Usage{})
+	d := opened(t, settingsFor(b.URL(), b.Name("shop")), pluginapi.Usage{})
 	d.subscribe(registration(t, b.Name("a"), settings.SubscribeOptions{}))
 	for _, r := range []pluginapi.Registration{
 		registration(t, b.Name("a/+"), settings.SubscribeOptions{}), registration(t, b.Name("a"), settings.SubscribeOptions{QoS: new(2)}),
@@ -92,36 +89,35 @@ func TestSubscribeRefuses(t *testing.T) {
 	d.close()
 	_, err := d.conn.Subscribe(context.Background(), registration(t, b.Name("c"), settings.SubscribeOptions{}))
 	if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultClosed {
-		t.Errorf("behind Close: %+v", err)
+		t.Errorf("after Close: %+v", err)
 	}
 }
 
-// The files of TLS are read when the endpoint connects, and what is wrong with them
-// is said by field. Without a CA file the system's authorities count.
+// Connect reads the TLS files. Without a CA file, it trusts the system's root certificates.
 func TestTLSErrorsNameTheSetting(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{TLS: true, ClientCertificates: true})
 	cert, key := b.Certificate()
-	good := at(b.URL(), "shop")
+	good := settingsFor(b.URL(), "shop")
 	good.TLSCA, good.TLSCert, good.TLSKey = b.CA(), cert, key
 	d := opened(t, good, topics(t, "a"))
 	s := d.subscribe(registration(t, "a", settings.SubscribeOptions{}))
-	d.confirmed(servicetest.Message("a", "1"))
+	d.mustPublish(servicetest.Message("a", "1"))
 	d.receive(s, 1)
 	for name, tt := range map[string]struct {
 		change func(*settings.Settings)
 		code   core.FaultCode
 		path   string
 	}{
-		"no such file":       {func(s *settings.Settings) { s.TLSCA = "/nowhere/ca.pem" }, core.FaultInvalid, "tls_ca"},
-		"no certificate":     {func(s *settings.Settings) { s.TLSCA = key }, core.FaultInvalid, "tls_ca"},
-		"no key":             {func(s *settings.Settings) { s.TLSKey = b.CA() }, core.FaultInvalid, "tls_cert"},
-		"unknown to systems": {func(s *settings.Settings) { s.TLSCA = "" }, core.FaultDenied, "tls_ca"},
-		"another name":       {func(s *settings.Settings) { s.TLSServerName = "example.com" }, core.FaultDenied, "tls_server_name"},
+		"no such file":        {func(s *settings.Settings) { s.TLSCA = "/nowhere/ca.pem" }, core.FaultInvalid, "tls_ca"},
+		"no certificate":      {func(s *settings.Settings) { s.TLSCA = key }, core.FaultInvalid, "tls_ca"},
+		"no key":              {func(s *settings.Settings) { s.TLSKey = b.CA() }, core.FaultInvalid, "tls_cert"},
+		"not in system roots": {func(s *settings.Settings) { s.TLSCA = "" }, core.FaultDenied, "tls_ca"},
+		"another name":        {func(s *settings.Settings) { s.TLSServerName = "example.com" }, core.FaultDenied, "tls_server_name"},
 	} {
 		set := good
 		tt.change(&set)
-		_, err := try(t, set, pluginapi.Usage{})
+		_, err := tryOpen(t, set, pluginapi.Usage{})
 		f, ok := errors.AsType[*core.Fault](err)
 		if !ok || f.Code != tt.code || f.Transient || len(f.Diagnostics) == 0 || f.Diagnostics[0].Path != tt.path {
 			t.Errorf("%s: %+v", name, err)
@@ -133,7 +129,7 @@ func TestPluginProcessTrustsSystemRoots(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{TLS: true})
 	t.Setenv("SSL_CERT_FILE", b.CA())
 	s := newService(t, b)
-	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Handle(s.subscription("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.stop()
 }

@@ -16,12 +16,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// A server that is not there is tried again until there is no time left, and then
-// that is the reason.
-func TestUnreachable(t *testing.T) {
+// Connect retries until its deadline, and then reports the dial error.
+func TestConnectReportsUnreachableServer(t *testing.T) {
 	t.Parallel()
-	ctx, end := overdue(t)
-	d, e := unopened(t, at("mqtt://127.0.0.1:1", "shop"), pluginapi.Usage{})
+	ctx, end := withManualDeadline(t)
+	d, e := unopened(t, settingsFor("mqtt://127.0.0.1:1", "shop"), pluginapi.Usage{})
 	failed := make(chan error, 1)
 	go func() {
 		_, err := e.Connect(ctx, nil)
@@ -35,17 +34,17 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// A second client with the same id ends the first one's subscriptions, and it does not
-// reconnect. Its publishes fail as during an outage, so that they cost no attempts.
-func TestTakenOver(t *testing.T) {
+// When a second client connects with the same id, the first ends its subscriptions and does not
+// reconnect. Its publishes fail as during an outage, so that they use up no attempts.
+func TestSessionTakeoverEndsSubscriptions(t *testing.T) {
 	t.Parallel()
 	url := "mqtt://" + embed(t, false).address
 	u := topics(t, "a", "b")
-	d := opened(t, at(url, "shop"), u)
+	d := opened(t, settingsFor(url, "shop"), u)
 	first, second := d.subscribe(u.Registrations[0]), d.subscribe(u.Registrations[1])
 	s := d.states()
 	p := proxy.Start(t, strings.TrimPrefix(url, "mqtt://"))
-	opened(t, at(p.URL(), "shop"), pluginapi.Usage{})
+	opened(t, settingsFor(p.URL(), "shop"), pluginapi.Usage{})
 	for _, sub := range []pluginapi.Subscription{first, second} {
 		_, err := sub.Receive(d.ctx, servicetest.AmpleRoom)
 		f, ok := errors.AsType[*core.Fault](err)
@@ -63,7 +62,7 @@ func TestTakenOver(t *testing.T) {
 		t.Errorf("a copy would delay the shutdown: %+v %v", r, r.Fault)
 	}
 	if _, err := d.conn.Subscribe(d.ctx, registration(t, "c", settings.SubscribeOptions{})); err == nil {
-		t.Error("subscribed")
+		t.Error("Subscribe succeeded after the takeover")
 	}
 	if l := s.last(); l.Up || !strings.Contains(l.Reason, "taken over") {
 		t.Errorf("%+v", l)
@@ -78,32 +77,31 @@ func TestForwardCostsNoAttemptAfterATakeover(t *testing.T) {
 	from, to := embed(t, false), "mqtt://"+embed(t, false).address
 	s := servicetest.New(t)
 	plugin := host.Plugin{Name: "mqtt", Path: pluginPath(t)}
-	in, out := s.Endpoint("in", plugin, kept(at("mqtt://"+from.address, "in"))), s.Endpoint("out", plugin, at(to, "out"))
+	in, out := s.Endpoint("in", plugin, persistent(settingsFor("mqtt://"+from.address, "in"))), s.Endpoint("out", plugin, settingsFor(to, "out"))
 	s.Handle(in.Subscription("t"), servicetest.Always(nil), host.Forward(out.To("done")), host.MaxAttempts(1))
 	s.Start()
-	opened(t, at(to, "out"), pluginapi.Usage{})
+	opened(t, settingsFor(to, "out"), pluginapi.Usage{})
 	s.Eventually("the service is not ready", func() bool { return !s.Health().Ready })
 	from.publish("t", "x")
 	s.AwaitStarted(1)
 	s.Cancel()
 	s.ExpectCleanExit()
 
-	d := opened(t, kept(at("mqtt://"+from.address, "in")), topics(t, "t"))
-	d.one(d.subscribe(registration(t, "t", settings.SubscribeOptions{})))
+	d := opened(t, persistent(settingsFor("mqtt://"+from.address, "in")), topics(t, "t"))
+	d.receiveOne(d.subscribe(registration(t, "t", settings.SubscribeOptions{})))
 }
 
-// A filter that the server refuses is named with its reason, and the others live.
-// The access list of Mosquitto 2.0 is not about filters.
-func TestFilterRefused(t *testing.T) {
+// This uses the embedded broker, because Mosquitto 2.0 does not apply its ACL to SUBSCRIBE.
+func TestRefusedFilterIsReportedAndOthersKeepWorking(t *testing.T) {
 	t.Parallel()
 	u := usage(registration(t, "open/a", settings.SubscribeOptions{}), registration(t, "closed/#", settings.SubscribeOptions{Filter: true}))
-	d := opened(t, at("mqtt://"+embed(t, false).address, "shop"), u)
+	d := opened(t, settingsFor("mqtt://"+embed(t, false).address, "shop"), u)
 	a := d.subscribe(u.Registrations[0])
 	_, err := d.conn.Subscribe(d.ctx, u.Registrations[1])
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok || f.Code != core.FaultDenied || f.Transient || !strings.Contains(f.Message, `"closed/#"`) || !strings.Contains(f.Message, "not authorized (0x87)") {
 		t.Errorf("%+v", err)
 	}
-	d.confirmed(servicetest.Message("open/a", "1"))
+	d.mustPublish(servicetest.Message("open/a", "1"))
 	d.receive(a, 1)
 }

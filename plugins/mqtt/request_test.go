@@ -24,14 +24,13 @@ func (d *direct) ask(ctx context.Context, topic, text string, headers ...string)
 	return string(m.Payload), err
 }
 
-// Many requests at a time each get their own reply, at each QoS.
-func TestRequests(t *testing.T) {
+func TestConcurrentRequestsGetTheirOwnReplies(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	const n = 60
 	asked := make(chan core.Headers, n+1)
 	connectAs(t, b.URL(), b.Name("server")).responder(b.Name("rpc"), func(m core.Message) []string { asked <- m.Headers; return echo(m) })
-	d := connectAs(t, b.URL(), b.Name("ask er/+#")) // no level of a topic
+	d := connectAs(t, b.URL(), b.Name("ask er/+#")) // this client id is not valid as a topic level
 	var asking sync.WaitGroup
 	for i := range n {
 		asking.Go(func() {
@@ -60,9 +59,8 @@ func TestRequests(t *testing.T) {
 	}
 }
 
-// The first of several replies counts; one that is late or to nobody is skipped,
-// and the next request gets its own.
-func TestRepliesOfSeveral(t *testing.T) {
+// A request returns its first reply. Further replies must not be mistaken for those of the next request.
+func TestRequestIgnoresExtraReplies(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	server := connectAs(t, b.URL(), b.Name("server"))
@@ -82,8 +80,7 @@ func TestRepliesOfSeveral(t *testing.T) {
 	}
 }
 
-// Late replies and those of former lives are left out.
-func TestRequestInTime(t *testing.T) {
+func TestRequestTimeoutCancellationAndLateReply(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	asked := make(chan core.Message, 10)
@@ -92,7 +89,7 @@ func TestRequestInTime(t *testing.T) {
 	d := connectAs(t, b.URL(), b.Name("asker"))
 
 	ended := make(chan error, 1)
-	due, pass := overdue(t)
+	due, pass := withManualDeadline(t)
 	go func() { _, err := d.ask(due, b.Name("rpc"), "slow"); ended <- err }()
 	first := <-asked
 	pass()
@@ -106,32 +103,31 @@ func TestRequestInTime(t *testing.T) {
 	if f := fault(t, <-ended); f.Code != core.FaultCanceled {
 		t.Errorf("%v", f)
 	}
-	// The reply to the first one comes while another one waits.
+	// The reply to the timed-out request arrives while a third request is waiting.
 	done := make(chan string, 1)
 	go func() { got, _ := d.ask(d.ctx, b.Name("rpc"), "third"); done <- got }()
 	third := <-asked
 	for _, m := range []core.Message{first, third} {
 		to, id := m.Headers.Value("reply-to"), m.Headers.Value("correlation-id")
-		server.confirmed(servicetest.Message(to, string(m.Payload), "correlation-id", id))
+		server.mustPublish(servicetest.Message(to, string(m.Payload), "correlation-id", id))
 	}
 	if got := <-done; got != "third" {
 		t.Errorf("the third request got %q", got)
 	}
-	// One under an id that is in use.
+	// A request with a correlation id that is already in use is refused.
 	go func() { got, _ := d.ask(d.ctx, b.Name("rpc"), "fourth", "correlation-id", "x"); done <- got }()
 	fourth := <-asked
 	_, err := d.ask(d.ctx, b.Name("rpc"), "fifth", "correlation-id", "x")
 	if f := fault(t, err); f.Code != core.FaultConflict {
 		t.Errorf("%v", f)
 	}
-	server.confirmed(servicetest.Message(fourth.Headers.Value("reply-to"), "ok", "correlation-id", "x"))
+	server.mustPublish(servicetest.Message(fourth.Headers.Value("reply-to"), "ok", "correlation-id", "x"))
 	if got := <-done; got != "ok" {
 		t.Errorf("the fourth request got %q", got)
 	}
 }
 
-// Where nobody has subscribed, and where the server refuses, it says so at once.
-func TestRequestToNobody(t *testing.T) {
+func TestUnroutedOrInvalidRequestFailsAtOnce(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Lines: []string{"max_qos 1"}})
 	d := connectAs(t, b.URL(), "asker")
@@ -151,11 +147,9 @@ func TestRequestToNobody(t *testing.T) {
 	}
 }
 
-// A request goes on waiting while the connection is away, with a new session and
-// with the old one.
-func TestRequestOverReconnect(t *testing.T) {
+func TestRequestSurvivesReconnect(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*settings.Settings){"new session": cleanSession, "kept": keptSession} {
+	for name, change := range map[string]func(*settings.Settings){"new session": cleanSession, "persistent session": persistentSession} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := shared.For(t)
@@ -180,7 +174,7 @@ func TestRequestOverReconnect(t *testing.T) {
 			if name == "new session" {
 				p.Await(proxy.ToClient, proxy.Suback, subscribed+1)
 			}
-			server.confirmed(servicetest.Message(m.Headers.Value("reply-to"), "after all", "correlation-id", m.Headers.Value("correlation-id")))
+			server.mustPublish(servicetest.Message(m.Headers.Value("reply-to"), "after all", "correlation-id", m.Headers.Value("correlation-id")))
 			if got := <-done; got != "after all" {
 				t.Errorf("%q", got)
 			}
@@ -188,7 +182,7 @@ func TestRequestOverReconnect(t *testing.T) {
 	}
 }
 
-// Close ends what waits for a reply, also while the reply topic is subscribed to.
+// Close fails waiting requests, including one that is still subscribing to the reply topic.
 func TestRequestsAtClose(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
@@ -217,7 +211,7 @@ func TestRequestsAtClose(t *testing.T) {
 	p.Resume()
 }
 
-// More requests than can wait are refused.
+// At most 1024 requests can wait for a reply. Further ones are refused.
 func TestTooManyRequests(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

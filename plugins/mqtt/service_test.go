@@ -19,7 +19,7 @@ import (
 func persistentService(t *testing.T, url string) (*servicetest.Service, *host.Endpoint) {
 	t.Helper()
 	s := servicetest.New(t)
-	return s, s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, kept(at(url, clientID)))
+	return s, s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(t)}, persistent(settingsFor(url, clientID)))
 }
 
 func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
@@ -37,9 +37,9 @@ func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
 
 			order := servicetest.Message("orders", "x", "tenant", "a")
 			order.Options = options(t, settings.PublishOptions{QoS: new(qos)})
-			peer.confirmed(order)
+			peer.mustPublish(order)
 			servicetest.Expect(t, "runs", s.AwaitRuns(3), "orders 1 x", "orders 2 x", "orders 3 x")
-			letter := peer.one(dead).Message
+			letter := peer.receiveOne(dead).Message
 			tenant, _ := letter.Headers.Get("tenant")
 			attempts, _ := letter.Headers.Get("x-longshore-attempts")
 			servicetest.Expect(t, "dead letter", []string{string(letter.Payload), string(tenant), string(attempts)}, "x", "a", "3")
@@ -76,9 +76,9 @@ func TestDeadLetterKeepsBinaryCorrelationData(t *testing.T) {
 	peer := connectAs(t, url, "peer")
 	dead := peer.subscribe(registration(t, "dead", settings.SubscribeOptions{}))
 	s.Start()
-	peer.confirmed(servicetest.Message("orders", "x", "correlation-id", "\x00\x01\xff"))
+	peer.mustPublish(servicetest.Message("orders", "x", "correlation-id", "\x00\x01\xff"))
 	s.AwaitRuns(2)
-	if h := peer.one(dead).Message.Headers; h.Value("correlation-id") != "\x00\x01\xff" || h.Has(core.EncodedHeader) {
+	if h := peer.receiveOne(dead).Message.Headers; h.Value("correlation-id") != "\x00\x01\xff" || h.Has(core.EncodedHeader) {
 		t.Errorf("got headers %q", h)
 	}
 	s.Stop()

@@ -28,7 +28,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
 			s := newService(t, shared.For(t))
 			results := map[string]error{"ack": nil, "drop": host.Drop(nil)}
-			s.Handle(s.reads("t", qos), func(m *host.Message[[]byte]) error { return results[string(m.Value)] },
+			s.Handle(s.subscription("t", qos), func(m *host.Message[[]byte]) error { return results[string(m.Value)] },
 				host.MaxAttempts(2), host.DeadLetterTo(s.to("dead")))
 			s.Start()
 			for i, payload := range []string{"ack", "drop"} {
@@ -39,7 +39,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 				}
 			}
 			s.stop()
-			s.sent(want...)
+			s.expectSent(want...)
 			if qos > 0 {
 				s.Log.ExpectNoWarnings(t)
 			} else if s.Log.CountCode("L-UNS") == 0 {
@@ -49,22 +49,22 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 	}
 }
 
-// The window of one shows that the unacked message returns its credit.
+// With a window of 1, the second message arrives only if the unacked first one has returned its credit.
 func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 	t.Parallel()
 	for qos, ack := range map[int]string{1: "out PUBACK", 2: "out PUBREC"} {
 		t.Run(fmt.Sprint("QoS ", qos), func(t *testing.T) {
-			s := newService(t, shared.For(t), keptSession)
+			s := newService(t, shared.For(t), persistentSession)
 			results := map[string]error{"x": host.Retry(nil)}
-			s.Handle(s.reads("t", qos, host.Window(1, 1<<20)), func(m *host.Message[[]byte]) error { return results[string(m.Value)] })
+			s.Handle(s.subscription("t", qos, host.Window(1, 1<<20)), func(m *host.Message[[]byte]) error { return results[string(m.Value)] })
 			s.Start()
 			s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: qos}, "x", "next")
 			servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 1 next")
 			s.stop()
-			if s.passed(ack+" #1") != 0 || s.passed(ack+" #2") != 1 {
+			if s.countPackets(ack+" #1") != 0 || s.countPackets(ack+" #2") != 1 {
 				t.Errorf("got packets %q, want an ack of #2 only", s.trace())
 			}
-			s.codes(map[string]int{"L-UNS": 1})
+			s.expectCodes(map[string]int{"L-UNS": 1})
 			expectRedelivery(t, s.b, qos)
 		})
 	}
@@ -73,12 +73,12 @@ func TestRetryWithoutAttemptLimitLeavesMessageUnacked(t *testing.T) {
 func TestCleanSessionLosesUnackedMessagesAndLogsIt(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.reads("t", 1), servicetest.Always(host.Leave()))
+	s.Handle(s.subscription("t", 1), servicetest.Always(host.Leave()))
 	s.Start()
 	s.put("t", "x", 1)
 	s.AwaitRuns(1)
 	s.stop()
-	s.sent()
+	s.expectSent()
 	if n := len(s.Log.Lines("level=INFO", "does not guarantee redelivery")); n != 1 {
 		t.Errorf("logged %d times, want once:\n%s", n, s.Log)
 	}
@@ -89,7 +89,7 @@ func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"t"})
-	s.Handle(s.reads("t", 1), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+	s.Handle(s.subscription("t", 1), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
 	want := mosquitto.Message{
 		Topic: "t", Payload: []byte(`{"id":7}`), QoS: 1, ContentType: "application/json", ResponseTopic: "re/ply", Correlation: "c0",
@@ -103,14 +103,14 @@ func TestRetryPublishesCopyWithSamePropertiesBeforeAck(t *testing.T) {
 	if diff := cmp.Diff(want, other.Messages(2)[1]); diff != "" {
 		t.Errorf("the copy (-want +got):\n%s", diff)
 	}
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"$share/h/t"})
-	s.Handle(s.readsWith("t", settings.SubscribeOptions{Group: "g"}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(3))
+	s.Handle(s.subscriptionWith("t", settings.SubscribeOptions{Group: "g"}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(3))
 	s.Start()
 	s.b.Await(1, clientID+" 1 $share/g/t")
 	s.put("t", "x", 1)
@@ -118,21 +118,21 @@ func TestCopyFromSharedSubscriptionReachesEveryGroup(t *testing.T) {
 	s.stop()
 	s.publishedBeforeAck("t", "t")
 	servicetest.Expect(t, "another group", other.Drain(), "t x", copied("t", "x", 1))
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 // A delivery is named after its topic, not after the filter.
 func TestCopyFromFilterCanReturnToItsTopic(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.readsWith("a/+", settings.SubscribeOptions{Filter: true}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2),
+	s.Handle(s.subscriptionWith("a/+", settings.SubscribeOptions{Filter: true}), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2),
 		host.RetryToFunc(func(m core.Message, _ uint64) (core.Destination, error) { return s.in.To(m.Name), nil }))
 	s.Start()
 	s.put("a/x", "1", 1)
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/x 1 1", "a/x 2 1")
 	s.stop()
 	s.publishedBeforeAck("a/x", "a/x")
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
@@ -140,7 +140,7 @@ func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
 	const delay = 100 * time.Millisecond
 	s := newService(t, shared.For(t))
 	retry, ran := untilAttempt(2, host.RetryAfter(delay, nil)), make(chan time.Time, 2)
-	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 1), func(m *host.Message[[]byte]) error {
 		ran <- time.Now()
 		return retry(m)
 	})
@@ -151,32 +151,32 @@ func TestDelayedRetryAcksThenPublishesCopy(t *testing.T) {
 	if first, second := <-ran, <-ran; second.Sub(first) < delay {
 		t.Errorf("retried after %v, want at least %v", second.Sub(first), delay)
 	}
-	s.sent("out PUBACK #1", "out PUBLISH t q1 @1", "out PUBACK #2")
-	s.codes(nil)
+	s.expectSent("out PUBACK #1", "out PUBLISH t q1 @1", "out PUBACK #2")
+	s.expectCodes(nil)
 }
 
 func TestAttemptLimitWithoutDeadLetterAcks(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1))
+	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1))
 	s.Start()
 	s.put("t", "x", 1)
 	s.AwaitRuns(1)
 	s.stop()
-	s.sent("out PUBACK #1")
-	s.codes(map[string]int{"L-CAP-RJ": 1})
+	s.expectSent("out PUBACK #1")
+	s.expectCodes(map[string]int{"L-CAP-RJ": 1})
 }
 
 func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("dlq/x")))
+	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("dlq/x")))
 	s.Start()
 	s.put("t", "x", 1)
 	s.AwaitRuns(1)
 	s.stop()
 	s.publishedBeforeAck("t", "dlq/x")
-	s.codes(map[string]int{"L-CAP-DL": 1})
+	s.expectCodes(map[string]int{"L-CAP-DL": 1})
 	if n := len(s.Log.Lines("level=WARN", "dlq/x", "nobody subscribes")); n != 1 {
 		t.Errorf("logged %d times, want once:\n%s", n, s.Log)
 	}
@@ -185,19 +185,19 @@ func TestDeadLetterIsPublishedBeforeAckAndLoggedIfUnrouted(t *testing.T) {
 func TestQoS2OriginalIsAckedOnlyAfterItsCopyIsComplete(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.reads("t", 2), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
+	s.Handle(s.subscription("t", 2), untilAttempt(2, host.Retry(nil)), host.MaxAttempts(2))
 	s.Start()
 	s.put("t", "x", 2)
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "t 1 x", "t 2 x")
 	s.stop()
-	s.inOrder("out PUBLISH t q2 @1", "in PUBCOMP @1", "out PUBREC #1")
+	s.expectInOrder("out PUBLISH t q2 @1", "in PUBCOMP @1", "out PUBREC #1")
 }
 
 func TestRefusedDeadLetterLeavesMessageUnacked(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{DefaultLimits: true, Lines: []string{"allow_anonymous true"}, ACL: []string{"pattern readwrite t"}})
-	s := newServiceWith(t, b, host.WithPublishLimit(time.Second), keptSession)
-	s.Handle(s.reads("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
+	s := newServiceWith(t, b, host.WithPublishLimit(time.Second), persistentSession)
+	s.Handle(s.subscription("t", 1), servicetest.Always(host.Retry(nil)), host.MaxAttempts(1), host.DeadLetterTo(s.to("denied")))
 	s.Start()
 	s.put("t", "x", 1)
 	s.Eventually("the refusal is logged", func() bool { return s.Log.CountCode("L-COPY") > 0 })
@@ -210,7 +210,7 @@ func TestShutdownPublishesDelayedCopy(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
 	other := s.b.Subscribe(1, []string{"t"})
-	s.Handle(s.reads("t", 1), func(*host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 1), func(*host.Message[[]byte]) error {
 		s.Cancel()
 		return host.RetryAfter(300*time.Millisecond, nil)
 	})
@@ -222,14 +222,14 @@ func TestShutdownPublishesDelayedCopy(t *testing.T) {
 		want = append(want, copied("t", "x", i+1))
 	}
 	servicetest.Expect(t, "messages", other.Drain(), want...)
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
 func TestShutdownSendsEveryAck(t *testing.T) {
 	t.Parallel()
 	const n = 200
-	s := newService(t, shared.For(t), keptSession)
-	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+	s := newService(t, shared.For(t), persistentSession)
+	s.Handle(s.subscription("t", 1), func(m *host.Message[[]byte]) error {
 		if string(m.Value) == fmt.Sprint(n) {
 			s.Cancel()
 		}
@@ -239,7 +239,7 @@ func TestShutdownSendsEveryAck(t *testing.T) {
 	s.b.PublishAll(mosquitto.Message{Topic: "t", QoS: 1}, numbers(n)...)
 	s.ExpectCleanExit()
 	s.b.Await(n, "Received PUBACK from "+clientID)
-	expectNoRedelivery(t, s.b, keptSession)
+	expectNoRedelivery(t, s.b, persistentSession)
 }
 
 func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
@@ -247,7 +247,7 @@ func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
 	const n = 30
 	s := newService(t, shared.For(t), receiveMaximum(10))
 	slow := make(chan struct{})
-	s.Handle(s.reads("t", 1), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", 1), func(m *host.Message[[]byte]) error {
 		if string(m.Value) == "1" {
 			<-slow
 		}
@@ -259,7 +259,7 @@ func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
 	s.b.Await(n-1, "Received PUBACK from "+clientID)
 	close(slow)
 	s.stop()
-	if acks := s.passed("out PUBACK"); acks != n {
+	if acks := s.countPackets("out PUBACK"); acks != n {
 		t.Errorf("got %d acks, want %d", acks, n)
 	}
 }
@@ -268,13 +268,13 @@ func TestSlowHandlerDoesNotDelayOtherAcks(t *testing.T) {
 func TestOverlappingFiltersAckEachPacket(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t))
-	s.Handle(s.reads("a/b", 1), servicetest.Always(nil))
-	s.Handle(s.readsWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("r")))
+	s.Handle(s.subscription("a/b", 1), servicetest.Always(nil))
+	s.Handle(s.subscriptionWith("a/#", settings.SubscribeOptions{Filter: true}), servicetest.Always(nil), host.RetryTo(s.to("r")))
 	s.Start()
 	s.put("a/b", "x", 1)
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "a/b 1 x", "a/b 1 x")
 	s.stop()
-	s.inOrder("in PUBLISH a/b q1 #1", "out PUBACK #1")
-	s.inOrder("in PUBLISH a/b q1 #2", "out PUBACK #2")
-	s.codes(nil)
+	s.expectInOrder("in PUBLISH a/b q1 #1", "out PUBACK #1")
+	s.expectInOrder("in PUBLISH a/b q1 #2", "out PUBACK #2")
+	s.expectCodes(nil)
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// until receives and acks until the payload last comes, and returns each payload,
-// marked where the server kept it.
-func (d *direct) until(s pluginapi.Subscription, last string) []string {
+// receiveUntil receives and acks messages up to the payload last. It returns the payloads, and marks
+// those of retained messages.
+func (d *direct) receiveUntil(s pluginapi.Subscription, last string) []string {
 	d.t.Helper()
 	var got []string
 	for len(got) == 0 || got[len(got)-1] != last {
@@ -36,8 +36,7 @@ func (d *direct) until(s pluginapi.Subscription, last string) []string {
 	return got
 }
 
-// Messages that the server has retained come at each start, where the session
-// lacks the subscription, or never.
+// retain_handling delivers retained messages on every subscribe, only for a new subscription, or never.
 func TestRetainHandling(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
@@ -51,11 +50,11 @@ func TestRetainHandling(t *testing.T) {
 			var got []string
 			for life := 1; life <= 2; life++ {
 				u := usage(registration(t, b.Name("r"), settings.SubscribeOptions{RetainHandling: handling}))
-				d := opened(t, kept(at(b.URL(), b.Name(handling))), u)
+				d := opened(t, persistent(settingsFor(b.URL(), b.Name(handling))), u)
 				s := d.subscribe(u.Registrations[0])
 				last := fmt.Sprint("live ", life)
 				b.Publish(mosquitto.Message{Topic: "r", Payload: []byte(last), QoS: 1})
-				got = append(got, d.until(s, last)...)
+				got = append(got, d.receiveUntil(s, last)...)
 				d.close()
 			}
 			if !slices.Equal(got, want) {
@@ -65,47 +64,45 @@ func TestRetainHandling(t *testing.T) {
 	}
 }
 
-// What is published to be retained is marked so only for who asks for it.
+// A live message keeps its retain flag only if the subscription sets retain_as_published.
 func TestRetainAsPublished(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	for asked, want := range map[bool]string{false: "kept", true: "kept, retained true"} {
 		u := usage(registration(t, b.Name("r"), settings.SubscribeOptions{RetainAsPublished: asked, RetainHandling: settings.RetainHandlingNever}))
-		d := opened(t, at(b.URL(), b.Name(fmt.Sprint(asked))), u)
+		d := opened(t, settingsFor(b.URL(), b.Name(fmt.Sprint(asked))), u)
 		s := d.subscribe(u.Registrations[0])
 		b.Publish(mosquitto.Message{Topic: "r", Payload: []byte("kept"), QoS: 1, Retain: true})
 		b.Publish(mosquitto.Message{Topic: "r", Payload: []byte("last"), QoS: 1})
-		if got := d.until(s, "last"); !slices.Equal(got, []string{want, "last"}) {
+		if got := d.receiveUntil(s, "last"); !slices.Equal(got, []string{want, "last"}) {
 			t.Errorf("asked %v: got %q, want %q", asked, got, want)
 		}
 	}
 }
 
-// no_local leaves out what the connection itself has published, and nothing else.
-func TestNoLocal(t *testing.T) {
+func TestNoLocalSkipsOnlyOwnMessages(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
 	for quiet, want := range map[bool][]string{false: {"own", "foreign"}, true: {"foreign"}} {
 		u := usage(registration(t, b.Name("n"), settings.SubscribeOptions{NoLocal: quiet}))
-		d := opened(t, at(b.URL(), b.Name(fmt.Sprint(quiet))), u)
+		d := opened(t, settingsFor(b.URL(), b.Name(fmt.Sprint(quiet))), u)
 		s := d.subscribe(u.Registrations[0])
-		d.confirmed(servicetest.Message(b.Name("n"), "own"))
+		d.mustPublish(servicetest.Message(b.Name("n"), "own"))
 		b.Publish(mosquitto.Message{Topic: "n", Payload: []byte("foreign"), QoS: 1})
-		if got := d.until(s, "foreign"); !slices.Equal(got, want) {
+		if got := d.receiveUntil(s, "foreign"); !slices.Equal(got, want) {
 			t.Errorf("no_local %v: got %q, want %q", quiet, got, want)
 		}
 	}
 }
 
-// Nothing that handlers do, or do not, stops the connection: while nobody receives
-// pings are answered, publishes are confirmed, and of QoS 0 what does not fit is
-// dropped and told.
-func TestNobodyReceives(t *testing.T) {
+// While nobody calls Receive, pings and publishes still work. QoS 0 messages that overflow the queue
+// are dropped and logged.
+func TestStalledReceiverDoesNotBlockConnection(t *testing.T) {
 	t.Parallel()
 	const n, queue = 500, 100
 	b := shared.For(t)
 	p := proxy.Start(t, b.Address())
-	set := at(p.URL(), b.Name("shop"))
+	set := settingsFor(p.URL(), b.Name("shop"))
 	set.KeepAlive, set.QoS0Queue, set.ReceiveMaximum = new(core.Duration(6*time.Second)), queue, 10
 	u := usage(registration(t, b.Name("flood"), settings.SubscribeOptions{QoS: new(0)}), registration(t, b.Name("jobs"), settings.SubscribeOptions{}))
 	d := opened(t, set, u)
@@ -116,42 +113,42 @@ func TestNobodyReceives(t *testing.T) {
 	}
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, payloads[:50]...)
 	b.PublishAll(mosquitto.Message{Topic: "flood"}, payloads...)
-	d.confirmed(servicetest.Message(b.Name("elsewhere"), "x"))
+	d.mustPublish(servicetest.Message(b.Name("elsewhere"), "x"))
 	p.Await(proxy.ToClient, proxy.Pingresp, p.Count(proxy.ToClient, proxy.Pingresp)+1)
-	d.confirmed(servicetest.Message(b.Name("elsewhere"), "y"))
+	d.mustPublish(servicetest.Message(b.Name("elsewhere"), "y"))
 	if p.Accepted() != 1 {
 		t.Errorf("%d connections\n%s", p.Accepted(), d.log)
 	}
 	if lines := d.log.Lines("level=WARN", "qos0_queue", "topic="+b.Name("flood")); len(lines) == 0 {
-		t.Errorf("nothing is told\n%s", d.log)
+		t.Errorf("the dropped messages are not logged\n%s", d.log)
 	}
 	got, _ := d.receive(flood, queue)
 	if !slices.Equal(texts(got), payloads[:queue]) {
-		t.Errorf("of QoS 0 %q have waited", texts(got))
+		t.Errorf("QoS 0 messages: got %q", texts(got))
 	}
 	held, _ := d.receive(jobs, 10)
 	d.ack(jobs, held...)
 	rest, _ := d.receive(jobs, 40)
 	if all := append(texts(held), texts(rest)...); !slices.Equal(all, payloads[:50]) {
-		t.Errorf("of QoS 1 there are %q", all)
+		t.Errorf("QoS 1 messages: got %q", all)
 	}
 	d.close()
 	if lines := d.log.Lines("level=WARN", "messages were lost", fmt.Sprint("dropped=", n-queue)); len(lines) != 1 {
-		t.Errorf("the total is not told\n%s", d.log)
+		t.Errorf("the total is not logged\n%s", d.log)
 	}
 }
 
-// User and password may stand in the URL, percent-encoded, or beside it.
-func TestUsers(t *testing.T) {
+// Credentials can be given in the URL, percent-encoded, or as separate settings.
+func TestCredentialsInURLOrSettings(t *testing.T) {
 	t.Parallel()
 	const user, password = "ann@port", "p@ss/ %1:"
 	b := mosquitto.Start(t, mosquitto.Config{Users: map[string]string{user: password}})
 	encoded := settings.URL(strings.Replace(b.URL(), "mqtt://", "mqtt://ann%40port:p%40ss%2F%20%251%3A@", 1))
-	inURL, beside := settings.Settings{URL: encoded, ClientID: "shop-1"}, at(b.URL(), "shop-2")
+	inURL, beside := settings.Settings{URL: encoded, ClientID: "shop-1"}, settingsFor(b.URL(), "shop-2")
 	beside.Username, beside.Password = user, core.NewSecret(password)
 	for _, set := range []settings.Settings{inURL, beside} {
 		d := opened(t, set, pluginapi.Usage{})
-		d.confirmed(servicetest.Message("t", "x"))
+		d.mustPublish(servicetest.Message("t", "x"))
 		d.close()
 		if text := d.log.String(); strings.Contains(text, "p@ss") || strings.Contains(text, "p%40ss") {
 			t.Errorf("the password is shown:\n%s", text)
@@ -162,13 +159,13 @@ func TestUsers(t *testing.T) {
 func TestLeaveGroupStopsAssignmentsToAbsentMember(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
-	s := newService(t, b, keptSession)
-	s.Handle(s.readsWith("jobs", settings.SubscribeOptions{Group: "g", LeaveGroup: true}), servicetest.Always(nil))
+	s := newService(t, b, persistentSession)
+	s.Handle(s.subscriptionWith("jobs", settings.SubscribeOptions{Group: "g", LeaveGroup: true}), servicetest.Always(nil))
 	s.Start()
 	d := connectAs(t, b.URL(), b.Name("remaining"))
 	remaining := d.subscribe(registration(t, b.Name("jobs"), settings.SubscribeOptions{Group: "g"}))
 	s.stop()
-	d.confirmed(outgoing(t, b.Name("jobs"), 4, settings.PublishOptions{})...)
+	d.mustPublish(outgoing(t, b.Name("jobs"), 4, settings.PublishOptions{})...)
 	got, _ := d.receive(remaining, 4)
 	servicetest.Expect(t, "jobs", texts(got), "0", "1", "2", "3")
 }
@@ -176,7 +173,7 @@ func TestLeaveGroupStopsAssignmentsToAbsentMember(t *testing.T) {
 func TestOversizedMessageIsSkippedWithoutDisconnect(t *testing.T) {
 	t.Parallel()
 	s := newService(t, shared.For(t), smallPackets)
-	s.Handle(s.reads("t", 1), servicetest.Always(nil))
+	s.Handle(s.subscription("t", 1), servicetest.Always(nil))
 	s.Start()
 	s.put("t", strings.Repeat("x", 2<<20), 1)
 	s.put("t", "small", 1)
@@ -193,9 +190,9 @@ func TestBacklogOfRemovedSubscriptionDoesNotBlockOthers(t *testing.T) {
 	b := shared.For(t)
 	life := func(topics []string, want int, left int) {
 		t.Helper()
-		s := newService(t, b, keptSession, receiveMaximum(places))
+		s := newService(t, b, persistentSession, receiveMaximum(places))
 		for _, topic := range topics {
-			s.Handle(s.reads(topic, 1), servicetest.Always(nil))
+			s.Handle(s.subscription(topic, 1), servicetest.Always(nil))
 		}
 		s.Start()
 		s.AwaitRuns(want)

@@ -37,7 +37,7 @@ func (s *service) trace() []string {
 		text, id := packetOf(way+kind, rest)
 		server := (way == "in ") == (kind == "PUBLISH" || kind == "PUBREL")
 		switch {
-		case id == "": // of QoS 0
+		case id == "": // QoS 0 packets have no id
 		case server:
 			text += " #" + id
 		default:
@@ -48,7 +48,7 @@ func (s *service) trace() []string {
 	return out
 }
 
-// cutAny cuts a text at one of two words: in front of it, or behind it.
+// cutAny cuts text around first or, failing that, second. If text starts with that word, before is the word.
 func cutAny(text, first, second string) (before, after string, ok bool) {
 	for _, word := range []string{first, second} {
 		if before, after, ok := strings.Cut(text, word); ok {
@@ -61,7 +61,7 @@ func cutAny(text, first, second string) (before, after string, ok bool) {
 	return "", "", false
 }
 
-// packetOf reads what the log has in parentheses: (d0, q1, r0, m1, 't', ... (5
+// packetOf parses the parenthesized part of a Mosquitto log line: (d0, q1, r0, m1, 't', ... (5
 // bytes)), (m1, rc0), (m1), (Mid: 1, RC:0) or (Mid: 1).
 func packetOf(text, rest string) (packet, id string) {
 	fields := strings.Split(rest, ", ")
@@ -82,16 +82,15 @@ func packetOf(text, rest string) (packet, id string) {
 	return text, id
 }
 
-// inOrder checks that these packets have passed once each, in this order, perhaps
-// with others between them.
-func (s *service) inOrder(packets ...string) {
+// expectInOrder checks that the trace has each packet exactly once, in this order. It may have others too.
+func (s *service) expectInOrder(packets ...string) {
 	s.t.Helper()
 	trace := s.trace()
 	last := -1
 	for _, p := range packets {
 		at := slices.Index(trace, p)
 		if at < 0 || slices.Index(trace[at+1:], p) >= 0 || at < last {
-			s.t.Errorf("%q is missing, twice there, or too early; want in order\n%s\ngot\n%s\n%s",
+			s.t.Errorf("%q is missing, duplicated, or too early; want in order\n%s\ngot\n%s\n%s",
 				p, strings.Join(packets, "\n"), strings.Join(trace, "\n"), s.Log)
 			return
 		}
@@ -99,8 +98,8 @@ func (s *service) inOrder(packets ...string) {
 	}
 }
 
-// passed counts the packets that begin so.
-func (s *service) passed(prefix string) int {
+// countPackets counts the packets in the trace that start with prefix.
+func (s *service) countPackets(prefix string) int {
 	n := 0
 	for _, p := range s.trace() {
 		if strings.HasPrefix(p, prefix) {
@@ -110,8 +109,8 @@ func (s *service) passed(prefix string) int {
 	return n
 }
 
-// sent checks what the service has sent, all of it, in order.
-func (s *service) sent(want ...string) {
+// expectSent checks the complete list of packets that the service has sent.
+func (s *service) expectSent(want ...string) {
 	s.t.Helper()
 	var got []string
 	for _, p := range s.trace() {
@@ -126,5 +125,5 @@ func (s *service) sent(want ...string) {
 // after the broker has confirmed its copy or dead letter on another.
 func (s *service) publishedBeforeAck(from, to string) {
 	s.t.Helper()
-	s.inOrder("in PUBLISH "+from+" q1 #1", "out PUBLISH "+to+" q1 @1", "in PUBACK @1", "out PUBACK #1")
+	s.expectInOrder("in PUBLISH "+from+" q1 #1", "out PUBLISH "+to+" q1 @1", "in PUBACK @1", "out PUBACK #1")
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// The texts of the guide's last table are those that people see.
-func TestGuideKnowsTheTexts(t *testing.T) {
-	ofTheSystem := []string{"certificate signed by unknown authority"}
-	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", ofTheSystem, ".", "../internal/fault", "../../core", "../../host")
+// Every error message in the guide's troubleshooting table must exist in the source.
+func TestTroubleshootingTableQuotesRealMessages(t *testing.T) {
+	fromStdlib := []string{"certificate signed by unknown authority"}
+	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/mqtt.md", fromStdlib, ".", "../internal/fault", "../../core", "../../host")
 }

@@ -12,9 +12,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// What has a user property that cannot be read goes the way of the undecodable: no
-// handler, no other message and no connection sees anything of it, and its dead
-// letter has what could be read.
+// A message with a user property that is not UTF-8 is treated as undecodable. It reaches no handler and
+// does not disturb the connection. Its dead letter keeps the valid properties.
 func TestUnreadableUserProperty(t *testing.T) {
 	t.Parallel()
 	far := embed(t, false)
@@ -28,7 +27,7 @@ func TestUnreadableUserProperty(t *testing.T) {
 	far.publishUnreadable("t", "x")
 	far.publish("t", "y")
 	servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 y")
-	dead := reader.one(q)
+	dead := reader.receiveOne(q)
 	if tenant, _ := dead.Message.Headers.Get("tenant"); string(dead.Message.Payload) != "x" || string(tenant) != "a" {
 		t.Errorf("the dead letter is %q %v", dead.Message.Payload, dead.Message.Headers)
 	}

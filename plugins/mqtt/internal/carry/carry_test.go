@@ -12,7 +12,7 @@ import (
 func TestCarry(t *testing.T) {
 	i := NewInstance()
 	if i == NewInstance() {
-		t.Fatal("two instances are alike")
+		t.Fatal("two instances are equal")
 	}
 	for name, c := range map[string]Carry{
 		"plain":   {Instance: i, Serial: 1, ID: 7, QoS: 1},
@@ -34,13 +34,13 @@ func TestCarry(t *testing.T) {
 				}
 			}
 			if _, ok := Parse(append(bytes.Clone(b), 0)); ok {
-				t.Error("a byte too many is read")
+				t.Error("Parse accepted a trailing byte")
 			}
 			for _, at := range []int{0, atQoS} {
 				odd := bytes.Clone(b)
 				odd[at] = 9
 				if _, ok := Parse(odd); ok {
-					t.Errorf("byte %d of another kind is read", at)
+					t.Errorf("Parse accepted an invalid value in byte %d", at)
 				}
 			}
 		})
@@ -54,13 +54,13 @@ func TestExpiry(t *testing.T) {
 		want     uint32
 		ok       bool
 	}{
-		"never":        {0, 0, false},
-		"long ago":     {1, 0, true},
-		"now":          {now.UnixMilli(), 0, true},
-		"rounded up":   {now.UnixMilli() + 1, 1, true},
-		"a second":     {now.UnixMilli() + 1000, 1, true},
-		"and some":     {now.UnixMilli() + 1001, 2, true},
-		"beyond a u32": {math.MaxInt64, math.MaxUint32, true},
+		"never":              {0, 0, false},
+		"long ago":           {1, 0, true},
+		"now":                {now.UnixMilli(), 0, true},
+		"rounded up":         {now.UnixMilli() + 1, 1, true},
+		"a second":           {now.UnixMilli() + 1000, 1, true},
+		"just over a second": {now.UnixMilli() + 1001, 2, true},
+		"beyond a u32":       {math.MaxInt64, math.MaxUint32, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got, ok := (&Carry{Deadline: tt.deadline}).Expiry(now); got != tt.want || ok != tt.ok {

@@ -82,11 +82,11 @@ func TestParseURLsRefuses(t *testing.T) {
 	} {
 		a, c, err := ParseURLs(text)
 		if err == nil {
-			t.Errorf("%.60s: taken as %s", text, a)
+			t.Errorf("%.60s: accepted as %s", text, a)
 			continue
 		}
 		if a != nil || c != (Credentials{}) {
-			t.Errorf("%.60s: something beside the error", text)
+			t.Errorf("%.60s: got a result along with the error", text)
 		}
 		if err.Fix == "" {
 			t.Errorf("%.60s: %v", text, err)
@@ -99,7 +99,7 @@ func TestParseURLsRefuses(t *testing.T) {
 	}
 }
 
-// However a URL with a password is written, nothing that is made of it shows it.
+// However a URL is malformed, neither the parsed values nor the error may print its password.
 func TestPasswordsOfAddressesAreNotShown(t *testing.T) {
 	for _, text := range []string{
 		"mqtt://ann:hunter2@broker", "mqtt://ann:hunter2@broker:99999", "mqtt://ann:hunter2@", "mqtt://ann:hunter2@broker/x",
@@ -127,7 +127,7 @@ func FuzzParseURLs(f *testing.F) {
 			return
 		}
 		if !c.Given && (c.Username != "" || !c.Password.IsZero()) {
-			t.Errorf("a user out of nothing: %+v", c)
+			t.Errorf("got credentials although Given is false: %+v", c)
 		}
 		again, _, err := ParseURLs(joined(a))
 		if err != nil || !slices.Equal(again, a) {

@@ -18,11 +18,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// Close writes what is to be written, takes its leave, and waits for the server's
-// end; the last packets of the server are passed on.
-func TestClose(t *testing.T) {
+// Close flushes buffered packets, sends DISCONNECT and waits for the server to close the connection.
+// Packets that arrive in the meantime still reach the handler.
+func TestCloseFlushesAndWaitsForServer(t *testing.T) {
 	srv := serve(t)
-	s, l, p := up(t, srv, Config{}, func(c *Client) { c.times.linger = waittest.Timeout })
+	s, l, p := startConnected(t, srv, Config{}, func(c *Client) { c.times.linger = waittest.Timeout })
 	const n = 20_000
 	for range n {
 		l.Ack(puback)
@@ -34,25 +34,25 @@ func TestClose(t *testing.T) {
 	}()
 	waittest.Until(t, "the link is closing", l.out.closing.Load)
 	if l.Ack(puback) {
-		t.Error("more is taken")
+		t.Error("a closing link accepted an ack")
 	}
 	for range n {
 		p.expect(packets.PUBACK)
 	}
 	p.expect(packets.DISCONNECT)
-	p.raw(publish)
+	p.writeRaw(publish)
 	if _, ok := p.next(); ok {
-		t.Error("something comes behind the DISCONNECT")
+		t.Error("got a packet after the DISCONNECT")
 	}
 	select {
 	case <-done:
-		t.Error("it does not wait for the server's end")
+		t.Error("Close returned before the server closed the connection")
 	default:
 	}
 	p.nc.Close()
 	waittest.Receive(t, done)
 	if err := <-s.downs; !errors.Is(err, ErrClosed) {
-		t.Errorf("the link ends by %v", err)
+		t.Errorf("the link ended with %v", err)
 	}
 	if len(s.packets) != 1 {
 		t.Error("the last packet was not passed on")
@@ -66,31 +66,34 @@ func TestClose(t *testing.T) {
 	}
 }
 
-// Close ends in every state, whoever calls it, and leaves nothing running.
+// Concurrent calls of Close return in every state of the client, and leave nothing running.
 func TestCloseInEveryState(t *testing.T) {
 	silent := func(srv *server, s *subject) { srv.accept() }
 	for name, reach := range map[string]func(srv *server, s *subject){
 		"before it is started": nil,
 		"dialing":              func(srv *server, s *subject) {},
 		"no answer to CONNECT": silent,
-		"half a CONNACK":       func(srv *server, s *subject) { srv.accept().raw(connack[:2]) },
+		"half a CONNACK":       func(srv *server, s *subject) { srv.accept().writeRaw(connack[:2]) },
 		"in a pause": func(srv *server, s *subject) {
 			p := srv.accept()
 			p.expect(packets.CONNECT)
-			p.raw(refusal(packet.CodeBusy))
+			p.writeRaw(refusal(packet.CodeBusy))
 			p.next()
 		},
 		"up":                  func(srv *server, s *subject) { srv.welcome(); <-s.ups },
 		"while it comes up":   func(srv *server, s *subject) { srv.welcome() },
-		"up, within a packet": func(srv *server, s *subject) { srv.welcome().raw(publish[:4]); <-s.ups },
+		"up, within a packet": func(srv *server, s *subject) { srv.welcome().writeRaw(publish[:4]); <-s.ups },
 		"link lost":           func(srv *server, s *subject) { srv.welcome().nc.Close(); <-s.downs },
-		"refused for good": func(srv *server, s *subject) {
+		"refused permanently": func(srv *server, s *subject) {
 			p := srv.accept()
 			p.expect(packets.CONNECT)
-			p.raw(refusal(packet.CodeBanned))
+			p.writeRaw(refusal(packet.CodeBanned))
 			<-s.done
 		},
-		"taken over": func(srv *server, s *subject) { srv.welcome().raw(farewell(packet.CodeTakenOver)); <-s.fatals },
+		"taken over": func(srv *server, s *subject) {
+			srv.welcome().writeRaw(disconnectPacket(packet.CodeTakenOver))
+			<-s.fatals
+		},
 		"ending": func(srv *server, s *subject) {
 			srv.welcome()
 			l := <-s.ups
@@ -99,7 +102,7 @@ func TestCloseInEveryState(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) {
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) {
 				c.times.linger = 20 * time.Millisecond
 				if name == "in a pause" {
 					c.times.backoffFirst, c.times.backoffLast = time.Hour, time.Hour
@@ -117,27 +120,26 @@ func TestCloseInEveryState(t *testing.T) {
 			all.Wait()
 			if started == nil {
 				if err := s.Start(t.Context()); !errors.Is(err, ErrClosed) {
-					t.Errorf("it can be started: %v", err)
+					t.Errorf("Start after Close: got %v, want ErrClosed", err)
 				}
 				return
 			}
 			waittest.Receive(t, started)
 			waittest.Receive(t, s.done)
 			if u, d := len(s.ups), len(s.downs); u > 1 || d > 1 {
-				t.Errorf("told of %d links and %d ends more", u, d)
+				t.Errorf("got %d more Up and %d more Down calls, want at most 1 each", u, d)
 			}
 		})
 	}
 }
 
-// Close with a context that ends cuts the connection, and says what was lost.
-func TestCloseCutsOff(t *testing.T) {
+func TestCloseTimeoutCutsConnectionAndReportsUnsentBytes(t *testing.T) {
 	srv := serve(t)
-	s, l, _ := up(t, srv, Config{})
+	s, l, _ := startConnected(t, srv, Config{})
 	l.Publish(outgoing(make([]byte, 16<<20)))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
-	faultWith(t, s.Close(ctx), core.FaultTimeout, "subject", "unsent bytes")
+	expectFault(t, s.Close(ctx), core.FaultTimeout, "subject", "unsent bytes")
 	waittest.Receive(t, s.downs)
 }
 
@@ -148,7 +150,7 @@ func TestCloseWaitsForSilentServerUntilLingerTimeout(t *testing.T) {
 		p := <-peers
 		p.admit(connack)
 		<-s.ups
-		sent, began := p.answers(false), time.Now()
+		sent, began := p.record(false), time.Now()
 		s.mustClose(t)
 		if got, took := <-sent, time.Since(began); got != "0s DISCONNECT" || took != 2*time.Second {
 			t.Errorf("sent %q and returned after %v, want DISCONNECT at once and 2s", got, took)
@@ -156,8 +158,7 @@ func TestCloseWaitsForSilentServerUntilLingerTimeout(t *testing.T) {
 	})
 }
 
-// A server that has the CONNECT and says nothing is left with a DISCONNECT, and its
-// end is waited for, but not for long.
+// If the server has not answered CONNECT yet, Close sends DISCONNECT and waits briefly for it to close.
 func TestCloseBeforeConnack(t *testing.T) {
 	check := func(t *testing.T, s *subject, accept func() *peer, code byte, ends bool) {
 		started := s.start(t)
@@ -165,7 +166,7 @@ func TestCloseBeforeConnack(t *testing.T) {
 		p.expect(packets.CONNECT)
 		done := make(chan error, 1)
 		go func() { done <- s.close(context.WithoutCancel(t.Context()), code) }()
-		p.leaves(code)
+		p.expectDisconnect(code)
 		if ends {
 			p.nc.Close()
 		}
@@ -173,31 +174,31 @@ func TestCloseBeforeConnack(t *testing.T) {
 			t.Error(err)
 		}
 		if err := waittest.Receive(t, started); !errors.Is(err, ErrClosed) {
-			t.Errorf("the start ends with %v", err)
+			t.Errorf("Start returned %v", err)
 		}
 		if len(s.ups)+len(s.downs) > 0 {
-			t.Error("a link is told of")
+			t.Error("the handler got an Up or Down call")
 		}
 	}
-	t.Run("deaf", func(t *testing.T) {
+	t.Run("server stays silent", func(t *testing.T) {
 		// In real time, the timeout could cut the link before DISCONNECT is written.
 		synctest.Test(t, func(t *testing.T) {
 			s, peers := piped(t, paho.Connect{})
 			check(t, s, func() *peer { return <-peers }, packet.CodeSuccess, false)
 		})
 	})
-	t.Run("ends", func(t *testing.T) {
+	t.Run("server closes", func(t *testing.T) {
 		srv := serve(t)
-		s := subjectOf(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) { c.times.abort = waittest.Timeout })
+		s := newSubject(t, Config{Addresses: []Address{srv.address()}}, func(c *Client) { c.times.abort = waittest.Timeout })
 		check(t, s, srv.accept, packet.CodeWithWill, true)
 	})
 }
 
-// A connection that is accepted while Close is called is left in good order.
-func TestCloseBehindConnack(t *testing.T) {
+// If CONNACK races with Close, the client sends nothing but DISCONNECT, and each Up has its Down.
+func TestCloseRacesWithConnack(t *testing.T) {
 	for range 50 {
 		srv := serve(t)
-		s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+		s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 		started := s.start(t)
 		p := srv.accept()
 		p.expect(packets.CONNECT)
@@ -209,14 +210,14 @@ func TestCloseBehindConnack(t *testing.T) {
 				break
 			}
 			if q.Type() != packets.DISCONNECT {
-				t.Errorf("%s comes", packet.Name(q.Type()))
+				t.Errorf("got %s, want DISCONNECT", packet.Name(q.Type()))
 			}
 		}
 		p.nc.Close()
 		waittest.Receive(t, started)
 		waittest.Receive(t, s.done)
 		if len(s.ups) != len(s.downs) {
-			t.Errorf("%d links, %d ends", len(s.ups), len(s.downs))
+			t.Errorf("got %d Up and %d Down calls", len(s.ups), len(s.downs))
 		}
 	}
 }

@@ -25,8 +25,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// read is a CONNECT as the library reads it.
-func read(t *testing.T, p packet.Frame) *packets.Connect {
+// decodeConnect decodes a CONNECT packet with Paho.
+func decodeConnect(t *testing.T, p packet.Frame) *packets.Connect {
 	t.Helper()
 	c := &packets.Connect{Properties: &packets.Properties{}}
 	if err := c.Unpack(bytes.NewBuffer(p.Body())); err != nil {
@@ -35,8 +35,8 @@ func read(t *testing.T, p packet.Frame) *packets.Connect {
 	return c
 }
 
-// Clean start counts for the first connection. Where the server keeps a session,
-// later ones resume it; where it is to keep none, none is resumed.
+// With a session expiry, only the first connection asks for a clean start, and later ones resume the
+// session. Without an expiry, every connection sends the configured flag.
 func TestCleanStart(t *testing.T) {
 	for _, c := range []struct {
 		clean  bool
@@ -50,22 +50,22 @@ func TestCleanStart(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("clean %v, expiry %d", c.clean, c.expiry), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: c.clean, Properties: &paho.ConnectProperties{SessionExpiryInterval: &c.expiry}, KeepAlive: 60}})
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: c.clean, Properties: &paho.ConnectProperties{SessionExpiryInterval: &c.expiry}, KeepAlive: 60}})
 			started := s.start(t)
 			for i, want := range c.want {
 				p := srv.accept()
-				got := read(t, p.expect(packets.CONNECT))
+				got := decodeConnect(t, p.expect(packets.CONNECT))
 				if got.CleanStart != want || got.ClientID != "subject" || got.KeepAlive != 60 {
 					t.Errorf("CONNECT %d: clean start %v, want %v, of %q, keep alive %d", i, got.CleanStart, want, got.ClientID, got.KeepAlive)
 				}
 				if i == 0 {
-					p.raw(refusal(packet.CodeBusy)) // not a first connection yet
+					p.writeRaw(refusal(packet.CodeBusy)) // a refused attempt does not count as the first connection
 					p = srv.accept()
-					if got := read(t, p.expect(packets.CONNECT)); got.CleanStart != want {
-						t.Errorf("CONNECT behind a refusal: clean start %v", got.CleanStart)
+					if got := decodeConnect(t, p.expect(packets.CONNECT)); got.CleanStart != want {
+						t.Errorf("CONNECT after a refusal: clean start %v", got.CleanStart)
 					}
 				}
-				p.raw(connack)
+				p.writeRaw(connack)
 				waittest.Receive(t, s.ups)
 				p.nc.Close()
 			}
@@ -76,11 +76,10 @@ func TestCleanStart(t *testing.T) {
 	}
 }
 
-// passing are the codes behind which a CONNECT is tried again.
-var passing = map[byte]bool{0x88: true, 0x89: true, 0x97: true, 0x9C: true, 0x9F: true}
+// retryableCodes are the CONNACK reason codes after which Start tries again.
+var retryableCodes = map[byte]bool{0x88: true, 0x89: true, 0x97: true, 0x9C: true, 0x9F: true}
 
-// A refusal that will not change ends the start with its reason in
-// words, and there are no further attempts. The others are tried again.
+// A permanent refusal fails Start with a readable reason and no further attempt. Other refusals are retried.
 func TestRefusals(t *testing.T) {
 	for code := 0x80; code <= 0xA2; code++ {
 		if strings.HasPrefix(packet.Describe(byte(code)), "unknown") {
@@ -88,12 +87,12 @@ func TestRefusals(t *testing.T) {
 		}
 		t.Run(packet.Describe(byte(code)), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			p := srv.accept()
 			p.expect(packets.CONNECT)
-			p.raw(refusal(byte(code)))
-			if passing[byte(code)] {
+			p.writeRaw(refusal(byte(code)))
+			if retryableCodes[byte(code)] {
 				srv.welcome()
 				if err := waittest.Receive(t, started); err != nil {
 					t.Error(err)
@@ -103,7 +102,7 @@ func TestRefusals(t *testing.T) {
 			err := waittest.Receive(t, started)
 			f, ok := errors.AsType[*core.Fault](err)
 			if !ok || f.Transient || f.Code == core.FaultInternal || f.Code == core.FaultUnspecified {
-				t.Fatalf("the start says %v", err)
+				t.Fatalf("Start returned %v", err)
 			}
 			for _, want := range []string{packet.Describe(byte(code)), "subject", srv.address().String()} {
 				if !strings.Contains(f.Message, want) {
@@ -111,77 +110,75 @@ func TestRefusals(t *testing.T) {
 				}
 			}
 			if len(f.Diagnostics) == 0 || f.Diagnostics[0].Fix == "" {
-				t.Errorf("it says not what to do: %v", f)
+				t.Errorf("the fault has no fix: %v", f)
 			}
 			if _, ok := p.next(); ok {
-				t.Error("something comes behind the refusal")
+				t.Error("got a packet after the refusal")
 			}
 			waittest.Receive(t, s.done)
-			srv.nobody()
+			srv.expectNoConnection()
 			if len(s.fatals) != 0 {
-				t.Error("Fatal is called for what Start returns")
+				t.Error("Fatal is called for an error that Start returns")
 			}
 		})
 	}
 }
 
-// ended are the codes of a DISCONNECT behind which there is no further
-// connection.
-var ended = map[byte]core.FaultCode{
+// fatalDisconnects maps the DISCONNECT reason codes that stop all reconnects to their fault codes.
+var fatalDisconnects = map[byte]core.FaultCode{
 	0x8E: core.FaultConflict,
 	0x9E: core.FaultUnsupported, 0xA1: core.FaultUnsupported, 0xA2: core.FaultUnsupported,
 }
 
-// A session that another client has taken over is left to it, as are the
-// other ends that a next connection would meet as well.
-func TestServersDisconnect(t *testing.T) {
+// The client reconnects after a DISCONNECT, unless its session was taken over or the next connection
+// would fail in the same way.
+func TestDisconnectFromServer(t *testing.T) {
 	for code := range 0xA3 {
 		if strings.HasPrefix(packet.Describe(byte(code)), "unknown") || code > 0 && code < 0x80 {
 			continue
 		}
 		t.Run(packet.Describe(byte(code)), func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			p := srv.welcome()
 			if err := waittest.Receive(t, started); err != nil {
 				t.Fatal(err)
 			}
 			waittest.Receive(t, s.ups)
-			p.raw(publish + farewell(byte(code)))
+			p.writeRaw(publish + disconnectPacket(byte(code)))
 			if err := waittest.Receive(t, s.downs); !strings.Contains(err.Error(), packet.Describe(byte(code))) {
-				t.Errorf("the link ends by: %v", err)
+				t.Errorf("the link ended with %v", err)
 			}
 			if q := waittest.Receive(t, s.packets); q.body != "hi" {
 				t.Errorf("%v", q)
 			}
-			if want, fatal := ended[byte(code)]; fatal {
-				faultWith(t, waittest.Receive(t, s.fatals), want, packet.Describe(byte(code)), "subject", srv.address().String())
+			if want, fatal := fatalDisconnects[byte(code)]; fatal {
+				expectFault(t, waittest.Receive(t, s.fatals), want, packet.Describe(byte(code)), "subject", srv.address().String())
 				waittest.Receive(t, s.done)
-				srv.nobody()
+				srv.expectNoConnection()
 				return
 			}
 			srv.welcome()
 			if l := waittest.Receive(t, s.ups); l.Number() != 2 {
-				t.Errorf("it is number %d", l.Number())
+				t.Errorf("got link number %d, want 2", l.Number())
 			}
 		})
 	}
 }
 
-func TestTakenOverSaysWhatToDo(t *testing.T) {
+func TestTakeoverFaultNamesTheFix(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{ClientID: "press-4"}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{ClientID: "press-4"}})
 	started := s.start(t)
 	p := srv.welcome()
 	waittest.Receive(t, started)
-	p.raw("\xe0\x0e\x8e\x0c\x1f\x00\x09elsewhere")
-	faultWith(t, waittest.Receive(t, s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "each instance its own")
+	p.writeRaw("\xe0\x0e\x8e\x0c\x1f\x00\x09elsewhere")
+	expectFault(t, waittest.Receive(t, s.fatals), core.FaultConflict, "press-4", "session taken over (0x8E)", "elsewhere", "client_id", "each instance its own")
 }
 
-// What answers a CONNECT in another way is no MQTT 5 server, and will not be one
-// at the next attempt.
-func TestForeignServers(t *testing.T) {
+// If the answer to the first CONNECT is not valid MQTT 5, Start fails without another attempt.
+func TestStartFailsIfServerIsNotMQTT5(t *testing.T) {
 	for name, c := range map[string]struct {
 		answer string
 		words  []string
@@ -205,22 +202,22 @@ func TestForeignServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: true, Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}, Connect: paho.Connect{CleanStart: true, Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
 			started := s.start(t)
 			p := srv.accept()
 			p.expect(packets.CONNECT)
-			p.raw(c.answer)
-			faultWith(t, waittest.Receive(t, started), core.FaultUnsupported, append(c.words, "subject", srv.address().String())...)
+			p.writeRaw(c.answer)
+			expectFault(t, waittest.Receive(t, started), core.FaultUnsupported, append(c.words, "subject", srv.address().String())...)
 			waittest.Receive(t, s.done)
-			srv.nobody()
+			srv.expectNoConnection()
 		})
 	}
 }
 
-// Behind the first connection something else may answer for a while.
-func TestForeignServerLater(t *testing.T) {
+// After one successful connection, a wrong protocol may be temporary, as when a load balancer answers.
+func TestReconnectSurvivesWrongProtocol(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	p := srv.welcome()
 	if err := waittest.Receive(t, started); err != nil {
@@ -230,30 +227,29 @@ func TestForeignServerLater(t *testing.T) {
 		p.nc.Close()
 		p = srv.accept()
 		p.expect(packets.CONNECT)
-		p.raw(answer)
+		p.writeRaw(answer)
 	}
 	p.nc.Close()
 	srv.welcome()
 	waittest.Receive(t, s.ups)
 	waittest.Receive(t, s.ups)
 	if len(s.fatals) > 0 {
-		t.Errorf("the end: %v", <-s.fatals)
+		t.Errorf("the client gave up: %v", <-s.fatals)
 	}
 }
 
-// What may be another at the next attempt is tried again.
-func TestAttemptsThatPass(t *testing.T) {
+func TestStartRetriesTransientFailures(t *testing.T) {
 	for name, meet := range map[string]func(p *peer){
 		"hangs up at once":           func(p *peer) {},
-		"hangs up behind CONNECT":    func(p *peer) { p.expect(packets.CONNECT) },
-		"hangs up within CONNACK":    func(p *peer) { p.expect(packets.CONNECT); p.raw(connack[:3]) },
+		"hangs up after CONNECT":     func(p *peer) { p.expect(packets.CONNECT) },
+		"hangs up within CONNACK":    func(p *peer) { p.expect(packets.CONNECT); p.writeRaw(connack[:3]) },
 		"resets":                     func(p *peer) { p.nc.(*net.TCPConn).SetLinger(0) },
-		"shuts down instead":         func(p *peer) { p.expect(packets.CONNECT); p.raw(farewell(packet.CodeShuttingDown)) },
-		"a word of its own: too bad": func(p *peer) { p.expect(packets.CONNECT); p.raw("\x20\x08\x00\x89\x05\x1f\x00\x02no") },
+		"shuts down instead":         func(p *peer) { p.expect(packets.CONNECT); p.writeRaw(disconnectPacket(packet.CodeShuttingDown)) },
+		"busy, with a reason string": func(p *peer) { p.expect(packets.CONNECT); p.writeRaw("\x20\x08\x00\x89\x05\x1f\x00\x02no") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+			s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 			started := s.start(t)
 			for range 3 {
 				p := srv.accept()
@@ -271,7 +267,7 @@ func TestAttemptsThatPass(t *testing.T) {
 	}
 }
 
-// The start's time is over: it says why nothing came of it, and nothing is left.
+// When its context ends, Start returns the reason why the last attempt failed.
 func TestStartGivesUp(t *testing.T) {
 	t.Run("refused for now", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
@@ -284,7 +280,7 @@ func TestStartGivesUp(t *testing.T) {
 			}
 			synctest.Wait()
 			cancel()
-			faultWith(t, <-result, core.FaultUnavailable, "server unavailable (0x88)", "subject")
+			expectFault(t, <-result, core.FaultUnavailable, "server unavailable (0x88)", "subject")
 		})
 	})
 	t.Run("each attempt times out", func(t *testing.T) {
@@ -295,48 +291,47 @@ func TestStartGivesUp(t *testing.T) {
 			go func() { result <- s.Start(ctx) }()
 			for range 3 {
 				p, began := <-peers, time.Now()
-				p.silent()
+				p.drain()
 				if took := time.Since(began); took != 30*time.Second {
 					t.Errorf("the attempt ended after %v, want 30s", took)
 				}
 			}
 			cancel()
-			faultWith(t, <-result, core.FaultUnavailable, "not connected within 30s", "subject")
+			expectFault(t, <-result, core.FaultUnavailable, "not connected within 30s", "subject")
 		})
 	})
 	t.Run("nobody listens", func(t *testing.T) {
-		s := subjectOf(t, Config{Addresses: []Address{{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}}})
-		faultWith(t, s.fails(t), core.FaultUnavailable, "connection refused")
+		s := newSubject(t, Config{Addresses: []Address{{Host: "127.0.0.1", Port: uint16(freeport.Hold(t))}}})
+		expectFault(t, s.startUntilFailure(t), core.FaultUnavailable, "connection refused")
 	})
 	address := Address{Host: "broker", Port: 1883}
-	t.Run("says why in time", func(t *testing.T) {
+	t.Run("reports the cause before the deadline", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			s := subjectOf(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) { return nil, syscall.ECONNREFUSED }})
+			s := newSubject(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) { return nil, syscall.ECONNREFUSED }})
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
-			faultWith(t, s.Start(ctx), core.FaultUnavailable, "connection refused")
+			expectFault(t, s.Start(ctx), core.FaultUnavailable, "connection refused")
 			if ctx.Err() != nil {
-				t.Error("its caller has gone by then")
+				t.Error("Start returned after the deadline")
 			}
 		})
 	})
 	t.Run("silent at first", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			s := subjectOf(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) {
+			s := newSubject(t, Config{Addresses: []Address{address}, Dial: func(context.Context) (net.Conn, error) {
 				a, b := net.Pipe()
 				peerOf(t, b)
 				return a, nil
 			}})
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
-			faultWith(t, s.Start(ctx), core.FaultTimeout, "no answer yet", address.String())
+			expectFault(t, s.Start(ctx), core.FaultTimeout, "no answer yet", address.String())
 		})
 	})
 }
 
-// fails starts it until it has told of an attempt that failed, and returns what the
-// start says then.
-func (s *subject) fails(t *testing.T) error {
+// startUntilFailure runs Start until a failed attempt is logged, then cancels it and returns its error.
+func (s *subject) startUntilFailure(t *testing.T) error {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -347,25 +342,25 @@ func (s *subject) fails(t *testing.T) error {
 	return waittest.Receive(t, result)
 }
 
-// silent reads what comes until the client ends the connection.
-func (p *peer) silent() {
+// drain discards packets until the client closes the connection.
+func (p *peer) drain() {
 	p.t.Helper()
 	for there := true; there; {
 		_, there = p.next()
 	}
 }
 
-// A CONNACK that comes byte by byte, with packets right behind it.
+// The CONNACK and the two packets after it arrive one byte at a time.
 func TestSlowHandshake(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 	s.onUp = func(l *Link) { l.Ack(puback); l.Flush() }
 	started := s.start(t)
 	p := srv.accept()
 	p.expect(packets.CONNECT)
 	all := "\x20\x13\x00\x00\x10\x21\x00\x07\x24\x01\x25\x00\x27\x00\x00\x10\x00\x28\x00\x29\x00" + publish + publish
 	for i := range len(all) {
-		p.raw(all[i : i+1])
+		p.writeRaw(all[i : i+1])
 	}
 	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
@@ -375,7 +370,7 @@ func TestSlowHandshake(t *testing.T) {
 	if got := l.Server(); got != want {
 		t.Errorf("the limits are %+v, want %+v", got, want)
 	}
-	p.expect(packets.PUBACK) // what Up has written
+	p.expect(packets.PUBACK) // written by onUp
 	for range 2 {
 		if q := waittest.Receive(t, s.packets); q.body != "hi" {
 			t.Errorf("%+v", q)
@@ -383,25 +378,24 @@ func TestSlowHandshake(t *testing.T) {
 	}
 }
 
-// Packets that come in one piece with the CONNACK are not forgotten, nor waited for.
-func TestPacketsBehindConnack(t *testing.T) {
+// Packets that arrive in the same read as the CONNACK are delivered without waiting for more input.
+func TestPacketsInSameReadAsConnack(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 	s.start(t)
 	p := srv.accept()
 	p.expect(packets.CONNECT)
-	p.raw(connack + publish + publish[:3])
+	p.writeRaw(connack + publish + publish[:3])
 	if q := waittest.Receive(t, s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
-	p.raw(publish[3:])
+	p.writeRaw(publish[3:])
 	if q := waittest.Receive(t, s.packets); q.body != "hi" {
 		t.Errorf("%+v", q)
 	}
 }
 
-// Variables that name a proxy are not obeyed.
-func TestNoProxy(t *testing.T) {
+func TestProxyEnvironmentVariablesAreIgnored(t *testing.T) {
 	trap := serve(t)
 	for _, name := range []string{"all_proxy", "http_proxy", "https_proxy", "mqtt_proxy", "socks_proxy"} {
 		t.Setenv(name, "socks5://"+trap.ln.Addr().String())
@@ -409,23 +403,23 @@ func TestNoProxy(t *testing.T) {
 	}
 	t.Setenv("no_proxy", "")
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 	started := s.start(t)
 	srv.welcome()
 	if err := waittest.Receive(t, started); err != nil {
 		t.Fatal(err)
 	}
-	trap.nobody()
+	trap.expectNoConnection()
 }
 
 func TestReconnectSurvivesRefusals(t *testing.T) {
 	srv := serve(t)
-	s, _, p := up(t, srv, Config{})
-	p.raw("\xe0\x00") // a DISCONNECT without a reason code
+	s, _, p := startConnected(t, srv, Config{})
+	p.writeRaw("\xe0\x00") // a DISCONNECT without a reason code
 	for code := packet.CodeError; code <= packet.CodeWildcardsUnsupported; code++ {
-		if _, fatal := ended[code]; !fatal {
+		if _, fatal := fatalDisconnects[code]; !fatal {
 			srv.accept().admit(refusal(code))
-			s.retrying(t, packet.Describe(code))
+			s.awaitRetry(t, packet.Describe(code))
 		}
 	}
 	srv.welcome()
@@ -434,7 +428,7 @@ func TestReconnectSurvivesRefusals(t *testing.T) {
 
 func TestRepeatedFailureIsLoggedOnce(t *testing.T) {
 	srv := serve(t)
-	s, _, p := up(t, srv, Config{})
+	s, _, p := startConnected(t, srv, Config{})
 	began := time.Now()
 	p.nc.Close()
 	for range 3 {
@@ -449,21 +443,21 @@ func TestRepeatedFailureIsLoggedOnce(t *testing.T) {
 
 func TestFailover(t *testing.T) {
 	a, b := serve(t), serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{a.address(), b.address()}})
+	s := newSubject(t, Config{Addresses: []Address{a.address(), b.address()}})
 	s.start(t)
 	a.accept().admit(refusal(packet.CodeMoved))
-	b.welcome().raw(farewell(packet.CodeUseAnother))
-	a.welcome().raw(farewell(packet.CodeTakenOver))
-	faultWith(t, waittest.Receive(t, s.fatals), core.FaultConflict, a.address().String())
-	b.nobody()
+	b.welcome().writeRaw(disconnectPacket(packet.CodeUseAnother))
+	a.welcome().writeRaw(disconnectPacket(packet.CodeTakenOver))
+	expectFault(t, waittest.Receive(t, s.fatals), core.FaultConflict, a.address().String())
+	b.expectNoConnection()
 }
 
 func TestStartupFailsWhenEveryBrokerRefuses(t *testing.T) {
 	a, b := serve(t), serve(t)
-	started := subjectOf(t, Config{Addresses: []Address{a.address(), b.address()}}).start(t)
+	started := newSubject(t, Config{Addresses: []Address{a.address(), b.address()}}).start(t)
 	a.accept().admit(refusal(packet.CodeBanned))
 	b.accept().admit(refusal(packet.CodeBanned))
-	faultWith(t, waittest.Receive(t, started), core.FaultDenied, "banned", b.address().String())
+	expectFault(t, waittest.Receive(t, started), core.FaultDenied, "banned", b.address().String())
 }
 
 func TestWhiteSpaceAroundARefusedPasswordIsNamed(t *testing.T) {
@@ -471,34 +465,34 @@ func TestWhiteSpaceAroundARefusedPasswordIsNamed(t *testing.T) {
 		srv := serve(t)
 		config := Config{Addresses: []Address{srv.address()}, PasswordFile: filepath.Join(t.TempDir(), "password")}
 		os.WriteFile(config.PasswordFile, []byte("hunter2 \n"), 0o600)
-		started := subjectOf(t, config).start(t)
+		started := newSubject(t, config).start(t)
 		p := srv.accept()
-		if got := string(read(t, p.expect(packets.CONNECT)).Password); got != "hunter2 " {
+		if got := string(decodeConnect(t, p.expect(packets.CONNECT)).Password); got != "hunter2 " {
 			t.Errorf("got password %q, want it with its space", got)
 		}
-		p.raw(refusal(code))
-		faultWith(t, waittest.Receive(t, started), core.FaultDenied, "white space")
+		p.writeRaw(refusal(code))
+		expectFault(t, waittest.Receive(t, started), core.FaultDenied, "white space")
 	}
 }
 
 func TestPasswordFileIsReadAtEachConnect(t *testing.T) {
 	srv := serve(t)
 	config := Config{Addresses: []Address{srv.address()}, PasswordFile: filepath.Join(t.TempDir(), "password")}
-	faultWith(t, subjectOf(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "no such file")
+	expectFault(t, newSubject(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "no such file")
 
 	os.WriteFile(config.PasswordFile, make([]byte, packet.MaxString+1), 0o600)
-	faultWith(t, subjectOf(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "65535")
+	expectFault(t, newSubject(t, config).Start(t.Context()), core.FaultInvalid, "password_file", "65535")
 
 	os.WriteFile(config.PasswordFile, []byte("hunter0\n"), 0o600)
-	s := subjectOf(t, config)
+	s := newSubject(t, config)
 	s.start(t)
-	for i, response := range []string{connack + farewell(packet.CodeNotAuthorized), refusal(packet.CodeCredentials), connack} {
+	for i, response := range []string{connack + disconnectPacket(packet.CodeNotAuthorized), refusal(packet.CodeCredentials), connack} {
 		p := srv.accept()
-		if got, want := string(read(t, p.expect(packets.CONNECT)).Password), fmt.Sprint("hunter", i); got != want {
+		if got, want := string(decodeConnect(t, p.expect(packets.CONNECT)).Password), fmt.Sprint("hunter", i); got != want {
 			t.Errorf("got password %q, want %q", got, want)
 		}
 		os.WriteFile(config.PasswordFile, fmt.Appendf(nil, "\uFEFFhunter%d\r\n", i+1), 0o600)
-		p.raw(response)
+		p.writeRaw(response)
 	}
 	if strings.Contains(s.log.String(), "hunter") {
 		t.Errorf("the log contains the password:\n%s", s.log)
@@ -511,8 +505,8 @@ func TestWillKeepsItsProperties(t *testing.T) {
 		Username: "ann", WillMessage: &paho.WillMessage{Topic: "gone", Payload: []byte("bye")},
 		WillProperties: &paho.WillProperties{WillDelayInterval: new(uint32(3)), MessageExpiry: new(uint32(7)), PayloadFormat: new(byte(1)), ContentType: strings.Repeat("x", 200)},
 	}
-	subjectOf(t, Config{Addresses: []Address{srv.address()}, Connect: sent}).start(t)
-	got := read(t, srv.accept().expect(packets.CONNECT))
+	newSubject(t, Config{Addresses: []Address{srv.address()}, Connect: sent}).start(t)
+	got := decodeConnect(t, srv.accept().expect(packets.CONNECT))
 	if got.WillProperties.String() != sent.Packet().WillProperties.String() || string(got.WillMessage) != "bye" || got.Username != "ann" {
 		t.Errorf("got %v", got)
 	}

@@ -13,34 +13,33 @@ import (
 	"github.com/eclipse/paho.golang/paho"
 )
 
-// spoken is a connection on which the server says what is known before, a few bytes
-// at a time, and takes what comes.
-type spoken struct {
+// scriptedConn is a connection that returns fixed input, step bytes at a time, and discards writes.
+type scriptedConn struct {
 	bytes.Reader
 	step int
 }
 
-func (s *spoken) Read(b []byte) (int, error)     { return s.Reader.Read(b[:min(len(b), s.step)]) }
-func (*spoken) Write(b []byte) (int, error)      { return len(b), nil }
-func (*spoken) WriteTo(io.Writer) (int64, error) { return 0, io.EOF } // not around Read
-func (*spoken) Close() error                     { return nil }
-func (*spoken) LocalAddr() net.Addr              { return nil }
-func (*spoken) RemoteAddr() net.Addr             { return nil }
-func (*spoken) SetDeadline(time.Time) error      { return nil }
-func (*spoken) SetReadDeadline(time.Time) error  { return nil }
-func (*spoken) SetWriteDeadline(time.Time) error { return nil }
+func (s *scriptedConn) Read(b []byte) (int, error)     { return s.Reader.Read(b[:min(len(b), s.step)]) }
+func (*scriptedConn) Write(b []byte) (int, error)      { return len(b), nil }
+func (*scriptedConn) WriteTo(io.Writer) (int64, error) { return 0, io.EOF } // hides Reader.WriteTo, which would bypass Read
+func (*scriptedConn) Close() error                     { return nil }
+func (*scriptedConn) LocalAddr() net.Addr              { return nil }
+func (*scriptedConn) RemoteAddr() net.Addr             { return nil }
+func (*scriptedConn) SetDeadline(time.Time) error      { return nil }
+func (*scriptedConn) SetReadDeadline(time.Time) error  { return nil }
+func (*scriptedConn) SetWriteDeadline(time.Time) error { return nil }
 
-// FuzzServer has a server say anything: the client ends that connection and nothing
-// else, tells of one beginning and one end at most.
+// FuzzServer feeds the client arbitrary server output. The connection must end with an error, and
+// each Up call must have its Down.
 func FuzzServer(f *testing.F) {
-	for _, s := range []string{connack + publish + publish[:3], resumed + pingresp, refusal(0x87), connack + farewell(0x8E),
+	for _, s := range []string{connack + publish + publish[:3], resumed + pingresp, refusal(0x87), connack + disconnectPacket(0x8E),
 		"HTTP/1.1 400 Bad Request\r\n", "\x20\x02\x00\x01", connack + connack, connack + "\x30\xff\xff\xff\x7f", "\x20\x06\x00\x00\x03\x13\x00\x01" + publish} {
 		f.Add([]byte(s), uint8(3))
 	}
-	f.Fuzz(func(t *testing.T, said []byte, step uint8) {
+	f.Fuzz(func(t *testing.T, input []byte, step uint8) {
 		h := newRecorder()
 		c := New(Config{Addresses: []Address{{}}, Handler: h, Connect: paho.Connect{ClientID: "x", Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(4096))}}, Dial: func(context.Context) (net.Conn, error) {
-			return &spoken{*bytes.NewReader(said), int(step) + 1}, nil
+			return &scriptedConn{*bytes.NewReader(input), int(step) + 1}, nil
 		}})
 		s, err := c.connect()
 		if err == nil {
@@ -51,7 +50,7 @@ func FuzzServer(f *testing.F) {
 		}
 		c.diagnose(err)
 		if len(h.ups) != len(h.downs) {
-			t.Errorf("%d beginnings, %d ends", len(h.ups), len(h.downs))
+			t.Errorf("got %d Up and %d Down calls", len(h.ups), len(h.downs))
 		}
 	})
 }

@@ -25,16 +25,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// got is a received message.
-type got struct {
+// received is a message that the handler has received.
+type received struct {
 	body        string
 	identifiers []uint32
 }
 
-// recorder is a handler that notes what it is told.
+// recorder is a Handler that sends its events to channels.
 type recorder struct {
 	ups       chan *Link
-	packets   chan got
+	packets   chan received
 	downs     chan error
 	fatals    chan *core.Fault
 	retries   chan *core.Fault
@@ -44,7 +44,7 @@ type recorder struct {
 
 func newRecorder() *recorder {
 	return &recorder{
-		ups: make(chan *Link, 100), packets: make(chan got, 10_000),
+		ups: make(chan *Link, 100), packets: make(chan received, 10_000),
 		downs: make(chan error, 100), fatals: make(chan *core.Fault, 10), retries: make(chan *core.Fault, 1),
 	}
 }
@@ -55,14 +55,14 @@ func (r *recorder) Up(l *Link) {
 	}
 	select {
 	case r.ups <- l:
-	default: // a test that looks at no links
+	default: // the channel is full in tests that never read it
 	}
 }
 
 func (r *recorder) Packet(*Link, packets.Packet) error { return nil }
 
 func (r *recorder) Message(l *Link, p *packets.Publish, identifiers []uint32) error {
-	r.packets <- got{string(p.Payload), slices.Clone(identifiers)}
+	r.packets <- received{string(p.Payload), slices.Clone(identifiers)}
 	if r.onMessage != nil {
 		return r.onMessage(l)
 	}
@@ -84,8 +84,8 @@ func (r *recorder) Retrying(f *core.Fault) {
 	}
 }
 
-// retrying waits for a failed reconnect whose fault contains text, and for its warning.
-func (s *subject) retrying(t *testing.T, text string) {
+// awaitRetry waits for a failed reconnect whose fault contains text, and for its warning.
+func (s *subject) awaitRetry(t *testing.T, text string) {
 	t.Helper()
 	var f *core.Fault
 	for f == nil || !strings.Contains(f.Error(), text) {
@@ -99,19 +99,19 @@ func (s *subject) retrying(t *testing.T, text string) {
 
 func (r *recorder) Fatal(f *core.Fault) { r.fatals <- f }
 
-// logged is a log that tests read.
-type logged struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(b)
 }
 
-func (l *logged) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
@@ -121,13 +121,13 @@ func (l *logged) String() string {
 type subject struct {
 	*Client
 	*recorder
-	log *logged
+	log *logBuffer
 }
 
-// subjectOf returns a client with short times, which is closed with the test.
-func subjectOf(t *testing.T, c Config, tune ...func(*Client)) *subject {
+// newSubject returns a client with short reconnect delays. It is closed when the test ends.
+func newSubject(t *testing.T, c Config, tune ...func(*Client)) *subject {
 	t.Helper()
-	s := &subject{recorder: newRecorder(), log: &logged{}}
+	s := &subject{recorder: newRecorder(), log: &logBuffer{}}
 	if c.Connect.ClientID == "" {
 		c.Connect.ClientID = "subject"
 	}
@@ -151,7 +151,7 @@ func subjectOf(t *testing.T, c Config, tune ...func(*Client)) *subject {
 	return s
 }
 
-// start starts it beside the test; the result comes out of the channel.
+// start runs Start in a goroutine, and returns a channel for its result.
 func (s *subject) start(t *testing.T) <-chan error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
@@ -173,7 +173,7 @@ func (s *subject) mustClose(t *testing.T) {
 	}
 }
 
-// server is a listener that plays an MQTT server of bad manners.
+// server is a fake MQTT server whose connections the test scripts by hand.
 type server struct {
 	t  *testing.T
 	ln net.Listener
@@ -202,14 +202,14 @@ func (s *server) accept() *peer {
 	_ = s.ln.(*net.TCPListener).SetDeadline(time.Now().Add(waittest.Timeout))
 	nc, err := s.ln.Accept()
 	if err != nil {
-		s.t.Fatalf("nobody connects: %v", err)
+		s.t.Fatalf("the client did not connect: %v", err)
 	}
 	return peerOf(s.t, nc)
 }
 
-// nobody fails the test if a connection has come: connections are accepted in the
-// order in which they were made, and the next one is the test's own.
-func (s *server) nobody() {
+// expectNoConnection fails the test if the client has connected. Connections are accepted in order,
+// so it dials the server itself and checks that its own connection comes first.
+func (s *server) expectNoConnection() {
 	s.t.Helper()
 	own, err := net.Dial("tcp", s.ln.Addr().String())
 	if err != nil {
@@ -217,16 +217,16 @@ func (s *server) nobody() {
 	}
 	defer own.Close()
 	if p := s.accept(); p.nc.RemoteAddr().String() != own.LocalAddr().String() {
-		s.t.Fatal("another connection comes")
+		s.t.Fatal("the client connected unexpectedly")
 	}
 }
 
-// welcome accepts a connection and its CONNECT.
+// welcome accepts a connection and answers its CONNECT with a successful CONNACK.
 func (s *server) welcome() *peer {
 	s.t.Helper()
 	p := s.accept()
 	p.expect(packets.CONNECT)
-	p.raw(connack)
+	p.writeRaw(connack)
 	return p
 }
 
@@ -242,7 +242,7 @@ func peerOf(t *testing.T, nc net.Conn) *peer {
 	return &peer{t, nc, bufio.NewReader(nc)}
 }
 
-// Packets of a server.
+// Encoded packets that the fake server sends.
 const (
 	connack  = "\x20\x03\x00\x00\x00"
 	resumed  = "\x20\x03\x01\x00\x00"
@@ -250,18 +250,18 @@ const (
 	publish  = "\x30\x06\x00\x01t\x00hi"
 )
 
-// refusal is a CONNACK of a code, and farewell a DISCONNECT.
-func refusal(code byte) string  { return string([]byte{0x20, 3, 0, code, 0}) }
-func farewell(code byte) string { return string([]byte{0xe0, 1, code}) }
+// refusal encodes a CONNACK with the given reason code, and disconnectPacket a DISCONNECT.
+func refusal(code byte) string          { return string([]byte{0x20, 3, 0, code, 0}) }
+func disconnectPacket(code byte) string { return string([]byte{0xe0, 1, code}) }
 
-func (p *peer) raw(s string) {
+func (p *peer) writeRaw(s string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p.nc, s); err != nil {
 		p.t.Errorf("server: %v", err)
 	}
 }
 
-// next returns the next packet, or false where the connection has ended.
+// next returns the next packet, or false if the connection has ended.
 func (p *peer) next() (packet.Frame, bool) {
 	p.t.Helper()
 	_ = p.nc.SetReadDeadline(time.Now().Add(waittest.Timeout))
@@ -272,7 +272,7 @@ func (p *peer) next() (packet.Frame, bool) {
 	return bytes.Clone(q), err == nil
 }
 
-// expect returns the next packet, which is of a type.
+// expect returns the next packet, and fails the test unless it has the type typ.
 func (p *peer) expect(typ byte) packet.Frame {
 	p.t.Helper()
 	q, ok := p.next()
@@ -282,27 +282,27 @@ func (p *peer) expect(typ byte) packet.Frame {
 	return q
 }
 
-// leaves expects a DISCONNECT of a code, and the end of the connection.
-func (p *peer) leaves(code byte) {
+// expectDisconnect expects a DISCONNECT with the given code, and then the end of the connection.
+func (p *peer) expectDisconnect(code byte) {
 	p.t.Helper()
 	q := p.expect(packets.DISCONNECT)
 	if got := append(q.Body(), 0)[0]; got != code {
-		p.t.Errorf("the client leaves with %s, want %s", packet.Describe(got), packet.Describe(code))
+		p.t.Errorf("the client disconnected with %s, want %s", packet.Describe(got), packet.Describe(code))
 	}
 	if q, ok := p.next(); ok {
-		p.t.Errorf("behind the DISCONNECT comes %s", packet.Name(q.Type()))
+		p.t.Errorf("got %s after the DISCONNECT", packet.Name(q.Type()))
 	}
 }
 
-// faultWith fails unless err is a fault of a code whose text has all words.
-func faultWith(t *testing.T, err error, code core.FaultCode, words ...string) {
+// expectFault fails the test unless err is a fault with the given code that mentions all words.
+func expectFault(t *testing.T, err error, code core.FaultCode, words ...string) {
 	t.Helper()
 	f, ok := errors.AsType[*core.Fault](err)
 	if !ok {
 		t.Fatalf("no fault: %v", err)
 	}
 	if f.Code != code {
-		t.Errorf("the fault is of code %v, want %v: %v", f.Code, code, f)
+		t.Errorf("got fault code %v, want %v: %v", f.Code, code, f)
 	}
 	text := f.Error() + fmt.Sprint(f.Diagnostics)
 	for _, w := range words {

@@ -17,11 +17,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// piped is a client in a bubble of time of its own, with the server's ends of its
-// connections.
+// piped returns a client that dials in-memory pipes, for use with synctest. The channel receives the
+// server's end of each connection.
 func piped(t *testing.T, params paho.Connect, tune ...func(*Client)) (*subject, <-chan *peer) {
 	peers := make(chan *peer, 100)
-	s := subjectOf(t, Config{Connect: params, Dial: func(context.Context) (net.Conn, error) {
+	s := newSubject(t, Config{Connect: params, Dial: func(context.Context) (net.Conn, error) {
 		a, b := net.Pipe()
 		peers <- peerOf(t, b)
 		return a, nil
@@ -29,9 +29,9 @@ func piped(t *testing.T, params paho.Connect, tune ...func(*Client)) (*subject, 
 	return s, peers
 }
 
-// answers reads what the client sends, and answers pings where it is to. What it
-// has read comes out of the channel with the time.
-func (p *peer) answers(pings bool) <-chan string {
+// record reads the client's packets in the background, and answers PINGREQ if pings is true. The channel
+// receives each packet's arrival time and type.
+func (p *peer) record(pings bool) <-chan string {
 	out := make(chan string, 1000)
 	began := time.Now()
 	go func() {
@@ -54,20 +54,20 @@ func (p *peer) admit(answer string) {
 	p.t.Helper()
 	p.expect(packets.CONNECT)
 	_ = p.nc.SetReadDeadline(time.Time{})
-	p.raw(answer)
+	p.writeRaw(answer)
 }
 
 func TestKeepAlive(t *testing.T) {
 	for name, c := range map[string]struct {
 		ours   uint16
 		answer string
-		want   string // within five minutes
+		want   string // the times of the pings in the first five minutes
 	}{
-		"ours":           {60, connack, "1m0s 2m0s 3m0s 4m0s"},
-		"the server's":   {60, "\x20\x06\x00\x00\x03\x13\x00\x78", "2m0s 4m0s"},
-		"none":           {0, connack, ""},
-		"none, it says":  {60, "\x20\x06\x00\x00\x03\x13\x00\x00", ""},
-		"only it has it": {0, "\x20\x06\x00\x00\x03\x13\x00\xf0", "4m0s"},
+		"the client's interval":    {60, connack, "1m0s 2m0s 3m0s 4m0s"},
+		"the server overrides it":  {60, "\x20\x06\x00\x00\x03\x13\x00\x78", "2m0s 4m0s"},
+		"none":                     {0, connack, ""},
+		"the server turns it off":  {60, "\x20\x06\x00\x00\x03\x13\x00\x00", ""},
+		"only the server sets one": {0, "\x20\x06\x00\x00\x03\x13\x00\xf0", "4m0s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestKeepAlive(t *testing.T) {
 				started := s.start(t)
 				p := <-peers
 				p.admit(c.answer)
-				got := p.answers(true)
+				got := p.record(true)
 				<-started
 				time.Sleep(5*time.Minute - time.Second)
 				var pings []string
@@ -96,13 +96,12 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
-// Pings leave for the server's sake although it sends all the time, and for
-// ours although we do.
+// The client pings unless packets flow in both directions, since each side must see that the other is alive.
 func TestKeepAliveOfBusyLinks(t *testing.T) {
 	for name, c := range map[string]struct{ reads, writes, pings bool }{
-		"it sends":  {true, false, true},
-		"we send":   {false, true, true},
-		"both send": {true, true, false},
+		"server sends": {true, false, true},
+		"client sends": {false, true, true},
+		"both send":    {true, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -110,12 +109,12 @@ func TestKeepAliveOfBusyLinks(t *testing.T) {
 				s.start(t)
 				p := <-peers
 				p.admit(connack)
-				got := p.answers(true)
+				got := p.record(true)
 				l := <-s.ups
 				for range 290 {
 					time.Sleep(time.Second)
 					if c.reads {
-						p.raw(publish)
+						p.writeRaw(publish)
 					}
 					if c.writes {
 						l.Publish(outgoing(nil))
@@ -140,20 +139,20 @@ func TestKeepAliveOfBusyLinks(t *testing.T) {
 	}
 }
 
-// A server that is gone without a word is found out, whether it reads what is
-// sent or not. What it sends in place of an answer counts as one.
+// The client detects a silent server, whether or not that server still reads. Any packet from the server
+// counts as an answer to a ping.
 func TestStalledServer(t *testing.T) {
 	for name, c := range map[string]struct {
 		keepAlive uint16
 		reads     bool
 		sends     string
-		after     time.Duration // 0 = never
+		after     time.Duration // when the link must end; 0 means never
 	}{
-		"reads and says nothing":       {60, true, "", 120 * time.Second},
-		"does not even read":           {60, false, "", 90200 * time.Millisecond},
-		"a short time":                 {4, true, "", 8 * time.Second},
-		"something comes all the time": {60, true, publish, 0},
-		"half a packet, for ever":      {60, true, "\x30\xff\xff\x3f\x00\x01t\x00", 120 * time.Second},
+		"reads and says nothing":   {60, true, "", 120 * time.Second},
+		"does not even read":       {60, false, "", 90200 * time.Millisecond},
+		"short keep-alive":         {4, true, "", 8 * time.Second},
+		"keeps sending messages":   {60, true, publish, 0},
+		"never completes a packet": {60, true, "\x30\xff\xff\x3f\x00\x01t\x00", 120 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -164,32 +163,32 @@ func TestStalledServer(t *testing.T) {
 				<-s.ups
 				began := time.Now()
 				if c.reads {
-					p.answers(false)
+					p.record(false)
 				}
 				if c.sends != "" && c.after != 0 {
-					p.raw(c.sends)
+					p.writeRaw(c.sends)
 				}
 				if c.after == 0 {
 					for range 600 {
 						time.Sleep(time.Second)
-						p.raw(c.sends)
+						p.writeRaw(c.sends)
 					}
 					if len(s.downs) > 0 {
 						t.Errorf("the link has ended: %v", <-s.downs)
 					}
 					s.mustClose(t)
-					return // what it has sent is read by answers
+					return // the goroutine of record reads the DISCONNECT
 				}
 				err := <-s.downs
 				if d := time.Since(began); d != c.after {
 					t.Errorf("ended after %v, want %v: %v", d, c.after, err)
 				}
 				if !strings.Contains(err.Error(), "no answer to a ping") && (c.reads || !strings.Contains(err.Error(), "i/o timeout")) {
-					t.Errorf("because: %v", err)
+					t.Errorf("the link ended with %v", err)
 				}
 				p = <-peers
 				p.admit(connack)
-				p.answers(true)
+				p.record(true)
 				<-s.ups
 				s.mustClose(t)
 			})
@@ -197,8 +196,7 @@ func TestStalledServer(t *testing.T) {
 	}
 }
 
-// The pauses between attempts double up to 5 s, and begin again behind a link that
-// lived for 10 s.
+// The delay between attempts doubles up to 5 s, and resets after a connection that lasted 10 s.
 func TestBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, peers := piped(t, paho.Connect{})
@@ -232,7 +230,7 @@ func TestBackoff(t *testing.T) {
 			last = time.Now()
 			p = <-peers
 			if d := time.Since(last); d < c.least || d > c.most {
-				t.Errorf("behind a link of %v a pause of %v, want %v to %v", c.lived, d, c.least, c.most)
+				t.Errorf("after a link that lasted %v: got a delay of %v, want %v to %v", c.lived, d, c.least, c.most)
 			}
 		}
 		p.nc.Close()
@@ -279,9 +277,9 @@ func TestSlowLinkStaysUp(t *testing.T) {
 			if _, err := packet.ReadFrame(p.r, packet.MaxSize); err != nil {
 				t.Fatalf("the link ended at message %d: %v", i, <-s.downs)
 			}
-			p.raw("\x40\x02\x00\x01") // PUBACK
+			p.writeRaw("\x40\x02\x00\x01") // PUBACK
 		}
-		p.answers(true)
+		p.record(true)
 		s.mustClose(t)
 	})
 }

@@ -22,11 +22,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// up is a client whose first link is up, and the server's end of it.
-func up(t *testing.T, srv *server, c Config, tune ...func(*Client)) (*subject, *Link, *peer) {
+// startConnected starts a client, and returns it with its first link and the server's end of that link.
+func startConnected(t *testing.T, srv *server, c Config, tune ...func(*Client)) (*subject, *Link, *peer) {
 	t.Helper()
 	c.Addresses = []Address{srv.address()}
-	s := subjectOf(t, c, tune...)
+	s := newSubject(t, c, tune...)
 	started := s.start(t)
 	p := srv.welcome()
 	if err := waittest.Receive(t, started); err != nil {
@@ -35,14 +35,13 @@ func up(t *testing.T, srv *server, c Config, tune ...func(*Client)) (*subject, *
 	return s, waittest.Receive(t, s.ups), p
 }
 
-// A connection that is cut anywhere within a packet ends that link alone, and what
-// came whole before has been passed on.
-func TestCuts(t *testing.T) {
+// If the connection is cut inside a packet, earlier packets are still delivered and the client reconnects.
+func TestConnectionCutInsideAPacket(t *testing.T) {
 	srv := serve(t)
-	s, _, p := up(t, srv, Config{})
+	s, _, p := startConnected(t, srv, Config{})
 	big := "\x30\xc3\x13\x00\x01t" + strings.Repeat("x", 2496)
 	for _, cut := range []int{0, 1, 2, 3, 6, 100, 2498} {
-		p.raw(publish + big[:cut])
+		p.writeRaw(publish + big[:cut])
 		p.nc.Close()
 		if q := waittest.Receive(t, s.packets); q.body != "hi" {
 			t.Errorf("cut at %d: %+v", cut, q)
@@ -58,11 +57,11 @@ func TestCuts(t *testing.T) {
 		waittest.Receive(t, s.ups)
 	}
 	if n := strings.Count(s.log.String(), "connection lost"); n != 7 {
-		t.Errorf("%d lines, want one for each that did not end in peace:\n%s", n, s.log)
+		t.Errorf("%d lines, want one for each lost connection:\n%s", n, s.log)
 	}
 }
 
-// A server that breaks the protocol is told why, and the link ends, and no other.
+// On a protocol error, the client sends DISCONNECT with the matching reason code and reconnects.
 func TestProtocolErrors(t *testing.T) {
 	for name, c := range map[string]struct {
 		sends string
@@ -83,20 +82,20 @@ func TestProtocolErrors(t *testing.T) {
 		"topic alias":                {"\x30\x07\x00\x01t\x03\x23\x00\x01", packet.CodeMalformed},
 		"DISCONNECT of broken shape": {"\xe0\x03\x8b\x7f\x00", packet.CodeMalformed},
 		"more than allowed":          {"\x30\xff\xff\xff\x7f", packet.CodeTooLarge},
-		"one byte too many":          {"\x30\xfc\x07" + strings.Repeat("x", 10), packet.CodeTooLarge}, // 3 + 1020 of 1022
+		"one byte too many":          {"\x30\xfc\x07" + strings.Repeat("x", 10), packet.CodeTooLarge}, // a packet of 3 + 1020 bytes; the limit is 1022
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t)
-			s, _, p := up(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1022))}}})
-			p.raw(publish + c.sends + publish)
-			p.leaves(c.code)
+			s, _, p := startConnected(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1022))}}})
+			p.writeRaw(publish + c.sends + publish)
+			p.expectDisconnect(c.code)
 			p.nc.Close()
 			bad, ok := errors.AsType[*packet.ProtocolError](waittest.Receive(t, s.downs))
 			if !ok || bad.Code != c.code {
-				t.Errorf("the link ends by %v", bad)
+				t.Errorf("the link ended with %v", bad)
 			}
 			if n := len(s.packets); n != 1 {
-				t.Errorf("%d packets were passed on, want the one before", n)
+				t.Errorf("%d packets were passed on, want only the one before the error", n)
 			}
 			srv.welcome()
 			waittest.Receive(t, s.ups)
@@ -104,34 +103,32 @@ func TestProtocolErrors(t *testing.T) {
 	}
 }
 
-// What a peer announces takes no memory, and of what is sent no more than
-// the limit.
-func TestMemoryIsFlat(t *testing.T) {
+func TestAnnouncedPacketSizeAllocatesNoMemory(t *testing.T) {
 	srv := serve(t)
-	s, _, p := up(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
+	s, _, p := startConnected(t, srv, Config{Connect: paho.Connect{Properties: &paho.ConnectProperties{MaximumPacketSize: new(uint32(1 << 20))}}})
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	for range 5 {
-		p.raw("\x30\xff\xff\xff\x7f\x00\x01t\x00" + strings.Repeat("x", 64<<10))
-		p.leaves(packet.CodeTooLarge)
+		p.writeRaw("\x30\xff\xff\xff\x7f\x00\x01t\x00" + strings.Repeat("x", 64<<10))
+		p.expectDisconnect(packet.CodeTooLarge)
 		p.nc.Close()
 		waittest.Receive(t, s.downs)
 		p = srv.welcome()
 		waittest.Receive(t, s.ups)
 	}
 	runtime.ReadMemStats(&after)
-	if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 { // 5 x 256 MiB were announced
-		t.Errorf("%d MiB were taken", n>>20)
+	if n := after.TotalAlloc - before.TotalAlloc; n > 64<<20 { // the five packets each announced 256 MiB
+		t.Errorf("%d MiB were allocated", n>>20)
 	}
-	p.raw(publish)
+	p.writeRaw(publish)
 	waittest.Receive(t, s.packets)
 }
 
-// A handler ends a link: what it has written leaves, nothing is passed on behind it.
-func TestEnd(t *testing.T) {
+// When the handler returns an error, its buffered acks are still sent, and no later packet reaches it.
+func TestHandlerErrorEndsTheLink(t *testing.T) {
 	srv := serve(t)
-	s := subjectOf(t, Config{Addresses: []Address{srv.address()}})
+	s := newSubject(t, Config{Addresses: []Address{srv.address()}})
 	cause := &packet.ProtocolError{Code: packet.CodeReceiveMaximum}
 	s.onMessage = func(l *Link) error {
 		l.Ack(puback)
@@ -140,12 +137,12 @@ func TestEnd(t *testing.T) {
 	s.start(t)
 	p := srv.welcome()
 	l := waittest.Receive(t, s.ups)
-	p.raw(incoming(1, "", "x") + publish + strings.Repeat("\x30", 100_000)) // the rest is not even looked at
+	p.writeRaw(incoming(1, "", "x") + publish + strings.Repeat("\x30", 100_000)) // only the first packet may be processed
 	p.expect(packets.PUBACK)
-	p.leaves(packet.CodeReceiveMaximum)
+	p.expectDisconnect(packet.CodeReceiveMaximum)
 	p.nc.Close()
 	if err := waittest.Receive(t, s.downs); !errors.Is(err, cause) {
-		t.Errorf("it ends by %v", err)
+		t.Errorf("the link ended with %v", err)
 	}
 	waittest.Receive(t, l.closed)
 	if n := len(s.packets); n != 1 {
@@ -153,8 +150,7 @@ func TestEnd(t *testing.T) {
 	}
 }
 
-// A server that does not close behind a DISCONNECT is left all the same.
-func TestEndOfADeafServer(t *testing.T) {
+func TestReconnectsIfServerIgnoresDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, peers := piped(t, paho.Connect{}, func(c *Client) { c.times.linger = 30 * time.Millisecond })
 		s.start(t)
@@ -176,13 +172,13 @@ func incoming(qos byte, properties, payload string) string {
 
 // Paho delivers QoS 0 on another goroutine, and keeps one identifier per message.
 func TestMessagesKeepOrderAndAllSubscriptionIdentifiers(t *testing.T) {
-	s, _, p := up(t, serve(t), Config{})
+	s, _, p := startConnected(t, serve(t), Config{})
 	const n = 1000
 	var all strings.Builder
 	for i := range n {
 		all.WriteString(incoming(byte(i%7/5), "\x0b\x01\x0b\x02\x0b\x03"[:i%4*2], fmt.Sprint(i)))
 	}
-	p.raw(all.String())
+	p.writeRaw(all.String())
 	for i := range n {
 		if m := waittest.Receive(t, s.packets); m.body != fmt.Sprint(i) || !slices.Equal(m.identifiers, []uint32{1, 2, 3}[:i%4]) {
 			t.Fatalf("message %d: got %+v", i, m)

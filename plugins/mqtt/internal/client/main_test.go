@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 )
 
-// atExit stops what the tests share.
+// atExit holds the functions that stop shared brokers after the last test.
 var atExit []func()
 
 func TestMain(m *testing.M) {

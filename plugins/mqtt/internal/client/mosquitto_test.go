@@ -24,8 +24,8 @@ var shared mosquitto.Shared
 
 func init() { atExit = append(atExit, shared.Close) }
 
-// of is the address of a URL, and its user.
-func of(t *testing.T, url string) (Address, Credentials) {
+// mustParseURL returns the address and credentials in url.
+func mustParseURL(t *testing.T, url string) (Address, Credentials) {
 	t.Helper()
 	a, c, err := ParseURLs(url)
 	if err != nil {
@@ -34,13 +34,13 @@ func of(t *testing.T, url string) (Address, Credentials) {
 	return a[0], c
 }
 
-// Taken over where the server closes without a word, as Mosquitto does: what goes on is
-// said, and not with every connection.
-func TestTakenOverWithoutAWord(t *testing.T) {
+// Mosquitto closes a taken-over connection without a DISCONNECT. The client logs that it suspects a
+// duplicate client id, but not on every reconnect.
+func TestSilentTakeoverIsLoggedAtIntervals(t *testing.T) {
 	b := shared.For(t)
-	a, _ := of(t, b.URL())
+	a, _ := mustParseURL(t, b.URL())
 	config := Config{Addresses: []Address{a}, Connect: paho.Connect{ClientID: b.Name("subject")}}
-	first, second := subjectOf(t, config), subjectOf(t, config)
+	first, second := newSubject(t, config), newSubject(t, config)
 	for _, s := range []*subject{first, second} {
 		if err := waittest.Receive(t, s.start(t)); err != nil {
 			t.Fatal(err)
@@ -61,16 +61,15 @@ func TestTakenOverWithoutAWord(t *testing.T) {
 	}
 }
 
-// A server that reads the CONNECT late finds a DISCONNECT behind it: the will is
-// published only where Close has asked for it.
-func TestWillOfAnAttempt(t *testing.T) {
+// A client that closes before CONNACK still sends DISCONNECT, so only CloseWithWill triggers the will.
+func TestWillWhenClosingBeforeConnack(t *testing.T) {
 	b := shared.For(t)
 	sub := b.Subscribe(1, []string{"#"})
 	for name, closed := range map[string]func(*Client, context.Context) error{"without": (*Client).Close, "with": (*Client).CloseWithWill} {
 		p := proxy.Start(t, b.Address())
 		p.Stall(proxy.ToClient)
-		target, _ := of(t, "mqtt://"+p.Address())
-		s := subjectOf(t, Config{Addresses: []Address{target}, Connect: paho.Connect{
+		target, _ := mustParseURL(t, "mqtt://"+p.Address())
+		s := newSubject(t, Config{Addresses: []Address{target}, Connect: paho.Connect{
 			ClientID: b.Name(name), CleanStart: true, WillMessage: &paho.WillMessage{Topic: b.Name("gone"), Payload: []byte(name), QoS: 1},
 		}}, func(c *Client) { c.times.abort = waittest.Timeout })
 		started := s.start(t)
@@ -79,7 +78,7 @@ func TestWillOfAnAttempt(t *testing.T) {
 			t.Error(err)
 		}
 		if err := waittest.Receive(t, started); !errors.Is(err, ErrClosed) {
-			t.Errorf("the start ends with %v", err)
+			t.Errorf("Start returned %v", err)
 		}
 		b.Await(1, "Received DISCONNECT from "+name)
 	}
@@ -89,13 +88,13 @@ func TestWillOfAnAttempt(t *testing.T) {
 	}
 }
 
-// What Close has written is there: the DISCONNECT does not overtake or lose it.
+// Every publish that is buffered when Close is called reaches the broker before the DISCONNECT.
 func TestCloseLosesNothing(t *testing.T) {
 	b := shared.For(t)
 	sub := b.Subscribe(0, []string{"n"})
-	a, _ := of(t, b.URL())
+	a, _ := mustParseURL(t, b.URL())
 	for round := range 2 {
-		s := subjectOf(t, Config{Addresses: []Address{a}, Connect: paho.Connect{ClientID: b.Name("subject"), CleanStart: true}})
+		s := newSubject(t, Config{Addresses: []Address{a}, Connect: paho.Connect{ClientID: b.Name("subject"), CleanStart: true}})
 		if err := waittest.Receive(t, s.start(t)); err != nil {
 			t.Fatal(err)
 		}

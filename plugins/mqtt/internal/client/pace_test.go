@@ -26,7 +26,7 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 			l := &Link{in: new(reader), out: newWriter(nil), socket: socket{stream: tcp, tcp: tcp}}
 			s, start := source{link: l, pacer: coalesce.Pacer{Pause: pause}}, time.Now()
 			s.pacer.Record(1, start.Add(-time.Second))
-			s.pacer.Record(1, start) // busy, for so long a pause
+			s.pacer.Record(1, start) // two reads a second apart count as busy, given a pause of a minute
 			change(l)
 			s.pace()
 			if time.Since(start) >= pause {
@@ -45,8 +45,8 @@ func TestLowLatencyTurnsOffReadPauses(t *testing.T) {
 	}
 }
 
-// On one core, the plugin reads the host's credit only while its goroutines are idle. That is
-// also the only time when a bubble's clock advances.
+// On one core, the plugin reads the host's credit only while its goroutines are idle. The synctest
+// clock also advances only then, so elapsed time proves that the reader yielded.
 func TestQoS0BurstLeavesASingleCoreIdleWithinEachWindow(t *testing.T) {
 	const window = 1024
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

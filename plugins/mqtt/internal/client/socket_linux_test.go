@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A connection is set up so that a machine which has gone is found out whether bytes
-// are on their way to it or not, and so that small packets leave at once.
+// The socket options must detect a dead peer, with or without unsent data, and send small packets at once.
 func TestSocketOptions(t *testing.T) {
 	srv := serve(t)
-	_, l, _ := up(t, srv, Config{})
+	_, l, _ := startConnected(t, srv, Config{})
 	want := map[int]int{unix.TCP_USER_TIMEOUT: 30_000, unix.TCP_KEEPIDLE: 15, unix.TCP_KEEPINTVL: 5, unix.TCP_KEEPCNT: 3, unix.TCP_NODELAY: 1}
-	want[unix.TCP_NOTSENT_LOWAT] = writeChunk // or pings time out behind a slow link's backlog
+	want[unix.TCP_NOTSENT_LOWAT] = writeChunk // otherwise pings time out in a slow link's send buffer
 	err := l.socket.raw.Control(func(fd uintptr) {
 		for option, w := range want {
 			if got, err := unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option); err != nil || got != w {
@@ -22,7 +21,7 @@ func TestSocketOptions(t *testing.T) {
 			}
 		}
 		if on, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE); err != nil || on == 0 {
-			t.Errorf("the system does not probe (%v)", err)
+			t.Errorf("SO_KEEPALIVE is off (%v)", err)
 		}
 	})
 	if err != nil {

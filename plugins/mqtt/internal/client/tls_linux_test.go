@@ -10,13 +10,13 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 )
 
-// The system's roots are trusted where no file is named. They are read once a
-// process, so that another has to say so. On macOS, Go ignores SSL_CERT_FILE.
+// Without a CA file, the client trusts the system's roots. Go loads them once per process, so each case
+// runs in a subprocess. On macOS, Go ignores SSL_CERT_FILE.
 func TestSystemRoots(t *testing.T) {
 	ca := certtest.NewAuthority()
-	a := secure(t, presenting(ca.Issue("127.0.0.1")))
-	caFile, _ := written(t, ca)
-	otherFile, _ := written(t, certtest.NewAuthority())
+	a := serveTLS(t, serverConfig(ca.Issue("127.0.0.1")))
+	caFile, _ := writeCert(t, ca)
+	otherFile, _ := writeCert(t, certtest.NewAuthority())
 	for file, want := range map[string]bool{caFile: true, otherFile: false} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
 		cmd.Env = append(os.Environ(), rootsVariable+"="+a.String(), "SSL_CERT_FILE="+file, "SSL_CERT_DIR=/nowhere")

@@ -23,8 +23,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
-// written returns the files of a certificate and its key.
-func written(t *testing.T, c certtest.Certificate) (cert, key string) {
+// writeCert writes a certificate and its key to temporary files, and returns their paths.
+func writeCert(t *testing.T, c certtest.Certificate) (cert, key string) {
 	t.Helper()
 	dir := t.TempDir()
 	cert, key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
@@ -34,19 +34,19 @@ func written(t *testing.T, c certtest.Certificate) (cert, key string) {
 	return cert, key
 }
 
-func presenting(c certtest.Certificate) *tls.Config {
+func serverConfig(c certtest.Certificate) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{c.Certificate}}
 }
 
-// asking is presenting, and requires a client certificate from ca.
-func asking(c, ca certtest.Certificate) *tls.Config {
-	config := presenting(c)
+// mutualConfig is like serverConfig, but requires a client certificate from ca.
+func mutualConfig(c, ca certtest.Certificate) *tls.Config {
+	config := serverConfig(c)
 	config.ClientCAs, config.ClientAuth = ca.Pool(), tls.RequireAndVerifyClientCert
 	return config
 }
 
-// secure accepts TLS connections and admits who does MQTT over them.
-func secure(t *testing.T, config *tls.Config) Address {
+// serveTLS starts a TLS server that answers each CONNECT with a CONNACK and one message.
+func serveTLS(t *testing.T, config *tls.Config) Address {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -77,42 +77,42 @@ func secure(t *testing.T, config *tls.Config) Address {
 
 func TestTLS(t *testing.T) {
 	ca, other := certtest.NewAuthority(), certtest.NewAuthority()
-	caFile, _ := written(t, ca)
-	otherFile, _ := written(t, other)
+	caFile, _ := writeCert(t, ca)
+	otherFile, _ := writeCert(t, other)
 	good, named := ca.Issue("127.0.0.1", "localhost"), ca.Issue("broker.example")
 	expired := ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")
-	cert, key := written(t, ca.Issue("client"))
-	strangeCert, strangeKey := written(t, other.Issue("client"))
-	asks := asking(good, ca)
+	cert, key := writeCert(t, ca.Issue("client"))
+	strangeCert, strangeKey := writeCert(t, other.Issue("client"))
+	asks := mutualConfig(good, ca)
 	asksOld := asks.Clone()
 	asksOld.MaxVersion = tls.VersionTLS12
-	old := presenting(good)
+	old := serverConfig(good)
 	old.MaxVersion = tls.VersionTLS11
 	for name, c := range map[string]struct {
 		server *tls.Config
 		files  credential.TLS
-		code   core.FaultCode // 0 = it connects
+		code   core.FaultCode // 0 means that the client connects
 		words  []string
 	}{
-		"own authority":                       {server: presenting(good), files: credential.TLS{CA: caFile}},
-		"client certificate":                  {server: asks, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
-		"client certificate, TLS 1.2":         {server: asksOld, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
-		"a name given":                        {server: presenting(named), files: credential.TLS{CA: caFile, ServerName: "broker.example"}},
-		"unknown authority":                   {presenting(good), credential.TLS{CA: otherFile}, core.FaultDenied, []string{"tls_ca", "unknown authority"}},
-		"the system does not know it":         {presenting(good), credential.TLS{}, core.FaultDenied, []string{"tls_ca"}},
-		"another name":                        {presenting(named), credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_server_name", "127.0.0.1"}},
-		"expired":                             {presenting(expired), credential.TLS{CA: caFile}, core.FaultDenied, []string{"expired", "clock"}},
-		"no client certificate":               {asks, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert", "certificate required"}},
-		"no client certificate, TLS 1.2":      {asksOld, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert"}},
-		"another's client certificate":        {asks, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
-		"another's, TLS 1.2":                  {asksOld, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
-		"a version of TLS that is not secure": {old, credential.TLS{CA: caFile}, core.FaultDenied, []string{"protocol version"}},
+		"own authority":                         {server: serverConfig(good), files: credential.TLS{CA: caFile}},
+		"client certificate":                    {server: asks, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
+		"client certificate, TLS 1.2":           {server: asksOld, files: credential.TLS{CA: caFile, Cert: cert, Key: key}},
+		"a name given":                          {server: serverConfig(named), files: credential.TLS{CA: caFile, ServerName: "broker.example"}},
+		"unknown authority":                     {serverConfig(good), credential.TLS{CA: otherFile}, core.FaultDenied, []string{"tls_ca", "unknown authority"}},
+		"not in the system roots":               {serverConfig(good), credential.TLS{}, core.FaultDenied, []string{"tls_ca"}},
+		"another name":                          {serverConfig(named), credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_server_name", "127.0.0.1"}},
+		"expired":                               {serverConfig(expired), credential.TLS{CA: caFile}, core.FaultDenied, []string{"expired", "clock"}},
+		"no client certificate":                 {asks, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert", "certificate required"}},
+		"no client certificate, TLS 1.2":        {asksOld, credential.TLS{CA: caFile}, core.FaultDenied, []string{"tls_cert"}},
+		"untrusted client certificate":          {asks, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
+		"untrusted client certificate, TLS 1.2": {asksOld, credential.TLS{CA: caFile, Cert: strangeCert, Key: strangeKey}, core.FaultDenied, []string{"tls_cert"}},
+		"a version of TLS that is not secure":   {old, credential.TLS{CA: caFile}, core.FaultDenied, []string{"protocol version"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := subjectOf(t, Config{Addresses: []Address{secure(t, c.server)}, TLS: c.files}, func(c *Client) { c.times.abort = waittest.Timeout })
+			s := newSubject(t, Config{Addresses: []Address{serveTLS(t, c.server)}, TLS: c.files}, func(c *Client) { c.times.abort = waittest.Timeout })
 			err := waittest.Receive(t, s.start(t))
 			if c.code != 0 {
-				faultWith(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
+				expectFault(t, err, c.code, append(c.words, "mqtts://127.0.0.1")...)
 				return
 			}
 			if err != nil {
@@ -122,30 +122,28 @@ func TestTLS(t *testing.T) {
 			waittest.Receive(t, s.packets)
 			mark, _ := l.Publish(outgoing(make([]byte, 2<<20)))
 			l.Flush()
-			waittest.Until(t, "it is written", func() bool { return l.Written() == mark })
+			waittest.Until(t, "the publish is written", func() bool { return l.Written() == mark })
 			s.mustClose(t)
 		})
 	}
 }
 
-// A port where no TLS is spoken.
-func TestTLSOfAPlainServer(t *testing.T) {
+func TestTLSToAPlainServerFails(t *testing.T) {
 	srv := serve(t)
 	a := srv.address()
 	a.TLS = true
-	s := subjectOf(t, Config{Addresses: []Address{a}})
+	s := newSubject(t, Config{Addresses: []Address{a}})
 	started := s.start(t)
 	p := srv.accept()
-	p.raw("\x20\x02\x00\x01 and more")
-	faultWith(t, waittest.Receive(t, started), core.FaultUnsupported, "mqtt://")
+	p.writeRaw("\x20\x02\x00\x01 and more")
+	expectFault(t, waittest.Receive(t, started), core.FaultUnsupported, "mqtt://")
 }
 
-// A server that goes away within the handshake of TLS may be there again.
-func TestTLSCut(t *testing.T) {
+func TestInterruptedTLSHandshakeIsRetried(t *testing.T) {
 	srv := serve(t)
 	a := srv.address()
 	a.TLS = true
-	s := subjectOf(t, Config{Addresses: []Address{a}})
+	s := newSubject(t, Config{Addresses: []Address{a}})
 	s.start(t)
 	for range 3 {
 		srv.accept().nc.Close()
@@ -157,9 +155,9 @@ func TestUnusableTLSFileFailsStartupAtOnce(t *testing.T) {
 	srv := serve(t)
 	a := srv.address()
 	a.TLS = true
-	s := subjectOf(t, Config{Addresses: []Address{a, a}, TLS: credential.TLS{CA: filepath.Join(t.TempDir(), "missing")}})
-	faultWith(t, s.Start(t.Context()), core.FaultInvalid, "tls_ca", "no such file")
-	srv.nobody()
+	s := newSubject(t, Config{Addresses: []Address{a, a}, TLS: credential.TLS{CA: filepath.Join(t.TempDir(), "missing")}})
+	expectFault(t, s.Start(t.Context()), core.FaultInvalid, "tls_ca", "no such file")
+	srv.expectNoConnection()
 	if log := s.log.String(); log != "" {
 		t.Errorf("logged %s", log)
 	}
@@ -168,29 +166,29 @@ func TestUnusableTLSFileFailsStartupAtOnce(t *testing.T) {
 func TestReconnectSurvivesCertificateRotation(t *testing.T) {
 	ca, next := certtest.NewAuthority(), certtest.NewAuthority()
 	var files credential.TLS
-	files.CA, _ = written(t, ca)
-	files.Cert, files.Key = written(t, ca.Issue("client"))
+	files.CA, _ = writeCert(t, ca)
+	files.Cert, files.Key = writeCert(t, ca.Issue("client"))
 	var server atomic.Pointer[tls.Config]
-	server.Store(asking(ca.Issue("127.0.0.1"), ca))
-	a := secure(t, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return server.Load(), nil }})
-	s := subjectOf(t, Config{Addresses: []Address{a}, TLS: files}, func(c *Client) { c.times.abort = waittest.Timeout })
+	server.Store(mutualConfig(ca.Issue("127.0.0.1"), ca))
+	a := serveTLS(t, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return server.Load(), nil }})
+	s := newSubject(t, Config{Addresses: []Address{a}, TLS: files}, func(c *Client) { c.times.abort = waittest.Timeout })
 	s.start(t)
 	l := waittest.Receive(t, s.ups)
 
-	server.Store(presenting(ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")))
+	server.Store(serverConfig(ca.IssueUntil(time.Now().Add(-time.Hour), "127.0.0.1")))
 	l.cut(ErrLost)
-	s.retrying(t, "renew the server's certificate")
-	server.Store(presenting(ca.Issue("elsewhere.example")))
-	s.retrying(t, "tls_server_name")
-	server.Store(asking(next.Issue("127.0.0.1"), next))
-	s.retrying(t, "unknown authority")
+	s.awaitRetry(t, "renew the server's certificate")
+	server.Store(serverConfig(ca.Issue("elsewhere.example")))
+	s.awaitRetry(t, "tls_server_name")
+	server.Store(mutualConfig(next.Issue("127.0.0.1"), next))
+	s.awaitRetry(t, "unknown authority")
 	next.Write(files.CA, "")
-	s.retrying(t, "use a client certificate that the broker accepts")
+	s.awaitRetry(t, "use a client certificate that the broker accepts")
 	renewed := next.Issue("client")
 	renewed.Write(files.Cert, "")
-	s.retrying(t, "private key does not match")
+	s.awaitRetry(t, "private key does not match")
 	os.Remove(files.Key)
-	s.retrying(t, "no such file")
+	s.awaitRetry(t, "no such file")
 	renewed.Write(files.Cert, files.Key)
 	waittest.Receive(t, s.ups)
 }
@@ -199,26 +197,26 @@ func TestReconnectSurvivesAnAnswerWithoutTLS(t *testing.T) {
 	ca, srv := certtest.NewAuthority(), serve(t)
 	a := srv.address()
 	a.TLS = true
-	caFile, _ := written(t, ca)
-	s := subjectOf(t, Config{Addresses: []Address{a}, TLS: credential.TLS{CA: caFile}})
+	caFile, _ := writeCert(t, ca)
+	s := newSubject(t, Config{Addresses: []Address{a}, TLS: credential.TLS{CA: caFile}})
 	s.start(t)
 	welcome := func() *peer {
-		p := peerOf(t, tls.Server(srv.accept().nc, presenting(ca.Issue("127.0.0.1"))))
+		p := peerOf(t, tls.Server(srv.accept().nc, serverConfig(ca.Issue("127.0.0.1"))))
 		p.admit(connack)
 		waittest.Receive(t, s.ups)
 		return p
 	}
 	welcome().nc.Close()
-	srv.accept().raw("HTTP/1.1 503 Service Unavailable\r\n\r\n")
-	s.retrying(t, "use the broker's TLS port")
+	srv.accept().writeRaw("HTTP/1.1 503 Service Unavailable\r\n\r\n")
+	s.awaitRetry(t, "use the broker's TLS port")
 	welcome()
 }
 
-// rootsVariable has this test's process be a client that trusts the system's roots, of a
-// server at its value.
+// rootsVariable names an environment variable that holds a broker URL. If it is set, the test binary runs
+// connectWithSystemRoots instead of the tests.
 const rootsVariable = "LONGSHORE_TEST_SYSTEM_ROOTS"
 
-// connectWithSystemRoots connects without a word about authorities.
+// connectWithSystemRoots connects without a CA file, and returns an exit code.
 func connectWithSystemRoots() int {
 	a, _, _ := ParseURLs(os.Getenv(rootsVariable))
 	c := New(Config{Addresses: a, Handler: newRecorder()})

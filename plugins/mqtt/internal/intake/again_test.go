@@ -10,89 +10,89 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// Nothing is sent again on one connection, and yet some servers do.
-func TestSentAgainOnOneLink(t *testing.T) {
+// MQTT forbids resending a message on the same connection, but some servers do it.
+func TestResendOnTheSameLink(t *testing.T) {
 	tests := map[string]struct {
-		do      func(b *bench, rc *receiver)
-		again   sent
+		do      func(b *fixture, rc *receiver)
+		again   serverPacket
 		want    []string // deliveries
 		answers []string
 	}{
-		"waits":   {func(*bench, *receiver) {}, q1(7, "a", "x", "a").again(), []string{"a x"}, nil},
-		"in hand": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a").again(), nil, nil},
-		"let go":  {func(_ *bench, rc *receiver) { rc.letGo(rc.one()) }, q1(7, "a", "x", "a").again(), []string{"a x"}, nil},
-		"acked, so it is a new one": {func(_ *bench, rc *receiver) { rc.done(rc.one()) }, q1(7, "a", "x", "a").again(),
+		"queued":    {func(*fixture, *receiver) {}, q1(7, "a", "x", "a").resent(), []string{"a x"}, nil},
+		"in flight": {func(_ *fixture, rc *receiver) { rc.one() }, q1(7, "a", "x", "a").resent(), nil, nil},
+		"released":  {func(_ *fixture, rc *receiver) { rc.release(rc.one()) }, q1(7, "a", "x", "a").resent(), []string{"a x"}, nil},
+		"acked, so it is a new one": {func(_ *fixture, rc *receiver) { rc.mustAck(rc.one()) }, q1(7, "a", "x", "a").resent(),
 			[]string{"a x"}, []string{"PUBACK 7"}},
-		"another one under an identifier in use": {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "y", "a"), []string{"a y"}, nil},
-		"the same without DUP":                   {func(_ *bench, rc *receiver) { rc.one() }, q1(7, "a", "x", "a"), []string{"a x"}, nil},
-		"of another quality":                     {func(_ *bench, rc *receiver) { rc.one() }, q2(7, "a", "x", "a").again(), []string{"a x"}, nil},
+		"another one under an identifier in use": {func(_ *fixture, rc *receiver) { rc.one() }, q1(7, "a", "y", "a"), []string{"a y"}, nil},
+		"the same without DUP":                   {func(_ *fixture, rc *receiver) { rc.one() }, q1(7, "a", "x", "a"), []string{"a x"}, nil},
+		"with another QoS":                       {func(_ *fixture, rc *receiver) { rc.one() }, q2(7, "a", "x", "a").resent(), []string{"a x"}, nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
+			b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 			rc := b.open("a", 2)
 			b.up(intake.Session{})
 			b.send(q1(7, "a", "x", "a"))
 			tt.do(b, rc)
 			b.send(tt.again)
 			want(t, "deliveries", texts(rc.all()), tt.want)
-			want(t, "answers", b.answers(), tt.answers)
-			want(t, "the link's end", b.link.over(), byte(0))
+			want(t, "acks", b.takeAcks(), tt.answers)
+			want(t, "abort code", b.link.abortCode(), byte(0))
 		})
 	}
 }
 
-// One of several has let go of it, and the server sends it again at once.
-func TestSentAgainToSeveral(t *testing.T) {
-	b := newBench(t)
+// One of three receivers releases a message, and the server resends it at once. All three must get it.
+func TestResendReachesEveryReceiver(t *testing.T) {
+	b := newFixture(t)
 	x, y, z := b.open("x", 1), b.open("y", 1), b.open("z", 1)
 	b.up(intake.Session{})
 	s := q1(7, "a", "m", "x", "y", "z")
 	b.send(s)
-	x.letGo(x.one())
-	dy := y.one() // z has not asked for it yet
-	b.send(s.again())
+	x.release(x.one())
+	dy := y.one() // z's delivery is still queued
+	b.send(s.resent())
 	_, voids := y.receive(pluginapi.Room{})
 	want(t, "voids", voids, []pluginapi.Void{{Handles: []any{dy.handle}, Returns: true}}, sameHandles)
 	for _, rc := range []*receiver{x, y, z} {
-		want(t, "answers", b.answers(), none)
-		rc.done(rc.one())
+		want(t, "acks", b.takeAcks(), none)
+		rc.mustAck(rc.one())
 	}
-	want(t, "answers", b.answers(), []string{"PUBACK 7"})
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 7"})
+	want(t, "final state", b.in.State(), intake.State{})
 }
 
-func TestSentAgainBehindPUBREC(t *testing.T) {
+func TestResendAfterPUBREC(t *testing.T) {
 	for name, tt := range map[string]struct {
 		resumed bool
-		again   sent
+		again   serverPacket
 		fresh   bool
 	}{
-		"DUP":                               {false, q2(7, "a", "x", "a").again(), false},
+		"DUP":                               {false, q2(7, "a", "x", "a").resent(), false},
 		"no DUP":                            {false, q2(7, "a", "x", "a"), false},
 		"another message before PUBREL":     {false, q2(7, "a", "y", "a"), true},
-		"resumed, DUP":                      {true, q2(7, "a", "x", "a").again(), false},
+		"resumed, DUP":                      {true, q2(7, "a", "x", "a").resent(), false},
 		"resumed, no DUP":                   {true, q2(7, "a", "x", "a"), false},
 		"resumed, another message":          {true, q2(7, "a", "y", "a"), true},
-		"resumed, another message with DUP": {true, q2(7, "a", "y", "a").again(), true},
+		"resumed, another message with DUP": {true, q2(7, "a", "y", "a").resent(), true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			rc := b.open("a", 2)
 			b.up(intake.Session{})
 			b.send(q2(7, "a", "x", "a"))
-			rc.done(rc.one())
-			b.answers()
+			rc.mustAck(rc.one())
+			b.takeAcks()
 			if tt.resumed {
-				b.again()
+				b.resumeSession()
 			}
 			b.send(tt.again)
 			if tt.fresh {
-				want(t, "answers", b.answers(), none)
+				want(t, "acks", b.takeAcks(), none)
 				want(t, "deliveries", texts(rc.all()), []string{"a y"})
 				return
 			}
-			want(t, "answers", b.answers(), []string{"PUBREC 7"})
+			want(t, "acks", b.takeAcks(), []string{"PUBREC 7"})
 			want(t, "deliveries", len(rc.all()), 0)
 			want(t, "slots", b.in.State().Flight, 1)
 			b.send(pubrel(7))
@@ -101,109 +101,107 @@ func TestSentAgainBehindPUBREC(t *testing.T) {
 	}
 }
 
-// A server that has given up a QoS 2 message uses its identifier for another one
-// while the first is still in hand, or waits.
-func TestIdentifierOfAMessageThatWasGivenUp(t *testing.T) {
-	for name, inHand := range map[string]bool{"in hand": true, "waits": false} {
+// A server that has discarded a QoS 2 message may reuse its identifier while the message is still queued
+// or in flight here.
+func TestIdentifierOfADiscardedMessageIsReused(t *testing.T) {
+	for name, inHand := range map[string]bool{"in flight": true, "queued": false} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			rc := b.open("a", 2)
 			b.up(intake.Session{})
 			b.send(q2(7, "a", "x", "a"))
-			var d got
+			var d delivery
 			if inHand {
 				d = rc.one()
 			}
-			b.again()
+			b.resumeSession()
 			b.send(q2(7, "a", "y", "a"))
-			list, voids := rc.receive(wide)
+			list, voids := rc.receive(ampleRoom)
 			if inHand {
 				want(t, "voids", voids, []pluginapi.Void{{Handles: []any{d.handle}}}, sameHandles)
 				want(t, "deliveries", texts(list), []string{"a y"})
 			} else {
 				want(t, "deliveries", texts(list), []string{"a x", "a y"})
-				want(t, "profile of what nobody can settle", list[0].profile, uint32(intake.ProfileNoAcks))
+				want(t, "profile of the discarded message", list[0].profile, uint32(intake.ProfileNoAcks))
 				list = list[1:]
 			}
-			rc.done(list...)
-			want(t, "answers", b.answers(), []string{"PUBREC 7"})
+			rc.mustAck(list...)
+			want(t, "acks", b.takeAcks(), []string{"PUBREC 7"})
 		})
 	}
 }
 
 func TestPUBRELOutOfPlace(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
 	b.send(q2(7, "a", "x", "a"), q1(8, "a", "y", "a"), pubrel(7), pubrel(8), pubrel(9))
-	want(t, "answers", b.answers(), []string{"PUBCOMP 7 0x92", "PUBCOMP 8 0x92", "PUBCOMP 9 0x92"})
-	rc.done(rc.all()...)
-	want(t, "answers", b.answers(), []string{"PUBREC 7", "PUBACK 8"})
+	want(t, "acks", b.takeAcks(), []string{"PUBCOMP 7 0x92", "PUBCOMP 8 0x92", "PUBCOMP 9 0x92"})
+	rc.mustAck(rc.all()...)
+	want(t, "acks", b.takeAcks(), []string{"PUBREC 7", "PUBACK 8"})
 	b.send(pubrel(7), pubrel(7))
-	want(t, "answers", b.answers(), []string{"PUBCOMP 7", "PUBCOMP 7 0x92"})
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "acks", b.takeAcks(), []string{"PUBCOMP 7", "PUBCOMP 7 0x92"})
+	want(t, "final state", b.in.State(), intake.State{})
 }
 
-// While there is no link nothing is handed out that may come again over the next
-// one; QoS 2 and 0 go on.
-func TestReceiveBetweenLinks(t *testing.T) {
-	b := newBench(t)
+// While disconnected, delivery stops at the first queued QoS 1 message, because the server may resend it.
+// QoS 0 and 2 messages ahead of it are delivered.
+func TestReceiveWhileDisconnected(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
 	b.send(q2(1, "a", "2", "a"), q0("a", "0", "a"), q1(2, "a", "1", "a"), q0("a", "behind", "a"))
 	b.down()
 	list := rc.all()
 	want(t, "deliveries", texts(list), []string{"a 2", "a 0"})
-	rc.done(list[0])
+	rc.mustAck(list[0])
 	b.up(intake.Session{Present: true})
 	want(t, "deliveries", texts(rc.all()), []string{"a behind"})
-	b.send(q2(1, "a", "2", "a").again(), q1(2, "a", "1", "a").again())
-	want(t, "answers", b.answers(), []string{"PUBREC 1"})
+	b.send(q2(1, "a", "2", "a").resent(), q1(2, "a", "1", "a").resent())
+	want(t, "acks", b.takeAcks(), []string{"PUBREC 1"})
 	want(t, "deliveries", texts(rc.all()), []string{"a 1"})
 }
 
-// A void that the host has not read yet is made true when the next session is
-// another one.
+// If the session is lost before the host has read a void, that void no longer promises a redelivery.
 func TestVoidIsCorrected(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(7, "a", "x", "a"))
 	d := rc.one()
-	b.again()
-	b.lost()
-	_, voids := rc.receive(wide)
+	b.resumeSession()
+	b.loseSession()
+	_, voids := rc.receive(ampleRoom)
 	want(t, "voids", voids, []pluginapi.Void{{Handles: []any{d.handle}}}, sameHandles)
 }
 
-func TestReturnsIsOneConnections(t *testing.T) {
-	b := newBench(t)
+func TestReturnsIsLimitedToOneSessionAndLink(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(7, "a", "x", "a"))
 	d := rc.one()
-	b.again()
+	b.resumeSession()
 	other := d.carry
 	other.Instance = carry.NewInstance()
 	if b.in.Returns(&other) {
-		t.Error("another connection's delivery returns")
+		t.Error("Returns is true for a delivery of another session")
 	}
-	b.again()
+	b.resumeSession()
 	if b.in.Returns(&d.carry) {
-		t.Error("it returns with every link that comes")
+		t.Error("Returns is still true after a second reconnect")
 	}
 }
 
-// What a link has sent that is down by now is nothing to anybody.
-func TestPacketsOfALinkThatIsDown(t *testing.T) {
-	b := newBench(t)
+func TestPacketsFromAnEndedLinkAreIgnored(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	old := b.up(intake.Session{})
-	b.again()
+	b.resumeSession()
 	live := b.link
 	b.link = old
 	b.send(q1(1, "a", "x", "a"))
 	b.link = live
 	want(t, "deliveries", len(rc.all()), 0)
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "final state", b.in.State(), intake.State{})
 }

@@ -19,11 +19,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// overrun returns a bench whose memory for messages beyond the receive maximum is full,
-// with 65 messages for "a".
-func overrun(t *testing.T, s intake.Session) (*bench, *receiver) {
+// overrun returns a fixture with 65 MiB of messages queued for "a". That fills the memory allowed beyond
+// the receive maximum, so further messages are spooled to disk.
+func overrun(t *testing.T, s intake.Session) (*fixture, *receiver) {
 	t.Helper()
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 1)
 	b.up(s)
 	p, identifiers := q1(0, "a", strings.Repeat("x", 1<<20), "a").publish()
@@ -54,8 +54,8 @@ func TestBacklogWaitsOnDiskAndKeepsItsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, rc := overrun(t, intake.Session{})
 		other := b.open("b", 1)
-		full := sent{topic: "a", payload: "1", qos: 1, id: 1, dup: true, retain: true, count: "3", expiry: 60, for_: []string{"a", "b"}}
-		expires := sent{topic: "a", payload: "late", qos: 1, id: 2, expiry: 1, for_: []string{"a"}}
+		full := serverPacket{topic: "a", payload: "1", qos: 1, id: 1, dup: true, retain: true, count: "3", expiry: 60, filters: []string{"a", "b"}}
+		expires := serverPacket{topic: "a", payload: "late", qos: 1, id: 2, expiry: 1, filters: []string{"a"}}
 		b.send(full, expires, q2(3, "a", "", "a"), q0("b", "now", "b"))
 		want(t, "spooled", b.in.Spooled(), 3)
 		want(t, "QoS 0", texts(other.all()), []string{"b now"})
@@ -69,16 +69,16 @@ func TestBacklogWaitsOnDiskAndKeepsItsOrder(t *testing.T) {
 		want(t, "headers", len(all[0].headers), 3)
 		want(t, "second route", texts(other.all()), []string{"a 1"})
 		want(t, "expired", b.in.Counters().Expired, uint64(1))
-		want(t, "the link's end", b.link.over(), byte(0))
-		want(t, "unsound", b.in.Unsound(), "")
+		want(t, "abort code", b.link.abortCode(), byte(0))
+		want(t, "mismatch in totals", b.in.CheckTotals(), "")
 	})
 }
 
 func TestBacklogEndsWithItsLink(t *testing.T) {
 	for name, tt := range map[string]struct {
-		end  func(*bench) *link
+		end  func(*fixture) *link
 		lost uint64
-	}{"resumed session": {(*bench).again, 0}, "lost session": {(*bench).lost, 2}} {
+	}{"resumed session": {(*fixture).resumeSession, 0}, "lost session": {(*fixture).loseSession, 2}} {
 		t.Run(name, func(t *testing.T) {
 			b, _ := overrun(t, intake.Session{Persistent: true})
 			b.send(q1(1, "a", "1", "a"), q1(2, "a", "2", "a"))
@@ -96,68 +96,68 @@ func TestBacklogWithoutATemporaryDirectoryEndsTheLink(t *testing.T) {
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	b, _ := overrun(t, intake.Session{})
 	b.send(q1(1, "a", "1", "a"))
-	want(t, "the link's end", b.link.over(), packet.CodeReceiveMaximum)
+	want(t, "abort code", b.link.abortCode(), packet.CodeReceiveMaximum)
 	want(t, "names the fix", strings.Contains(b.link.ended.Error(), "TMPDIR"), true)
 }
 
 func TestIdenticalMessagesBeyondTheReceiveMaximumAreDistinct(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 1)
 	b.up(intake.Session{Present: true})
-	b.send(q1(7, "a", "x", "a").again(), q1(8, "a", "x", "a").again(), q1(7, "a", "x", "a").again())
-	rc.done(rc.all()...)
-	want(t, "answers", b.answers(), []string{"PUBACK 7", "PUBACK 8", "PUBACK 7"})
+	b.send(q1(7, "a", "x", "a").resent(), q1(8, "a", "x", "a").resent(), q1(7, "a", "x", "a").resent())
+	rc.mustAck(rc.all()...)
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 7", "PUBACK 8", "PUBACK 7"})
 }
 
 func TestAckedMessageDoesNotReturnWithItsReusedIdentifier(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(7, "a", "first", "a"))
 	first := rc.one()
-	rc.done(first)
+	rc.mustAck(first)
 	b.send(q1(7, "a", "second", "a"))
 	second := rc.one()
-	b.again()
+	b.resumeSession()
 	want(t, "returns", []bool{b.in.Returns(&first.carry), b.in.Returns(&second.carry)}, []bool{false, true})
 }
 
 func TestMessageThatReusesAnIdentifierBeforePUBRELIsDelivered(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
 	first, second := q2(7, "a", "first", "a"), q1(7, "a", "second", "a")
 	b.send(first)
-	rc.done(rc.one())
+	rc.mustAck(rc.one())
 
-	b.again() // the broker has not received the PUBREC
-	b.send(first.again(), second.again())
-	rc.done(rc.one())
-	want(t, "answers", b.answers(), []string{"PUBREC 7"})
+	b.resumeSession() // the broker has not received the PUBREC
+	b.send(first.resent(), second.resent())
+	rc.mustAck(rc.one())
+	want(t, "acks", b.takeAcks(), []string{"PUBREC 7"})
 	b.send(pubrel(7))
-	want(t, "answers after PUBREL", b.answers(), []string{"PUBCOMP 7", "PUBACK 7"})
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "acks after PUBREL", b.takeAcks(), []string{"PUBCOMP 7", "PUBACK 7"})
+	want(t, "final state", b.in.State(), intake.State{})
 }
 
 // The model is Mosquitto 2.0.11: it sends its whole queue with few identifiers, and
 // applies each ack to the oldest message with that identifier.
 func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum, c.OrderedAcks = 1, rapid.Bool().Draw(r, "ordered") })
+		b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum, c.OrderedAcks = 1, rapid.Bool().Draw(r, "ordered") })
 		rc := b.open("a", 2)
 		b.up(intake.Session{})
-		var queue []sent // the broker's; release marks those that await PUBCOMP
-		var held []got
+		var queue []serverPacket // the broker's queue; release marks messages that await PUBCOMP
+		var held []delivery
 		handled := map[string]bool{}
 		for i := range 12 {
-			queue = append(queue, sent{topic: "a", payload: fmt.Sprint(i), id: uint16(i%3 + 1), qos: rapid.ByteRange(1, 2).Draw(r, "qos")})
+			queue = append(queue, serverPacket{topic: "a", payload: fmt.Sprint(i), id: uint16(i%3 + 1), qos: rapid.ByteRange(1, 2).Draw(r, "qos")})
 		}
 		b.send(queue...)
 		broker := func() {
 			for acks := b.link.out; len(acks) > 0; acks = b.link.out {
 				a := acks[0]
 				b.link.out = acks[1:]
-				i := slices.IndexFunc(queue, func(s sent) bool { return s.id == a.ID })
+				i := slices.IndexFunc(queue, func(s serverPacket) bool { return s.id == a.ID })
 				if i < 0 || !handled["a "+queue[i].payload] {
 					r.Fatalf("%s %d, with %+v at the broker", packet.Name(a.Type), a.ID, queue)
 				}
@@ -173,7 +173,7 @@ func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 			}
 		}
 		receive := func() {
-			list, _ := rc.receive(wide)
+			list, _ := rc.receive(ampleRoom)
 			held = append(held, list...)
 		}
 		ack := func(i int) {
@@ -185,16 +185,16 @@ func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 			receive()
 			switch {
 			case step == 0:
-				b.again()
+				b.resumeSession()
 				for _, s := range queue {
-					b.send(s.again())
+					b.send(s.resent())
 				}
 			case step < 3:
 				broker()
 			case len(held) > 0:
 				ack(rapid.IntRange(0, len(held)-1).Draw(r, "ack"))
 			}
-			if why := b.in.Unsound(); why != "" {
+			if why := b.in.CheckTotals(); why != "" {
 				r.Fatal(why)
 			}
 		}
@@ -202,7 +202,7 @@ func TestReusedIdentifiersNeverAckAnUnhandledMessage(t *testing.T) {
 			ack(0)
 		}
 		broker()
-		if len(queue) > 0 || b.link.over() != 0 {
+		if len(queue) > 0 || b.link.abortCode() != 0 {
 			r.Fatalf("the broker keeps %+v; the link ended with %v", queue, b.link.ended)
 		}
 	})

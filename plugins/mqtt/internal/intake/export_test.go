@@ -53,8 +53,8 @@ func (in *Intake) Counters() Counters {
 	return Counters{e[dropped].total, e[unmatched].total, e[stray].total, e[expired].total, in.warnings.unread}
 }
 
-// Unsound recomputes the running totals and describes the first mismatch.
-func (in *Intake) Unsound() string {
+// CheckTotals recomputes the running totals. It describes the first mismatch, or returns "".
+func (in *Intake) CheckTotals() string {
 	var volatile usage
 	var excess int64
 	holders := map[*blob]int32{}

@@ -21,19 +21,19 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// wide is room for anything.
-var wide = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
+// ampleRoom is enough room for any batch.
+var ampleRoom = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 40}
 
 // link records the acks that are sent on it.
 type link struct {
 	number uint64
 
-	mu     sync.Mutex
-	out    []packet.Ack
-	dead   bool
-	ended  error
-	code   byte
-	pieces int // calls of Flush
+	mu      sync.Mutex
+	out     []packet.Ack
+	dead    bool
+	ended   error
+	code    byte
+	flushes int // the number of Flush calls
 }
 
 func (l *link) Number() uint64 { return l.number }
@@ -50,7 +50,7 @@ func (l *link) Ack(a packet.Ack) bool {
 func (l *link) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pieces++
+	l.flushes++
 }
 
 func (l *link) Abort(err error) {
@@ -60,34 +60,34 @@ func (l *link) Abort(err error) {
 	l.ended, l.code, l.dead = bad, bad.Code, true
 }
 
-// die makes what is written be lost.
+// die makes the link drop all further acks.
 func (l *link) die() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dead = true
 }
 
-// over returns the code that the link was ended with, 0 = it was not.
-func (l *link) over() byte {
+// abortCode returns the reason code that the link was aborted with, or 0.
+func (l *link) abortCode() byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.code
 }
 
-// bench is an intake whose server is the test.
-type bench struct {
+// fixture is an intake for which the test plays the server.
+type fixture struct {
 	t     testing.TB
 	in    *intake.Intake
 	links uint64
-	link  *link // the last one
-	log   *logged
+	link  *link // the most recent link
+	log   *logBuffer
 }
 
-// instance is that of all tests.
+// instance is the carry.Instance of every fixture.
 var instance = carry.Instance{1, 2, 3, 4, 5, 6, 7, 8}
 
-func newBench(t testing.TB, change ...func(*intake.Config)) *bench {
-	b := &bench{t: t, log: new(logged)}
+func newFixture(t testing.TB, change ...func(*intake.Config)) *fixture {
+	b := &fixture{t: t, log: new(logBuffer)}
 	c := intake.Config{
 		Log: slog.New(slog.NewTextHandler(b.log, nil)), Instance: instance,
 		ReceiveMaximum: 1000, QoS0Messages: 65536, QoS0Bytes: 64 << 20,
@@ -100,46 +100,46 @@ func newBench(t testing.TB, change ...func(*intake.Config)) *bench {
 	return b
 }
 
-// route is one whose identifier is made of its wire form.
-func (b *bench) route(wire string, qos byte) *intake.Route {
+// route returns the route for a filter, with a subscription identifier derived from its wire form.
+func (b *fixture) route(wire string, qos byte) *intake.Route {
 	filter := wire
 	if rest, ok := strings.CutPrefix(wire, "$share/"); ok {
 		_, filter, _ = strings.Cut(rest, "/")
 	}
-	return b.in.Route(intake.Filter{Wire: wire, Filter: filter, Identifier: number(wire), QoS: qos})
+	return b.in.Route(intake.Filter{Wire: wire, Filter: filter, Identifier: subscriptionID(wire), QoS: qos})
 }
 
-// open is a route with one receiver.
-func (b *bench) open(wire string, qos byte) *receiver {
+// open opens a receiver on the route for a filter.
+func (b *fixture) open(wire string, qos byte) *receiver {
 	return &receiver{t: b.t, Receiver: b.route(wire, qos).Open()}
 }
 
-func (b *bench) up(s intake.Session) *link {
+func (b *fixture) up(s intake.Session) *link {
 	b.links++
 	b.link = &link{number: b.links}
 	b.in.Up(b.link, s)
 	return b.link
 }
 
-func (b *bench) down() {
+func (b *fixture) down() {
 	b.link.die()
 	b.in.Down(b.link)
 }
 
-// again is a new link to a server that has the session.
-func (b *bench) again() *link {
+// resumeSession reconnects to a server that still has the session.
+func (b *fixture) resumeSession() *link {
 	b.down()
 	return b.up(intake.Session{Present: true, Persistent: true})
 }
 
-// lost is a new link to a server that has no session.
-func (b *bench) lost() *link {
+// loseSession reconnects to a server that has lost the session.
+func (b *fixture) loseSession() *link {
 	b.down()
 	return b.up(intake.Session{Persistent: true})
 }
 
 // send passes packets to the intake. A protocol error ends the link.
-func (b *bench) send(list ...sent) {
+func (b *fixture) send(list ...serverPacket) {
 	for _, s := range list {
 		if s.release {
 			b.in.Pubrel(b.link, s.id)
@@ -153,8 +153,8 @@ func (b *bench) send(list ...sent) {
 	}
 }
 
-// answers takes what was written to a link, as "PUBACK 1".
-func (b *bench) answers() []string { return b.link.take() }
+// takeAcks returns and clears the acks sent on the current link, formatted like "PUBACK 1".
+func (b *fixture) takeAcks() []string { return b.link.take() }
 
 func (l *link) take() (list []string) {
 	l.mu.Lock()
@@ -170,14 +170,14 @@ func (l *link) take() (list []string) {
 	return list
 }
 
-// receiver is a subscription with a host that is the test.
+// receiver is a subscription for which the test plays the host.
 type receiver struct {
 	*intake.Receiver
 	t testing.TB
 }
 
-// got is one delivery, whose memory goes back at once.
-type got struct {
+// delivery is a copy of a pluginapi.Delivery that stays valid after the next batch.
+type delivery struct {
 	text    string
 	handle  any
 	profile uint32
@@ -186,8 +186,8 @@ type got struct {
 	fault   *core.Fault
 }
 
-// receive returns what can be had now.
-func (r *receiver) receive(room pluginapi.Room) (list []got, voids []pluginapi.Void) {
+// receive returns the deliveries and voids that are available without waiting.
+func (r *receiver) receive(room pluginapi.Room) (list []delivery, voids []pluginapi.Void) {
 	r.t.Helper()
 	for room.Messages > 0 || len(voids) == 0 {
 		b, ok, err := r.Take(room)
@@ -206,18 +206,18 @@ func (r *receiver) receive(room pluginapi.Room) (list []got, voids []pluginapi.V
 	return list, voids
 }
 
-// all returns the deliveries that can be had now, and fails where there are voids.
-func (r *receiver) all() []got {
+// all returns the available deliveries, and fails the test if there are voids.
+func (r *receiver) all() []delivery {
 	r.t.Helper()
-	list, voids := r.receive(wide)
+	list, voids := r.receive(ampleRoom)
 	if len(voids) > 0 {
 		r.t.Fatalf("voids %v", voids)
 	}
 	return list
 }
 
-// one returns the only delivery that can be had now.
-func (r *receiver) one() got {
+// one returns the available delivery, and fails the test unless there is exactly one.
+func (r *receiver) one() delivery {
 	r.t.Helper()
 	list := r.all()
 	if len(list) != 1 {
@@ -226,20 +226,20 @@ func (r *receiver) one() got {
 	return list[0]
 }
 
-func (r *receiver) take(d *pluginapi.Delivery) got {
+func (r *receiver) take(d *pluginapi.Delivery) delivery {
 	r.t.Helper()
 	c, ok := carry.Parse(d.Carry)
 	if !ok || c.Instance != instance {
 		r.t.Errorf("carry %x", d.Carry)
 	}
-	return got{
+	return delivery{
 		text: d.Message.Name + " " + string(d.Message.Payload), handle: d.Handle, profile: d.Profile,
 		carry: c, headers: d.Message.Headers.Clone(), fault: d.Undecodable,
 	}
 }
 
 // ack acks deliveries and returns the results.
-func (r *receiver) ack(list ...got) []pluginapi.ResultStatus {
+func (r *receiver) ack(list ...delivery) []pluginapi.ResultStatus {
 	r.t.Helper()
 	var vs []pluginapi.Verdict
 	for _, g := range list {
@@ -252,8 +252,8 @@ func (r *receiver) ack(list ...got) []pluginapi.ResultStatus {
 	return out
 }
 
-// done acks deliveries, each of which is there.
-func (r *receiver) done(list ...got) {
+// mustAck acks deliveries, and fails the test unless every result is ResultDone.
+func (r *receiver) mustAck(list ...delivery) {
 	r.t.Helper()
 	for i, s := range r.ack(list...) {
 		if s != pluginapi.ResultDone {
@@ -262,7 +262,7 @@ func (r *receiver) done(list ...got) {
 	}
 }
 
-func (r *receiver) letGo(list ...got) {
+func (r *receiver) release(list ...delivery) {
 	var handles []any
 	for _, g := range list {
 		handles = append(handles, g.handle)
@@ -270,7 +270,7 @@ func (r *receiver) letGo(list ...got) {
 	r.Release(handles)
 }
 
-func texts(list []got) []string {
+func texts(list []delivery) []string {
 	var out []string
 	for _, g := range list {
 		out = append(out, g.text)
@@ -278,20 +278,20 @@ func texts(list []got) []string {
 	return out
 }
 
-// logged keeps what is logged.
-type logged struct {
+// logBuffer collects log output. It is safe for concurrent use.
+type logBuffer struct {
 	mu  sync.Mutex
 	all bytes.Buffer
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all.Write(p)
 }
 
-// lines are those with a text in them.
-func (l *logged) lines(text string) []string {
+// lines returns the log lines that contain text.
+func (l *logBuffer) lines(text string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var list []string

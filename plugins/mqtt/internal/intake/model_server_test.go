@@ -11,13 +11,13 @@ import (
 
 // sendSome sends new messages in one read, and PUBRELs that are due.
 func (m *model) sendSome() {
-	var list []sent
+	var list []serverPacket
 	for range 1 + m.r.IntN(4) {
-		if m.flight() >= m.most && m.r.IntN(2) > 0 {
+		if m.flight() >= m.receiveMaximum && m.r.IntN(2) > 0 {
 			continue
 		}
 		x := &modelMessage{n: len(m.all), qos: byte(m.r.IntN(3)), parts: map[string]int{}, runs: map[string]int{}, excused: map[string]bool{}}
-		if x.qos > 0 && m.flight() >= m.most {
+		if x.qos > 0 && m.flight() >= m.receiveMaximum {
 			x.qos = 0
 		}
 		for _, w := range m.wires {
@@ -44,15 +44,15 @@ func (m *model) sendSome() {
 	m.send(list...)
 }
 
-// transmit is the packet of a message on the live link.
-func (m *model) transmit(x *modelMessage, dup bool) sent {
+// transmit records that x is sent on the current link, and returns its packet.
+func (m *model) transmit(x *modelMessage, dup bool) serverPacket {
 	m.note("link %d: send %s, QoS %d, id %d, DUP %v, for %v", m.link.number, x.text(), x.qos, x.id, dup, x.wires)
 	left := false
 	for _, w := range x.wires {
-		left = left || x.parts[w] == partLeft
+		left = left || x.parts[w] == partReleased
 	}
 	here := x.link == m.link.number
-	switch { // whether it is a new delivery for us [MQTT-4.3.2-5]
+	switch { // decide whether the intake must treat it as a new message [MQTT-4.3.2-5]
 	case x.qos == 1 && (x.written || left || !here && !x.all(partAcked)), x.qos == 2 && left && !x.written:
 		x.parts = map[string]int{}
 		x.life++
@@ -61,10 +61,10 @@ func (m *model) transmit(x *modelMessage, dup bool) sent {
 		x.written = false
 	}
 	x.link, x.arrived = m.link.number, true
-	return sent{topic: "a/b", payload: x.text(), qos: x.qos, id: x.id, dup: dup, for_: x.wires}
+	return serverPacket{topic: "a/b", payload: x.text(), qos: x.qos, id: x.id, dup: dup, filters: x.wires}
 }
 
-// sendAgain has the server send a message again on one connection, as it must not.
+// sendAgain makes the server resend a message on the same connection, which MQTT forbids.
 func (m *model) sendAgain() {
 	for _, x := range m.session {
 		if x.state == "sent" && x.link == m.link.number && !x.written && m.r.IntN(3) == 0 {
@@ -74,7 +74,7 @@ func (m *model) sendAgain() {
 	}
 }
 
-// flight is what the server counts against the Receive Maximum.
+// flight returns the number of messages that the server counts against the Receive Maximum.
 func (m *model) flight() int {
 	n := 0
 	for _, x := range m.session {
@@ -87,19 +87,19 @@ func (m *model) flight() int {
 
 func (m *model) freeID() uint16 {
 	for {
-		m.nextID = m.nextID%uint16(2*m.most+4) + 1 // identifiers are used again soon
+		m.nextID = m.nextID%uint16(2*m.receiveMaximum+4) + 1 // a small range, so that identifiers are reused soon
 		if !slices.ContainsFunc(m.session, func(x *modelMessage) bool { return x.id == m.nextID }) {
 			return m.nextID
 		}
 	}
 }
 
-// written looks at what has left on the live link.
-func (m *model) written() {
-	if m.link.over() != 0 {
+// checkAcks validates the acks newly written to the current link, and queues them for the server.
+func (m *model) checkAcks() {
+	if m.link.abortCode() != 0 {
 		m.fail("the link was ended: %v", m.link.ended)
 	}
-	for _, s := range m.answers() {
+	for _, s := range m.takeAcks() {
 		m.note("link %d: %s is written", m.link.number, s)
 		m.unread = append(m.unread, s)
 		var typ string
@@ -109,7 +109,7 @@ func (m *model) written() {
 		}
 		x := m.byID(id)
 		if x == nil || typ != "PUBCOMP" && x.link != m.link.number {
-			m.fail("%s is for nothing that was sent on this link", s)
+			m.fail("%s matches no message that was sent on this link", s)
 		}
 		switch {
 		case typ == "PUBCOMP" && x.state == "received":
@@ -133,9 +133,9 @@ func (m *model) byID(id uint16) *modelMessage {
 	return nil
 }
 
-// serverReads has the server take the first n answers.
+// serverReads makes the server read the next n acks.
 func (m *model) serverReads(n int) {
-	m.written()
+	m.checkAcks()
 	n = min(n, len(m.unread))
 	for _, s := range m.unread[:n] {
 		var typ string
@@ -154,13 +154,13 @@ func (m *model) serverReads(n int) {
 	m.unread = m.unread[n:]
 }
 
-// reconnect makes the connection anew. The server has read some of what was
-// written, it gives some messages up, and it sends the others again.
+// reconnect replaces the connection. The server reads only some of the pending acks. If it still has the
+// session, it discards a few messages and resends the rest.
 func (m *model) reconnect(present bool) {
 	m.serverReads(m.r.IntN(len(m.unread) + 1))
 	m.unread = nil
 	m.link.die()
-	for range m.r.IntN(2) { // nobody knows yet
+	for range m.r.IntN(2) { // the intake has not noticed the disconnect yet
 		m.ackSome()
 	}
 	m.down()
@@ -189,7 +189,7 @@ func (m *model) reconnect(present bool) {
 		x.state = "given up"
 		return true
 	})
-	var list []sent
+	var list []serverPacket
 	for _, x := range m.session {
 		if x.state == "received" {
 			m.note("PUBREL %d", x.id)
@@ -198,7 +198,7 @@ func (m *model) reconnect(present bool) {
 			list = append(list, m.transmit(x, true))
 		}
 	}
-	for len(list) > 0 { // in several reads
+	for len(list) > 0 { // split the packets over several reads
 		n := 1 + m.r.IntN(len(list))
 		m.send(list[:n]...)
 		list = list[n:]

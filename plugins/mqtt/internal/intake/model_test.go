@@ -13,28 +13,28 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// What became of one message for one filter.
+// The states of a message's delivery to one filter.
 const (
-	partNone   = iota // the host does not have it
-	partHanded        // it has
+	partNone   = iota // not delivered to the host yet
+	partHanded        // in flight at the host
 	partAcked
-	partLeft // it has let it go
+	partReleased // released by the host
 )
 
-// modelMessage is a message as the server and the test's host know it.
+// modelMessage tracks one message as the simulated server and host see it.
 type modelMessage struct {
 	n       int
 	qos     byte
 	id      uint16
 	wires   []string
 	parts   map[string]int
-	life    int             // how often it came as a new one
-	runs    map[string]int  // deliveries
-	excused map[string]bool // nobody was there who could have got it
-	link    uint64          // that it was last sent on
-	arrived bool            // on some link
-	written bool            // PUBACK or PUBREC has left
-	state   string          // of the server: sent, received (PUBREL is next), over, given up, lost
+	life    int             // how often a resend counted as a new message
+	runs    map[string]int  // the number of deliveries to each filter
+	excused map[string]bool // filters whose only receiver closed before it got the message
+	link    uint64          // the link that it was last sent on
+	arrived bool            // it has been sent on at least one link
+	written bool            // the intake has written its PUBACK or PUBREC
+	state   string          // the server's view: sent, received (PUBREL is next), over, given up or lost
 }
 
 func (m *modelMessage) text() string { return fmt.Sprintf("m%d", m.n) }
@@ -48,20 +48,20 @@ func (m *modelMessage) all(part int) bool {
 	return true
 }
 
-// model is a server, a host and an intake between them.
+// model runs an intake between a simulated server and a simulated host.
 type model struct {
-	*bench
-	r         *rand.Rand
-	most      int
-	wires     []string
-	receivers map[string][]*receiver
-	all       []*modelMessage
-	session   []*modelMessage // the server's, in order
-	nextID    uint16
-	unread    []string // answers that the server has not read
-	inHand    []*modelDelivery
-	memory    []func()
-	trace     []string
+	*fixture
+	r              *rand.Rand
+	receiveMaximum int
+	wires          []string
+	receivers      map[string][]*receiver
+	all            []*modelMessage
+	session        []*modelMessage // the server's unacked messages, oldest first
+	nextID         uint16
+	unread         []string // acks that the server has not read yet
+	inFlight       []*modelDelivery
+	memory         []func()
+	trace          []string
 }
 
 type modelDelivery struct {
@@ -72,7 +72,7 @@ type modelDelivery struct {
 	handle any
 }
 
-// set notes what became of a delivery, unless its message has come anew since.
+// set records the delivery's new state, unless its message has since been resent or lost.
 func (d *modelDelivery) set(part int) {
 	if d.life == d.m.life && d.m.parts[d.wire] == partHanded && d.m.state != "lost" {
 		d.m.parts[d.wire] = part
@@ -94,8 +94,8 @@ func TestModel(t *testing.T) {
 
 func newModel(t *testing.T, seed uint64) *model {
 	r := rand.New(rand.NewPCG(seed, 1))
-	m := &model{r: r, most: 1 + r.IntN(8), wires: []string{"a/#", "a/b", "+/b"}, receivers: map[string][]*receiver{}}
-	m.bench = newBench(t, func(c *intake.Config) { c.ReceiveMaximum = m.most }, memoryLeft(int64(seed%4)*4000))
+	m := &model{r: r, receiveMaximum: 1 + r.IntN(8), wires: []string{"a/#", "a/b", "+/b"}, receivers: map[string][]*receiver{}}
+	m.fixture = newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = m.receiveMaximum }, memoryLeft(int64(seed%4)*4000))
 	for i, w := range m.wires {
 		rt := m.route(w, 2)
 		for range 1 + i%2 {
@@ -103,7 +103,7 @@ func newModel(t *testing.T, seed uint64) *model {
 		}
 	}
 	m.up(intake.Session{Persistent: true})
-	m.note("seed %d, at most %d", seed, m.most)
+	m.note("seed %d, at most %d", seed, m.receiveMaximum)
 	return m
 }
 
@@ -127,7 +127,7 @@ func (m *model) run() {
 		case k < 72:
 			m.ackSome()
 		case k < 78:
-			m.letGoOne()
+			m.releaseOne()
 		case k < 80:
 			m.sendAgain()
 		case k < 82:
@@ -139,17 +139,17 @@ func (m *model) run() {
 		case k < 98:
 			m.reconnect(false)
 		default:
-			m.giveBack()
+			m.checkPayloads()
 		}
-		m.written()
-		if s := m.in.Unsound(); s != "" {
+		m.checkAcks()
+		if s := m.in.CheckTotals(); s != "" {
 			m.fail("%s", s)
 		}
 	}
 	m.settleAll()
 }
 
-// reopen ends a receiver and opens another one.
+// reopen closes a random receiver and opens a new one for the same filter.
 func (m *model) reopen() {
 	w := m.wires[m.r.IntN(len(m.wires))]
 	rcs := m.receivers[w]
@@ -162,16 +162,16 @@ func (m *model) reopen() {
 		}
 	}
 	rcs[i].Close()
-	m.inHand = slices.DeleteFunc(m.inHand, func(d *modelDelivery) bool {
+	m.inFlight = slices.DeleteFunc(m.inFlight, func(d *modelDelivery) bool {
 		if d.rc == rcs[i] {
-			d.set(partLeft)
+			d.set(partReleased)
 		}
 		return d.rc == rcs[i]
 	})
 	rcs[i] = m.open(w, 2)
 }
 
-// receiveSome receives at one receiver.
+// receiveSome receives up to four messages from a random receiver.
 func (m *model) receiveSome() {
 	w := m.wires[m.r.IntN(len(m.wires))]
 	rc := m.receivers[w][m.r.IntN(len(m.receivers[w]))]
@@ -195,13 +195,13 @@ func (m *model) receiveAt(w string, rc *receiver, room pluginapi.Room) bool {
 		m.deliver(w, rc, &b.Deliveries[i])
 	}
 	if len(b.Deliveries) > 0 {
-		m.memory = append(m.memory, m.keep(b))
+		m.memory = append(m.memory, m.payloadCheck(b))
 	}
 	return ok
 }
 
-// keep returns a check that later batches have not overwritten b.
-func (m *model) keep(b pluginapi.Batch) func() {
+// payloadCheck returns a function that fails the test if later batches have overwritten b.
+func (m *model) payloadCheck(b pluginapi.Batch) func() {
 	var payloads [][]byte
 	var were []string
 	for i := range b.Deliveries {
@@ -217,7 +217,7 @@ func (m *model) keep(b pluginapi.Batch) func() {
 	}
 }
 
-func (m *model) giveBack() {
+func (m *model) checkPayloads() {
 	for _, f := range m.memory {
 		f()
 	}
@@ -237,7 +237,7 @@ func (m *model) deliver(w string, rc *receiver, d *pluginapi.Delivery) {
 	}
 	if x.qos == 0 || x.state == "lost" || x.state == "given up" {
 		if x.runs[w] > 1 && x.qos == 0 || d.Profile != intake.ProfileNoAcks && x.state != "given up" {
-			m.fail("%s (%s) is delivered to %s for the %d. time with profile %d", x.text(), x.state, w, x.runs[w], d.Profile)
+			m.fail("%s (%s) is delivered to %s %d times, with profile %d", x.text(), x.state, w, x.runs[w], d.Profile)
 		}
 		if d.Profile == intake.ProfileNoAcks {
 			x.parts[w] = partAcked
@@ -248,17 +248,17 @@ func (m *model) deliver(w string, rc *receiver, d *pluginapi.Delivery) {
 		m.fail("%s (%s) is delivered to %s, which has had it: %v, profile %d", x.text(), x.state, w, x.parts, d.Profile)
 	}
 	x.parts[w] = partHanded
-	m.inHand = append(m.inHand, &modelDelivery{rc, w, x, x.life, d.Handle})
+	m.inFlight = append(m.inFlight, &modelDelivery{rc, w, x, x.life, d.Handle})
 }
 
 func (m *model) void(rc *receiver, h any, returns bool) {
-	i := slices.IndexFunc(m.inHand, func(d *modelDelivery) bool { return d.handle == h && d.rc == rc })
+	i := slices.IndexFunc(m.inFlight, func(d *modelDelivery) bool { return d.handle == h && d.rc == rc })
 	if i < 0 {
-		m.fail("a void for what the host does not have")
+		m.fail("got a void for a delivery that is not in flight")
 	}
-	d := m.inHand[i]
+	d := m.inFlight[i]
 	m.note("%s of %s is void, returns %v", d.m.text(), d.wire, returns)
-	m.inHand = slices.Delete(m.inHand, i, i+1)
+	m.inFlight = slices.Delete(m.inFlight, i, i+1)
 	if returns != (d.m.state != "lost") && d.m.state != "given up" {
 		m.fail("%s (%s) is void, returns %v", d.m.text(), d.m.state, returns)
 	}
@@ -266,24 +266,24 @@ func (m *model) void(rc *receiver, h any, returns bool) {
 
 func (m *model) ackSome() {
 	for range 1 + m.r.IntN(3) {
-		if len(m.inHand) > 0 {
-			m.ackOne(m.r.IntN(len(m.inHand)))
+		if len(m.inFlight) > 0 {
+			m.ackOne(m.r.IntN(len(m.inFlight)))
 		}
 	}
 }
 
 func (m *model) ackOne(i int) {
-	d := m.inHand[i]
-	m.inHand = slices.Delete(m.inHand, i, i+1)
-	status := d.rc.ack(got{handle: d.handle})[0]
+	d := m.inFlight[i]
+	m.inFlight = slices.Delete(m.inFlight, i, i+1)
+	status := d.rc.ack(delivery{handle: d.handle})[0]
 	m.note("ack %s of %s: %d", d.m.text(), d.wire, status)
 	if status == pluginapi.ResultStale {
-		// Its void is on the way: put it back, so that it is found.
-		m.inHand = append(m.inHand, d)
+		// A stale result means that a void is pending. Restore the delivery, so that m.void can find it.
+		m.inFlight = append(m.inFlight, d)
 		for m.receiveAt(d.wire, d.rc, pluginapi.Room{}) {
 		}
-		if slices.Contains(m.inHand, d) {
-			m.fail("stale, and there is no void")
+		if slices.Contains(m.inFlight, d) {
+			m.fail("the ack was stale, but no void followed")
 		}
 		return
 	}
@@ -291,7 +291,7 @@ func (m *model) ackOne(i int) {
 	m.dropVoid(d)
 }
 
-// dropVoid takes the void of a delivery whose ack has crossed it.
+// dropVoid processes the pending voids, but ignores one for d, which the host has just settled.
 func (m *model) dropVoid(d *modelDelivery) {
 	b, _, _ := d.rc.Take(pluginapi.Room{})
 	for _, v := range b.Voids {
@@ -303,34 +303,34 @@ func (m *model) dropVoid(d *modelDelivery) {
 	}
 }
 
-func (m *model) letGoOne() {
-	if len(m.inHand) == 0 {
+func (m *model) releaseOne() {
+	if len(m.inFlight) == 0 {
 		return
 	}
-	i := m.r.IntN(len(m.inHand))
-	d := m.inHand[i]
-	m.inHand = slices.Delete(m.inHand, i, i+1)
-	m.note("let go %s of %s", d.m.text(), d.wire)
-	d.rc.letGo(got{handle: d.handle})
-	d.set(partLeft)
+	i := m.r.IntN(len(m.inFlight))
+	d := m.inFlight[i]
+	m.inFlight = slices.Delete(m.inFlight, i, i+1)
+	m.note("release %s of %s", d.m.text(), d.wire)
+	d.rc.release(delivery{handle: d.handle})
+	d.set(partReleased)
 	m.dropVoid(d)
 }
 
-// settleAll brings everything to its end, and looks whether that is the right one.
+// settleAll acks everything that remains, then checks how often each message was delivered.
 func (m *model) settleAll() {
 	m.note("the end")
 	for range 6 {
 		for w, rcs := range m.receivers {
 			for _, rc := range rcs {
-				for m.receiveAt(w, rc, wide) {
+				for m.receiveAt(w, rc, ampleRoom) {
 				}
 			}
 		}
-		for len(m.inHand) > 0 {
+		for len(m.inFlight) > 0 {
 			m.ackOne(0)
 		}
 		m.serverReads(1 << 20)
-		var list []sent
+		var list []serverPacket
 		for _, x := range m.session {
 			if x.state == "received" {
 				list = append(list, pubrel(x.id))
@@ -338,12 +338,12 @@ func (m *model) settleAll() {
 		}
 		m.send(list...)
 		m.serverReads(1 << 20)
-		if len(m.session) > 0 { // what was let go comes again
+		if len(m.session) > 0 { // released messages are redelivered only after a reconnect
 			m.reconnect(true)
 		}
 	}
 	if len(m.session) > 0 {
-		m.fail("%s (%s, %v) is never answered", m.session[0].text(), m.session[0].state, m.session[0].parts)
+		m.fail("%s (%s, %v) is never acked", m.session[0].text(), m.session[0].state, m.session[0].parts)
 	}
 	for _, x := range m.all {
 		for _, w := range x.wires {
@@ -356,8 +356,8 @@ func (m *model) settleAll() {
 			}
 		}
 	}
-	m.giveBack()
+	m.checkPayloads()
 	if s := m.in.State(); s.Flight != 0 || s.Volatile != 0 {
-		m.fail("left behind: %+v", s)
+		m.fail("final state: %+v", s)
 	}
 }

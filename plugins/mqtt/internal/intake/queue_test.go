@@ -17,7 +17,7 @@ import (
 )
 
 func TestRoomIsObeyed(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 0)
 	b.up(intake.Session{})
 	text := strings.Repeat("x", 993) // a packet of 1,000 bytes
@@ -34,7 +34,7 @@ func TestRoomIsObeyed(t *testing.T) {
 		{pluginapi.Room{Messages: 3, Bytes: 1 << 20}, 3},
 		{pluginapi.Room{Messages: 100, Bytes: 1}, 1},
 		{pluginapi.Room{Messages: 100, Bytes: 2500}, 3},
-		{wide, 115}, // about a frame
+		{ampleRoom, 115}, // a batch is limited to about one frame of the plugin protocol
 	} {
 		batch, _, err := rc.Take(tt.room)
 		if got := len(batch.Deliveries); err != nil || got != tt.want {
@@ -44,17 +44,16 @@ func TestRoomIsObeyed(t *testing.T) {
 	for range 600 {
 		b.send(q0("a", "", "a"))
 	}
-	rc.receive(pluginapi.Room{Messages: 480, Bytes: 1 << 30}) // the large ones
-	batch, _, _ := rc.Take(wide)
+	rc.receive(pluginapi.Room{Messages: 480, Bytes: 1 << 30}) // drain the remaining large messages
+	batch, _, _ := rc.Take(ampleRoom)
 	want(t, "small ones in a batch", len(batch.Deliveries), 256)
 }
 
-// What is read as fast as it comes and handled slowly has a bound, and
-// what is beyond it is counted and told.
+// QoS 0 messages beyond the queue limit are dropped, counted and logged.
 func TestQoS0QueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lost pluginapi.LossCounter
-		b := newBench(t, func(c *intake.Config) { c.QoS0Messages, c.QoS0Bytes, c.Lost = 10, 1000, &lost })
+		b := newFixture(t, func(c *intake.Config) { c.QoS0Messages, c.QoS0Bytes, c.Lost = 10, 1000, &lost })
 		x, y := b.open("a", 1), b.open("b", 0)
 		b.up(intake.Session{})
 		for i := range 8 {
@@ -73,7 +72,7 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 		want(t, "deliveries, the oldest", len(list), 5+8)
 		want(t, "deliveries, the oldest", texts(y.all()), []string{"b 0", "b 1", "b 2", "b 3", "b 4"})
 		want(t, "waiting", b.in.State().Volatile, 0)
-		b.send(q0("b", strings.Repeat("x", 2000), "b"), q0("b", "y", "b")) // one is always taken
+		b.send(q0("b", strings.Repeat("x", 2000), "b"), q0("b", "y", "b")) // an empty queue accepts one message of any size
 		want(t, "bytes that wait", b.in.State().Bytes > 1000, true)
 		want(t, "deliveries", len(y.all()), 1)
 		b.in.Close()
@@ -85,21 +84,20 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 	})
 }
 
-// Before a route is opened it keeps the newest.
-func TestQoS0BeforeARouteIsOpened(t *testing.T) {
-	b := newBench(t)
+func TestUnopenedRouteKeepsNewestQoS0Messages(t *testing.T) {
+	b := newFixture(t)
 	rt := b.route("a", 1)
 	b.up(intake.Session{})
-	const more = 4000 // so that more than are held come in one read
-	var list []sent
+	const more = 4000 // the number of messages beyond the limit
+	var list []serverPacket
 	for i := range intake.MaxUnopened + more {
 		list = append(list, q0("a", fmt.Sprint(i), "a"))
 		if i%100 == 0 {
 			list = append(list, q1(uint16(i+1), "a", "acked", "a"))
 		}
 	}
-	b.send(list...) // in a read, whose memory nobody owns yet
-	want(t, "unsound", b.in.Unsound(), "")
+	b.send(list...)
+	want(t, "mismatch in totals", b.in.CheckTotals(), "")
 	for i := range more {
 		b.send(q0("a", fmt.Sprint(intake.MaxUnopened+more+i), "a"))
 	}
@@ -113,24 +111,24 @@ func TestQoS0BeforeARouteIsOpened(t *testing.T) {
 	want(t, "kept", len(got), intake.MaxUnopened)
 	want(t, "the first", got[0], fmt.Sprint("a ", 2*more))
 	want(t, "the last", got[len(got)-1], fmt.Sprint("a ", intake.MaxUnopened+2*more-1))
-	want(t, "left behind", b.in.State().Volatile, 0)
+	want(t, "final state", b.in.State().Volatile, 0)
 	for range intake.MaxUnopened + more {
 		b.send(q0("a", "open", "a"))
 	}
 	want(t, "kept once it is open", len(rc.all()), intake.MaxUnopened+more)
 }
 
-// What waited when its session was lost is all that is left: it is delivered, and
-// bounded as QoS 0 is.
-func TestWhatIsLeftOfALostSession(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.QoS0Messages = 12 })
+// The server cannot resend messages of a lost session, so queued ones are still delivered. They have no
+// ack, and count against the QoS 0 queue limit.
+func TestQueuedMessagesOfALostSessionAreDelivered(t *testing.T) {
+	b := newFixture(t, func(c *intake.Config) { c.QoS0Messages = 12 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
 	for round := range 3 {
 		for id := range uint16(5) {
-			b.send(sent{topic: "a", payload: fmt.Sprint(round, id), qos: byte(1 + id%2), id: id + 1, for_: []string{"a"}})
+			b.send(serverPacket{topic: "a", payload: fmt.Sprint(round, id), qos: byte(1 + id%2), id: id + 1, filters: []string{"a"}})
 		}
-		b.lost()
+		b.loseSession()
 	}
 	list := rc.all()
 	want(t, "deliveries", len(list), 12)
@@ -140,16 +138,15 @@ func TestWhatIsLeftOfALostSession(t *testing.T) {
 		want(t, "handle", d.handle, nil)
 	}
 	want(t, "dropped", b.in.Counters().Dropped, uint64(3))
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "final state", b.in.State(), intake.State{})
 }
 
-// What expires while it waits is settled, not delivered.
-func TestExpiresWhileItWaits(t *testing.T) {
+func TestMessageThatExpiresInTheQueueIsAckedNotDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t)
+		b := newFixture(t)
 		rc := b.open("a", 2)
 		b.up(intake.Session{})
-		for i, s := range []sent{q1(1, "a", "1", "a"), q2(2, "a", "2", "a"), q0("a", "0", "a"), q1(3, "a", "long", "a")} {
+		for i, s := range []serverPacket{q1(1, "a", "1", "a"), q2(2, "a", "2", "a"), q0("a", "0", "a"), q1(3, "a", "long", "a")} {
 			s.expiry = 10
 			if i == 3 {
 				s.expiry = 60
@@ -162,43 +159,43 @@ func TestExpiresWhileItWaits(t *testing.T) {
 		if left, ok := d.carry.Expiry(time.Now()); !ok || left != 50 {
 			t.Errorf("%d s are left, %v; want 50", left, ok)
 		}
-		want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBREC 2"})
+		want(t, "acks", b.takeAcks(), []string{"PUBACK 1", "PUBREC 2"})
 		want(t, "expired", b.in.Counters().Expired, uint64(3))
-		rc.done(d)
+		rc.mustAck(d)
 		b.send(pubrel(2))
-		want(t, "left behind", b.in.State(), intake.State{})
+		want(t, "final state", b.in.State(), intake.State{})
 		b.send(q0("a", "x", "a"))
 		rc.all()
 		if lines := b.log.lines("expired while"); len(lines) != 1 || !strings.Contains(lines[0], "count=3 total=3") {
 			t.Errorf("lines %q", lines)
 		}
-		b.send(sent{topic: "a", payload: "at once", qos: 1, id: 9, for_: []string{"a"}, expiry: 1})
+		b.send(serverPacket{topic: "a", payload: "at once", qos: 1, id: 9, filters: []string{"a"}, expiry: 1})
 		want(t, "not expired yet", rc.one().text, "a at once")
 	})
 }
 
-// The server may lower the QoS of a subscription, and still send what it had
-// queued before.
+// The server may grant QoS 0 and still send QoS 1 and 2 messages that it had queued. The intake acks
+// those itself on delivery.
 func TestGrantedQoS0(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rt := b.route("a", 1)
 	rt.Grant(0)
 	rc := &receiver{t: t, Receiver: rt.Open()}
 	other := b.open("b", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "x", "a"), q2(2, "a", "y", "a", "b"))
-	want(t, "answers before it is handed out", b.answers(), none)
+	want(t, "acks before delivery", b.takeAcks(), none)
 	for _, d := range rc.all() {
 		want(t, "profile", d.profile, uint32(0))
 		want(t, "handle", d.handle, nil)
 	}
-	want(t, "answers", b.answers(), []string{"PUBACK 1"})
-	other.done(other.one())
-	want(t, "answers", b.answers(), []string{"PUBREC 2"})
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1"})
+	other.mustAck(other.one())
+	want(t, "acks", b.takeAcks(), []string{"PUBREC 2"})
 }
 
 func TestRetainedAndUndecodable(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	s := q1(1, "a", "x", "a")
@@ -206,40 +203,40 @@ func TestRetainedAndUndecodable(t *testing.T) {
 	b.send(s)
 	d := rc.one()
 	want(t, "mqtt-retained", d.headers.Value("mqtt-retained"), "true")
-	rc.done(d)
-	b.send(sent{topic: "a", qos: 1, id: 2, count: "\xff"})
+	rc.mustAck(d)
+	b.send(serverPacket{topic: "a", qos: 1, id: 2, count: "\xff"})
 	d = rc.one()
 	if d.fault == nil || d.fault.Code != core.FaultInvalid {
-		t.Errorf("fault %v, want one that says what cannot be read", d.fault)
+		t.Errorf("fault %v, want FaultInvalid", d.fault)
 	}
-	rc.done(d)
-	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
+	rc.mustAck(d)
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1", "PUBACK 2"})
 }
 
-// Identifiers of nobody: the session has a filter of an earlier process, whose
-// messages are for those that match now.
-func TestStrays(t *testing.T) {
-	b := newBench(t)
+// An unknown subscription identifier belongs to a filter of an earlier process. Such messages are routed
+// by topic.
+func TestUnknownSubscriptionIdentifierFallsBackToTopic(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a/+", 1)
 	b.up(intake.Session{Present: true})
 	b.send(q1(1, "a/b", "x", "a/#"), q1(2, "a/b", "y", "a/#", "a/+"), q1(3, "a/b", "z", "a/+", "a/+"))
 	list := rc.all()
 	want(t, "deliveries", texts(list), []string{"a/b x", "a/b y", "a/b z"})
-	rc.done(list...)
-	want(t, "answers", len(b.answers()), 3)
+	rc.mustAck(list...)
+	want(t, "acks", len(b.takeAcks()), 3)
 	want(t, "counted", b.in.Counters().Strays, uint64(1))
 	want(t, "lines", len(b.log.lines("through a stale subscription")), 1)
 }
 
 func TestReceiveWaits(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	got := make(chan pluginapi.Batch)
 	failed := make(chan error)
 	go func() {
 		for {
-			batch, err := rc.Receive(t.Context(), wide)
+			batch, err := rc.Receive(t.Context(), ampleRoom)
 			if err != nil {
 				failed <- err
 				return
@@ -251,7 +248,7 @@ func TestReceiveWaits(t *testing.T) {
 		b.send(q1(id+1, "a", "x", "a"))
 		want(t, "deliveries", len((<-got).Deliveries), 1)
 	}
-	b.again()
+	b.resumeSession()
 	n := 0
 	for n < 3 {
 		for _, v := range (<-got).Voids {
@@ -269,35 +266,35 @@ func TestReceiveWaits(t *testing.T) {
 	}
 }
 
-// Who waits is roused by what becomes of messages that it may not have yet.
-func TestReceiveIsRoused(t *testing.T) {
-	for name, f := range map[string]func(b *bench, x, y *receiver){
-		"its session is lost": func(b *bench, x, _ *receiver) { // what waits is delivered then
+// Receive must wake up for events other than a new message.
+func TestReceiveWakesUp(t *testing.T) {
+	for name, f := range map[string]func(b *fixture, x, y *receiver){
+		"its session is lost": func(b *fixture, x, _ *receiver) { // queued messages become deliverable
 			b.send(q1(1, "a", "x", "a"), q1(2, "a", "x", "a"))
 			b.down()
 			go b.up(intake.Session{})
 		},
-		"another gets what has taken its identifier": func(b *bench, x, y *receiver) {
+		"a packet identifier is reused": func(b *fixture, x, y *receiver) {
 			b.send(q2(1, "a", "1", "a"), q2(2, "a", "2", "a"))
 			x.all()
 			y.all()
-			b.again()
+			b.resumeSession()
 			b.send(q2(3, "a", "3", "a"), q2(1, "a", "4", "a"), q2(4, "a", "5", "a"), q2(2, "a", "6", "a"))
 		},
-		"the other member ends": func(b *bench, x, y *receiver) {
+		"the other receiver stops": func(b *fixture, x, y *receiver) {
 			b.send(q1(1, "a", "1", "a"), q1(2, "a", "2", "a"))
 			x.all()
 			go y.StopIntake()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			x, y := b.open("a", 2), b.open("a", 2)
 			b.up(intake.Session{})
 			f(b, x, y)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			batch, err := x.Receive(ctx, wide)
+			batch, err := x.Receive(ctx, ampleRoom)
 			if err != nil || len(batch.Deliveries)+len(batch.Voids) == 0 {
 				t.Errorf("got nothing and %v", err)
 			}
@@ -306,19 +303,19 @@ func TestReceiveIsRoused(t *testing.T) {
 }
 
 func TestReceiveEndsWithItsContext(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	failed := make(chan error)
 	go func() {
-		_, err := rc.Receive(ctx, wide)
+		_, err := rc.Receive(ctx, ampleRoom)
 		failed <- err
 	}()
 	cancel()
 	if err := <-failed; !errors.Is(err, context.Canceled) {
 		t.Errorf("receive: %v", err)
 	}
-	if _, err := rc.Receive(ctx, wide); !errors.Is(err, context.Canceled) {
+	if _, err := rc.Receive(ctx, ampleRoom); !errors.Is(err, context.Canceled) {
 		t.Errorf("receive: %v", err)
 	}
 }

@@ -14,12 +14,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// All goroutines of a host beside the one that reads, over reconnects: each
-// message of QoS 2 is handled once, each of QoS 1 at least once, and everything is
-// answered.
-func TestAllAtOnce(t *testing.T) {
+// Several receivers run concurrently with the reader, across reconnects. Each QoS 2 message must be
+// handled exactly once, each QoS 1 message at least once, and all must be acked.
+func TestConcurrentReceiversAcrossReconnects(t *testing.T) {
 	const each, most = 3000, 50
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = most }, memoryLeft(20_000))
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = most }, memoryLeft(20_000))
 	wires := []string{"a", "+"}
 	ctx, cancel := context.WithCancel(t.Context())
 	var all sync.WaitGroup
@@ -33,11 +32,11 @@ func TestAllAtOnce(t *testing.T) {
 		all.Go(func() { host(ctx, rc, counts, i) })
 	}
 	b.up(intake.Session{Present: true})
-	open := map[uint16]sent{}
+	open := map[uint16]serverPacket{}
 	state := map[uint16]string{}
 	var order []uint16
-	read := func() { // the server reads our answers
-		for _, s := range b.answers() {
+	read := func() { // the server processes the intake's acks
+		for _, s := range b.takeAcks() {
 			var typ string
 			var id uint16
 			_, _ = fmt.Sscanf(s, "%s %d", &typ, &id)
@@ -55,7 +54,7 @@ func TestAllAtOnce(t *testing.T) {
 	for rounds := 0; next < each || len(open) > 0; rounds++ {
 		for next < each && len(open) < most {
 			id := uint16(next%60000 + 1)
-			s := sent{topic: "a", payload: fmt.Sprint(next), qos: byte(1 + next%2), id: id, for_: wires[:1+next%3%2]}
+			s := serverPacket{topic: "a", payload: fmt.Sprint(next), qos: byte(1 + next%2), id: id, filters: wires[:1+next%3%2]}
 			open[id], state[id] = s, "sent"
 			order = append(order, id)
 			next++
@@ -70,7 +69,7 @@ func TestAllAtOnce(t *testing.T) {
 		for _, id := range order {
 			switch state[id] {
 			case "sent":
-				b.send(open[id].again())
+				b.send(open[id].resent())
 			case "received":
 				b.send(pubrel(id))
 			}
@@ -85,7 +84,7 @@ func TestAllAtOnce(t *testing.T) {
 			}
 		}
 	}
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "final state", b.in.State(), intake.State{})
 }
 
 // host receives on one goroutine and settles on another, as the SDK does.

@@ -12,39 +12,38 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// Nobody waits for a slow one.
+// By default, an ack does not wait for earlier, slower messages.
 func TestAcksInTheOrderOfVerdicts(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
-	var list []got
+	var list []delivery
 	for id := range uint16(10) {
 		b.send(q1(id+1, "a", fmt.Sprint(id+1), "a"))
 		list = append(list, rc.one())
 	}
-	rc.done(list[9], list[4])
-	rc.done(list[0])
-	want(t, "answers", b.answers(), []string{"PUBACK 10", "PUBACK 5", "PUBACK 1"})
-	pieces := b.link.pieces
-	rc.done(list[1:4]...)
-	want(t, "writes for three acks", b.link.pieces-pieces, 1)
+	rc.mustAck(list[9], list[4])
+	rc.mustAck(list[0])
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 10", "PUBACK 5", "PUBACK 1"})
+	pieces := b.link.flushes
+	rc.mustAck(list[1:4]...)
+	want(t, "writes for three acks", b.link.flushes-pieces, 1)
 }
 
-// A handler that is busy over a reconnect acks nothing that was not
-// delivered on the link that is there.
-func TestBusyOverReconnects(t *testing.T) {
-	b := newBench(t)
+// If a handler runs across a reconnect, its late acks must not be sent on the new link.
+func TestAcksFromAnEarlierLinkAreNotSent(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"), q1(2, "a", "2", "a"), q1(3, "a", "3", "a"))
 	busy := rc.all()
-	b.again()
-	b.send(q1(1, "a", "1", "a").again())
+	b.resumeSession()
+	b.send(q1(1, "a", "1", "a").resent())
 	rc.ack(busy...)
-	want(t, "answers", b.answers(), none)
-	b.again()
+	want(t, "acks", b.takeAcks(), none)
+	b.resumeSession()
 	rc.ack(busy...)
-	want(t, "answers", b.answers(), none)
+	want(t, "acks", b.takeAcks(), none)
 	_, voids := rc.receive(pluginapi.Room{})
 	n := 0
 	for _, v := range voids {
@@ -53,87 +52,84 @@ func TestBusyOverReconnects(t *testing.T) {
 	want(t, "voids", n, 3)
 }
 
-// A QoS 2 message is handled once in the life of a process as long as its
-// session is kept, wherever the link is cut.
-func TestCutAnywhere(t *testing.T) {
+// As long as the process and the session survive, a QoS 2 message is handled once wherever the link is cut.
+func TestQoS2IsHandledOnceWhereverTheLinkIsCut(t *testing.T) {
 	s := q2(7, "a", "x", "a")
-	cuts := []string{"queued", "in hand", "acked between the links", "acked before it comes again", "PUBREC", "PUBREL"}
+	cuts := []string{"queued", "in flight", "acked while disconnected", "acked before the redelivery", "PUBREC", "PUBREL"}
 	for i, name := range cuts {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			rc := b.open("a", 2)
 			b.up(intake.Session{})
 			b.send(s)
-			var list []got
+			var list []delivery
 			if i > 0 {
 				list = rc.all()
 			}
 			if i >= 4 {
-				rc.done(list...)
-				want(t, "answers", b.answers(), []string{"PUBREC 7"})
+				rc.mustAck(list...)
+				want(t, "acks", b.takeAcks(), []string{"PUBREC 7"})
 			}
 			b.down()
 			if i == 2 {
-				rc.done(list...)
+				rc.mustAck(list...)
 			}
 			b.up(intake.Session{Present: true})
 			if i == 3 {
-				rc.done(list...)
-				want(t, "answers", b.answers(), none)
+				rc.mustAck(list...)
+				want(t, "acks", b.takeAcks(), none)
 			}
 			if i < 5 {
-				b.send(s.again())
+				b.send(s.resent())
 				if i <= 1 {
-					want(t, "answers before the ack", b.answers(), none)
+					want(t, "packets before the host acks", b.takeAcks(), none)
 					if i == 0 {
 						list = rc.all()
 					}
-					rc.done(list...)
+					rc.mustAck(list...)
 				}
-				want(t, "answers", b.answers(), []string{"PUBREC 7"})
+				want(t, "acks", b.takeAcks(), []string{"PUBREC 7"})
 			}
 			b.send(pubrel(7))
-			want(t, "answers", b.answers(), []string{"PUBCOMP 7"})
-			if more, voids := rc.receive(wide); len(list) != 1 || len(more)+len(voids) > 0 {
+			want(t, "acks", b.takeAcks(), []string{"PUBCOMP 7"})
+			if more, voids := rc.receive(ampleRoom); len(list) != 1 || len(more)+len(voids) > 0 {
 				t.Errorf("handled %d times, then %v and %v", len(list), texts(more), voids)
 			}
-			want(t, "left behind", b.in.State(), intake.State{})
+			want(t, "final state", b.in.State(), intake.State{})
 		})
 	}
 }
 
 func TestPUBRELOfAFormerProcess(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{Present: true, Persistent: true})
 	b.send(pubrel(5))
-	want(t, "answers", b.answers(), []string{"PUBCOMP 5 0x92"})
+	want(t, "acks", b.takeAcks(), []string{"PUBCOMP 5 0x92"})
 	for id := range uint16(5) {
 		b.send(q2(id+1, "a", "x", "a"))
-		rc.done(rc.one())
+		rc.mustAck(rc.one())
 		b.send(pubrel(id + 1))
 	}
-	want(t, "the link's end", b.link.over(), byte(0))
+	want(t, "abort code", b.link.abortCode(), byte(0))
 	want(t, "slots", b.in.State().Flight, 0)
 }
 
-// What comes before a subscription is opened waits for it; what nobody wants
-// does not block the rest.
-func TestBeforeTheHandlerExists(t *testing.T) {
-	b := newBench(t)
+func TestMessagesWaitUntilTheRouteIsOpened(t *testing.T) {
+	b := newFixture(t)
 	rt := b.route("a", 1)
 	b.up(intake.Session{Present: true, Persistent: true})
 	b.send(q1(1, "a", "1", "a"), q0("a", "0", "a"), q1(2, "a", "2", "a"))
-	want(t, "answers", b.answers(), none)
+	want(t, "acks", b.takeAcks(), none)
 	rc := &receiver{t: t, Receiver: rt.Open()}
 	list := rc.all()
 	want(t, "deliveries", texts(list), []string{"a 1", "a 0", "a 2"})
-	rc.done(list[0], list[2])
-	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
+	rc.mustAck(list[0], list[2])
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1", "PUBACK 2"})
 }
 
-func TestLeftOverFilter(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 5 })
+func TestUnmatchedMessagesAreAckedAndLogged(t *testing.T) {
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 5 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{Present: true, Persistent: true})
 	for id := range uint16(50) {
@@ -141,7 +137,7 @@ func TestLeftOverFilter(t *testing.T) {
 	}
 	b.send(q2(100, "gone/topic", "x", "gone/+"), q0("gone/topic", "x"), q1(101, "a", "x", "a"))
 	want(t, "deliveries", texts(rc.all()), []string{"a x"})
-	answers := b.answers()
+	answers := b.takeAcks()
 	if len(answers) != 51 || answers[0] != "PUBACK 1" || answers[50] != "PUBREC 100" {
 		t.Errorf("answers %v", answers)
 	}
@@ -154,26 +150,26 @@ func TestLeftOverFilter(t *testing.T) {
 	}
 	for _, part := range []string{"level=WARN", "topic=gone/topic", "count="} {
 		if !strings.Contains(lines[0], part) {
-			t.Errorf("%q does not say %s", lines[0], part)
+			t.Errorf("%q does not contain %s", lines[0], part)
 		}
 	}
 }
 
-// The broker misses the first message's PUBACK, and the second is acked while disconnected.
+// The broker misses the first message's PUBACK, and the second message is acked while disconnected.
 func TestKeepOrderRepeatsTheMessagesAfterALostAck(t *testing.T) {
 	for keepOrder, repeated := range map[bool][]string{false: {"a 1"}, true: {"a 1", "a 2"}} {
-		b := newBench(t)
+		b := newFixture(t)
 		rc := b.open("a", 1)
 		rc.KeepOrder = keepOrder
 		b.up(intake.Session{})
 		first, second := q1(1, "a", "1", "a"), q1(2, "a", "2", "a")
 		b.send(first, second)
 		list := rc.all()
-		rc.done(list[0])
+		rc.mustAck(list[0])
 		b.down()
-		rc.done(list[1])
+		rc.mustAck(list[1])
 		b.up(intake.Session{Present: true})
-		b.send(first.again(), second.again())
+		b.send(first.resent(), second.resent())
 		want(t, fmt.Sprint("redeliveries with KeepOrder ", keepOrder), texts(rc.all()), repeated)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// number is the identifier of a filter in tests.
-func number(wire string) uint32 {
+// subscriptionID derives a subscription identifier from a filter.
+func subscriptionID(wire string) uint32 {
 	n := uint32(1)
 	for _, c := range []byte(wire) {
 		n = n*31 + uint32(c)
@@ -17,38 +17,38 @@ func number(wire string) uint32 {
 	return n%100_000 + 1
 }
 
-// sent is a PUBLISH of the server.
-type sent struct {
+// serverPacket is a PUBLISH or PUBREL that the test sends as the server.
+type serverPacket struct {
 	topic   string
 	payload string
 	qos     byte
 	id      uint16
 	dup     bool
 	retain  bool
-	for_    []string // filters by their wire form
-	expiry  uint32   // 0 = none
-	count   string   // a user property, "" = none
-	release bool     // it is a PUBREL of id
+	filters []string // the matching filters, in wire form
+	expiry  uint32   // in seconds; 0 means no expiry
+	count   string   // the retry count header; "" omits it
+	release bool     // send a PUBREL for id instead of a PUBLISH
 }
 
-func q1(id uint16, topic, payload string, wires ...string) sent {
-	return sent{topic: topic, payload: payload, qos: 1, id: id, for_: wires}
+func q1(id uint16, topic, payload string, wires ...string) serverPacket {
+	return serverPacket{topic: topic, payload: payload, qos: 1, id: id, filters: wires}
 }
 
-func q2(id uint16, topic, payload string, wires ...string) sent {
-	return sent{topic: topic, payload: payload, qos: 2, id: id, for_: wires}
+func q2(id uint16, topic, payload string, wires ...string) serverPacket {
+	return serverPacket{topic: topic, payload: payload, qos: 2, id: id, filters: wires}
 }
 
-func q0(topic, payload string, wires ...string) sent {
-	return sent{topic: topic, payload: payload, for_: wires}
+func q0(topic, payload string, wires ...string) serverPacket {
+	return serverPacket{topic: topic, payload: payload, filters: wires}
 }
 
-func pubrel(id uint16) sent { return sent{id: id, release: true} }
+func pubrel(id uint16) serverPacket { return serverPacket{id: id, release: true} }
 
-// dup is the packet as it comes again.
-func (s sent) again() sent { s.dup = true; return s }
+// resent returns s with the DUP flag set.
+func (s serverPacket) resent() serverPacket { s.dup = true; return s }
 
-func (s sent) publish() (p *packets.Publish, identifiers []uint32) {
+func (s serverPacket) publish() (p *packets.Publish, identifiers []uint32) {
 	p = &packets.Publish{QoS: s.qos, PacketID: s.id, Duplicate: s.dup, Retain: s.retain, Topic: s.topic, Payload: []byte(s.payload), Properties: &packets.Properties{}}
 	if s.expiry > 0 {
 		p.Properties.MessageExpiry = &s.expiry
@@ -56,8 +56,8 @@ func (s sent) publish() (p *packets.Publish, identifiers []uint32) {
 	if s.count != "" {
 		p.Properties.User = []packets.User{{Key: core.CountHeader, Value: s.count}}
 	}
-	for _, wire := range s.for_ {
-		identifiers = append(identifiers, number(wire))
+	for _, wire := range s.filters {
+		identifiers = append(identifiers, subscriptionID(wire))
 	}
 	return p, identifiers
 }

@@ -41,7 +41,7 @@ func TestQueuedMessagesUseBoundedMemory(t *testing.T) {
 		"many headers":   {messages: 100, emptyHeaders: 10_000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			b.open("#", 1)
 			b.up(intake.Session{})
 			before := liveHeap()
@@ -62,7 +62,7 @@ func TestQueuedMessagesUseBoundedMemory(t *testing.T) {
 }
 
 func TestSpilledMessageIsUnchanged(t *testing.T) {
-	b := newBench(t, memoryLeft(1))
+	b := newFixture(t, memoryLeft(1))
 	rc := b.open("#", 2)
 	b.up(intake.Session{})
 	longest := strings.Repeat("é", 32767) + "x"
@@ -89,15 +89,15 @@ func TestSpilledMessageIsUnchanged(t *testing.T) {
 }
 
 func TestMessagesThatLeaveTheQueueFreeTheirSpace(t *testing.T) {
-	for name, leave := range map[string]func(*bench, *receiver){
-		"delivered but never acked": func(_ *bench, rc *receiver) { rc.all() },
-		"resumed session":           func(b *bench, _ *receiver) { b.again() },
-		"closed":                    func(b *bench, _ *receiver) { b.in.Close() },
-		"expired": func(_ *bench, rc *receiver) {
+	for name, leave := range map[string]func(*fixture, *receiver){
+		"delivered but never acked": func(_ *fixture, rc *receiver) { rc.all() },
+		"resumed session":           func(b *fixture, _ *receiver) { b.resumeSession() },
+		"closed":                    func(b *fixture, _ *receiver) { b.in.Close() },
+		"expired": func(_ *fixture, rc *receiver) {
 			time.Sleep(time.Second)
 			rc.all()
 		},
-		"unsubscribed": func(b *bench, rc *receiver) {
+		"unsubscribed": func(b *fixture, rc *receiver) {
 			rc.Close()
 			b.route("a", 1).Remove()
 		},
@@ -105,11 +105,11 @@ func TestMessagesThatLeaveTheQueueFreeTheirSpace(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var resident atomic.Int64
-				b := newBench(t, func(c *intake.Config) { c.Resident = &resident })
+				b := newFixture(t, func(c *intake.Config) { c.Resident = &resident })
 				rc := b.open("a", 1)
 				b.up(intake.Session{})
 				for id := range uint16(3) {
-					b.send(sent{topic: "a", payload: strings.Repeat("x", 4<<20), qos: 1, id: id + 1, expiry: 1})
+					b.send(serverPacket{topic: "a", payload: strings.Repeat("x", 4<<20), qos: 1, id: id + 1, expiry: 1})
 				}
 				want(t, "on disk", rc.OnDisk(), 2)
 				leave(b, rc)
@@ -122,14 +122,14 @@ func TestMessagesThatLeaveTheQueueFreeTheirSpace(t *testing.T) {
 }
 
 func TestPausedSubscriptionPinsNoFiles(t *testing.T) {
-	b := newBench(t, memoryLeft(0))
+	b := newFixture(t, memoryLeft(0))
 	paused, busy := b.open("paused", 1), b.open("busy", 1)
 	b.up(intake.Session{})
 	var waiting []string
 	for id := range uint16(40) {
 		b.send(q1(id+1, "paused", fmt.Sprint(id)), q1(100, "busy", strings.Repeat("x", 1<<20)))
 		waiting = append(waiting, fmt.Sprint("paused ", id))
-		busy.done(busy.one())
+		busy.mustAck(busy.one())
 		if files, size := b.in.Files(); files > 3 || size > 9<<20 {
 			t.Fatalf("got %d files with %d bytes, want at most 3 with 9 MiB", files, size)
 		}
@@ -138,7 +138,7 @@ func TestPausedSubscriptionPinsNoFiles(t *testing.T) {
 }
 
 func TestFailedCompactionLosesNothing(t *testing.T) {
-	b := newBench(t, memoryLeft(0))
+	b := newFixture(t, memoryLeft(0))
 	paused, busy := b.open("paused", 1), b.open("busy", 1)
 	b.up(intake.Session{})
 	for id := range uint16(3) {

@@ -15,17 +15,17 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
 )
 
-// ended fails unless a receiver has nothing more to give.
-func (r *receiver) ended(cause error) {
+// expectEnd fails the test unless the receiver has no more deliveries and returns cause.
+func (r *receiver) expectEnd(cause error) {
 	r.t.Helper()
-	if b, ok, err := r.Take(wide); ok || !errors.Is(err, cause) {
+	if b, ok, err := r.Take(ampleRoom); ok || !errors.Is(err, cause) {
 		r.t.Errorf("got %d deliveries and %v, want %v", len(b.Deliveries), err, cause)
 	}
 }
 
-// Acks leave behind the end of intake, what waits is nobody's.
+// After StopIntake, acks are still sent, and queued messages go back to the route.
 func TestStopIntake(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"))
@@ -33,23 +33,22 @@ func TestStopIntake(t *testing.T) {
 	b.send(q1(2, "a", "2", "a"))
 	rc.StopIntake()
 	rc.StopIntake()
-	rc.ended(io.EOF)
+	rc.expectEnd(io.EOF)
 	b.send(q1(3, "a", "3", "a"))
-	rc.done(d)
-	want(t, "answers", b.answers(), []string{"PUBACK 1"})
+	rc.mustAck(d)
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1"})
 	rc.Close()
-	rc.ended(io.EOF)
-	// The route is still there: who opens it next has what nobody has settled.
+	rc.expectEnd(io.EOF)
+	// The route remains, so its next receiver gets the undelivered messages.
 	rc = b.open("a", 1)
 	list := rc.all()
 	want(t, "deliveries", texts(list), []string{"a 2", "a 3"})
-	rc.done(list...)
-	want(t, "answers", b.answers(), []string{"PUBACK 2", "PUBACK 3"})
+	rc.mustAck(list...)
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 2", "PUBACK 3"})
 }
 
-// What waits for a member that ends goes to the others.
-func TestStopOfAMember(t *testing.T) {
-	b := newBench(t)
+func TestStoppedReceiversQueueGoesToTheOthers(t *testing.T) {
+	b := newFixture(t)
 	x, y := b.open("a", 1), b.open("a", 1)
 	b.up(intake.Session{})
 	for id := range uint16(4) {
@@ -59,14 +58,14 @@ func TestStopOfAMember(t *testing.T) {
 	b.send(q1(5, "a", "4", "a"))
 	list := y.all()
 	want(t, "deliveries", len(list), 5)
-	y.done(list...)
-	want(t, "answers", len(b.answers()), 5)
+	y.mustAck(list...)
+	want(t, "acks", len(b.takeAcks()), 5)
 	x.Close()
 }
 
-// Behind its last receiver a route keeps what can be answered, and nothing else.
-func TestQoS0BehindTheLastReceiver(t *testing.T) {
-	b := newBench(t)
+// After its last receiver stops, a route keeps QoS 1 messages and drops QoS 0 messages.
+func TestQoS0AfterTheLastReceiverStops(t *testing.T) {
+	b := newFixture(t)
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q0("a", "0", "a"), q1(1, "a", "1", "a"))
@@ -78,52 +77,51 @@ func TestQoS0BehindTheLastReceiver(t *testing.T) {
 	want(t, "lines", len(b.log.lines("WARN")), 0)
 }
 
-// A member that stands still does not get its share of the window.
-func TestMemberThatStandsStill(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 200 })
+func TestStalledReceiverLosesItsTurn(t *testing.T) {
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 200 })
 	x, y := b.open("a", 1), b.open("a", 1)
 	b.up(intake.Session{})
 	n := 0
 	for id := range uint16(1000) {
 		b.send(q1(id+1, "a", "x", "a"))
 		list := y.all()
-		y.done(list...)
+		y.mustAck(list...)
 		n += len(list)
 	}
 	want(t, "handled by the other", n > 900, true)
-	x.done(x.all()...)
-	want(t, "left behind", b.in.State(), intake.State{})
-	want(t, "unanswered", b.in.State().Flight < 100, true)
+	x.mustAck(x.all()...)
+	want(t, "final state", b.in.State(), intake.State{})
+	want(t, "unacked", b.in.State().Flight < 100, true)
 }
 
-// What is in hand when a receiver is closed stays unanswered, and comes again.
-func TestCloseLetsGo(t *testing.T) {
+// A delivery that is in flight when its receiver closes stays unacked, and is redelivered after a reconnect.
+func TestCloseReleasesDeliveries(t *testing.T) {
 	for _, qos := range []byte{1, 2} {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
-			b := newBench(t)
+			b := newFixture(t)
 			rc, other := b.open("a", qos), b.open("a/#", qos)
 			b.up(intake.Session{})
-			s := sent{topic: "a", payload: "x", qos: qos, id: 7, for_: []string{"a", "a/#"}}
+			s := serverPacket{topic: "a", payload: "x", qos: qos, id: 7, filters: []string{"a", "a/#"}}
 			b.send(s)
 			rc.one()
-			other.done(other.one())
+			other.mustAck(other.one())
 			rc.StopIntake()
 			rc.Close()
-			want(t, "answers", b.answers(), none)
+			want(t, "acks", b.takeAcks(), none)
 			want(t, "slots", b.in.State().Flight, 1)
 			rc = b.open("a", qos)
 			want(t, "deliveries", len(rc.all()), 0)
-			b.again()
-			b.send(s.again())
-			rc.done(rc.one())
-			other.done(other.one())
-			want(t, "answers", len(b.answers()), 1)
+			b.resumeSession()
+			b.send(s.resent())
+			rc.mustAck(rc.one())
+			other.mustAck(other.one())
+			want(t, "acks", len(b.takeAcks()), 1)
 		})
 	}
 }
 
 func TestRemove(t *testing.T) {
-	b := newBench(t)
+	b := newFixture(t)
 	rt := b.route("a", 1)
 	rc := &receiver{t: t, Receiver: rt.Open()}
 	b.up(intake.Session{})
@@ -133,23 +131,23 @@ func TestRemove(t *testing.T) {
 	b.send(q1(2, "a", "2", "a"))
 	rt.Remove()
 	rt.Remove()
-	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1", "PUBACK 2"})
 	b.send(q1(3, "a", "3", "a"))
-	want(t, "answers", b.answers(), []string{"PUBACK 3"})
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 3"})
 	want(t, "left over", b.in.Counters().LeftOver, uint64(3))
 	want(t, "unread", b.in.Counters().Unread, uint64(1))
-	want(t, "left behind", b.in.State(), intake.State{})
+	want(t, "final state", b.in.State(), intake.State{})
 	again := b.open("a", 1)
 	b.send(q1(4, "a", "4", "a"))
 	want(t, "delivery", again.one().text, "a 4")
 }
 
-// The session ends for good: what waits is delivered where it is all that is left.
+// After Fail, receivers deliver only the queued messages that the server will not resend, then the fault.
 func TestFail(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no"}
 	for _, kept := range []bool{true, false} {
-		t.Run(fmt.Sprint("kept ", kept), func(t *testing.T) {
-			b := newBench(t)
+		t.Run(fmt.Sprint("persistent ", kept), func(t *testing.T) {
+			b := newFixture(t)
 			rc := b.open("a", 2)
 			b.up(intake.Session{Persistent: kept})
 			b.send(q1(1, "a", "1", "a"), q2(2, "a", "2", "a"))
@@ -163,9 +161,9 @@ func TestFail(t *testing.T) {
 				t.Errorf("without room got %v and %v", texts(list), voids)
 			}
 			if _, ok, err := rc.Take(pluginapi.Room{}); ok || err != nil {
-				t.Errorf("without room it ends with %v, and messages wait", err)
+				t.Errorf("Take without room: got %v, but messages are still queued", err)
 			}
-			list, _ = rc.until(fault)
+			list, _ = rc.receiveUntil(fault)
 			want(t, "voids", len(voids), 1)
 			want(t, "handles", len(voids[0].Handles), 2)
 			want(t, "returns", voids[0].Returns, kept)
@@ -176,16 +174,16 @@ func TestFail(t *testing.T) {
 			}
 			want(t, "late ack", rc.ack(held[0])[0] == pluginapi.ResultDone, !kept)
 			late := b.open("b", 1)
-			late.ended(fault)
+			late.expectEnd(fault)
 		})
 	}
 }
 
-// until receives until the cause.
-func (r *receiver) until(cause error) (list []got, voids []pluginapi.Void) {
+// receiveUntil receives until the receiver returns cause.
+func (r *receiver) receiveUntil(cause error) (list []delivery, voids []pluginapi.Void) {
 	r.t.Helper()
 	for {
-		b, ok, err := r.Take(wide)
+		b, ok, err := r.Take(ampleRoom)
 		if errors.Is(err, cause) {
 			return list, voids
 		}
@@ -199,41 +197,39 @@ func (r *receiver) until(cause error) (list []got, voids []pluginapi.Void) {
 	}
 }
 
-// One filter is refused, the others go on.
-func TestFailOfARoute(t *testing.T) {
+func TestFailedRouteDoesNotAffectOthers(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no"}
-	b := newBench(t)
+	b := newFixture(t)
 	rt := b.route("a", 1)
 	x, y := &receiver{t: t, Receiver: rt.Open()}, b.open("b", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"), q1(2, "b", "2", "b"))
 	rt.Fail(fault)
-	list, _ := x.until(fault)
-	x.done(list...)
-	y.done(y.one())
-	want(t, "answers", b.answers(), []string{"PUBACK 1", "PUBACK 2"})
+	list, _ := x.receiveUntil(fault)
+	x.mustAck(list...)
+	y.mustAck(y.one())
+	want(t, "acks", b.takeAcks(), []string{"PUBACK 1", "PUBACK 2"})
 	x.StopIntake()
 	x.Close()
 	x = &receiver{t: t, Receiver: rt.Open()}
-	x.ended(fault)
+	x.expectEnd(fault)
 }
 
-// Who waits for messages is told of the end.
-func TestFailRousesWhoWaits(t *testing.T) {
+func TestFailWakesUpReceive(t *testing.T) {
 	fault := &core.Fault{Code: core.FaultDenied, Message: "no"}
-	for name, fail := range map[string]func(*bench, *intake.Route){
-		"of the route": func(_ *bench, rt *intake.Route) { rt.Fail(fault) },
-		"of all":       func(b *bench, _ *intake.Route) { b.in.Fail(fault) },
+	for name, fail := range map[string]func(*fixture, *intake.Route){
+		"of the route": func(_ *fixture, rt *intake.Route) { rt.Fail(fault) },
+		"of all":       func(b *fixture, _ *intake.Route) { b.in.Fail(fault) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t)
+				b := newFixture(t)
 				rt := b.route("a", 1)
 				rc := rt.Open()
 				b.up(intake.Session{})
 				ended := make(chan error, 1)
 				go func() {
-					_, err := rc.Receive(t.Context(), wide)
+					_, err := rc.Receive(t.Context(), ampleRoom)
 					ended <- err
 				}()
 				synctest.Wait()
@@ -245,31 +241,31 @@ func TestFailRousesWhoWaits(t *testing.T) {
 						t.Errorf("receive: %v", err)
 					}
 				default:
-					t.Error("it still waits")
+					t.Error("Receive is still blocked")
 				}
 			})
 		})
 	}
 }
 
-func TestCloseTellsWhatWasLost(t *testing.T) {
+func TestCloseLogsLostMessages(t *testing.T) {
 	for kept, lost := range map[bool]string{true: "unread=2", false: "unread=3"} {
-		t.Run(fmt.Sprint("kept ", kept), func(t *testing.T) { closeTells(t, kept, lost) })
+		t.Run(fmt.Sprint("persistent ", kept), func(t *testing.T) { checkCloseLog(t, kept, lost) })
 	}
 }
 
-func closeTells(t *testing.T, kept bool, lost string) {
-	b := newBench(t)
+func checkCloseLog(t *testing.T, kept bool, lost string) {
+	b := newFixture(t)
 	rc, rt := b.open("a", 1), b.route("b", 0)
 	b.up(intake.Session{Persistent: kept})
 	b.send(q0("a", "1", "a"), q1(1, "a", "2", "a"), q0("b", "3", "b"))
 	b.down()
 	b.in.Close()
 	b.in.Close()
-	rc.ended(io.EOF)
+	rc.expectEnd(io.EOF)
 	rc.StopIntake()
 	rc.Close()
-	(&receiver{t: t, Receiver: rt.Open()}).ended(io.EOF)
+	(&receiver{t: t, Receiver: rt.Open()}).expectEnd(io.EOF)
 	lines := b.log.lines("messages were lost")
 	if len(lines) != 1 || !strings.Contains(lines[0], lost) {
 		t.Errorf("lines %q", lines)

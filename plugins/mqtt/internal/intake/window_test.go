@@ -12,35 +12,34 @@ import (
 )
 
 func TestReceiveMaximumIsCounted(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 2 })
 	rc := b.open("a", 2)
 	b.up(intake.Session{})
 	for round := range uint16(5) { // acks and PUBRELs give slots back
 		b.send(q1(2*round+1, "a", "x", "a"), q2(2*round+2, "a", "x", "a"))
-		rc.done(rc.all()...)
+		rc.mustAck(rc.all()...)
 		want(t, "slots", b.in.State().Flight, 1)
 		b.send(pubrel(2*round + 2))
 	}
 	want(t, "slots", b.in.State().Flight, 0)
 	b.send(q2(1, "a", "x", "a"), q2(2, "a", "y", "a"))
-	rc.done(rc.all()...)
-	b.again() // a PUBREL for what an older link has brought gives back nothing here
+	rc.mustAck(rc.all()...)
+	b.resumeSession() // a PUBREL for a message from an earlier link frees no slot on this one
 	b.send(pubrel(1))
 	want(t, "slots", b.in.State().Flight, 0)
-	b.send(q2(2, "a", "y", "a").again(), q1(3, "a", "z", "a"))
+	b.send(q2(2, "a", "y", "a").resent(), q1(3, "a", "z", "a"))
 	want(t, "slots", b.in.State().Flight, 2)
-	want(t, "the link's end", b.link.over(), byte(0))
+	want(t, "abort code", b.link.abortCode(), byte(0))
 }
 
-// What is left of a session that is lost waits as QoS 0 does, and does not count
-// against the next link.
+// Queued messages of a lost session count against the QoS 0 limit, not the next link's receive maximum.
 func TestBeyondTheWindowOfALostSession(t *testing.T) {
-	b := newBench(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
+	b := newFixture(t, func(c *intake.Config) { c.ReceiveMaximum = 1 })
 	rc := b.open("a", 1)
 	b.up(intake.Session{})
 	b.send(q1(1, "a", "1", "a"), q1(2, "a", "2", "a"), q1(3, "a", "3", "a"))
-	b.lost()
-	want(t, "unsound", b.in.Unsound(), "")
+	b.loseSession()
+	want(t, "mismatch in totals", b.in.CheckTotals(), "")
 	want(t, "deliveries", texts(rc.all()), []string{"a 1", "a 2", "a 3"})
 }
 
@@ -52,7 +51,7 @@ func TestLargeBacklogWaitsOnDisk(t *testing.T) {
 				dir, wantOnDisk, wantWarning = filepath.Join(dir, "missing"), 0, true
 			}
 			t.Setenv("TMPDIR", dir)
-			b := newBench(t)
+			b := newFixture(t)
 			rc := b.open("a", 1)
 			b.up(intake.Session{})
 			payload := func(i int) string { return strings.Repeat(string(rune('a'+i)), 4<<20) }

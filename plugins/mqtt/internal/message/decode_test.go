@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 )
 
-// The properties that headers are.
+// Short names for the MQTT property identifiers.
 const (
 	format, expiry, contentType, responseTopic, correlation, identifier, user = packets.PropPayloadFormat, packets.PropMessageExpiry, packets.PropContentType,
 		packets.PropResponseTopic, packets.PropCorrelationData, packets.PropSubscriptionIdentifier, packets.PropUser
@@ -33,19 +33,19 @@ func TestDecode(t *testing.T) {
 		"replies":     {prop(responseTopic, "a/#"), headers("reply-to", "a/#")},
 		"controls":    {prop(user, "a\tb", "c\r\n\ufffe"), headers("a\tb", "c\r\n\ufffe")},
 
-		"user property gives way":         {prop(user, "Content-Type", "a") + prop(contentType, "b"), headers("content-type", "b")},
-		"it gives way before":             {prop(contentType, "b") + prop(user, "Content-Type", "a") + prop(user, "x", "y"), headers("x", "y", "content-type", "b")},
-		"unreadable, it gives way":        {prop(contentType, "b") + prop(user, "Content-Type", "\xff"), headers("content-type", "b")},
-		"user property in its place":      {prop(user, "x", "y") + prop(user, "Correlation-ID", "c") + prop(user, "z", ""), headers("x", "y", "z", "", "Correlation-ID", "c")},
-		"of several the last":             {prop(user, "reply-to", "a") + prop(user, "x", "y") + prop(user, "Reply-To", "b"), headers("x", "y", "Reply-To", "b")},
-		"our own are the server's to say": {prop(user, "mqtt-retained", "true") + prop(user, "MQTT-Redelivered", "true") + prop(user, "a", ""), headers("a", "")},
+		"MQTT property overrides user property": {prop(user, "Content-Type", "a") + prop(contentType, "b"), headers("content-type", "b")},
+		"MQTT property first":                   {prop(contentType, "b") + prop(user, "Content-Type", "a") + prop(user, "x", "y"), headers("x", "y", "content-type", "b")},
+		"overridden user property is invalid":   {prop(contentType, "b") + prop(user, "Content-Type", "\xff"), headers("content-type", "b")},
+		"user property without MQTT property":   {prop(user, "x", "y") + prop(user, "Correlation-ID", "c") + prop(user, "z", ""), headers("x", "y", "z", "", "Correlation-ID", "c")},
+		"last user property wins":               {prop(user, "reply-to", "a") + prop(user, "x", "y") + prop(user, "Reply-To", "b"), headers("x", "y", "Reply-To", "b")},
+		"flag headers cannot be forged":         {prop(user, "mqtt-retained", "true") + prop(user, "MQTT-Redelivered", "true") + prop(user, "a", ""), headers("a", "")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, f := message.Decode(received(t, tt.properties))
 			if f != nil {
 				t.Fatal(f)
 			}
-			if diff := cmp.Diff(core.Message{Name: "a", Headers: tt.want, Payload: []byte("p")}, m, alike); diff != "" {
+			if diff := cmp.Diff(core.Message{Name: "a", Headers: tt.want, Payload: []byte("p")}, m, equalMessages); diff != "" {
 				t.Error(diff)
 			}
 			if f := message.CheckCopy(&m); f != nil {
@@ -55,8 +55,7 @@ func TestDecode(t *testing.T) {
 	}
 }
 
-// RETAIN and DUP are headers, where they are true.
-func TestDecodeOwnHeaders(t *testing.T) {
+func TestDecodeMapsRetainAndDupToHeaders(t *testing.T) {
 	for _, tt := range []struct {
 		retain, dup bool
 		want        core.Headers
@@ -74,7 +73,7 @@ func TestDecodeOwnHeaders(t *testing.T) {
 	}
 }
 
-// What cannot be read is told, with what can be had; the connection stays.
+// Decode returns a fault for an invalid property, along with the payload and the valid headers.
 func TestDecodeUndecodable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		properties string
@@ -82,30 +81,30 @@ func TestDecodeUndecodable(t *testing.T) {
 		words      string
 		code       core.FaultCode
 	}{
-		"value not UTF-8":        {prop(user, "a", "1") + prop(user, "b", "\xff") + prop(user, "c", "3"), headers("a", "1", "c", "3"), `property "b" is not UTF-8`, core.FaultInvalid},
-		"name not UTF-8":         {prop(user, "\xff", "1"), nil, `"\xff" is not UTF-8`, core.FaultInvalid},
-		"null in a value":        {prop(user, "b", "x\x00"), nil, `"x\x00"`, core.FaultInvalid},
-		"null in a name":         {prop(user, "b\x00", "x"), nil, `"b\x00"`, core.FaultInvalid},
-		"surrogate":              {prop(user, "b", "\xed\xa0\x80"), nil, "not UTF-8", core.FaultInvalid},
-		"content type not UTF-8": {prop(contentType, "\xff") + prop(user, "a", "1"), headers("a", "1"), `"content-type" is not UTF-8`, core.FaultInvalid},
-		"reply to no UTF-8":      {prop(responseTopic, "\xff"), nil, `"reply-to" is not UTF-8`, core.FaultInvalid},
-		"the first is told":      {prop(user, "b", "\xff") + prop(user, "c", "\xfe"), nil, `"b"`, core.FaultInvalid},
-		"too many":               {strings.Repeat(prop(user, "", ""), message.MaxHeaders+1), nil, "more than 65536 user properties", core.FaultTooLarge},
+		"value not UTF-8":             {prop(user, "a", "1") + prop(user, "b", "\xff") + prop(user, "c", "3"), headers("a", "1", "c", "3"), `property "b" is not UTF-8`, core.FaultInvalid},
+		"name not UTF-8":              {prop(user, "\xff", "1"), nil, `"\xff" is not UTF-8`, core.FaultInvalid},
+		"null in a value":             {prop(user, "b", "x\x00"), nil, `"x\x00"`, core.FaultInvalid},
+		"null in a name":              {prop(user, "b\x00", "x"), nil, `"b\x00"`, core.FaultInvalid},
+		"surrogate":                   {prop(user, "b", "\xed\xa0\x80"), nil, "not UTF-8", core.FaultInvalid},
+		"content type not UTF-8":      {prop(contentType, "\xff") + prop(user, "a", "1"), headers("a", "1"), `"content-type" is not UTF-8`, core.FaultInvalid},
+		"response topic not UTF-8":    {prop(responseTopic, "\xff"), nil, `"reply-to" is not UTF-8`, core.FaultInvalid},
+		"the first error is reported": {prop(user, "b", "\xff") + prop(user, "c", "\xfe"), nil, `"b"`, core.FaultInvalid},
+		"too many":                    {strings.Repeat(prop(user, "", ""), message.MaxHeaders+1), nil, "more than 65536 user properties", core.FaultTooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, f := message.Decode(received(t, tt.properties))
 			if f == nil || f.Code != tt.code || f.Transient || !strings.Contains(f.Message, tt.words) || !strings.Contains(f.Message, `topic "a"`) {
 				t.Errorf("fault %v", f)
 			}
-			if diff := cmp.Diff(core.Message{Name: "a", Headers: tt.want, Payload: []byte("p")}, m, alike); diff != "" {
+			if diff := cmp.Diff(core.Message{Name: "a", Headers: tt.want, Payload: []byte("p")}, m, equalMessages); diff != "" {
 				t.Error(diff)
 			}
 			if f := message.CheckCopy(&m); f != nil {
-				t.Errorf("what can be had cannot be published: %v", f)
+				t.Errorf("the partial message cannot be published: %v", f)
 			}
 		})
 	}
-	t.Run("most", func(t *testing.T) {
+	t.Run("exactly MaxHeaders", func(t *testing.T) {
 		if m, f := message.Decode(received(t, strings.Repeat(prop(user, "", ""), message.MaxHeaders))); f != nil || len(m.Headers) != message.MaxHeaders {
 			t.Errorf("%d headers, %v", len(m.Headers), f)
 		}

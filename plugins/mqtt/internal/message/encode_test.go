@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// What RustStream publishes shows the same to a stranger: as mosquitto_sub
-// printed it, line by line.
+// testdata/properties.txt is what mosquitto_sub printed for messages from RustStream. Encode must
+// produce the same properties.
 func TestSampleProperties(t *testing.T) {
 	sample, err := os.ReadFile("testdata/properties.txt")
 	if err != nil {
@@ -53,7 +53,7 @@ func TestSampleProperties(t *testing.T) {
 	}
 }
 
-// The content type says what the payload format is, and an option beats the header.
+// The content type determines the payload format. The content_type option overrides the header.
 func TestPayloadFormat(t *testing.T) {
 	for media, want := range map[string]byte{
 		"text/plain": 1, "TEXT/html": 1, "text/": 1, "application/json": 1, "Application/JSON; charset=utf-8": 1, " application/json ": 1,
@@ -93,15 +93,14 @@ func TestRestoreCorrelationIDKeepsOtherEncodedHeaders(t *testing.T) {
 	}
 }
 
-// Headers that must not be sent, and names that are no topics, are refused before
-// anything is written, naming the header.
+// Check refuses invalid topics and headers, with an error that names the offending header.
 func TestCheck(t *testing.T) {
 	long := strings.Repeat("x", packet.MaxString+1)
 	for name, tt := range map[string]struct {
 		m     core.Message
 		code  core.FaultCode
 		words string
-		copy  core.FaultCode // of CheckCopy, 0 = it takes it
+		copy  core.FaultCode // the fault code from CheckCopy; 0 means no fault
 	}{
 		"nothing but a topic":            {core.Message{Name: "a/b"}, 0, "", 0},
 		"text of any script":             {core.Message{Name: "größe/日本", Headers: headers("größe", "日本", "", "", "a", "")}, 0, "", 0},
@@ -146,7 +145,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// anyHeaders draws a list that Check takes.
+// anyHeaders generates random headers that pass Check.
 func anyHeaders(t *rapid.T) core.Headers {
 	text := rapid.StringMatching(`[ -~é日]{0,20}`)
 	h := core.Headers{}
@@ -177,7 +176,7 @@ func TestRoundTrip(t *testing.T) {
 		if f := message.Check(&m); f != nil {
 			rt.Fatal(f)
 		}
-		if diff := cmp.Diff(m, roundTrip(t, p), alike); diff != "" {
+		if diff := cmp.Diff(m, roundTrip(t, p), equalMessages); diff != "" {
 			rt.Fatal(diff)
 		}
 	})

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// Whatever properties a PUBLISH has: decoding it does not panic, tells names that
-// are text, and what it tells can be published again and is the same then.
+// FuzzDecode checks that Decode never panics, returns UTF-8 header names, and yields a message that
+// survives a round trip.
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte("a/b"), []byte(prop(user, "a", "1")+prop(contentType, "text/plain")+prop(responseTopic, "r")+prop(correlation, "\xff")), byte(1))
 	f.Add([]byte("a"), []byte(prop(user, "Content-Type", "a")+prop(user, "content-type", "b")+prop(user, "mqtt-retained", "x")), byte(8))
@@ -41,7 +41,7 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("name %q", h.Name)
 			}
 		}
-		if topic.CheckDelivered(first.Name) != nil { // one that begins with $share/
+		if topic.CheckDelivered(first.Name) != nil { // the topic begins with $share/
 			return
 		}
 		if f := message.CheckCopy(&first); f != nil {
@@ -51,13 +51,13 @@ func FuzzDecode(f *testing.F) {
 		first.Headers = first.Headers.Without(message.Retained, message.Redelivered)
 		for i, h := range first.Headers {
 			switch name := strings.ToLower(h.Name); name {
-			case "content-type", "reply-to", "correlation-id": // a property has no case
+			case "content-type", "reply-to", "correlation-id": // MQTT properties have no name, so the case is lost
 				if len(h.Value) > 0 {
 					first.Headers[i].Name = name
 				}
 			}
 		}
-		if diff := cmp.Diff(first, second, alike); diff != "" {
+		if diff := cmp.Diff(first, second, equalMessages); diff != "" {
 			t.Error(diff)
 		}
 	})

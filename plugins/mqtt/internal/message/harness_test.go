@@ -18,14 +18,13 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// alike are the options that messages are compared with: bytes as a whole, since
-// there are many.
-var alike = cmp.Options{
+// equalMessages holds the cmp options for messages. Comparing byte slices whole is faster for large payloads.
+var equalMessages = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmp.FilterValues(func(x, y []byte) bool { return len(x)+len(y) > 0 }, cmp.Comparer(bytes.Equal)),
 }
 
-// headers makes a list of names and values in turn.
+// headers builds a header list from alternating names and values.
 func headers(pairs ...string) core.Headers {
 	h := core.Headers{}
 	for i := 0; i < len(pairs); i += 2 {
@@ -45,7 +44,7 @@ func received(t testing.TB, properties string) *packets.Publish {
 	return p
 }
 
-// str is a string as it stands in a packet, and prop a property that is one.
+// str encodes an MQTT string. prop encodes a property that consists of strings.
 func str(s string) string { return string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s }
 
 func prop(id byte, s ...string) string {

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	birthIndex = -1 // of its receipts in a rig
+	birthIndex = -1 // the message number under which a rig records the birth's receipts
 	sentBirth  = "PUBLISH q1 #65535 status\n"
 )
 

@@ -17,8 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Close waits for the last answers, over a reconnect too.
-func TestClose(t *testing.T) {
+func TestCloseWaitsForAcksAcrossReconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
@@ -49,7 +48,7 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// Close returns when the last receipt has been taken, not when it is given.
+// Close returns only after the last receipt callback has returned.
 func TestCloseWaitsForReceipts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
@@ -63,7 +62,7 @@ func TestCloseWaitsForReceipts(t *testing.T) {
 		synctest.Wait()
 		select {
 		case err := <-closed:
-			t.Fatalf("closed before its receipt was taken: %v", err)
+			t.Fatalf("closed before the receipt callback returned: %v", err)
 		default:
 		}
 		close(taking)
@@ -73,8 +72,8 @@ func TestCloseWaitsForReceipts(t *testing.T) {
 	})
 }
 
-// At the end of its time Close says of each message whether it may have arrived.
-func TestCloseInTime(t *testing.T) {
+// When its context ends, Close reports messages that may have arrived as unknown, and the others as refused.
+func TestCloseTimeoutEndsPendingMessages(t *testing.T) {
 	for _, down := range []bool{false, true} {
 		r := newRig(t, Config{Window: 3})
 		r.up(Server{})
@@ -84,14 +83,14 @@ func TestCloseInTime(t *testing.T) {
 		r.ack(packets.PUBREC, 3, 0)
 		r.w.stuck = true
 		r.add(0)
-		r.add(1) // no room for it
+		r.add(1) // exceeds the window, so it is never sent
 		if down {
 			r.down()
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		if err := r.o.Close(ctx); err == nil {
-			t.Error("Close says that all was answered")
+			t.Error("Close returned nil with unacked messages")
 		}
 		for i := range 3 {
 			r.want(i, pluginapi.ReceiptUnknown)
@@ -99,7 +98,7 @@ func TestCloseInTime(t *testing.T) {
 		if down {
 			r.want(3, pluginapi.ReceiptRefused)
 		} else {
-			r.want(3, pluginapi.ReceiptUnknown) // the link may write it yet
+			r.want(3, pluginapi.ReceiptUnknown) // the live link may still write it
 		}
 		if f := r.want(4, pluginapi.ReceiptRefused).Fault; !f.Transient {
 			t.Errorf("%v", f)
@@ -107,8 +106,7 @@ func TestCloseInTime(t *testing.T) {
 	}
 }
 
-// A connection that is refused for good ends what waits for it, and what
-// comes.
+// After Fail, sent messages are reported as unknown. Waiting and later messages are refused.
 func TestFail(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -128,8 +126,8 @@ func TestFail(t *testing.T) {
 	}
 }
 
-// What was never written is not kept for as long as the connection is down.
-func TestWait(t *testing.T) {
+// An unsent message is refused after Config.Wait without a connection. A sent one waits indefinitely.
+func TestUnsentMessageTimesOutWhileDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{Wait: 10 * time.Second})
 		r.up(Server{})
@@ -165,14 +163,14 @@ func TestWait(t *testing.T) {
 	})
 }
 
-// What a connection had no room for waits no longer than what came behind it.
-func TestWaitOfWhatWasThereBefore(t *testing.T) {
+// For a message that was queued before the disconnect, the timeout starts at the disconnect.
+func TestWaitTimeoutStartsAtDisconnect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{Wait: 10 * time.Second})
 		r.up(Server{ReceiveMaximum: 1})
 		sent, never := r.add(1), r.add(1)
-		time.Sleep(time.Hour) // while there is a connection
-		r.o.ring(r.o.alarm)   // of a timer that had rung when it was stopped
+		time.Sleep(time.Hour) // time spent connected does not count
+		r.o.ring(r.o.alarm)   // simulate a timer that fired just as it was stopped
 		r.down()
 		time.Sleep(9999 * time.Millisecond)
 		r.want(never, 0)
@@ -186,8 +184,8 @@ func TestWaitOfWhatWasThereBefore(t *testing.T) {
 	})
 }
 
-// An expired message is not sent. A copy of it is done with, and told of; what may
-// have arrived before is not told to be refused.
+// An expired message is not sent. A retry copy is then confirmed and logged. Another message is refused,
+// or reported as unknown if it was sent before.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -209,7 +207,7 @@ func TestExpiry(t *testing.T) {
 		r.down()
 		time.Sleep(2 * time.Second)
 		r.up(Server{Present: true})
-		r.wantSent("PUBLISH q1 #1 dup t/0\nPUBLISH q1 #2 dup t/1\nPUBLISH q1 #3 dup t/2\n") // handshakes go on
+		r.wantSent("PUBLISH q1 #1 dup t/0\nPUBLISH q1 #2 dup t/1\nPUBLISH q1 #3 dup t/2\n") // the session resumed, so exchanges that had begun continue
 		r.down()
 		never := r.add(2, func(p *Post) { p.Deadline = time.Now().Add(-time.Second).UnixMilli() })
 		another := r.add(2, func(p *Post) { p.Copy, p.Deadline = true, 1 })
@@ -235,8 +233,7 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// expiry returns the Message Expiry Interval of the packet that was written first
-// since it was asked.
+// expiry returns the Message Expiry Interval of the first unread packet, and skips the others.
 func (r *rig) expiry() uint32 {
 	r.Helper()
 	r.w.mu.Lock()

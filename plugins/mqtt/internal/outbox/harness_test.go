@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// wire is a connection whose operating system takes as much as a test says.
+// wire is a fake Link. The test controls how many of its buffered bytes count as written.
 type wire struct {
 	mu      sync.Mutex
 	all     []byte
@@ -66,7 +66,7 @@ func (w *wire) Waiting() int {
 	return len(w.all) - w.written
 }
 
-// write takes up to n bytes more.
+// write marks up to n more bytes as written.
 func (w *wire) write(n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -96,7 +96,7 @@ func frames(b []byte) (all []frame, n int) {
 	}
 }
 
-// String is a packet as tests expect it: "PUBLISH q1 #3 dup jobs/0".
+// String formats the packet for comparisons, such as "PUBLISH q1 #3 dup jobs/0".
 func (f frame) String() string {
 	if f.typ != packets.PUBLISH {
 		s := fmt.Sprintf("%s #%d", packet.Name(f.typ), f.ack.ID)
@@ -115,7 +115,7 @@ func (f frame) String() string {
 	return s + " " + f.topic
 }
 
-// rig is an outbox with a wire and the receipts that it has given.
+// rig is an outbox under test, with its current link and the receipts so far.
 type rig struct {
 	rapid.TB
 	o    *Outbox
@@ -136,7 +136,7 @@ func (r *rig) done(i int, x pluginapi.Receipt) {
 	r.got[i] = append(r.got[i], x)
 }
 
-// add adds a message whose topic is its number, and returns that.
+// add publishes the next message, numbered n, to the topic "t/n". It returns n.
 func (r *rig) add(qos byte, change ...func(*Post)) int {
 	r.Helper()
 	i := r.n
@@ -170,7 +170,7 @@ func (r *rig) endAs(end End) {
 	r.o.Down(r.w, end)
 }
 
-// sent returns what was written since it was asked last.
+// sent returns the packets written since the last call, one per line.
 func (r *rig) sent() string {
 	r.Helper()
 	r.w.mu.Lock()
@@ -193,7 +193,7 @@ func (r *rig) ack(typ byte, id uint16, code byte) {
 	r.o.Flush()
 }
 
-// receipt returns the only receipt of a message, zero where it has none.
+// receipt returns the only receipt of message i, or the zero value if it has none.
 func (r *rig) receipt(i int) pluginapi.Receipt {
 	r.Helper()
 	r.mu.Lock()
@@ -208,7 +208,7 @@ func (r *rig) receipt(i int) pluginapi.Receipt {
 	return pluginapi.Receipt{}
 }
 
-// want compares a receipt's status.
+// want checks the status of message i's receipt. A status of 0 means no receipt yet.
 func (r *rig) want(i int, s pluginapi.ReceiptStatus) pluginapi.Receipt {
 	r.Helper()
 	x := r.receipt(i)

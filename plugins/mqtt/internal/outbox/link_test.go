@@ -13,8 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// A resumed session goes on where the old connection ended: PUBREL first, in the
-// order of PUBREC, then PUBLISH in the order of old.
+// A resumed session first resends PUBRELs in the order of their PUBRECs, then PUBLISHes in their original order.
 func TestResume(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -31,8 +30,7 @@ func TestResume(t *testing.T) {
 	r.wantSent("PUBREL #5\nPUBREL #3\nPUBLISH q2 #1 dup t/0\nPUBLISH q1 #4 dup t/3\nPUBLISH q1 #6 t/6\n")
 }
 
-// In a new session QoS 1 is published anew, and nothing is said of QoS 2 that was
-// written.
+// In a new session, QoS 1 messages are published again. QoS 2 messages already sent are reported as unknown.
 func TestNewSession(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -52,8 +50,7 @@ func TestNewSession(t *testing.T) {
 	r.want(never, 0)
 }
 
-// A packet that was not written whole no server has: it is sent as a new one, in
-// its place, whatever its QoS.
+// The server cannot have a partly written packet, so at any QoS it is resent in order and without DUP.
 func TestWrittenInPart(t *testing.T) {
 	for _, present := range []bool{false, true} {
 		r := newRig(t, Config{})
@@ -72,23 +69,22 @@ func TestWrittenInPart(t *testing.T) {
 	}
 }
 
-// A copy of a delivery that comes back is not sent; of one that is gone
-// it is.
+// A retry copy is refused if the broker will redeliver its original. Otherwise it is sent.
 func TestCopiesOfVoidDeliveries(t *testing.T) {
 	returns := false
 	r := newRig(t, Config{Returns: func(c *carry.Carry) bool { return returns && c.ID == 7 }})
 	r.up(Server{})
-	stems := func(id uint16) func(*Post) {
+	copyOf := func(id uint16) func(*Post) {
 		return func(p *Post) { p.Copy, p.Carried, p.Carry = true, true, carry.Carry{Serial: 1, ID: id, QoS: 1} }
 	}
 	r.w.stuck = true
-	given := r.add(1, stems(7))
+	given := r.add(1, copyOf(7))
 	r.w.write(1)
 	r.down()
-	waits, other := r.add(1, stems(7)), r.add(1, stems(8))
+	waits, other := r.add(1, copyOf(7)), r.add(1, copyOf(8))
 	returns = true
 	r.up(Server{Present: true})
-	late := r.add(1, stems(7))
+	late := r.add(1, copyOf(7))
 	for _, i := range []int{given, waits, late} {
 		if f := r.want(i, pluginapi.ReceiptRefused).Fault; !f.Transient {
 			t.Errorf("message %d: %v", i, f)
@@ -97,7 +93,7 @@ func TestCopiesOfVoidDeliveries(t *testing.T) {
 	r.wantSent("PUBLISH q1 #2 t/2\n")
 	r.down()
 	returns = false
-	again := r.add(1, stems(7))
+	again := r.add(1, copyOf(7))
 	r.up(Server{})
 	r.wantSent("PUBLISH q1 #2 t/2\nPUBLISH q1 #3 t/4\n")
 	r.ack(packets.PUBACK, 2, 0)
@@ -106,8 +102,8 @@ func TestCopiesOfVoidDeliveries(t *testing.T) {
 	r.want(again, pluginapi.ReceiptConfirmed)
 }
 
-// A copy that the server may have is sent on, though its delivery comes back: to
-// say that it was not sent could be wrong.
+// A copy that the server may already have is resent even if its original will be redelivered. Reporting
+// it as not sent could be wrong.
 func TestCopyThatWasWritten(t *testing.T) {
 	returns := false
 	r := newRig(t, Config{Returns: func(*carry.Carry) bool { return returns }})
@@ -121,8 +117,8 @@ func TestCopyThatWasWritten(t *testing.T) {
 	r.want(written, pluginapi.ReceiptConfirmed)
 }
 
-// The first messages of QoS 2 in a session that a former process has left wait
-// until it has nothing more under their ids.
+// A resumed session may hold QoS 2 identifiers from an earlier process. The outbox frees them with PUBREL
+// before it sends its first QoS 2 message.
 func TestFormerProcess(t *testing.T) {
 	r := newRig(t, Config{Window: 2})
 	r.up(Server{Present: true})
@@ -142,8 +138,8 @@ func TestFormerProcess(t *testing.T) {
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
-// Identifiers begin where the Config says, those of a former process too, and no
-// others are known.
+// Packet identifiers start at Config.FirstID, as do the PUBRELs for an earlier process. Acks for other
+// identifiers are ignored.
 func TestFirstID(t *testing.T) {
 	r := newRig(t, Config{Window: 2, FirstID: MaxID - 1})
 	r.up(Server{Present: true})
@@ -164,8 +160,7 @@ func TestFirstID(t *testing.T) {
 	}
 }
 
-// A link that has ended takes nothing, and what it was not given is sent over the
-// next one.
+// Messages that an ended link refuses are sent on the next one. Late acks from the ended link are ignored.
 func TestDeadLink(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -174,7 +169,7 @@ func TestDeadLink(t *testing.T) {
 	r.add(1)
 	r.want(i, 0)
 	r.down()
-	r.o.Down(r.w, EndByServer) // again
+	r.o.Down(r.w, EndByServer) // a second Down must be harmless
 	r.o.Flush()
 	dead := r.w
 	late := func() {
@@ -194,9 +189,9 @@ func TestDeadLink(t *testing.T) {
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
-// A PUBREC for what this link was not given yet, for want of room, is an answer all
-// the same, and leaves no more room than there is.
-func TestAnsweredBeforeItIsSentAgain(t *testing.T) {
+// A PUBREC counts even if the receive maximum has kept its message from being resent on this link. It must
+// not free a slot that the message never took.
+func TestAckArrivesBeforeTheResend(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	first, second := r.add(2), r.add(2)

@@ -18,27 +18,26 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// model is a server that acks, refuses, forgets and is cut off as rapid draws it,
-// and what it has seen.
+// model simulates a server that randomly acks, refuses, loses its session or disconnects.
 type model struct {
 	*rig
 	t       *rapid.T
 	max     int
-	known   map[uint16]int  // ids of QoS 2 between PUBLISH and PUBREL, with the message
-	used    map[uint16]int  // ids without a last answer in this session, with the message
+	known   map[uint16]int  // QoS 2 message numbers by packet id, between PUBLISH and PUBREL
+	used    map[uint16]int  // message numbers by packet id, until their final ack in this session
 	pending []frame         // acks that were not sent yet
 	owed    map[uint16]bool // ids of this connection that count against its Receive Maximum
 	arrived map[int]int     // how often a message was accepted
-	refused map[int]bool    // by an answer
-	last    int             // the latest message that has come for the first time
+	refused map[int]bool    // messages that the server refused in an ack
+	last    int             // the highest message number seen so far
 	qos     map[int]byte
-	former  int // messages of a former process that it has released
+	former  int // how many messages of an earlier process got their PUBREL
 	up      bool
-	poison  map[int]bool // the server ends the connection when it reads one, without a word
-	dead    bool         // it has
+	poison  map[int]bool // messages that make the server close the connection without an ack
+	dead    bool         // the server has read a poison message on this connection
 }
 
-// former are the numbers of messages of a former process.
+// former is the message number used for all messages of an earlier process.
 const former = -1
 
 func newModel(t *rapid.T) *model {
@@ -71,7 +70,7 @@ func (m *model) connect(present bool) {
 	m.o.Up(m.w, Server{Present: present, ReceiveMaximum: m.max, MaximumQoS: 2})
 }
 
-// take reads up to n packets of what was written.
+// take makes the server read up to n of the written packets.
 func (m *model) take(n int) {
 	all, _ := frames(m.w.all[m.read:m.w.written])
 	for i := range min(n, len(all)) {
@@ -88,7 +87,7 @@ func (m *model) take(n int) {
 	}
 }
 
-// length is how many bytes the next packet takes.
+// length returns the size of the next packet in bytes.
 func (m *model) length() int {
 	b := m.w.all[m.read:]
 	n, size := 1, 0
@@ -113,7 +112,7 @@ func (m *model) publish(f frame) {
 	if i > m.last {
 		m.last = i
 	} else if !f.pub.Duplicate && m.arrived[i] == 0 && !m.refused[i] && m.qos[i] == 2 {
-		m.t.Fatalf("message %d comes behind message %d", i, m.last)
+		m.t.Fatalf("message %d arrived after message %d", i, m.last)
 	}
 	if f.pub.QoS == 0 {
 		m.arrived[i]++
@@ -121,11 +120,11 @@ func (m *model) publish(f frame) {
 	}
 	id := f.pub.PacketID
 	if other, ok := m.used[id]; ok && (other != i || !f.pub.Duplicate) {
-		m.t.Fatalf("%v uses the id of message %d, which has no answer", f, other)
+		m.t.Fatalf("%v uses the id of message %d, which is unacked", f, other)
 	}
 	m.used[id], m.owed[id] = i, true
 	if len(m.owed) > m.max {
-		m.t.Fatalf("%d messages without an answer, the server takes %d", len(m.owed), m.max)
+		m.t.Fatalf("%d unacked messages, but the receive maximum is %d", len(m.owed), m.max)
 	}
 	code := rapid.SampledFrom([]byte{0, 0, 0, 0x10, 0x97, 0x87}).Draw(m.t, "code")
 	if f.pub.QoS == 1 {
@@ -170,12 +169,12 @@ func (m *model) pubrel(f frame) {
 	m.pending = append(m.pending, frame{typ: packets.PUBCOMP, ack: packet.Ack{ID: f.ack.ID, Code: code}})
 }
 
-// answer sends the i-th ack.
+// answer sends the pending ack at index i.
 func (m *model) answer(i int) {
 	f := m.pending[i]
 	m.pending = append(m.pending[:i], m.pending[i+1:]...)
 	if f.typ != packets.PUBREC || f.ack.Code >= packet.CodeError {
-		if f.typ != packets.PUBCOMP || m.known[f.ack.ID] == 0 { // of the former process's id
+		if f.typ != packets.PUBCOMP || m.known[f.ack.ID] == 0 { // a PUBCOMP must not free an id that is in use again
 			delete(m.used, f.ack.ID)
 			delete(m.owed, f.ack.ID)
 		}
@@ -183,7 +182,7 @@ func (m *model) answer(i int) {
 	m.ack(f.typ, f.ack.ID, f.ack.Code)
 }
 
-// cut ends the connection: of what was written the server reads a part.
+// cut ends the connection after the server has read a random part of the written packets.
 func (m *model) cut() {
 	m.take(rapid.IntRange(0, 20).Draw(m.t, "read at the end"))
 	m.up = false
@@ -220,7 +219,7 @@ func (m *model) step() {
 	}
 }
 
-// endDead ends a connection that the server has ended.
+// endDead reports the disconnect to the outbox if the server has read a poison message.
 func (m *model) endDead() {
 	if m.dead {
 		m.up, m.dead = false, false
@@ -239,7 +238,7 @@ func (m *model) skipQuietPeriod() {
 	}
 }
 
-// drain lets the server do all there is to do.
+// drain runs the server until every packet has been written, read and acked.
 func (m *model) drain() {
 	for range 10_000 {
 		if !m.up {
@@ -263,8 +262,8 @@ func (m *model) drain() {
 	m.t.Fatal("the server is never done")
 }
 
-// TestModel publishes through random servers, connections and losses: each message
-// has one receipt, and it is true.
+// TestModel publishes to a randomly behaving server. Each message must get exactly one receipt, which
+// must agree with what the server received.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) { rapid.SyncTest(rt, runModel) })
 }
@@ -298,12 +297,12 @@ func (m *model) check(i int) {
 			m.t.Fatal(what)
 		}
 	case pluginapi.ReceiptRefused:
-		if m.arrived[i] > 0 && (m.qos[i] == 2 || !m.refused[i]) { // QoS 1 may be refused when it comes again
+		if m.arrived[i] > 0 && (m.qos[i] == 2 || !m.refused[i]) { // a resent QoS 1 message may be refused
 			m.t.Fatal(what)
 		}
 	case pluginapi.ReceiptUnknown:
 		if m.qos[i] == 0 && m.arrived[i] == 0 && m.up {
-			break // given to a connection that lives
+			break // a live connection may still write it
 		}
 	default:
 		m.t.Fatal(what)

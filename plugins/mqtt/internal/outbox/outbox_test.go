@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-func TestAnswers(t *testing.T) {
+func TestAcksCompleteEachQoS(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	q0, q1, q2 := r.add(0), r.add(1), r.add(2)
@@ -25,24 +25,23 @@ func TestAnswers(t *testing.T) {
 	r.want(q1, pluginapi.ReceiptConfirmed)
 	r.ack(packets.PUBREC, 2, 0)
 	r.wantSent("PUBREL #2\n")
-	r.ack(packets.PUBREC, 2, 0) // again
+	r.ack(packets.PUBREC, 2, 0) // a duplicate PUBREC
 	r.wantSent("PUBREL #2\n")
 	r.want(q2, 0)
 	r.ack(packets.PUBCOMP, 2, 0)
 	if x := r.want(q2, pluginapi.ReceiptConfirmed); x.Unrouted {
-		t.Error("somebody reads it")
+		t.Error("got Unrouted, want a routed receipt")
 	}
-	r.ack(packets.PUBACK, 1, 0)  // late: nobody waits
-	r.ack(packets.PUBCOMP, 2, 0) // likewise
-	r.ack(packets.PUBREC, 9, 0)  // of a process that is gone
+	r.ack(packets.PUBACK, 1, 0)  // a late duplicate, which is ignored
+	r.ack(packets.PUBCOMP, 2, 0) // also ignored
+	r.ack(packets.PUBREC, 9, 0)  // meant for an earlier process
 	r.wantSent("PUBREL #9 0x92\n")
 	if n := r.o.count; n != 0 {
 		t.Errorf("%d messages are left", n)
 	}
 }
 
-// The server says that nobody has subscribed.
-func TestUnrouted(t *testing.T) {
+func TestNoSubscribersCodeMarksReceiptUnrouted(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	a, b := r.add(1), r.add(2)
@@ -51,7 +50,7 @@ func TestUnrouted(t *testing.T) {
 	r.ack(packets.PUBCOMP, 2, 0)
 	for _, i := range []int{a, b} {
 		if x := r.want(i, pluginapi.ReceiptConfirmed); !x.Unrouted {
-			t.Errorf("message %d: %+v, want that nobody reads it", i, x)
+			t.Errorf("message %d: %+v, want Unrouted", i, x)
 		}
 	}
 }
@@ -91,7 +90,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What the server says is checked before anything of a message is written.
+// The server's limits are checked before any part of a message is written.
 func TestServerLimits(t *testing.T) {
 	r := newRig(t, Config{MaxPacket: 2000})
 	r.up(Server{MaximumQoS: 1, NoRetain: true, MaxPacket: 1000})
@@ -111,7 +110,7 @@ func TestServerLimits(t *testing.T) {
 		}
 	}
 	r.wantSent("")
-	i := r.add(2, func(p *Post) { p.Copy = true }) // with what the server takes
+	i := r.add(2, func(p *Post) { p.Copy = true }) // a copy is lowered to the server's maximum QoS
 	r.wantSent("PUBLISH q1 #1 t/4\n")
 	r.ack(packets.PUBACK, 1, 0)
 	r.want(i, pluginapi.ReceiptConfirmed)
@@ -119,7 +118,7 @@ func TestServerLimits(t *testing.T) {
 	r.wantSent("PUBLISH q1 #2 t/5\n")
 }
 
-// What one server has had and the next one does not take may have arrived.
+// If the new server rejects a message that was already sent, the outcome is unknown rather than refused.
 func TestNextServersLimits(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -132,7 +131,7 @@ func TestNextServersLimits(t *testing.T) {
 	r.want(waits, pluginapi.ReceiptRefused)
 }
 
-// A link that does not write is given no more than keeps it busy.
+// The outbox hands a stalled link little more than maxBuffered bytes.
 func TestSlowLink(t *testing.T) {
 	const size = 100 << 10
 	r := newRig(t, Config{})
@@ -151,7 +150,7 @@ func TestSlowLink(t *testing.T) {
 	}
 }
 
-// No more is under way than the server takes; QoS 0 keeps its place in the order.
+// Unacked messages never exceed the server's receive maximum. QoS 0 messages do not overtake waiting ones.
 func TestReceiveMaximum(t *testing.T) {
 	r := newRig(t, Config{Window: 5})
 	r.up(Server{ReceiveMaximum: 2})
@@ -159,7 +158,7 @@ func TestReceiveMaximum(t *testing.T) {
 		r.add(q)
 	}
 	r.wantSent("PUBLISH q1 #1 t/0\nPUBLISH q2 #2 t/1\nPUBLISH q0 t/2\n")
-	r.ack(packets.PUBREC, 2, 0) // it counts until PUBCOMP
+	r.ack(packets.PUBREC, 2, 0) // the message keeps its slot until PUBCOMP
 	r.wantSent("PUBREL #2\n")
 	r.ack(packets.PUBCOMP, 2, 0)
 	r.wantSent("PUBLISH q1 #3 t/3\nPUBLISH q0 t/4\n")
@@ -173,8 +172,7 @@ func TestReceiveMaximum(t *testing.T) {
 	r.wantSent("PUBLISH q1 #4 dup t/5\n")
 }
 
-// A server that answers what was not asked loses its connection.
-func TestBreaches(t *testing.T) {
+func TestUnexpectedAckIsAProtocolError(t *testing.T) {
 	for name, do := range map[string]func(r *rig) error{
 		"PUBACK of QoS 2":  func(r *rig) error { r.add(2); return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBACK, ID: 1}) },
 		"PUBREC of QoS 1":  func(r *rig) error { r.add(1); return r.o.Ack(r.w, &packet.Ack{Type: packets.PUBREC, ID: 1}) },
@@ -184,7 +182,7 @@ func TestBreaches(t *testing.T) {
 			r.add(1)
 			r.down()
 			r.up(Server{Present: true, ReceiveMaximum: 1})
-			r.add(0) // nothing of message 0 was written, and it waits
+			r.add(0) // message 0 is still queued, and none of it was written
 			r.o.mu.Lock()
 			r.o.queue.first.given = false
 			r.o.mu.Unlock()
@@ -200,7 +198,7 @@ func TestBreaches(t *testing.T) {
 	}
 }
 
-// A server that only sends is not answered for ever.
+// A server that sends endless unexpected PUBRECs is disconnected after maxStrays of them.
 func TestStrays(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
@@ -213,7 +211,7 @@ func TestStrays(t *testing.T) {
 		r.o.Flush()
 	}
 	if err == nil || n > maxStrays+2 {
-		t.Errorf("%d are answered, then: %v", n, err)
+		t.Errorf("answered %d PUBRECs, then got: %v", n, err)
 	}
 	r.down()
 	r.up(Server{Present: true})
@@ -221,8 +219,8 @@ func TestStrays(t *testing.T) {
 	r.wantSent("PUBREL #1\nPUBREL #9 0x92\n")
 }
 
-// A PUBCOMP that tells of a failure leaves open what became of the message, but
-// where PUBREL went out again: then the answer to the first was lost.
+// A PUBCOMP with "not found" leaves the outcome unknown. After a resent PUBREL it confirms the message,
+// because it means that the first PUBCOMP was lost.
 func TestPubcompNotFound(t *testing.T) {
 	for recovered, want := range map[bool]pluginapi.ReceiptStatus{false: pluginapi.ReceiptUnknown, true: pluginapi.ReceiptConfirmed} {
 		r := newRig(t, Config{})

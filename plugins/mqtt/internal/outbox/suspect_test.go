@@ -16,19 +16,17 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Behind the third connection that ends without an answer what was sent goes out
-// one by one, and the message that is alone on those that end is given up. Then all
-// goes as before, and the same message is refused at once.
-func TestSuspect(t *testing.T) {
+// After three disconnects without an ack, the outbox sends one message at a time. It gives up the message
+// that keeps causing disconnects, sends the rest normally, and refuses identical messages.
+func TestMessageThatCausesDisconnectsIsIsolated(t *testing.T) {
 	for qos := byte(1); qos <= 2; qos++ {
 		t.Run(fmt.Sprint(qos), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { suspected(t, qos) })
+			synctest.Test(t, func(t *testing.T) { checkIsolation(t, qos) })
 		})
 	}
 }
 
-// suspected has a message of a QoS end connections.
-func suspected(t *testing.T, qos byte) {
+func checkIsolation(t *testing.T, qos byte) {
 	r := newRig(t, Config{})
 	r.up(Server{})
 	all := fmt.Sprintf("PUBLISH q1 #1%%[1]s t/0\nPUBLISH q%d #2%%[1]s t/1\nPUBLISH q1 #3%%[1]s t/2\n", qos)
@@ -71,9 +69,8 @@ func suspected(t *testing.T, qos byte) {
 	r.want(other, 0)
 }
 
-// What no connection took whole is refused, behind many: the server cannot have it.
-// That goes for QoS 0 too.
-func TestSuspectInPart(t *testing.T) {
+// A message that is never written completely is eventually refused, at any QoS. The server cannot have it.
+func TestPartlyWrittenSuspectIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for qos := range byte(3) {
 			r := newRig(t, Config{})
@@ -90,9 +87,8 @@ func TestSuspectInPart(t *testing.T) {
 	})
 }
 
-// An answer, whatever else becomes of the connection, is an acquittal. So is a
-// connection that ends before the server has seen the message.
-func TestAcquittal(t *testing.T) {
+// An ack clears the suspicion against a message. Disconnects before the message is written do not count.
+func TestAckClearsSuspicion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
@@ -105,7 +101,7 @@ func TestAcquittal(t *testing.T) {
 		}
 		end(isolateAfter + giveUpScore/strongScore - 1)
 		r.ack(packets.PUBREC, 1, 0)
-		end(giveUpScore / weakScore) // careful still, and the first behind the answer
+		end(giveUpScore / weakScore) // still one at a time, but the PUBREC has reset the score
 		r.want(i, 0)
 		r.ack(packets.PUBCOMP, 1, 0)
 		r.want(i, pluginapi.ReceiptConfirmed)
@@ -120,9 +116,8 @@ func TestAcquittal(t *testing.T) {
 	})
 }
 
-// PUBREL may be what a server ends connections at, seldom though: the server has
-// taken the message.
-func TestSuspectReleased(t *testing.T) {
+// A server may also disconnect at PUBREL. That is weak evidence, because it has accepted the message.
+func TestSuspectAwaitingPUBCOMPIsGivenUpLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
@@ -137,9 +132,9 @@ func TestSuspectReleased(t *testing.T) {
 	})
 }
 
-// A bad line costs no message, whatever it does: what it may have done is evidence
-// against none, or little.
-func TestBadLine(t *testing.T) {
+// Timeouts, resets and disconnects long after a send point to the network. They count little or not at all
+// against a message.
+func TestUnreliableNetworkCostsNoMessage(t *testing.T) {
 	for name, row := range map[string]struct {
 		end  End
 		n    int
@@ -170,8 +165,7 @@ func TestBadLine(t *testing.T) {
 	}
 }
 
-// While the server completes other handshakes, one whose PUBREL it leaves is not
-// suspected.
+// A message that awaits its PUBCOMP is not suspected while the server completes other exchanges.
 func TestSlowRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = giveUpScore + isolateAfter
@@ -191,9 +185,8 @@ func TestSlowRelease(t *testing.T) {
 	})
 }
 
-// An application's message may be published again sooner than a copy, which a host
-// tries for as long as it runs.
-func TestOutlaws(t *testing.T) {
+// A given-up message is blocked for blockTime. A copy is blocked for longer, since the host keeps retrying it.
+func TestGivenUpMessageIsBlockedForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})
 		r.up(Server{})
@@ -217,8 +210,7 @@ func TestOutlaws(t *testing.T) {
 	})
 }
 
-// A server that never answers one message, and lives, does not keep the others
-// waiting.
+// If the server stays connected but never acks the isolated message, the others go on after a timeout.
 func TestSuspectThatIsNotAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, Config{})

@@ -17,10 +17,9 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/outbox"
 )
 
-// A session that is abandoned does not wait for the answers to what it has
-// published: on another connection it would take itself from the next who begins
-// with it. One that is closed does.
-func TestAbandoned(t *testing.T) {
+// A closing session reconnects to wait for its acks. An abandoned one must not, because it would take the
+// session over from the next process with the same client id.
+func TestAbandonedSessionDoesNotReconnectForAcks(t *testing.T) {
 	b := mosquitto.Start(t, mosquitto.Config{})
 	for abandoned, want := range map[bool]struct {
 		connections int

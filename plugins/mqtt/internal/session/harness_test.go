@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// wire is a connection that keeps what is written to it.
+// wire is a fake connection that records the packets written to it.
 type wire struct {
 	mu      sync.Mutex
 	written bytes.Buffer
@@ -47,8 +47,8 @@ func (w *wire) send(p packets.Packet) bool {
 	return err == nil
 }
 
-// said are the packets since the last call, in words.
-func (w *wire) said(t *testing.T) []string {
+// sent describes the packets written since the last call.
+func (w *wire) sent(t *testing.T) []string {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -77,7 +77,7 @@ func (w *wire) said(t *testing.T) []string {
 	return out
 }
 
-// target is where messages of a filter would go.
+// target is a fake route that records the granted QoS and any failure.
 type target struct {
 	mu      sync.Mutex
 	granted []byte
@@ -96,34 +96,34 @@ func (r *target) Fail(f *core.Fault) {
 	r.failed = f
 }
 
-// all is a server that can do everything.
-var all = client.Limits{MaximumQoS: 2, Wildcards: true, Shared: true, Identifiers: true}
+// fullFeatured holds the limits of a server that supports every feature.
+var fullFeatured = client.Limits{MaximumQoS: 2, Wildcards: true, Shared: true, Identifiers: true}
 
-// desk is subscriptions with a log.
-type desk struct {
+// fixture is a set of subscriptions under test, with its log.
+type fixture struct {
 	*subscriptions
 	t      *testing.T
 	log    bytes.Buffer
-	reason string // the last reported, "" while up
+	reason string // the reason in the last link report; "" while the link is up
 }
 
-func newDesk(t *testing.T) *desk {
-	d := &desk{t: t}
+func newFixture(t *testing.T) *fixture {
+	d := &fixture{t: t}
 	d.subscriptions = newSubscriptions(slog.New(slog.NewTextHandler(&d.log, nil)), func(_ bool, reason string) { d.reason = reason })
 	t.Cleanup(func() { d.end(fault.Closed("subscribe")) })
 	return d
 }
 
-// begin starts to subscribe and returns what gets the answer.
-func (d *desk) begin(u *sub) chan *core.Fault {
+// begin calls subscribe in a goroutine, and returns a channel for its result.
+func (d *fixture) begin(u *sub) chan *core.Fault {
 	got := make(chan *core.Fault, 1)
 	go func() { got <- d.subscribe(d.t.Context(), u) }()
 	synctest.Wait()
 	return got
 }
 
-// reply answers what was asked under an identifier.
-func (d *desk) reply(id uint16, code byte) {
+// reply delivers a SUBACK with the given packet identifier and code.
+func (d *fixture) reply(id uint16, code byte) {
 	d.t.Helper()
 	if err := d.acked(packets.SUBACK, &packet.Suback{ID: id, Codes: []byte{code}}); err != nil {
 		d.t.Error(err)

@@ -15,12 +15,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// A refusal names filter and code in words. Later on, one that may pass is tried
-// again with growing pauses, and any other ends what the filter is for.
+// A refusal names the filter and the reason code. On a resubscribe, a transient refusal is retried with
+// backoff, and a permanent one fails the subscription.
 func TestSubscribeRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w, r := newDesk(t), &wire{}, &target{}
-		d.up(w, false, all)
+		d, w, r := newFixture(t), &wire{}, &target{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(jobs(), r)
 		for code, want := range map[byte]core.FaultCode{
 			0x80: core.FaultUnavailable, 0x83: core.FaultUnavailable, 0x87: core.FaultDenied, 0x8F: core.FaultInvalid, 0x91: core.FaultConflict,
@@ -38,14 +38,14 @@ func TestSubscribeRefused(t *testing.T) {
 		if f := <-got; f != nil {
 			t.Fatal(f)
 		}
-		w.said(t)
+		w.sent(t)
 		d.down()
-		d.up(w, false, all)
+		d.up(w, false, fullFeatured)
 		for range 8 {
-			w.said(t)
+			w.sent(t)
 			d.reply(a.id, packet.CodeQuota)
 			began := time.Now()
-			for len(w.said(t)) == 0 {
+			for len(w.sent(t)) == 0 {
 				time.Sleep(time.Millisecond)
 				synctest.Wait()
 			}
@@ -54,7 +54,7 @@ func TestSubscribeRefused(t *testing.T) {
 			}
 		}
 		if n := strings.Count(d.log.String(), "retrying"); n != 1 {
-			t.Errorf("told %d times: %s", n, &d.log)
+			t.Errorf("logged %d times: %s", n, &d.log)
 		}
 		if r.failed != nil {
 			t.Error(r.failed)
@@ -64,22 +64,22 @@ func TestSubscribeRefused(t *testing.T) {
 			t.Errorf("%+v", r.failed)
 		}
 		time.Sleep(time.Minute)
-		expect(t, w.said(t))
+		expect(t, w.sent(t))
 	})
 }
 
 func TestDeniedResubscribeIsRetriedAndReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w, r := newDesk(t), &wire{}, &target{}
-		d.up(w, false, all)
+		d, w, r := newFixture(t), &wire{}, &target{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(jobs(), r)
 		d.begin(a)
 		d.reply(a.id, 1)
 		d.down()
-		d.up(w, false, all)
+		d.up(w, false, fullFeatured)
 		d.reply(a.id, packet.CodeNotAuthorized)
 		d.down()
-		d.up(w, true, all) // a reconnect does not hide the refusal
+		d.up(w, true, fullFeatured) // a reconnect does not hide the refusal
 		if !strings.Contains(d.reason, "not authorized (0x87); allow the user") {
 			t.Errorf("got reason %q", d.reason)
 		}
@@ -93,50 +93,49 @@ func TestDeniedResubscribeIsRetriedAndReported(t *testing.T) {
 	})
 }
 
-// A pause ends with its connection: the next one is asked at once.
-func TestPauseEndsWithItsConnection(t *testing.T) {
+func TestReconnectSkipsTheSubscribeBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
-		d.up(w, false, all)
+		d, w := newFixture(t), &wire{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(jobs(), &target{})
 		got := d.begin(a)
 		d.reply(a.id, 1)
 		<-got
 		d.down()
-		d.up(w, false, all)
-		w.said(t)
+		d.up(w, false, fullFeatured)
+		w.sent(t)
 		d.reply(a.id, packet.CodeQuota)
-		expect(t, w.said(t))
+		expect(t, w.sent(t))
 		d.down()
-		d.up(w, true, all)
-		expect(t, w.said(t), "65282: "+askJobs)
-		d.reply(65282, 2) // more than was asked for, which is not there
+		d.up(w, true, fullFeatured)
+		expect(t, w.sent(t), "65282: "+askJobs)
+		d.reply(65282, 2) // a grant above the requested QoS is capped
 		if qos := d.qos(a); qos != 1 {
 			t.Errorf("QoS %d", qos)
 		}
 		d.down()
-		d.up(w, false, all)
-		expect(t, w.said(t), "65283: "+askJobs)
-		d.reply(65283, packet.CodeQuota) // pauses begin anew, and are told of anew
+		d.up(w, false, fullFeatured)
+		expect(t, w.sent(t), "65283: "+askJobs)
+		d.reply(65283, packet.CodeQuota) // the backoff restarts, and is logged again
 		time.Sleep(firstPause)
 		synctest.Wait()
-		expect(t, w.said(t), "65284: "+askJobs)
+		expect(t, w.sent(t), "65284: "+askJobs)
 		if n := strings.Count(d.log.String(), "retrying"); n != 2 {
-			t.Errorf("told %d times: %s", n, &d.log)
+			t.Errorf("logged %d times: %s", n, &d.log)
 		}
 		d.reply(65284, packet.CodeQuota)
-		d.unsubscribe(a) // which the server does not have
+		d.unsubscribe(a) // sends nothing, because the server refused the filter
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		expect(t, w.said(t))
+		expect(t, w.sent(t))
 	})
 }
 
-// What is granted less is said, and is all that is asked for from then on.
+// A lower granted QoS is logged, and later SUBSCRIBEs request only that QoS.
 func TestSubscribeGrantedLess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w, r := newDesk(t), &wire{}, &target{}
-		d.up(w, false, all)
+		d, w, r := newFixture(t), &wire{}, &target{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(group(), r)
 		got := d.begin(a)
 		d.reply(a.id, 0)
@@ -146,47 +145,47 @@ func TestSubscribeGrantedLess(t *testing.T) {
 		if log := d.log.String(); !strings.Contains(log, "level=WARN") || !strings.Contains(log, "$share/workers/jobs") || !strings.Contains(log, "asked=2 granted=0") {
 			t.Errorf("log %s", log)
 		}
-		w.said(t)
+		w.sent(t)
 		d.down()
-		d.up(w, false, all)
-		if said := w.said(t); len(said) != 1 || !strings.Contains(said[0], "QoS 0") {
-			t.Error(said)
+		d.up(w, false, fullFeatured)
+		if sent := w.sent(t); len(sent) != 1 || !strings.Contains(sent[0], "QoS 0") {
+			t.Error(sent)
 		}
 	})
 }
 
-// Filters that overlap cannot be told apart without identifiers: the refusal names
-// both. What a server lacks is not asked for.
+// Without subscription identifiers, overlapping filters are refused with an error that names both. Filters
+// that need another feature the server lacks are also refused without a SUBSCRIBE.
 func TestSubscribeOverlapping(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		limits client.Limits
 		other  Filter
 		f      Filter
-		words  string // of the refusal, "" = none
+		words  string // expected in the refusal; "" means no refusal
 	}{
 		{"overlapping", client.Limits{Wildcards: true, Shared: true}, Filter{Name: "a/b"}, Filter{Name: "a/+", QoS: 1}, `"a/+"; "a/b"; subscription identifiers; connection`},
 		{"with a group", client.Limits{Wildcards: true, Shared: true}, Filter{Name: "a", Group: "g"}, Filter{Name: "a", QoS: 1}, `"a"; "$share/g/a"`},
 		{"apart", client.Limits{Wildcards: true, Shared: true}, Filter{Name: "a/b"}, Filter{Name: "b/+", QoS: 1}, ""},
-		{"with identifiers", all, Filter{Name: "a/b"}, Filter{Name: "a/+", QoS: 1}, ""},
+		{"with identifiers", fullFeatured, Filter{Name: "a/b"}, Filter{Name: "a/+", QoS: 1}, ""},
 		{"no groups", client.Limits{Wildcards: true, Identifiers: true}, Filter{Name: "b"}, Filter{Name: "a", Group: "g", QoS: 1}, `"$share/g/a"; shared subscriptions not supported; group`},
 		{"no wildcards", client.Limits{Shared: true, Identifiers: true}, Filter{Name: "b"}, Filter{Name: "a/#", QoS: 1}, `"a/#"; wildcard subscriptions not supported`},
 		{"no wildcards needed", client.Limits{}, Filter{Name: "b"}, Filter{Name: "a", QoS: 1}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				d, w := newDesk(t), &wire{}
+				d, w := newFixture(t), &wire{}
 				d.up(w, false, tt.limits)
 				d.declare(tt.other, &target{})
 				u := d.declare(tt.f, &target{})
 				got := d.begin(u)
 				if tt.words == "" {
-					said := w.said(t)
-					if len(said) != 1 {
-						t.Fatal("it was not asked for")
+					sent := w.sent(t)
+					if len(sent) != 1 {
+						t.Fatal("want exactly one SUBSCRIBE")
 					}
-					if without := strings.Contains(said[0], " as 0,"); without == tt.limits.Identifiers {
-						t.Error(said)
+					if without := strings.Contains(sent[0], " as 0,"); without == tt.limits.Identifiers {
+						t.Error(sent)
 					}
 					d.reply(u.id, 1)
 					if f := <-got; f != nil {
@@ -195,7 +194,7 @@ func TestSubscribeOverlapping(t *testing.T) {
 					return
 				}
 				f := <-got
-				expect(t, w.said(t))
+				expect(t, w.sent(t))
 				for word := range strings.SplitSeq(tt.words, "; ") {
 					if f == nil || f.Code != core.FaultUnsupported || !strings.Contains(f.Message+f.Diagnostics[0].Fix, word) {
 						t.Errorf("got %+v, which lacks %q", f, word)
@@ -206,12 +205,11 @@ func TestSubscribeOverlapping(t *testing.T) {
 	}
 }
 
-// A server that takes the place of another one and has no identifiers ends what
-// overlaps.
+// After a reconnect to a server without subscription identifiers, overlapping subscriptions fail.
 func TestSubscribeLosesIdentifiers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w, r := newDesk(t), &wire{}, &target{}
-		d.up(w, false, all)
+		d, w, r := newFixture(t), &wire{}, &target{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(Filter{Name: "a/b"}, r)
 		b := d.declare(Filter{Name: "a/+"}, &target{})
 		for _, u := range []*sub{a, b} {
@@ -219,10 +217,10 @@ func TestSubscribeLosesIdentifiers(t *testing.T) {
 			d.reply(u.id, 0)
 			<-got
 		}
-		w.said(t)
+		w.sent(t)
 		d.down()
 		d.up(w, false, client.Limits{Wildcards: true, Shared: true})
-		expect(t, w.said(t))
+		expect(t, w.sent(t))
 		if r.failed == nil || r.failed.Code != core.FaultUnsupported {
 			t.Errorf("%+v", r.failed)
 		}
@@ -231,10 +229,10 @@ func TestSubscribeLosesIdentifiers(t *testing.T) {
 
 func TestSubscribeStaysWithinMaximumQoS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w, limits := newDesk(t), &wire{}, all
+		d, w, limits := newFixture(t), &wire{}, fullFeatured
 		limits.MaximumQoS = 1
 		d.up(w, false, limits)
 		d.begin(d.declare(group(), &target{}))
-		expect(t, w.said(t), "65280: "+strings.Replace(askGroup, "QoS 2", "QoS 1", 1))
+		expect(t, w.sent(t), "65280: "+strings.Replace(askGroup, "QoS 2", "QoS 1", 1))
 	})
 }

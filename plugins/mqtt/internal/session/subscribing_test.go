@@ -16,16 +16,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// Each filter has a packet of its own with its identifier; a second subscriber of
-// one that is granted asks nothing.
+// Each filter gets its own SUBSCRIBE and identifier. A second subscriber to a granted filter sends nothing.
 func TestSubscribeSendsOnePacketPerFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
+		d, w := newFixture(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})
 		first, second := d.begin(a), d.begin(a) // both wait for a connection
-		d.up(w, true, all)
+		d.up(w, true, fullFeatured)
 		other := d.begin(b)
-		expect(t, w.said(t), "65280: "+askJobs, "65281: "+askGroup)
+		expect(t, w.sent(t), "65280: "+askJobs, "65281: "+askGroup)
 		d.reply(65280, 1)
 		d.reply(65281, 2)
 		for _, got := range []chan *core.Fault{first, second, other, d.begin(a)} {
@@ -33,51 +32,48 @@ func TestSubscribeSendsOnePacketPerFilter(t *testing.T) {
 				t.Error(f)
 			}
 		}
-		expect(t, w.said(t))
+		expect(t, w.sent(t))
 	})
 }
 
-// Without a session all that was subscribed to is asked for again, at once; a
-// resumed one has it.
-func TestSubscribeAgain(t *testing.T) {
+func TestResubscribesOnlyIfSessionIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
+		d, w := newFixture(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})
-		d.up(w, false, all)
-		expect(t, w.said(t)) // nobody has asked yet
+		d.up(w, false, fullFeatured)
+		expect(t, w.sent(t)) // declare alone sends nothing
 		got := d.begin(a)
 		d.reply(65280, 1)
 		<-got
-		w.said(t)
+		w.sent(t)
 		d.down()
-		d.up(w, true, all)
-		expect(t, w.said(t))
+		d.up(w, true, fullFeatured)
+		expect(t, w.sent(t))
 		waits := d.begin(b)
-		expect(t, w.said(t), "65281: "+askGroup)
-		d.down() // before the answer
-		d.up(w, true, all)
-		expect(t, w.said(t), "65282: "+askGroup)
+		expect(t, w.sent(t), "65281: "+askGroup)
+		d.down() // before the SUBACK
+		d.up(w, true, fullFeatured)
+		expect(t, w.sent(t), "65282: "+askGroup)
 		if err := d.acked(packets.SUBACK, &packet.Suback{ID: 65281, Codes: []byte{2}}); err == nil {
-			t.Error("an answer to what another connection was asked is taken")
+			t.Error("accepted a SUBACK for a SUBSCRIBE of an earlier connection")
 		}
 		d.reply(65282, 2)
 		if f := <-waits; f != nil {
 			t.Error(f)
 		}
 		d.down()
-		d.up(w, false, all)
-		expect(t, w.said(t), "65283: "+askJobs, "65284: "+askGroup)
-		if f := <-d.begin(a); f != nil { // known to be granted, and being asked for again
+		d.up(w, false, fullFeatured)
+		expect(t, w.sent(t), "65283: "+askJobs, "65284: "+askGroup)
+		if f := <-d.begin(a); f != nil { // a was granted before, so this does not wait for the new SUBACK
 			t.Error(f)
 		}
 	})
 }
 
-// The answer to a SUBSCRIBE that was taken back is not that to the next one.
-func TestAnswerToWhatWasTakenBack(t *testing.T) {
+func TestSubackOfACanceledSubscribeDoesNotGrantTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
-		d.up(w, false, all)
+		d, w := newFixture(t), &wire{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(jobs(), &target{})
 		first := d.begin(a)
 		d.reply(65280, 1)
@@ -87,13 +83,13 @@ func TestAnswerToWhatWasTakenBack(t *testing.T) {
 		d.unsubscribe(a)
 		<-second
 		third, beside := d.begin(a), d.begin(a)
-		expect(t, w.said(t), "65280: "+askJobs, "65281: unsubscribe jobs", "65282: "+askJobs, "65283: unsubscribe jobs", "65284: "+askJobs)
+		expect(t, w.sent(t), "65280: "+askJobs, "65281: unsubscribe jobs", "65282: "+askJobs, "65283: unsubscribe jobs", "65284: "+askJobs)
 		d.reply(65282, 1)
 		select {
 		case f := <-third:
-			t.Errorf("it is granted before its answer: %v", f)
+			t.Errorf("subscribe returned before its SUBACK: %v", f)
 		case f := <-beside:
-			t.Errorf("it is granted before its answer: %v", f)
+			t.Errorf("subscribe returned before its SUBACK: %v", f)
 		default:
 		}
 		d.reply(65284, packet.CodeNotAuthorized)
@@ -105,49 +101,48 @@ func TestAnswerToWhatWasTakenBack(t *testing.T) {
 	})
 }
 
-// Who stops waiting is told so; what was asked for can be taken back.
+// unsubscribe works before the SUBSCRIBE is sent, while it awaits its SUBACK, and after the grant.
 func TestUnsubscribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
+		d, w := newFixture(t), &wire{}
 		a := d.declare(jobs(), &target{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if f := d.subscribe(ctx, a); f == nil || f.Code != core.FaultTimeout || !f.Transient {
 			t.Errorf("without a connection: %v", f)
 		}
-		d.unsubscribe(a) // before it was asked for
-		d.up(w, false, all)
-		expect(t, w.said(t))
+		d.unsubscribe(a) // before the SUBSCRIBE is sent
+		d.up(w, false, fullFeatured)
+		expect(t, w.sent(t))
 		got := d.begin(a)
-		d.unsubscribe(a) // before the answer
+		d.unsubscribe(a) // before the SUBACK
 		if f := <-got; f == nil {
-			t.Error("who waited was told that it is granted")
+			t.Error("subscribe succeeded after unsubscribe")
 		}
-		expect(t, w.said(t), "65280: "+askJobs, "65281: unsubscribe jobs")
-		d.reply(65280, 1) // of what is not wanted any more
+		expect(t, w.sent(t), "65280: "+askJobs, "65281: unsubscribe jobs")
+		d.reply(65280, 1) // the late SUBACK of the canceled SUBSCRIBE
 		if err := d.acked(packets.UNSUBACK, &packet.Suback{ID: 65281, Codes: []byte{0}}); err != nil {
 			t.Error(err)
 		}
 		got = d.begin(a)
-		expect(t, w.said(t), "65282: "+askJobs)
+		expect(t, w.sent(t), "65282: "+askJobs)
 		d.reply(65282, 1)
 		if f := <-got; f != nil {
 			t.Error(f)
 		}
 		d.unsubscribe(a)
 		d.unsubscribe(a)
-		expect(t, w.said(t), "65283: unsubscribe jobs")
+		expect(t, w.sent(t), "65283: unsubscribe jobs")
 		d.down()
-		d.up(w, false, all)
-		expect(t, w.said(t))
+		d.up(w, false, fullFeatured)
+		expect(t, w.sent(t))
 	})
 }
 
-// Answers to nothing that was asked end the connection.
-func TestStrangeAnswers(t *testing.T) {
+func TestUnexpectedSubackIsAProtocolError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
-		d.up(w, false, all)
+		d, w := newFixture(t), &wire{}
+		d.up(w, false, fullFeatured)
 		a := d.declare(jobs(), &target{})
 		got := d.begin(a)
 		for _, s := range []struct {
@@ -160,7 +155,7 @@ func TestStrangeAnswers(t *testing.T) {
 			{packets.UNSUBACK, packet.Suback{ID: a.id, Codes: []byte{0}}},
 		} {
 			if _, ok := errors.AsType[*packet.ProtocolError](d.acked(s.typ, &s.a)); !ok {
-				t.Errorf("%s %+v was taken", packet.Name(s.typ), s.a)
+				t.Errorf("%s %+v was accepted", packet.Name(s.typ), s.a)
 			}
 		}
 		d.reply(a.id, 1)
@@ -170,10 +165,9 @@ func TestStrangeAnswers(t *testing.T) {
 	})
 }
 
-// The end of all is told to who waits, and to who comes later.
-func TestSubscriptionsEnd(t *testing.T) {
+func TestEndFailsPendingAndLaterSubscribes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := newDesk(t)
+		d := newFixture(t)
 		a := d.declare(jobs(), &target{})
 		got := d.begin(a)
 		why := &core.Fault{Code: core.FaultDenied, Message: "banned"}
@@ -186,24 +180,24 @@ func TestSubscriptionsEnd(t *testing.T) {
 	})
 }
 
-// More filters than there are packet identifiers are asked for as answers come.
+// With more filters than packet identifiers, further SUBSCRIBEs are sent as SUBACKs free the identifiers.
 func TestManyFilters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, w := newDesk(t), &wire{}
+		d, w := newFixture(t), &wire{}
 		const n = 600
 		var answers []chan *core.Fault
 		for i := range n {
 			answers = append(answers, d.begin(d.declare(Filter{Name: fmt.Sprint("t", i), QoS: 1}, &target{})))
 		}
-		d.up(w, false, all)
+		d.up(w, false, fullFeatured)
 		asked := 0
 		for asked < n {
-			said := w.said(t)
-			if len(said) == 0 || asked == 0 && len(said) != lastID-firstID+1 {
-				t.Fatalf("%d asked, %d more", asked, len(said))
+			sent := w.sent(t)
+			if len(sent) == 0 || asked == 0 && len(sent) != lastID-firstID+1 {
+				t.Fatalf("%d asked, %d more", asked, len(sent))
 			}
-			asked += len(said)
-			for _, s := range said {
+			asked += len(sent)
+			for _, s := range sent {
 				var id uint16
 				if _, err := fmt.Sscanf(s, "%d:", &id); err != nil || id < firstID {
 					t.Fatal(s, err)

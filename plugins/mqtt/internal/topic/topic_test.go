@@ -17,8 +17,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// checked tests one rule: the words of each name's refusal, "" = none.
-func checked(t *testing.T, check func(string) *core.Diagnostic, names map[string]string) {
+// expectDiagnostics runs check on each name. The map holds the expected error text, or "" for a valid name.
+func expectDiagnostics(t *testing.T, check func(string) *core.Diagnostic, names map[string]string) {
 	t.Helper()
 	for name, words := range names {
 		d := check(name)
@@ -30,37 +30,37 @@ func checked(t *testing.T, check func(string) *core.Diagnostic, names map[string
 
 var long = strings.Repeat("l", topic.Max)
 
-// Topics have no wildcards and are text (4.7).
+// A topic must be valid text without wildcards (MQTT 5, section 4.7).
 func TestCheckTopic(t *testing.T) {
-	checked(t, topic.CheckTopic, map[string]string{
+	expectDiagnostics(t, topic.CheckTopic, map[string]string{
 		"orders": "", "/": "", "a//b": "", " ": "", "größe/日本": "", "$SYS/x": "", "$shared": "", "$share": "", long: "",
 		"": "is empty", long + "l": "has 65536 bytes, the limit is 65535", "a\xff": "is not UTF-8", "a\x00": "null character",
 		"a/+": "the topic \"a/+\" has the wildcard '+'", "a#": "the wildcard '#'", "a\n": "control character U+000A", "\u009f": "control character U+009F",
 		"\ufdef": "non-character U+FDEF", "\uffff": "non-character U+FFFF", "$share/g/a": "begins with $share/", "$share/": "begins with $share/",
 	})
-	checked(t, topic.CheckDelivered, map[string]string{
+	expectDiagnostics(t, topic.CheckDelivered, map[string]string{
 		"a\n": "", "\uffff": "", "a": "", "": "is empty", "a/+": "wildcard", "a\x00": "null character", "$share/g/a": "begins with $share/", "\xff": "UTF-8",
 	})
 }
 
-// Filters have whole levels of wildcards, # at the end alone (4.7.1).
+// A wildcard must fill a whole level, and # must come last (MQTT 5, section 4.7.1).
 func TestCheckFilter(t *testing.T) {
-	checked(t, topic.CheckFilter, map[string]string{
+	expectDiagnostics(t, topic.CheckFilter, map[string]string{
 		"#": "", "+": "", "a/#": "", "+/+": "", "/+": "", "+/": "", "a/+/b/#": "", "a": "", "$SYS/#": "", "+//#": "",
 		"": "is empty", "a#": "only a part of a level", "a/b+/c": "only a part of a level", "++": "only a part", "#/a": "has # before its end", "a/#/": "has # before its end",
 		"##": "only a part", "a/#/#": "has # before", "a/+\t": "control character", "a\t/+": "control character", "$share/g/#": "begins with $share/", long + "l": "65536 bytes", "\xff/#": "UTF-8",
 	})
 }
 
-// Groups have no slash and no wildcard (4.8.2).
+// A group name must not contain a slash or a wildcard (MQTT 5, section 4.8.2).
 func TestCheckGroup(t *testing.T) {
-	checked(t, topic.CheckGroup, map[string]string{
+	expectDiagnostics(t, topic.CheckGroup, map[string]string{
 		"g": "", "workers-1": "", "$x": "", "größe": "",
 		"": "is empty", "a/b": "the character '/'", "a+": "the character '+'", "#": "the character '#'", "a\n": "control character", "\xff": "UTF-8",
 	})
 }
 
-// The identifiers are RustStream's, and all are ones of the standard.
+// Subscription identifiers must equal RustStream's, and lie in the range that MQTT allows.
 func TestIdentifier(t *testing.T) {
 	for wire, want := range map[string]uint32{
 		topic.Wire("orders", ""):              31745138,
@@ -82,7 +82,7 @@ func TestIdentifier(t *testing.T) {
 	}
 }
 
-// The examples of the standard (4.7.1 to 4.7.3).
+// The cases include the examples in MQTT 5, sections 4.7.1 to 4.7.3.
 func TestMatches(t *testing.T) {
 	for filter, topics := range map[string]map[string]bool{
 		"sport/tennis/player1/#": {"sport/tennis/player1": true, "sport/tennis/player1/ranking": true, "sport/tennis/player1/score/wimbledon": true, "sport/tennis/player2": false, "sport/tennis/player11": false},
@@ -112,7 +112,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-// matches is the rule level by level, as slowly as one likes.
+// matches is a simple, slow reference implementation of topic.Matches.
 func matches(filter, name []string) bool {
 	switch {
 	case len(filter) == 1 && filter[0] == "#":
@@ -125,7 +125,7 @@ func matches(filter, name []string) bool {
 	return matches(filter[1:], name[1:])
 }
 
-// Few levels of few letters find every corner.
+// Short names from a small alphabet collide often, which exercises the edge cases.
 var (
 	drawnTopic  = rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "", "$a"}), 1, 4), func(l []string) string { return strings.Join(l, "/") })
 	drawnFilter = rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "", "$a", "+", "+", "#"}), 1, 4), func(l []string) string {
@@ -136,7 +136,7 @@ var (
 	})
 )
 
-// Matches is the rule, and takes no memory.
+// Matches agrees with the reference implementation, and does not allocate.
 func TestMatchesProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		filter, name := drawnFilter.Draw(t, "filter"), drawnTopic.Draw(t, "topic")
@@ -155,7 +155,7 @@ func TestMatchesProperty(t *testing.T) {
 	}
 }
 
-// Overlap says whether some topic is matched by both, tried over all short ones.
+// Overlap agrees with a brute-force search for a short topic that matches both filters.
 func TestOverlapProperty(t *testing.T) {
 	var all []string
 	levels := []string{"", "a", "b", "$a", "x"}
@@ -181,12 +181,12 @@ func TestOverlapProperty(t *testing.T) {
 			t.Errorf("%q and %q overlap: %v", a, b, got)
 		}
 		if topic.Overlap(a, b) != topic.Overlap(b, a) {
-			t.Error("not the same the other way round")
+			t.Error("Overlap is not symmetric")
 		}
 	})
 }
 
-// A table finds what Matches says, after values were taken out as well.
+// Table.Match agrees with Matches, including after removals.
 func TestTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table topic.Table[int]
