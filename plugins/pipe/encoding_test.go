@@ -22,7 +22,7 @@ func inUTF16(order binary.ByteOrder, text string) string {
 }
 
 func TestWindowsTextReadsLikeAnyOther(t *testing.T) {
-	const first, second = `{"id":1}`, "café 😀 \u010a" // the last character holds a newline byte in UTF-16
+	const first, second = `{"id":1}`, "café 😀 \u010a" // the last character's UTF-16 encoding contains the byte \n
 	const windows = "\ufeff" + first + "\r\n" + second + "\r\n"
 	for name, in := range map[string]string{
 		"UTF-8":              windows,
@@ -34,7 +34,7 @@ func TestWindowsTextReadsLikeAnyOther(t *testing.T) {
 			b := open(t, settings.Settings{PlainInput: plain})
 			s := b.subscribe("k")
 			b.feed(in)
-			ds, _ := b.toEnd(s)
+			ds, _ := b.receiveToEOF(s)
 			if len(ds) != 2 || string(ds[0].Message.Payload) != first || string(ds[1].Message.Payload) != second {
 				t.Errorf("%s, plain_input %v: got %q", name, plain, servicetest.Texts(ds))
 			}
@@ -46,7 +46,7 @@ func TestBinaryInputKeepsBytes(t *testing.T) {
 	b := open(t, settings.Settings{PlainInput: true, BinaryInput: true})
 	s := b.subscribe("k")
 	b.feed("\xff\xfea\r\n\ufeffb\n")
-	ds, _ := b.toEnd(s)
+	ds, _ := b.receiveToEOF(s)
 	if diff := cmp.Diff([]string{"k \xff\xfea\r", "k \ufeffb"}, servicetest.Texts(ds)); diff != "" {
 		t.Error(diff)
 	}
@@ -71,7 +71,7 @@ func TestCRLineEndingsWarn(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	b.feed("a\rb\r")
-	b.toEnd(s)
+	b.receiveToEOF(s)
 	b.warnedOnce("CR line endings")
 }
 
@@ -79,7 +79,7 @@ func TestSkippedLinesAreCountedWithAHint(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	b.feed("[INFO] started\n[k] x\n[WARN] late\n")
-	b.toEnd(s)
+	b.receiveToEOF(s)
 	b.end()
 	b.warnedOnce("set plain_input")
 	b.warnedOnce("lines=3 lost=0 other_keys=2")

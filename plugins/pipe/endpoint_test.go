@@ -63,7 +63,7 @@ func TestConfigureNeedsStdio(t *testing.T) {
 	}
 }
 
-// Only with loopback does a subscription have an address that copies return to.
+// A subscription has an address for its retry copies only if loopback is on.
 func TestInspect(t *testing.T) {
 	usage := pluginapi.Usage{
 		Registrations: []pluginapi.Registration{{ID: 0, Name: "orders"}, {ID: 1, Name: "dead"}, {ID: 2, Name: "orders"}},
@@ -138,9 +138,8 @@ func TestSubscribeRefusesABadKey(t *testing.T) {
 	}
 }
 
-// What Inspect says keeps to what Describe promises, as the SDK checks it, under
-// every combination of settings.
-func TestInspectKeepsToDescribe(t *testing.T) {
+// For every combination of settings, the SDK must find Inspect's capabilities within Describe's ceilings.
+func TestInspectStaysWithinTheCeilings(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -32,13 +32,13 @@ var sampleTime = time.Date(2026, 11, 30, 2, 26, 30, 999, time.UTC)
 // output.
 type fixture struct {
 	t    *testing.T
-	ctx  context.Context //nolint:containedctx // of the test
+	ctx  context.Context //nolint:containedctx // bounds the test's calls
 	conn pluginapi.Conn
-	in   *os.File // what the endpoint reads is written here
-	out  *output  // what it has printed
+	in   *os.File // the write end of the endpoint's input
+	out  *output  // the endpoint's output
 	log  *servicetest.Log
 	lost pluginapi.LossCounter
-	end  func() // closes the endpoint, once
+	end  func() // closes the endpoint; safe to call twice
 }
 
 // output collects the printed lines.
@@ -81,7 +81,7 @@ func (o *output) collect() {
 	}
 }
 
-// openOn connects an endpoint that prints to out, which is closed.
+// openOn connects an endpoint that prints to out. It takes ownership of out and closes it.
 func openOn(t *testing.T, set settings.Settings, out *os.File) *fixture {
 	t.Helper()
 	inR, inW, err := os.Pipe()
@@ -200,8 +200,8 @@ func release(s pluginapi.Subscription, ds []pluginapi.Delivery) {
 	s.(pluginapi.Releaser).Release(hs)
 }
 
-// toEnd is like all, but expects the input to end.
-func (b *fixture) toEnd(s pluginapi.Subscription) ([]pluginapi.Delivery, []pluginapi.Report) {
+// receiveToEOF is like all, but expects the input to end.
+func (b *fixture) receiveToEOF(s pluginapi.Subscription) ([]pluginapi.Delivery, []pluginapi.Report) {
 	b.t.Helper()
 	ds, rs, _, err := b.all(s)
 	if !errors.Is(err, io.EOF) {

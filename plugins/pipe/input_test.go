@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// The lines of RustStream, read back.
+// testdata/stdio.txt holds lines that RustStream printed.
 func TestReadsTheSample(t *testing.T) {
 	sample, err := os.ReadFile("testdata/stdio.txt")
 	if err != nil {
@@ -29,7 +29,7 @@ func TestReadsTheSample(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("orders")
 	b.feed(string(sample))
-	ds, rs := b.toEnd(s)
+	ds, rs := b.receiveToEOF(s)
 	want := []string{
 		"orders hello 0 stream-sequence=0",
 		"orders hello 1 stream-sequence=1",
@@ -49,7 +49,7 @@ func TestReadsTheSample(t *testing.T) {
 	}
 }
 
-// The forms of a line that RustStream accepts.
+// Every form of line that RustStream accepts must parse here too.
 func TestLineForms(t *testing.T) {
 	for _, tt := range []struct {
 		name, in, want string
@@ -59,7 +59,7 @@ func TestLineForms(t *testing.T) {
 		{"time, key, sequence, shard", "[2026-11-30T02:26:30.123 | orders | 8 | 2] x", "orders x stream-sequence=8"},
 		{"no blanks", "[orders|7]x", "orders x stream-sequence=7"},
 		{"a plus and zeros", "[orders | +007] x", "orders x stream-sequence=7"},
-		{"blanks before and behind", "[ orders ]  \t x \t", "orders x \t stream-sequence=0"},
+		{"blanks before and after", "[ orders ]  \t x \t", "orders x \t stream-sequence=0"},
 		{"an empty payload", "[orders]", "orders  stream-sequence=0"},
 		{"bars and brackets in the payload", "[orders] a | b ] [c]", "orders a | b ] [c] stream-sequence=0"},
 		{"CRLF", "[orders] x\r", "orders x stream-sequence=0"},
@@ -72,10 +72,10 @@ func TestLineForms(t *testing.T) {
 		{"empty brackets", "[] x", "broadcast [] x stream-sequence=0"},
 		{"brackets further on", " [orders] x", "broadcast  [orders] x stream-sequence=0"},
 		{"JSON object", `{"a": [1]}`, `broadcast {"a": [1]} stream-sequence=0`},
-		{"a mark before brackets, first line", "\xef\xbb\xbf[orders] x", "orders x stream-sequence=0"},
-		{"a mark before a payload", "\xef\xbb\xbfx", "broadcast x stream-sequence=0"},
+		{"a BOM before brackets, first line", "\xef\xbb\xbf[orders] x", "orders x stream-sequence=0"},
+		{"a BOM before a payload", "\xef\xbb\xbfx", "broadcast x stream-sequence=0"},
 		{"an envelope without brackets", "rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9", `broadcast {"id":7} x-tenant=acme stream-sequence=0`},
-		{"an envelope that is none", "[orders] rs1:?", "orders rs1:? stream-sequence=0"},
+		{"a malformed envelope", "[orders] rs1:?", "orders rs1:? stream-sequence=0"},
 		{"a sequence in the envelope is overwritten", "[orders | 5] rs1:AAAAL3N0cmVhbS1zZXF1ZW5jZTogMQp4LXJ1c3RzdHJlYW0tcmV0cnktY291bnQ6IDEKeyJpZCI6N30=",
 			`orders {"id":7} stream-sequence=5 x-ruststream-retry-count=1`},
 	} {
@@ -83,7 +83,7 @@ func TestLineForms(t *testing.T) {
 			b := open(t, settings.Settings{})
 			s := b.subscribe("orders")
 			b.feed(tt.in + "\n")
-			ds, rs := b.toEnd(s)
+			ds, rs := b.receiveToEOF(s)
 			if diff := cmp.Diff([]string{tt.want}, servicetest.Texts(ds)); diff != "" {
 				t.Error(diff)
 			}
@@ -94,8 +94,8 @@ func TestLineForms(t *testing.T) {
 	}
 }
 
-// A malformed line is reported with its number and reason,
-// and the next line is read. The counters add up to the number of lines.
+// A malformed line is reported with its number and reason, and reading continues. The final log line
+// accounts for every input line.
 func TestBadLines(t *testing.T) {
 	bad := []string{
 		`["a"]`, `[1,2]`, `[Jan 1, 2022] x`, `[ ] x`, `[orders | x] y`, `[orders | 1 | 2 | 3] y`, `[orders | ] y`,
@@ -105,7 +105,7 @@ func TestBadLines(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("orders")
 	b.feed("[orders] first\n" + strings.Join(bad, "\n") + "\n[other] z\n[orders] last\n")
-	ds, rs := b.toEnd(s)
+	ds, rs := b.receiveToEOF(s)
 	if diff := cmp.Diff([]string{"orders first stream-sequence=0", "orders last stream-sequence=1"}, servicetest.Texts(ds)); diff != "" {
 		t.Error(diff)
 	}
@@ -132,7 +132,7 @@ func TestSequences(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("a")
 	b.feed("[a] 0\n[a] 1\n[other] x\nall\n[a | 7] 7\n[a] 7 again\n[a] 8\n[a | 3 | 1] shard\nall\n")
-	ds, _ := b.toEnd(s)
+	ds, _ := b.receiveToEOF(s)
 	want := []string{
 		"a 0 stream-sequence=0", "a 1 stream-sequence=1", "broadcast all stream-sequence=0",
 		"a 7 stream-sequence=7", "a 7 again stream-sequence=7", "a 8 stream-sequence=8",
@@ -143,8 +143,7 @@ func TestSequences(t *testing.T) {
 	}
 }
 
-// A line without a key reaches every subscription, other keys only
-// their own.
+// A line without a key reaches every subscription. A line with a key reaches only that key's subscriptions.
 func TestSubscriptionsShareTheReader(t *testing.T) {
 	b := open(t, settings.Settings{})
 	keys := []string{"a", "b", "a"}
@@ -173,7 +172,7 @@ func TestPlainInput(t *testing.T) {
 	b := open(t, settings.Settings{PlainInput: true})
 	s := b.subscribe("words")
 	b.feed("[\"a\"]\n[words] x\n\n rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9\r\n\xff")
-	ds, rs := b.toEnd(s)
+	ds, rs := b.receiveToEOF(s)
 	want := []string{"words [\"a\"]", "words [words] x", "words ", "words  rs1:AAAAD3gtdGVuYW50OiBhY21lCnsiaWQiOjd9", "words \xff"}
 	if diff := cmp.Diff(want, servicetest.Texts(ds)); diff != "" {
 		t.Error(diff)
@@ -183,7 +182,7 @@ func TestPlainInput(t *testing.T) {
 	}
 }
 
-// Lines of any length up to the limit.
+// Lines longer than the read buffer arrive whole.
 func TestLongLines(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
@@ -195,7 +194,7 @@ func TestLongLines(t *testing.T) {
 		fmt.Fprintf(&in, "[k] %s\n", payload(i))
 	}
 	b.feedAll(in.String())
-	ds, _ := b.toEnd(s)
+	ds, _ := b.receiveToEOF(s)
 	if len(ds) != 10 {
 		t.Fatalf("%d deliveries", len(ds))
 	}
@@ -206,35 +205,32 @@ func TestLongLines(t *testing.T) {
 	}
 }
 
-// The last line needs no line break.
 func TestLastLineWithoutNewline(t *testing.T) {
 	for in, want := range map[string]int{"[k] 1\n[k] 2\n[k] 3": 3, "[k] 1\n": 1, "": 0, "\n": 1, "x": 1} {
 		b := open(t, settings.Settings{})
 		s := b.subscribe("k")
 		b.feed(in)
-		if ds, _ := b.toEnd(s); len(ds) != want {
+		if ds, _ := b.receiveToEOF(s); len(ds) != want {
 			t.Errorf("%q: %d deliveries, want %d", in, len(ds), want)
 		}
 	}
 }
 
-// The end of the input ends every subscription, also one that is
-// asked for nothing.
+// The end of the input ends every subscription, including one that has no credit.
 func TestEndOfInput(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s, idle := b.subscribe("k"), b.subscribe("idle")
 	b.feed("[k] x\n")
-	b.toEnd(s)
+	b.receiveToEOF(s)
 	if _, err := idle.Receive(b.ctx, pluginapi.Room{}); !errors.Is(err, io.EOF) {
-		t.Errorf("the other one: %v", err)
+		t.Errorf("the idle subscription: %v", err)
 	}
 	if _, err := s.Receive(b.ctx, servicetest.AmpleRoom); !errors.Is(err, io.EOF) {
-		t.Errorf("once more: %v", err)
+		t.Errorf("a second Receive: %v", err)
 	}
 }
 
-// The input is read as there is room for it: never before, and not beyond a
-// bound for a subscription that has none.
+// The plugin reads its input only while a subscription has credit, so a fast writer blocks.
 func TestReadsOnlyAsCreditAllows(t *testing.T) {
 	t.Parallel()
 	b := open(t, settings.Settings{})
@@ -246,7 +242,7 @@ func TestReadsOnlyAsCreditAllows(t *testing.T) {
 	}
 	written := make(chan int, 1)
 	go func() {
-		n, _ := b.in.WriteString(in.String()) // ends at the deadline below
+		n, _ := b.in.WriteString(in.String()) // blocks until the write deadline below
 		written <- n
 	}()
 	batch, err := s.Receive(b.ctx, pluginapi.Room{Messages: 10, Bytes: 1 << 20})
@@ -256,14 +252,13 @@ func TestReadsOnlyAsCreditAllows(t *testing.T) {
 	if err := b.in.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}
-	// A pipe of 64 KiB and one read of 64 KiB are all that is taken.
+	// The writer can get ahead only by the pipe's 64 KiB buffer and one 64 KiB read.
 	if n := <-written; n > 200<<10 {
 		t.Errorf("%d bytes taken for 10 deliveries", n)
 	}
 }
 
-// Bytes of the room are overdrawn by one message at most.
-func TestRoomInBytes(t *testing.T) {
+func TestBatchExceedsByteCreditByOneMessageAtMost(t *testing.T) {
 	b := open(t, settings.Settings{PlainInput: true})
 	s := b.subscribe("k")
 	b.feed(strings.Repeat("0123456789\n", 10))
@@ -283,7 +278,7 @@ func TestRoomInBytes(t *testing.T) {
 	}
 }
 
-// A subscription without room holds up the others only behind a bound.
+// A subscription without credit blocks the others only when its queue is full.
 func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 	b := open(t, settings.Settings{})
 	fast, slow := b.subscribe("fast"), b.subscribe("slow")
@@ -299,7 +294,7 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 		}
 		got += len(batch.Deliveries)
 	}
-	// 50 more would not fit the bound of 64: the fast one waits for the slow one.
+	// 50 more lines overflow the slow subscription's queue of 64, so the fast one must wait.
 	b.write(in.String())
 	got := 0
 	for ctx := b.ctx; ; {
@@ -308,14 +303,14 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 		if err != nil {
 			break
 		}
-		if got > 0 && ctx == b.ctx { // the rest comes at once, or not at all
+		if got > 0 && ctx == b.ctx { // after the first batch, wait only briefly for more
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(b.ctx, 100*time.Millisecond)
 			defer cancel()
 		}
 	}
 	if got == 0 || got >= 50 {
-		t.Errorf("%d of the fast one's lines past a full queue", got)
+		t.Errorf("%d lines reached the fast subscription, want 1 to 49", got)
 	}
 	if err := b.in.Close(); err != nil {
 		t.Fatal(err)
@@ -325,14 +320,13 @@ func TestSlowSubscriptionBesideAFastOne(t *testing.T) {
 		ds, _, _, _ := b.all(fast)
 		done <- len(ds)
 	}()
-	ds, _ := b.toEnd(slow)
+	ds, _ := b.receiveToEOF(slow)
 	if rest := <-done; len(ds) != 100 || got+rest != 50 {
 		t.Errorf("slow %d, fast %d + %d", len(ds), got, rest)
 	}
 }
 
-// A Receive that is called back loses nothing.
-func TestReceiveIsCalledBack(t *testing.T) {
+func TestCanceledReceiveLosesNothing(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	for range 50 {
@@ -344,17 +338,17 @@ func TestReceiveIsCalledBack(t *testing.T) {
 		}
 	}
 	b.feed("[k] x\n")
-	if ds, _ := b.toEnd(s); len(ds) != 1 {
+	if ds, _ := b.receiveToEOF(s); len(ds) != 1 {
 		t.Errorf("%d deliveries", len(ds))
 	}
 }
 
-// What is read and never handed on is counted when the endpoint closes.
+// Lines that were read but never delivered are logged as lost when the endpoint closes.
 func TestReadAheadIsCountedAtClose(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s, other := b.subscribe("k"), b.subscribe("other")
 	b.feed("[other] 1\n[other] 2\n[k] x\n")
-	b.toEnd(s)
+	b.receiveToEOF(s)
 	if err := other.Close(b.ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// without calls Receive without room until stop is called.
-func without(b *fixture, s pluginapi.Subscription) (stop func()) {
+// receiveWithoutCredit calls Receive with no room in the background, until stop is called.
+func receiveWithoutCredit(b *fixture, s pluginapi.Subscription) (stop func()) {
 	ctx, cancel := context.WithCancel(b.ctx)
 	done := make(chan struct{})
 	go func() {
@@ -31,7 +31,7 @@ func without(b *fixture, s pluginapi.Subscription) (stop func()) {
 	}
 }
 
-// A subscription that has no room, as one that is paused, keeps no receipt back.
+// A looped publish is confirmed even if its subscription has no credit, as when it is paused.
 func TestReceiptsWithoutRoom(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -40,7 +40,7 @@ func TestReceiptsWithoutRoom(t *testing.T) {
 		if early {
 			receipt = b.start(servicetest.Message("k", "x"))
 		}
-		stop := without(b, s)
+		stop := receiveWithoutCredit(b, s)
 		if !early {
 			receipt = b.start(servicetest.Message("k", "y"))
 		}
@@ -64,7 +64,7 @@ func TestReceiptsWithoutRoom(t *testing.T) {
 	}
 }
 
-// A service may publish to a subscription of its own that it has paused.
+// A service can publish to one of its own subscriptions while that subscription is paused.
 func TestPublishToAPausedSubscription(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -74,7 +74,7 @@ func TestPublishToAPausedSubscription(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = errors.Join(r.Close(), w.Close(), null.Close()) }() // at the end of the test nobody needs them
+	defer func() { _ = errors.Join(r.Close(), w.Close(), null.Close()) }() // the test is over, so the errors do not matter
 	h := host.New(hosttest.Logger(t))
 	e := h.Endpoint("p", host.Plugin{Name: "pipe", InProcess: pipe.New(), Stdio: &host.Stdio{In: r, Out: null}}, settings.Settings{Loopback: true})
 	sub, own := e.Subscription("x"), host.To[string](h, e.To("x"))
@@ -85,7 +85,7 @@ func TestPublishToAPausedSubscription(t *testing.T) {
 	}, host.MaxAttempts(2))
 	s := hosttest.Start(t, h)
 	for round, want := range []string{"a", "b", "c"} {
-		if round != 1 { // once with room
+		if round != 1 { // the middle round runs without a pause
 			sub.Pause()
 		}
 		if _, err := own.Publish(t.Context(), want, host.WithTimeout(waittest.Timeout)); err != nil {

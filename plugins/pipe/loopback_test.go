@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// A copy published under the own key comes back, is not printed, and its
-// receipt leaves after its delivery is in the stream.
+// A copy published to a subscribed key is delivered instead of printed. It is confirmed only after the
+// host has its delivery.
 func TestLoopedCopy(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -43,7 +43,7 @@ func TestLoopedCopy(t *testing.T) {
 		t.Error(diff)
 	}
 	if !batch.CaughtUp {
-		t.Error("not caught up behind the last copy")
+		t.Error("not caught up after the last copy")
 	}
 	if len(receipt) != 0 {
 		t.Error("the receipt came before the delivery was in the stream")
@@ -58,7 +58,7 @@ func TestLoopedCopy(t *testing.T) {
 	}
 }
 
-// Receive called again says that the batch before is in the stream.
+// The next call of Receive shows that the host has the previous batch, so its looped publishes are confirmed.
 func TestReceiptAtTheNextReceive(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -72,16 +72,15 @@ func TestReceiptAtTheNextReceive(t *testing.T) {
 	waittest.Receive(t, receipt)
 }
 
-// With a window that is used up by originals whose copies wait for it, the
-// receipts but the newest are given, and that one as well where no credit is left,
-// so that their credit comes back.
+// Originals can fill the window while they wait for their copies' receipts, and the copies wait for credit.
+// To avoid a deadlock, all receipts but the newest are sent at once. With no credit left, the newest is too.
 func TestFullWindowOfFailingMessages(t *testing.T) {
 	for _, window := range []int{1, 2} {
-		t.Run(fmt.Sprint(window), func(t *testing.T) { failsWithin(t, window) })
+		t.Run(fmt.Sprint(window), func(t *testing.T) { checkFullWindow(t, window) })
 	}
 }
 
-func failsWithin(t *testing.T, window int) {
+func checkFullWindow(t *testing.T, window int) {
 	t.Helper()
 	const lines, attempts = 500, 3
 	b := open(t, settings.Settings{Loopback: true})
@@ -99,7 +98,7 @@ func failsWithin(t *testing.T, window int) {
 		room := pluginapi.Room{Messages: window - int(outstanding.Load()), Bytes: 1 << 20}
 		ctx, cancel := context.WithCancel(b.ctx)
 		stop := make(chan struct{})
-		if room.Messages == 0 { // called back when there is room again, as by the SDK
+		if room.Messages == 0 { // like the SDK, cancel this Receive when credit returns
 			go func() {
 				select {
 				case <-settled:
@@ -112,7 +111,7 @@ func failsWithin(t *testing.T, window int) {
 		close(stop)
 		cancel()
 		if b.ctx.Err() != nil {
-			t.Fatalf("stands still with %d of %d lines seen", len(runs), lines)
+			t.Fatalf("stalled with %d of %d lines seen", len(runs), lines)
 		}
 		if err != nil && !errors.Is(err, context.Canceled) {
 			t.Fatal(err)
@@ -167,7 +166,7 @@ func pending(runs map[string]int, attempts int) bool {
 	return false
 }
 
-// Copies come before new lines, and no line is read while one waits.
+// Looped copies are delivered before new input lines.
 func TestCopiesBeforeLines(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -183,8 +182,7 @@ func TestCopiesBeforeLines(t *testing.T) {
 	}
 }
 
-// A looped message reaches every subscription of its key, each with a copy of
-// its own.
+// A looped message reaches every subscription to its key, and the deliveries share no memory.
 func TestLoopReachesAll(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s1, s2 := b.subscribe("k"), b.subscribe("k")
@@ -208,7 +206,7 @@ func TestLoopReachesAll(t *testing.T) {
 	}
 }
 
-// The bound of copies on their way back is refused for now, and gives way.
+// Beyond 4096 queued copies, a publish gets a transient refusal. It succeeds again once they are delivered.
 func TestTooManyCopies(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -245,8 +243,7 @@ func TestTooManyCopies(t *testing.T) {
 	<-receipt
 }
 
-// A copy for a subscription that has ended, or whose intake has, leaves by the
-// output: nothing is lost.
+// If its subscription is closed or has stopped intake, a looped message is printed so that it is not lost.
 func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 	line := func(n int) string { return fmt.Sprintf("[2026-11-30T02:26:30 | k | %d] ", n) }
 	t.Run("closed", func(t *testing.T) {
@@ -275,7 +272,7 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 		waiting := b.start(servicetest.Message("k", "on its way"))
 		stopper, ok := s.(pluginapi.IntakeStopper)
 		if !ok {
-			t.Fatal("is not told that intake has stopped")
+			t.Fatal("the subscription is not an IntakeStopper")
 		}
 		stopper.StopIntake()
 		<-receipts
@@ -304,7 +301,7 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 		for range 2 {
 			count[(<-receipts).r.Status]++
 		}
-		// The receipt of the first was given when the second came.
+		// The first copy was confirmed when the second was queued.
 		if count[pluginapi.ReceiptConfirmed] != 1 || count[pluginapi.ReceiptRefused] != 1 {
 			t.Errorf("receipts %v", count)
 		}
@@ -317,8 +314,7 @@ func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 	})
 }
 
-// Without loopback a message under the own key is printed, and the end of the
-// input is the end.
+// Without loopback, a copy for a subscribed key is printed, and the subscription ends with the input.
 func TestNoLoopback(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// The lines of RustStream, written. Its four last lines stem from
-// processes of their own, whose sequences begin at 0.
+// The output must equal RustStream's in testdata/stdio.txt. The last four lines there come from separate
+// processes, so their sequence numbers restart at 0.
 func TestWritesTheSample(t *testing.T) {
 	want, err := os.ReadFile("testdata/stdio.txt")
 	if err != nil {
@@ -59,7 +59,7 @@ func TestSequencesByKey(t *testing.T) {
 	}
 }
 
-// What is printed is read back as it was published.
+// Printed messages read back unchanged, apart from the added sequence header.
 func TestRoundTrip(t *testing.T) {
 	msgs := []pluginapi.Outgoing{
 		servicetest.Message("k", "plain"),
@@ -80,7 +80,7 @@ func TestRoundTrip(t *testing.T) {
 	again := open(t, settings.Settings{})
 	s := again.subscribe("k")
 	again.feed(text)
-	ds, _ := again.toEnd(s)
+	ds, _ := again.receiveToEOF(s)
 	if len(ds) != len(msgs) {
 		t.Fatalf("%d deliveries of %d", len(ds), len(msgs))
 	}
@@ -93,7 +93,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-// A message that no line can carry is refused permanently. The rest of its batch is printed.
+// A message that cannot be written as a line is refused permanently. The rest of its batch is printed.
 func TestPublishRefuses(t *testing.T) {
 	retry := servicetest.Message("k", "x")
 	retry.Purpose = pluginapi.PurposeRetry
@@ -112,7 +112,7 @@ func TestPublishRefuses(t *testing.T) {
 		{"a bad key", settings.Settings{}, servicetest.Message("a/b", "x"), core.FaultInvalid, `"a/b" is not a valid stream key`},
 		{"no key", settings.Settings{}, servicetest.Message("", "x"), core.FaultInvalid, "not a valid stream key"},
 		{"a long key", settings.Settings{}, servicetest.Message(strings.Repeat("k", 250), "x"), core.FaultInvalid, "not a valid stream key"},
-		{"later", settings.Settings{}, late, core.FaultUnsupported, "cannot delay"},
+		{"delayed", settings.Settings{}, late, core.FaultUnsupported, "cannot delay"},
 		{"too many headers", settings.Settings{}, many, core.FaultTooLarge, "65537 headers, the limit is 65535"},
 		{"too large", settings.Settings{}, servicetest.Message("k", strings.Repeat("x", 64<<20), "k", "v"), core.FaultTooLarge, "67108866 bytes, the limit is 67108829"},
 		{"plain, a line break", settings.Settings{PlainOutput: true}, servicetest.Message("k", "a\nb"), core.FaultInvalid, "line break"},
@@ -150,7 +150,7 @@ func TestReleasePrintsNothing(t *testing.T) {
 	b := open(t, settings.Settings{})
 	s := b.subscribe("k")
 	b.feed("[k] x\n")
-	b.toEnd(s)
+	b.receiveToEOF(s)
 	rs := s.Settle(b.ctx, []pluginapi.Verdict{{Kind: core.VerdictAck}})
 	if len(rs) != 1 || rs[0].Status != pluginapi.ResultUnsupported {
 		t.Errorf("an ack: %+v", rs)
@@ -163,8 +163,8 @@ func TestReleasePrintsNothing(t *testing.T) {
 	}
 }
 
-// The next stage is gone: what is published is refused, every subscription ends
-// with a typed fault, the link is reported down.
+// When the reader of the output closes it, publishes are refused, every subscription ends with
+// FaultClosed, and the link is reported down.
 func TestNextStageGone(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -201,15 +201,15 @@ func TestNextStageGone(t *testing.T) {
 		t.Errorf("subscription ended with %v", err)
 	}
 	if _, err := other.Receive(b.ctx, pluginapi.Room{}); !errors.As(err, &f) || f.Code != core.FaultClosed {
-		t.Errorf("the other one ended with %v", err)
+		t.Errorf("the second subscription ended with %v", err)
 	}
 	if l := <-links; l.Up || l.Reason == "" {
 		t.Errorf("link %+v", l)
 	}
 }
 
-// Nobody reads for now: publishes wait, their number is bounded, and the end of
-// the wait refuses what never left.
+// While nobody reads the output, a bounded number of publishes wait. When Close times out, those that
+// were never written are refused.
 func TestBlockedOutput(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -239,7 +239,7 @@ func TestBlockedOutput(t *testing.T) {
 	publish := func(msgs []pluginapi.Outgoing) {
 		b.conn.Publish(b.ctx, msgs, func(_ int, r pluginapi.Receipt) { receipts <- r })
 	}
-	publish(msgs[:1]) // has room in the pipe; of more than that nothing is confirmed while it is written
+	publish(msgs[:1]) // confirm one line first, since a larger write would block and confirm none
 	tally(<-receipts)
 	publish(msgs[1:])
 
@@ -257,7 +257,7 @@ func TestBlockedOutput(t *testing.T) {
 	if total := count["confirmed"] + count["unknown"] + count["exhausted"] + count["closed"]; total != len(msgs) {
 		t.Errorf("receipts %v add up to %d", count, total)
 	}
-	// Each confirmed line can be read whole, and no other.
+	// The pipe holds exactly the confirmed lines in full.
 	if err := r.SetReadDeadline(time.Now().Add(waittest.Timeout)); err != nil {
 		t.Fatal(err)
 	}
@@ -276,12 +276,12 @@ func TestBlockedOutput(t *testing.T) {
 	b.conn = closedConn{b.conn}
 }
 
-// closedConn is a connection that a test has closed itself.
+// closedConn wraps a connection that the test has already closed, so that the cleanup does not close it again.
 type closedConn struct{ pluginapi.Conn }
 
 func (closedConn) Close(context.Context) ([]byte, error) { return nil, nil }
 
-// Close prints what was accepted before.
+// Close prints all messages that were published before it.
 func TestCloseFlushes(t *testing.T) {
 	b := open(t, settings.Settings{})
 	var msgs []pluginapi.Outgoing

@@ -28,14 +28,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// stage is `longshore run` on a service file.
+// stage is a `longshore run` process that serves as one stage of a shell pipeline.
 type stage struct {
 	*exec.Cmd
 	t   *testing.T
 	log *servicetest.Log
 }
 
-// newStage builds the programs, all into one folder, and returns the command.
+// newStage builds the command and the plugin into one directory, and returns a stage for the service file.
 func newStage(t *testing.T, file string, args ...string) *stage {
 	t.Helper()
 	const module = "github.com/longshore-go/longshore"
@@ -54,8 +54,8 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	return s
 }
 
-// ends waits for the stage and checks its status.
-func (s *stage) ends(status int) {
+// expectExit waits for the stage to exit and checks its status.
+func (s *stage) expectExit(status int) {
 	s.t.Helper()
 	_ = s.Wait()
 	if got := s.ProcessState.ExitCode(); got != status {
@@ -63,7 +63,7 @@ func (s *stage) ends(status int) {
 	}
 }
 
-// begin starts the stage; files given to it are closed here.
+// begin starts the stage, and then closes this process's copies of files.
 func (s *stage) begin(files ...*os.File) {
 	s.t.Helper()
 	if err := s.Start(); err != nil {
@@ -76,7 +76,7 @@ func (s *stage) begin(files ...*os.File) {
 	}
 }
 
-// forwarding is a service that passes on a key under another.
+// forwarding returns a service file that forwards the key from to the key to, with the pipe settings set.
 func forwarding(from, to, set string) string {
 	return fmt.Sprintf(`
 endpoints:
@@ -86,7 +86,7 @@ subscriptions:
 `, set, from, to, from)
 }
 
-// plainFilter is a service between two plain streams.
+// plainFilter is a service file that copies plain input lines to plain output.
 const plainFilter = `
 endpoints:
   pipe: {transport: pipe, stdio: true, settings: {loopback: true, plain_input: true, plain_output: true}}
@@ -103,7 +103,7 @@ func pipes(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// plugin returns the process id of a stage's plugin, told by its log.
+// plugin waits for the stage to log its plugin's process id, and returns it.
 func (s *stage) plugin() int {
 	s.t.Helper()
 	started := regexp.MustCompile(`plugin process started.* pid=(\d+)`)
@@ -143,8 +143,7 @@ func peak(t *testing.T, pid int) int {
 	return kb >> 10
 }
 
-// producer | service | service: every line passes both, in order, and both end
-// by themselves.
+// Two services run in a pipeline. Every line passes through both in order, and both exit at the end of input.
 func TestChain(t *testing.T) {
 	const lines = 5000
 	inR, inW := pipes(t)
@@ -164,28 +163,26 @@ func TestChain(t *testing.T) {
 		_ = inW.Close()
 	}()
 	got := parsed(t, collectLines(outR))
-	first.ends(0)
-	second.ends(0)
+	first.expectExit(0)
+	second.expectExit(0)
 	if len(got) != lines {
 		t.Fatalf("%d lines", len(got))
 	}
 	for i, line := range got {
-		// The number is that of the key checked in the first stage's output.
 		if want := fmt.Sprintf("final {\"id\":%d}", i); line != want {
 			t.Fatalf("line %d is %q, want %q", i, line, want)
 		}
 	}
 }
 
-// What a line can look like, through a whole service: well-formed ones
-// byte-equal, the others one warning each with the number of the line.
+// Through a real service, valid lines arrive unchanged. Each invalid line logs one warning with its number.
 func TestLineSyntax(t *testing.T) {
 	s := newStage(t, forwarding("k", "out", ""))
 	s.Stdin = strings.NewReader("\xef\xbb\xbf[k] with a mark\n\n[x\n[k | x] bad\n[k | 1 | 2 | 3] bad\n[k] crlf\r\n[k] a | b ] c\n[k] \x00 nul\n[k] \xff\n[1,2]\n")
 	var out bytes.Buffer
 	s.Stdout = &out
 	s.begin()
-	s.ends(0)
+	s.expectExit(0)
 	want := []string{
 		"out with a mark", "out  stream-sequence=0", "out [x", "out crlf",
 		"out a | b ] c", "out \x00 nul", "out \xff",
@@ -201,8 +198,8 @@ func TestLineSyntax(t *testing.T) {
 	}
 }
 
-// Nobody reads for a while: memory stays flat, a stop ends the process
-// within its limit and says what was not settled.
+// While nobody reads the output, memory stays bounded. SIGTERM still ends the process, which logs how many
+// messages were unsettled.
 func TestSlowNextStage(t *testing.T) {
 	t.Parallel()
 	inR, inW := pipes(t)
@@ -226,22 +223,21 @@ func TestSlowNextStage(t *testing.T) {
 	if n, _ := inW.WriteString(input); n > 4<<20 {
 		t.Errorf("%d bytes of 10 MB were taken", n)
 	}
-	if host, behind := peak(t, s.Process.Pid), peak(t, plugin); host > 100 || behind > 100 {
-		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
+	if host, inPlugin := peak(t, s.Process.Pid), peak(t, plugin); host > 100 || inPlugin > 100 {
+		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, inPlugin)
 	}
 	if err := s.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	s.ends(5)
+	s.expectExit(5)
 	_ = inW.Close()
 	if log := s.log.String(); !regexp.MustCompile(`\d+ (settlement|outcome|handler|deliver)`).MatchString(log) {
-		t.Errorf("it does not say what was not settled:\n%s", log)
+		t.Errorf("the log does not count the unsettled messages:\n%s", log)
 	}
 }
 
-// With another transport beside the pipe nothing else holds the pipe's
-// ends: every line comes through, and once the host is killed the writer gets a
-// broken pipe.
+// A second plugin process must not inherit the pipes. Every line comes through, and the writer gets a
+// broken pipe once the host is killed.
 func TestNobodyElseHoldsThePipes(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
@@ -293,14 +289,14 @@ subscriptions:
 	}
 	_ = inW.Close()
 	_ = s.Wait()
-	// The end of the output comes too: no process keeps it.
+	// The output reaches EOF too, which shows that no process still holds it open.
 	if got := parsed(t, <-out); len(got) != lines {
 		t.Errorf("%d lines came out", len(got))
 	}
 }
 
-// The next stage ends first: the stage ends with the status of a lost endpoint,
-// names the reason, and its writer gets a broken pipe in turn.
+// If the next stage exits first, this stage logs the reason and exits with the status for a lost endpoint.
+// Its own writer then gets a broken pipe.
 func TestNextStageEnds(t *testing.T) {
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
@@ -310,7 +306,7 @@ func TestNextStageEnds(t *testing.T) {
 	if _, err := inW.WriteString("one\n"); err != nil {
 		t.Fatal(err)
 	}
-	line, err := bufio.NewReader(outR).ReadString('\n') // head -1
+	line, err := bufio.NewReader(outR).ReadString('\n') // read one line and close, like head -1
 	if err != nil || line != "one\n" {
 		t.Fatalf("got %q, %v", line, err)
 	}
@@ -325,14 +321,13 @@ func TestNextStageEnds(t *testing.T) {
 			break
 		}
 	}
-	s.ends(4)
+	s.expectExit(4)
 	if log := s.log.String(); !strings.Contains(log, "the next stage has closed its end") {
 		t.Errorf("log: %s", log)
 	}
 }
 
-// A crash of the plugin ends the service: it is never started again, and the
-// error says how far the input was read.
+// A crashed pipe plugin is not restarted. The service ends with an error that says how far it had read.
 func TestNeverRestarted(t *testing.T) {
 	t.Parallel()
 	inR, inW := pipes(t)
@@ -366,6 +361,6 @@ subscriptions:
 		t.Errorf("status %d:\n%s", got, log)
 	}
 	if want := "3 deliveries received, 3 unsettled, the last one at 3"; !strings.Contains(log, want) {
-		t.Errorf("it does not say %q:\n%s", want, log)
+		t.Errorf("the log lacks %q:\n%s", want, log)
 	}
 }

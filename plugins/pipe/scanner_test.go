@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/streamkey"
 )
 
-// pieces is an input that comes in pieces of given sizes, over and over.
+// pieces is a reader that returns data in chunks, cycling through sizes. A size of n means n+1 bytes.
 type pieces struct {
 	data  []byte
 	sizes []byte
@@ -39,7 +39,7 @@ func (p *pieces) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// readAll cuts data as it comes in pieces.
+// readAll scans data into lines, reading it in chunks of the given sizes.
 func readAll(t *testing.T, data, sizes []byte, limit int) []rawLine {
 	t.Helper()
 	in := &pieces{data: data, sizes: sizes}
@@ -60,8 +60,8 @@ func readAll(t *testing.T, data, sizes []byte, limit int) []rawLine {
 	}
 }
 
-// want is what cutting data at line breaks gives.
-func want(data []byte, limit int) []rawLine {
+// splitLines is the reference implementation of lineScanner.
+func splitLines(data []byte, limit int) []rawLine {
 	var lines []rawLine
 	for text := range bytes.Lines(data) {
 		text = bytes.TrimSuffix(text, []byte("\n"))
@@ -79,24 +79,24 @@ func want(data []byte, limit int) []rawLine {
 func checkLines(t *testing.T, data, sizes []byte, limit int) {
 	t.Helper()
 	got := readAll(t, bytes.Clone(data), sizes, limit)
-	if slices.EqualFunc(want(data, limit), got, func(a, b rawLine) bool {
+	if slices.EqualFunc(splitLines(data, limit), got, func(a, b rawLine) bool {
 		return a.number == b.number && a.oversize == b.oversize && bytes.Equal(a.text, b.text)
 	}) {
-		return // many lines take long to compare one by one
+		return // skip cmp.Diff, which is slow for many lines
 	}
-	if diff := cmp.Diff(want(data, limit), got, cmp.AllowUnexported(rawLine{}), cmp.Comparer(bytes.Equal)); diff != "" {
+	if diff := cmp.Diff(splitLines(data, limit), got, cmp.AllowUnexported(rawLine{}), cmp.Comparer(bytes.Equal)); diff != "" {
 		t.Errorf("limit %d, pieces of %v: %s", limit, sizes, diff)
 	}
 }
 
 func TestLinesInPieces(t *testing.T) {
-	long := strings.Repeat("0123456789", 20_000) // beyond three chunks
+	long := strings.Repeat("0123456789", 20_000) // longer than three read buffers
 	for name, data := range map[string]string{
 		"nothing":         "",
 		"one":             "a\n",
 		"no last break":   "a\nb",
 		"empty ones":      "\n\na\n\n",
-		"a mark":          byteOrderMark + "[a] b\n" + byteOrderMark + "[c] d\n",
+		"a BOM":           byteOrderMark + "[a] b\n" + byteOrderMark + "[c] d\n",
 		"long":            "a\n" + long + "\nb\n" + long,
 		"long, then more": long + "\n" + strings.Repeat("short\n", 12_000),
 	} {
@@ -104,7 +104,7 @@ func TestLinesInPieces(t *testing.T) {
 			for _, limit := range []int{5, 100, 1 << 20} {
 				for _, sizes := range [][]byte{nil, {0}, {3, 200, 7}} {
 					if len(sizes) == 1 && len(data) > 1000 {
-						continue // takes long and shows nothing more
+						continue // one byte at a time is too slow for long inputs
 					}
 					checkLines(t, []byte(data), sizes, limit)
 				}
@@ -113,7 +113,7 @@ func TestLinesInPieces(t *testing.T) {
 	}
 }
 
-// A line that was given out is never written again.
+// The scanner never overwrites a line that it has returned.
 func TestLinesKeepTheirMemory(t *testing.T) {
 	var data bytes.Buffer
 	for i := range 50_000 {
@@ -156,7 +156,7 @@ func TestQuote(t *testing.T) {
 	}
 }
 
-func TestNumbersForgetTheOldest(t *testing.T) {
+func TestSequencesForgetTheOldestKey(t *testing.T) {
 	var n sequences
 	n.next("first")
 	for i := range maxSequenceKeys {
@@ -166,7 +166,7 @@ func TestNumbersForgetTheOldest(t *testing.T) {
 		t.Errorf("%d keys", got)
 	}
 	if got := n.next("first"); got != 0 {
-		t.Errorf("first goes on at %d", got)
+		t.Errorf("the forgotten key continues at %d, want 0", got)
 	}
 }
 
@@ -188,8 +188,8 @@ func seedLines(f *testing.F) {
 	}
 }
 
-// A line is payload as it stands, or says what can be written again in the same
-// words.
+// FuzzParseLine checks that a line is rejected with a one-line error, kept whole as the payload, or split
+// into valid fields and a payload.
 func FuzzParseLine(f *testing.F) {
 	seedLines(f)
 	f.Fuzz(func(t *testing.T, in []byte) {
@@ -218,7 +218,7 @@ func FuzzParseLine(f *testing.F) {
 	})
 }
 
-// However an input comes in pieces, it is cut alike.
+// FuzzLines checks that the lines do not depend on how the input is split into reads.
 func FuzzLines(f *testing.F) {
 	f.Add([]byte("a\nbb\n\nccc"), []byte{1}, uint16(2))
 	f.Add([]byte(byteOrderMark+"[k] x\n"), []byte{0, 5}, uint16(100))

@@ -17,32 +17,31 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// service is a host with the pipe plugin as a process, on pipes of the test's
-// own.
+// service is a host that runs the pipe plugin as a process, with test pipes as its input and output.
 type service struct {
 	*servicetest.Service
 	t   *testing.T
 	in  *host.Endpoint
 	key *host.Subscription
 
-	stdin *os.File // the test's end
+	stdin *os.File // the write end of the service's input
 	read  chan []string
 }
 
-// newService returns a host whose handler of the key "k" is still to be set.
+// newService returns a service with a subscription to the key "k", but no handler yet.
 func newService(t *testing.T, set settings.Settings) *service {
 	t.Helper()
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)
-	s := wire(t, set, inR, outW)
+	s := newServiceOn(t, set, inR, outW)
 	s.stdin = inW
 	s.CloseAtExit(inW)
 	s.collect(outR)
 	return s
 }
 
-// wire returns a host between two given pipes, which it takes over.
-func wire(t *testing.T, set settings.Settings, in, out *os.File) *service {
+// newServiceOn returns a service that reads from in and prints to out. It takes ownership of both.
+func newServiceOn(t *testing.T, set settings.Settings, in, out *os.File) *service {
 	t.Helper()
 	s := &service{Service: servicetest.New(t), t: t}
 	s.in = s.Endpoint("in", host.Plugin{
@@ -55,7 +54,7 @@ func wire(t *testing.T, set settings.Settings, in, out *os.File) *service {
 	return s
 }
 
-// collect reads what is printed.
+// collect reads the printed lines from r in the background.
 func (s *service) collect(r *os.File) {
 	s.read = make(chan []string, 1)
 	go func() { s.read <- collectLines(r) }()
@@ -72,12 +71,12 @@ func collectLines(r *os.File) []string {
 	return got
 }
 
-// run feeds the host an input and returns what it printed, once it has ended.
+// run starts the service, feeds it input, and returns its output once it has exited.
 func (s *service) run(input string) []string {
 	s.t.Helper()
 	s.Launch()
 	s.feed(input)
-	return s.ended()
+	return s.awaitOutput()
 }
 
 func (s *service) feed(input string) {
@@ -89,8 +88,8 @@ func (s *service) feed(input string) {
 	}
 }
 
-// ended waits for the end without an error and returns what was printed.
-func (s *service) ended() []string {
+// awaitOutput waits for a clean exit and returns the printed lines.
+func (s *service) awaitOutput() []string {
 	s.t.Helper()
 	s.ExpectCleanExit()
 	return <-s.read
@@ -99,16 +98,15 @@ func (s *service) ended() []string {
 // outputLine is the form of every line that may be printed.
 var outputLine = regexp.MustCompile(`^\[(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d) \| ([A-Za-z0-9._-]{1,249}) \| (\d+)\] (.+)$`)
 
-// parsed takes printed lines apart: "key payload header=value ...". It is a
-// reader of its own, beside the transport's. The headers of dead letters that
-// differ from run to run are left out.
+// parsed converts printed lines to the form "key payload header=value ...", without using the transport's
+// line parser.
 func parsed(t *testing.T, lines []string) []string {
 	t.Helper()
 	var got []string
 	for _, line := range lines {
 		m := outputLine.FindStringSubmatch(line)
 		if m == nil {
-			t.Errorf("%q is no message", line)
+			t.Errorf("%q is not a valid output line", line)
 			continue
 		}
 		if _, err := time.Parse("2006-01-02T15:04:05", m[1]); err != nil {
@@ -123,7 +121,7 @@ func parsed(t *testing.T, lines []string) []string {
 	return got
 }
 
-// copied is how a copy with a count looks after parsed.
+// copied formats a retry copy the way parsed does.
 func copied(key, payload string, sequence, count int) string {
 	return fmt.Sprintf("%s %s stream-sequence=%d x-ruststream-retry-count=%d", key, payload, sequence, count)
 }

@@ -18,8 +18,8 @@ import (
 
 var loopback = settings.Settings{Loopback: true}
 
-// A pipe has no acks, so a settlement can only print lines. The end of the input
-// ends the host once they are printed.
+// A pipe has no acks, so settling a message can only print lines. At the end of the input, the host exits
+// once they are printed.
 func TestSettlement(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -66,17 +66,17 @@ func TestShutdownPrintsDelayedCopy(t *testing.T) {
 	if _, err := s.stdin.WriteString("[k] x\n"); err != nil {
 		t.Fatal(err)
 	}
-	servicetest.Expect(t, "output", parsed(t, s.ended()), copied("t", "x", 0, 1))
+	servicetest.Expect(t, "output", parsed(t, s.awaitOutput()), copied("t", "x", 0, 1))
 }
 
 func TestAttemptCountCrossesProcesses(t *testing.T) {
 	inR, inW := pipes(t)
 	midR, midW := pipes(t) // the first stage writes where the second one reads
 	outR, outW := pipes(t)
-	first := wire(t, settings.Settings{}, inR, midW)
+	first := newServiceOn(t, settings.Settings{}, inR, midW)
 	first.stdin = inW
 	first.Handle(first.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(first.in.To("k")))
-	second := wire(t, settings.Settings{}, midR, outW)
+	second := newServiceOn(t, settings.Settings{}, midR, outW)
 	second.collect(outR)
 	second.Handle(second.key, servicetest.Always(host.Retry(nil)), host.MaxAttempts(3), host.RetryTo(second.in.To("k")))
 	second.Launch()
@@ -85,7 +85,7 @@ func TestAttemptCountCrossesProcesses(t *testing.T) {
 	if err := first.Wait(); err != nil {
 		t.Error(err)
 	}
-	out := second.ended()
+	out := second.awaitOutput()
 	if diff := cmp.Diff([]string{"k 2 x"}, second.Runs()); diff != "" {
 		t.Error(diff)
 	}
@@ -108,8 +108,8 @@ func TestLoopbackWaitsForDelayedCopy(t *testing.T) {
 	}
 }
 
-// Many messages that all fail go round a small window and end: the copies'
-// receipts wait for their deliveries, and the host for both.
+// With loopback, many failing messages must get through a small window without a deadlock, and the host
+// must wait for all their retries before it exits.
 func TestEveryMessageFails(t *testing.T) {
 	const lines, attempts = 1500, 3
 	s := newService(t, loopback)
@@ -120,7 +120,7 @@ func TestEveryMessageFails(t *testing.T) {
 		fmt.Fprintf(&in, "[k] %d\n", i)
 	}
 	go s.feed(in.String())
-	if out := s.ended(); len(out) != 0 {
+	if out := s.awaitOutput(); len(out) != 0 {
 		t.Errorf("printed %d lines", len(out))
 	}
 	count := map[string]int{}

@@ -52,9 +52,9 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 		got++
 	}
 	<-went
-	host, behind := peak(t, s.Process.Pid), peak(t, plugin)
-	if host > limit || behind > limit {
-		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, behind)
+	host, inPlugin := peak(t, s.Process.Pid), peak(t, plugin)
+	if host > limit || inPlugin > limit {
+		t.Errorf("%d MiB in the host, %d MiB in the plugin", host, inPlugin)
 	}
 	if err := inW.Close(); err != nil {
 		t.Error(err)
@@ -62,22 +62,22 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 	if scan.Scan() {
 		t.Errorf("one more line: %q", scan.Text())
 	}
-	s.ends(0)
+	s.expectExit(0)
 	_ = outR.Close()
 	if got != lines {
 		t.Errorf("%d lines", got)
 	}
 }
 
-// A payload of the protocol's largest size passes in its envelope; one byte more
-// is reported, and so is a line beyond any limit. Lines behind them are read.
+// An envelope with the largest allowed payload is delivered. One byte more is reported, as is an overlong
+// line, and reading continues after both.
 func TestLargestMessages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs messages of the largest size; make test runs it")
 	}
 	const limit = 64 << 20
 	sequence := len("stream-sequence") + 1
-	enveloped := func(n int) []byte { // no header, then n bytes, of which two and each three more are four digits
+	enveloped := func(n int) []byte { // an envelope with no headers and n bytes of "x"; "eHh4" encodes three
 		line := append([]byte("[k] rs1:AAAAAHh4"), bytes.Repeat([]byte("eHh4"), (n-2)/3)...)
 		return base64.StdEncoding.AppendEncode(line, bytes.Repeat([]byte{'x'}, (n-2)%3))
 	}
@@ -92,7 +92,7 @@ func TestLargestMessages(t *testing.T) {
 		}
 		_ = b.in.Close()
 	}()
-	ds, rs := b.toEnd(s)
+	ds, rs := b.receiveToEOF(s)
 	if len(ds) != 2 || len(ds[0].Message.Payload) != limit-sequence || string(ds[1].Message.Payload) != "z" {
 		t.Errorf("%d deliveries", len(ds))
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// disk is an output with room for so many bytes.
+// disk is a fake output that accepts room bytes, and then returns err.
 type disk struct {
 	mu   sync.Mutex
 	room int
@@ -44,13 +44,13 @@ func (d *disk) Write(ctx context.Context, p []byte) (int, error) {
 	return n, nil
 }
 
-func (d *disk) give(room int) {
+func (d *disk) addRoom(room int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.room += room
 }
 
-// printer is a writer with the receipts of what was put into it.
+// printer wraps a writer and collects its receipts.
 type printer struct {
 	*writer
 	receipts chan string
@@ -83,9 +83,8 @@ func (p *printer) got(n int) []string {
 	return rs
 }
 
-// A full disk is waited for, within the line that met it, and nothing is lost
-// or written twice.
-func TestFullDiskThatIsMadeRoomOn(t *testing.T) {
+// On a full disk, the writer waits and then resumes in mid-line, without losing or repeating anything.
+func TestFullDiskThatRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{room: 5, err: syscall.ENOSPC}
 		p := newPrinter(d)
@@ -96,7 +95,7 @@ func TestFullDiskThatIsMadeRoomOn(t *testing.T) {
 		if n := len(p.receipts); n != 1 {
 			t.Errorf("%d receipts with room for one line", n)
 		}
-		d.give(1000)
+		d.addRoom(1000)
 		if diff := cmp.Diff([]string{"one confirmed", "two confirmed", "three confirmed"}, p.got(3)); diff != "" {
 			t.Error(diff)
 		}
@@ -109,8 +108,8 @@ func TestFullDiskThatIsMadeRoomOn(t *testing.T) {
 	})
 }
 
-// A disk that stays full ends the endpoint: the line that is cut may have been
-// read, those behind it never left.
+// If the disk stays full, the endpoint fails. The partly written line is reported as unknown, and later
+// lines are refused.
 func TestFullDiskThatStaysFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{room: 5, err: syscall.ENOSPC}
@@ -139,8 +138,7 @@ func TestFullDiskThatStaysFull(t *testing.T) {
 	})
 }
 
-// An error that does not pass is not waited for.
-func TestOutputError(t *testing.T) {
+func TestPermanentWriteErrorIsNotRetried(t *testing.T) {
 	d := &disk{err: syscall.EIO}
 	p := newPrinter(d)
 	p.put(t, "one")
@@ -155,7 +153,7 @@ func TestOutputError(t *testing.T) {
 	}
 }
 
-// The end of the wait of a close cuts a wait for room.
+// When the context of close ends, the writer stops waiting for disk space.
 func TestCloseDuringAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &disk{room: 1, err: syscall.ENOSPC}
