@@ -13,10 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Text and bytes that end where memory ends are neither read nor written
-// beyond.
+// The buffers end at a guard page, so any read or write past their end crashes the test.
 func TestBase64AtTheEndOfMemory(t *testing.T) {
-	text, into := edge(t), edge(t)
+	text, into := guardedPage(t), guardedPage(t)
 	for n := range 1500 {
 		want := bytes.Repeat([]byte{byte(n), 0xff, byte(n >> 3)}, n/3+1)[:n]
 		b := text[len(text)-base64.StdEncoding.EncodedLen(n):]
@@ -33,8 +32,8 @@ func TestBase64AtTheEndOfMemory(t *testing.T) {
 	}
 }
 
-// edge is memory behind which there is none.
-func edge(t *testing.T) []byte {
+// guardedPage returns a page of memory that is followed by an inaccessible one.
+func guardedPage(t *testing.T) []byte {
 	t.Helper()
 	page := os.Getpagesize()
 	b, err := unix.Mmap(-1, 0, 2*page, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)

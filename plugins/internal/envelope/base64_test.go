@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// sizes are around every step of the loops.
+// sizes returns input lengths around the block sizes of the encoder and decoder.
 func sizes() []int {
 	var ns []int
 	for n := range 40 {
@@ -29,7 +29,7 @@ func TestBase64(t *testing.T) {
 		if string(text) != want {
 			t.Fatalf("%d bytes encode to %q, want %q", n, text, want)
 		}
-		// Over its own bytes.
+		// Encode in place.
 		clear(text)
 		copy(text[len(text)-n:], data)
 		encode(text, text[len(text)-n:])
@@ -43,7 +43,7 @@ func TestBase64(t *testing.T) {
 	}
 }
 
-// Every length, from every alignment.
+// Decoding works for every length below 4096 at varying alignments, and writes nothing past dst.
 func TestBase64Lengths(t *testing.T) {
 	random := rand.NewChaCha8([32]byte{1})
 	data := make([]byte, 4096)
@@ -55,7 +55,7 @@ func TestBase64Lengths(t *testing.T) {
 		dst := into[at : at+n+decodeSlack]
 		into[at+n+decodeSlack] = 0xa5
 		if !decode(dst, text) || !bytes.Equal(dst[:n], data[:n]) || into[at+n+decodeSlack] != 0xa5 {
-			t.Fatalf("%d bytes are not decoded, or more is written", n)
+			t.Fatalf("%d bytes were decoded wrongly, or past the end of dst", n)
 		}
 		if len(text) < 4 {
 			continue
@@ -68,7 +68,7 @@ func TestBase64Lengths(t *testing.T) {
 	}
 }
 
-// Every character that is none of the alphabet is refused at every place.
+// Substitute every byte value at every position, and compare the result with the standard library's.
 func TestBase64Refuses(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 6, 7, 8, 9, 12, 23, 24, 100} {
 		text := []byte(base64.StdEncoding.EncodeToString(make([]byte, n)))
@@ -92,7 +92,7 @@ func decodeAll(text []byte) ([]byte, bool) {
 	return dst[:n], ok && dst[n+decodeSlack] == 0xa5
 }
 
-// compare decodes with this package and with the standard library.
+// compare checks that this package and the standard library decode text the same way.
 func compare(t *testing.T, text []byte) {
 	t.Helper()
 	want, err := base64.StdEncoding.Strict().DecodeString(string(text))

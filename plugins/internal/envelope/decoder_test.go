@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
-// batch is n payloads with three headers each.
+// batch returns n envelopes with three headers each, and their total size.
 func batch(n, payload int) (records [][]byte, size int) {
 	for i := range n {
 		records = append(records, envelope.Append(nil, headers(
@@ -31,9 +31,8 @@ func batch(n, payload int) (records [][]byte, size int) {
 	return records, size
 }
 
-// What was handed out stays as it is while more is decoded and its user appends
-// to it.
-func TestDecoderKeeps(t *testing.T) {
+// Earlier results must stay intact while the decoder continues and the caller appends to them.
+func TestDecoderResultsStayIntact(t *testing.T) {
 	var d envelope.Decoder
 	type kept struct {
 		headers core.Headers
@@ -78,7 +77,7 @@ func TestDecoderMemory(t *testing.T) {
 	records, size := batch(256, 512)
 	for i := range records {
 		if i%4 == 0 {
-			records[i] = records[i][4:] // a plain one
+			records[i] = records[i][4:] // strip the prefix, so that it is not an envelope
 		}
 	}
 	var d envelope.Decoder
@@ -95,8 +94,7 @@ func TestDecoderMemory(t *testing.T) {
 	}
 }
 
-// What no slab should be taken for leaves none behind.
-func TestDecoderLarge(t *testing.T) {
+func TestDecoderRetainsNoMemoryAfterLargePayloads(t *testing.T) {
 	const size = 8 << 20
 	var d envelope.Decoder
 	for _, data := range [][]byte{
@@ -121,7 +119,7 @@ func TestDecoderLarge(t *testing.T) {
 	}
 }
 
-// Foreign names do not stay for ever, whatever their number and length.
+// The name cache must return the right header names, however many distinct or long ones it sees.
 func TestDecoderNames(t *testing.T) {
 	var d envelope.Decoder
 	for i := range 10_000 {
@@ -137,15 +135,15 @@ func TestDecoderNames(t *testing.T) {
 	}
 }
 
-func TestNumbered(t *testing.T) {
+func TestDecodeWithSequence(t *testing.T) {
 	for name, tt := range map[string]struct {
 		in, want core.Headers
 	}{
-		"none":          {nil, headers("stream-sequence", "7")},
-		"another":       {headers("k", "v"), headers("k", "v", "stream-sequence", "7")},
-		"an old number": {headers("a", "1", "stream-sequence", "3", "b", "2"), headers("a", "1", "stream-sequence", "7", "b", "2")},
-		"two, any case": {headers("Stream-Sequence", "3", "b", "2", "STREAM-SEQUENCE", "4"), headers("stream-sequence", "7", "b", "2")},
-		"of a length":   {headers("stream_sequence", "3"), headers("stream_sequence", "3", "stream-sequence", "7")},
+		"none":                            {nil, headers("stream-sequence", "7")},
+		"another":                         {headers("k", "v"), headers("k", "v", "stream-sequence", "7")},
+		"an old number":                   {headers("a", "1", "stream-sequence", "3", "b", "2"), headers("a", "1", "stream-sequence", "7", "b", "2")},
+		"two, any case":                   {headers("Stream-Sequence", "3", "b", "2", "STREAM-SEQUENCE", "4"), headers("stream-sequence", "7", "b", "2")},
+		"another name of the same length": {headers("stream_sequence", "3"), headers("stream_sequence", "3", "stream-sequence", "7")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			record := []byte("text")
@@ -177,7 +175,7 @@ func TestNumbered(t *testing.T) {
 	}
 }
 
-// A decoder that has seen other payloads decodes as the plain way does.
+// FuzzDecoder checks that a reused Decoder agrees with the reference implementation.
 func FuzzDecoder(f *testing.F) {
 	envelopes := func(blocks ...string) []byte {
 		var all []byte

@@ -24,7 +24,7 @@ func headers(pairs ...string) core.Headers {
 	return hs
 }
 
-// RustStream's vectors and the samples, both ways.
+// Encode and decode RustStream's test vectors and sample lines.
 func TestVectors(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -96,8 +96,7 @@ func TestNeeded(t *testing.T) {
 	}
 }
 
-// A payload that begins like an envelope and is none is delivered as it is.
-func TestNotDecodable(t *testing.T) {
+func TestMalformedEnvelopeIsReturnedUnchanged(t *testing.T) {
 	b64 := base64.StdEncoding.EncodeToString
 	for name, data := range map[string]string{
 		"no base64":               "rs1:!!!",
@@ -121,7 +120,7 @@ func TestNotDecodable(t *testing.T) {
 	}
 }
 
-// The block of rs1 is read leniently, as RustStream reads it.
+// Like RustStream, the decoder trims rs1 header lines and skips those without a colon.
 func TestLenientLines(t *testing.T) {
 	block := "K:v\nk :  w \n\nno colon\r\nlast: one"
 	data := "rs1:" + base64.StdEncoding.EncodeToString(append([]byte{0, 0, 0, byte(len(block))}, block+"payload"...))
@@ -153,7 +152,7 @@ func TestHeaderLimit(t *testing.T) {
 	}
 }
 
-// seeds are the payloads of the samples.
+// seeds adds the sample payloads to the fuzz corpus.
 func seeds(f *testing.F) {
 	f.Helper()
 	data, err := os.ReadFile("testdata/stdio.txt")
@@ -167,8 +166,7 @@ func seeds(f *testing.F) {
 	f.Add([]byte("rs2:AAAAHwAAAAZ4LW5vdGUAAAARbGluZSBvbmUKbGluZSB0d29tdWx0aS1saW5lIGhlYWRlciB2YWx1ZQ=="))
 }
 
-// What is decoded is encoded to something that decodes to the same, and within
-// the sizes that are promised.
+// FuzzDecode checks that a decoded message survives another round trip, and that Len predicts its size.
 func FuzzDecode(f *testing.F) {
 	seeds(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -180,7 +178,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("payload of %d bytes out of %d", len(payload), len(data))
 		}
 		if !envelope.Needed(hs, payload) {
-			return // the payload itself travels
+			return // it would be sent without an envelope
 		}
 		text := envelope.Append(nil, hs, payload)
 		if len(text) != envelope.Len(hs, payload) {
@@ -199,7 +197,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// Any message survives its envelope, and an envelope survives a line.
+// FuzzEncode checks that any message survives a round trip, and that its envelope fits on one line of text.
 func FuzzEncode(f *testing.F) {
 	f.Add("x-tenant", []byte("acme"), "k", []byte(" v"), []byte("payload"))
 	f.Add("", []byte{}, ":", []byte("\r\n"), []byte("rs1:"))
@@ -207,7 +205,7 @@ func FuzzEncode(f *testing.F) {
 		want := core.Headers{{Name: n1, Value: v1}, {Name: n2, Value: v2}}
 		text := envelope.Append(nil, want, payload)
 		if envelope.NeededInLine(nil, text[4:]) || bytes.ContainsAny(text, "\r\n") {
-			t.Errorf("envelope %q does not survive a line", text)
+			t.Errorf("envelope %q is not safe in a line of text", text)
 		}
 		got, body, err := envelope.Decode(text)
 		if err != nil {

@@ -10,8 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// reference takes a payload apart in the plainest way: what the decoder does is
-// compared with it.
+// reference is a simple, slow decoder that the tests compare the real one with.
 func reference(data []byte) (core.Headers, []byte) {
 	mark, text, _ := bytes.Cut(data, []byte{':'})
 	if len(data) < 4 || string(mark) != "rs1" && string(mark) != "rs2" || bytes.ContainsAny(text, "\r\n") {

@@ -33,8 +33,8 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// What failed stands before its reason, and a fault stays what it is.
-func TestOf(t *testing.T) {
+// Wrap prefixes the operation to the message. A wrapped fault keeps its code and is not modified.
+func TestWrap(t *testing.T) {
 	advised := fault.Transient(core.FaultExhausted, "wait", "too many")
 	for _, tt := range []struct {
 		err  error
@@ -54,7 +54,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-func TestShown(t *testing.T) {
+func TestDisplayName(t *testing.T) {
 	for name, want := range map[string]string{
 		"a/b c": "a/b c", "": `""`, "a\nb": `"a\nb"`, `a"b`: `"a\"b"`,
 		strings.Repeat("n", 81): `"` + strings.Repeat("n", 80) + `..."`,

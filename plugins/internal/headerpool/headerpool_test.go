@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/poison"
 )
 
-// list takes a list of n headers.
+// list allocates a list of n headers.
 func list(l *headerpool.Allocator, n int) core.Headers {
 	h := l.Reserve(n + 1)
 	for i := range n {
@@ -21,8 +21,7 @@ func list(l *headerpool.Allocator, n int) core.Headers {
 	return l.Commit(h)
 }
 
-// Lists stay apart when one more is appended to each, whatever they are taken
-// from, and however long they are.
+// Appending one header to a list must not overwrite another list, whatever the list's length or memory.
 func TestListsStayApart(t *testing.T) {
 	var memory headerpool.Memory
 	for _, m := range []*headerpool.Memory{nil, &memory, &memory, &memory} {
@@ -49,8 +48,7 @@ func TestListsStayApart(t *testing.T) {
 	}
 }
 
-// Memory that is spent is overwritten in builds that poison.
-func TestMemorySpent(t *testing.T) {
+func TestInvalidateOverwritesMemoryInPoisonBuilds(t *testing.T) {
 	var memory headerpool.Memory
 	var l headerpool.Allocator
 	l.Use(&memory)
@@ -61,8 +59,7 @@ func TestMemorySpent(t *testing.T) {
 	}
 }
 
-// Lists take no memory once there is some.
-func TestListsAllocations(t *testing.T) {
+func TestReusedMemoryDoesNotAllocate(t *testing.T) {
 	if poison.On {
 		t.Skip("the race detector allocates by itself")
 	}

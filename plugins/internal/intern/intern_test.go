@@ -12,8 +12,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// A name is what it was, whatever was remembered in its place, and one that comes
-// again takes no memory.
+// Intern returns the right string even if names collide, and does not allocate for a repeated name.
 func TestIntern(t *testing.T) {
 	var table intern.Table
 	long := strings.Repeat("n", intern.MaxLen+1)
@@ -34,6 +33,6 @@ func TestIntern(t *testing.T) {
 	}
 	clear(b)
 	if first != "traceparent" {
-		t.Error("a name changes with the bytes it came in")
+		t.Error("the string shares memory with its input")
 	}
 }

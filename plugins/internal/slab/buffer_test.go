@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/slab"
 )
 
-// pieces hands out its bytes as a stream does: never more than it likes.
+// pieces is a reader that returns at most size() bytes per Read.
 type pieces struct {
 	rest []byte
 	size func() int
@@ -34,12 +34,12 @@ func (p *pieces) Read(b []byte) (int, error) {
 	return n, nil
 }
 
-// record is four bytes of length and so many of a kind.
+// record returns a 4-byte length followed by size copies of the byte kind.
 func record(kind byte, size int) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(size)), bytes.Repeat([]byte{kind}, size)...)
 }
 
-// takeRecord takes a record off b, nil = it has not arrived whole.
+// takeRecord consumes the next record from b. It returns nil if the record is still incomplete.
 func takeRecord(b *slab.Buffer) []byte {
 	data := b.Bytes()
 	if len(data) < 4 {
@@ -54,7 +54,7 @@ func takeRecord(b *slab.Buffer) []byte {
 	return data[:n:n]
 }
 
-// next takes the next record.
+// next reads until the next record is complete, and consumes it.
 func next(b *slab.Buffer) ([]byte, error) {
 	for {
 		if r := takeRecord(b); r != nil {
@@ -66,8 +66,7 @@ func next(b *slab.Buffer) ([]byte, error) {
 	}
 }
 
-// Whatever the sizes of records and reads, and whatever is lent and given back
-// when: each record comes whole, and what is lent stays as it is.
+// With random record sizes, read sizes and loans, each record arrives whole and lent bytes never change.
 func TestBufferProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(0, 64), rapid.IntRange(0, 5000), rapid.IntRange(0, 600_000)), 1, 60).Draw(t, "sizes")
@@ -87,7 +86,7 @@ func TestBufferProperty(t *testing.T) {
 		giveBack := func() {
 			i := rnd.IntN(len(open))
 			if !bytes.Equal(open[i].data, open[i].want) {
-				t.Fatal("what was lent has changed")
+				t.Fatal("lent bytes have changed")
 			}
 			open[i].loan.Release()
 			open = append(open[:i], open[i+1:]...)
@@ -121,7 +120,7 @@ func TestBufferProperty(t *testing.T) {
 	})
 }
 
-// What is spent or given back is overwritten in builds that poison.
+// Released bytes are overwritten in builds with the race detector or the poison tag.
 func TestBufferPoisons(t *testing.T) {
 	b := slab.NewBuffer(bytes.NewReader(append(record('a', 10), record('b', 10)...)))
 	first, err := next(b)
@@ -136,17 +135,17 @@ func TestBufferPoisons(t *testing.T) {
 	var l slab.Loan
 	b.Lend(&l)
 	if second[4] != 'b' {
-		t.Error("what is lent is overwritten")
+		t.Error("lent bytes were overwritten")
 	}
 	l.Release()
-	l.Release() // there is nothing to give back any more
+	l.Release() // a second Release does nothing
 	if got := first[4] == poison.Byte && second[4] == poison.Byte; got != poison.On {
 		t.Errorf("%q and %q, poison is %v", first, second, poison.On)
 	}
 	b.Close()
 }
 
-// claim notes what a buffer asks for.
+// claim is a fake slab.Claim that records its calls.
 type claim struct {
 	taken []int64
 	fills int
@@ -168,9 +167,9 @@ func (c *claim) SetReading(on bool) {
 	}
 }
 
-// A claim is asked for what is beyond the pooled sizes, step by step, and told when
-// that has gone; where it refuses, Fill does.
-func TestBufferShare(t *testing.T) {
+// For a record above the pooled sizes, the buffer grows its claim in steps and releases it afterwards.
+// If Acquire fails, Fill returns the error.
+func TestBufferAcquiresLargeSlabsThroughItsClaim(t *testing.T) {
 	in := append(record('a', 2<<20), record('b', 10)...)
 	c := &claim{}
 	b := slab.NewBuffer(bytes.NewReader(in))
@@ -203,7 +202,7 @@ func TestBufferShare(t *testing.T) {
 	}
 }
 
-// A connection that is waited for holds no memory, and ends as the peer does.
+// The buffer holds no slab while it waits for a connection. A close inside a record is an unexpected EOF.
 func TestBufferOfConnection(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
