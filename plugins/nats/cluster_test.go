@@ -66,7 +66,7 @@ func TestStreamOnAStoppedServerFailsAsTransient(t *testing.T) {
 		return strings.Contains(wantTransient(t, err), "offline")
 	})
 	if got := wantTransient(t, f.publish(conn, servicetest.Message(f.name, "1"))[0]); !strings.Contains(got, "did not answer") {
-		t.Errorf("got %q, want what was observed", got)
+		t.Errorf("got %q, want a message that the server did not answer", got)
 	}
 }
 

@@ -151,8 +151,8 @@ func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	sub.expect("prefetched")
 }
 
-// pauseWithALateArrival pauses a subscription whose pull is open, and has received a message that
-// the host has not asked for. The pull has room for one more.
+// pauseWithALateArrival returns a paused subscription whose open pull has received one message that the
+// host has not asked for. The pull has room for one more.
 func (f *fixture) pauseWithALateArrival(config jetstream.ConsumerConfig) subscription {
 	f.Helper()
 	f.createStream(jetstream.StreamConfig{})
@@ -181,13 +181,13 @@ func TestPauseGivesLateArrivalsToAnotherReplica(t *testing.T) {
 	paused.expect("next")
 }
 
-func TestPauseDoesNotPutARedeliveryBehindLaterOnes(t *testing.T) {
+func TestPauseKeepsRedeliveriesInOrder(t *testing.T) {
 	f := newFixture(t)
 	f.createStream(jetstream.StreamConfig{})
 	sub := f.subscribe(f.name, options{Group: "g"})
 	f.produce("1", "2")
 	var both []pluginapi.Delivery
-	for len(both) < 2 { // the pull keeps room for one more
+	for len(both) < 2 { // ask for three, so that the pull stays open
 		batch, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 3 - len(both), Bytes: 1 << 20})
 		check(t, err)
 		both = append(both, batch.Deliveries...)

@@ -36,7 +36,7 @@ func TestSubscriptionsFitInTheServersLimitOrAreRefused(t *testing.T) {
 		sub.expect("1")
 	}
 
-	// A refusal also causes a reconnect, which may overtake the fault.
+	// A refusal also causes a reconnect, which can return a transient fault first. Retry until it does not.
 	var err error
 	waittest.Until(t, "a permanent fault", func() bool {
 		conn = f.connect()

@@ -41,8 +41,8 @@ func (f *fixture) serveOneKey(ackWait time.Duration, handle func(*host.Message[[
 	return s
 }
 
-// expectInOrder waits until the messages 1 to n are acked. The runs may go back, but must skip
-// nothing and end on n.
+// expectInOrder waits until the messages 1 to n are acked. The handler may repeat earlier messages, but
+// must skip none and end on n.
 func (f *fixture) expectInOrder(s *servicetest.Service, n int) {
 	f.Helper()
 	s.Eventually("all messages are acked", func() bool { return f.consumerInfo().AckFloor.Stream == uint64(n) })

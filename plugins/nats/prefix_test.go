@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
-// roundTrip publishes, receives and acks a message through the transport. The fixture's own client
-// then finds that the ack has arrived.
+// roundTrip publishes, receives and acks a message through the transport. It then checks with the plain
+// NATS client that the server has the ack.
 func (f *fixture) roundTrip() {
 	f.Helper()
 	conn := f.connect()

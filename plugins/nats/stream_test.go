@@ -122,7 +122,7 @@ func TestSubjectThatItsStreamCannotMatchIsRefused(t *testing.T) {
 		c.config.Name = f.name + "-" + c.name
 		_, err := f.js.CreateStream(t.Context(), c.config)
 		check(t, err)
-		// The check lets a subject pass if a mirror's origin is slow to answer.
+		// Subscribe skips its subject check if the mirror's origin is slow to answer, so retry.
 		waittest.Until(t, "a refusal for "+c.name, func() bool {
 			_, err = f.open(c.bad, options{Temporary: true, Stream: c.config.Name})
 			return err != nil

@@ -75,7 +75,7 @@ func FuzzParseServers(f *testing.F) {
 		if err != nil {
 			return
 		}
-		// The client's own errors for a URL would quote its password.
+		// The client must be able to parse every URL, because its own error would quote the password.
 		for text := range strings.SplitSeq(servers.forClient(), ",") {
 			if _, err := url.Parse(text); err != nil {
 				t.Error(err)
@@ -84,7 +84,7 @@ func FuzzParseServers(f *testing.F) {
 	})
 }
 
-func TestOnlyAnswersThatCanPassAreTransient(t *testing.T) {
+func TestOnlyTemporaryAPIErrorsAreTransient(t *testing.T) {
 	for _, c := range []struct {
 		status      int
 		code        jetstream.ErrorCode

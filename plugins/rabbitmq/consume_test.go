@@ -120,7 +120,7 @@ func TestATemporarySubscriptionIsRefusedWhereItWouldTakeMessages(t *testing.T) {
 	c, temporary := f.connect(), settings.SubscribeOptions{Temporary: true}
 	_, err := f.trySubscribe(c, f.exchange("hash", "x-consistent-hash")+"/1", temporary)
 	f.expectFault(err, core.FaultInvalid, "has the type x-consistent-hash")
-	// The broker's answer for so long a name does not show the type.
+	// With a name this long, the broker truncates its error before the exchange type.
 	_, err = f.trySubscribe(c, f.exchange(strings.Repeat("x", 200), "x-consistent-hash")+"/1", temporary)
 	f.expectFault(err, core.FaultInvalid, "may be a consistent-hash exchange")
 	for _, kind := range []string{"direct", "fanout", "topic", "headers"} {
@@ -131,11 +131,11 @@ func TestATemporarySubscriptionIsRefusedWhereItWouldTakeMessages(t *testing.T) {
 
 func TestALavinMQQueueIsReadIfItsTypeIsStated(t *testing.T) {
 	f := newFixture(t)
-	queue := f.queue("q", "stream") // like every queue of LavinMQ, it accepts the probe of its type
+	queue := f.queue("q", "stream") // a stream accepts the queue type probe, as every LavinMQ queue does
 	proxy := tcpproxy.Start(t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
 		chunk := make([]byte, 4096)
 		n, err := from.Read(chunk)
-		// The name is a byte shorter, so the next property's name takes up that byte.
+		// "LavinMQ" is one byte shorter, so pad the next property's name to keep the frame's size.
 		const rabbit, lavin = "productS\x00\x00\x00\x08RabbitMQ\x07", "productS\x00\x00\x00\x07LavinMQ\x08_"
 		return bytes.Replace(chunk[:n], []byte(rabbit), []byte(lavin), 1), 0, err
 	})
@@ -176,7 +176,7 @@ func TestThePrefetchGrowsPastUnackedMessagesInOrder(t *testing.T) {
 	}
 }
 
-// It omits unacked messages, which include the retries that the plugin delays.
+// The backlog omits unacked messages, which include the retries that the plugin delays.
 func TestTheBacklogCannotProveADrain(t *testing.T) {
 	f := newFixture(t)
 	sub := f.subscribeAndAsk(f.queue("q", "quorum")).(pluginapi.StatsReporter)

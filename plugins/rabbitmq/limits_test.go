@@ -72,7 +72,7 @@ func testAlarm(f *fixture, server *daemon.Server) {
 	})
 	s.AwaitFailing(out, "")
 	close(blocked)
-	f.awaitReady(plain, 0) // the second message needs the ack of the first
+	f.awaitReady(plain, 0) // the second message is delivered only after the first is acked
 
 	rabbitmqbroker.Eval(f.t, server, "vm_memory_monitor:set_vm_memory_high_watermark(0.6).")
 	s.AwaitRuns(n + 2)
@@ -117,7 +117,7 @@ func testPause(f *fixture) {
 	s.Stop()
 }
 
-// The queue has RabbitMQ's default delivery limit, and no journal takes the failed messages.
+// The queue has RabbitMQ's default delivery limit, and there is no journal to store failed messages.
 func testProbingBreaker(f *fixture) {
 	const n, defaultDeliveries = 5, 21
 	queue := f.queue("q", "quorum")

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// isMethod reports whether chunk starts with a frame of the given method of the class queue.
+// isMethod reports whether chunk starts with a frame for the given method of the AMQP queue class.
 func isMethod(chunk []byte, method byte) bool {
 	const header, classQueue = 7, 50
 	return len(chunk) > header && bytes.HasPrefix(chunk[header:], []byte{0, classQueue, 0, method})
@@ -44,7 +44,7 @@ func hasBacklog(s *servicetest.Service) bool {
 	return s.Health().Endpoints[0].Subscriptions[0].Backlog != nil
 }
 
-// A node in a minority answers no request that changes the topology.
+// A cluster node in a minority answers no request that changes the topology. The proxy simulates that.
 func TestTheServiceIsUnreadyWhileTheBrokerAppliesNoChange(t *testing.T) {
 	const unbind = 50
 	f := newFixture(t)
@@ -71,7 +71,7 @@ func TestTheServiceIsUnreadyWhileTheBrokerAppliesNoChange(t *testing.T) {
 	s.Stop()
 }
 
-// A node that cannot reach a queue's leader counts no messages and no consumers.
+// A node that cannot reach a queue's leader reports zero messages and consumers. The proxy simulates that.
 func TestAQueueWithoutALeaderIsDownAndHasNoBacklog(t *testing.T) {
 	const declareOK, counts = 11, 8
 	f := newFixture(t)
@@ -101,7 +101,7 @@ func TestWorkResumesWhenAChangeOfThePrefetchGetsNoAnswer(t *testing.T) {
 	s, queue, _ := f.startThrough(func(chunk []byte) {
 		if len(chunk) > header && bytes.HasPrefix(chunk[header:], basicCancel) && !muted.Swap(true) {
 			frameEnd := header + int(chunk[6])
-			chunk[frameEnd-1] = 1 // no-wait
+			chunk[frameEnd-1] = 1 // set the no-wait flag, so that the broker sends no answer
 		}
 	})
 	s.Eventually("the prefetch changes", func() bool {

@@ -28,7 +28,7 @@ func TestAMultipleAckNeverCoversAnUnackedDelivery(t *testing.T) {
 	}
 }
 
-func TestAReturnThatThePluginsOfTheBrokerChangedConfirmsNothing(t *testing.T) {
+func TestAReturnModifiedByABrokerPluginConfirmsNothing(t *testing.T) {
 	s := new(sender)
 	for _, body := range []string{"once", "twice", "twice", "routed"} {
 		s.inFlight = append(s.inFlight, &publication{message: amqp.Publishing{Body: []byte(body)}})

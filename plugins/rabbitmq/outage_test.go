@@ -98,7 +98,7 @@ func TestBindingsReturnToExchangesThatAreDeclaredAgain(t *testing.T) {
 	s.Stop()
 }
 
-// The declared consumer timeout shortens each confirmation to a second. The connections outlast that.
+// With this consumer timeout, an ownership check is valid for one second. The connections time out much later.
 func TestAnOrderedHandlerIsCanceledWhileTheBrokerDoesNotAnswer(t *testing.T) {
 	t.Parallel()
 	for _, queueType := range []string{"quorum", "classic"} {
@@ -125,7 +125,7 @@ func TestAnOrderedHandlerIsCanceledWhileTheBrokerDoesNotAnswer(t *testing.T) {
 			}, host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder())
 			s.Start()
 			waittest.Receive(t, finished)
-			if got := proxy.Accepted(); got > 3 { // the third one checks the cluster's majority
+			if got := proxy.Accepted(); got > 3 { // the third connection checks the cluster's majority
 				t.Errorf("got %d connections: the handler ran until the connection was lost", got)
 			}
 			s.Stop()

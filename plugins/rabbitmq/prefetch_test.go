@@ -20,7 +20,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/rabbitmq/settings"
 )
 
-// shortTimeout declares a consumer timeout that makes slowJob a long job, and a second a long pause.
+// shortTimeout declares a consumer timeout so short that slowJob counts as a long job, and one second as a
+// long pause.
 var shortTimeout = settings.SubscribeOptions{ConsumerTimeout: core.Duration(time.Second)}
 
 const slowJob = 150 * time.Millisecond
@@ -48,7 +49,7 @@ func stopBlocked(s *servicetest.Service) {
 	_ = s.Wait() // it reports the canceled handlers
 }
 
-// keepOrder makes all messages keep their order.
+// keepOrder returns rules that give all messages one key and keep them in order.
 func keepOrder() []host.Rule {
 	return []host.Rule{host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder()}
 }
@@ -108,7 +109,7 @@ func TestThePrefetchFollowsThePaceOfAcks(t *testing.T) {
 	}
 	f.inject("", queue, numbered(50)...) // a backlog that outlasts the work
 	waittest.Until(t, "the prefetch has grown", func() bool { return !work(0) })
-	// On a busy machine it grows only to two, so one job must be enough to make the next message stale.
+	// On a busy machine the prefetch may grow only to two, so a single job must make the next message stale.
 	waittest.Until(t, "the prefetch has shrunk", func() bool { return work(3 * slowJob) })
 }
 

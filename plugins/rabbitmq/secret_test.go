@@ -102,7 +102,7 @@ func TestRotatedTokensReachOpenConnections(t *testing.T) {
 		t.Errorf("got %+v for a message that was held during the rotation, want it done", r)
 	}
 
-	// A refused token is an outage that the next one ends.
+	// A refused token takes the link down until a valid token replaces it.
 	down := make(chan struct{}, 1)
 	c.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) {
 		if !s.Up && len(down) == 0 {

@@ -19,7 +19,7 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// Everything that a message has reaches the other end, in order and as it was.
+// The payload and every property survive the trip from mosquitto_pub to mosquitto_sub.
 func TestMessages(t *testing.T) {
 	b := shared.For(t)
 	s := b.Subscribe(2, []string{"a/#"})
@@ -39,7 +39,7 @@ func TestMessages(t *testing.T) {
 	}
 	expect(t, "the rest", s.Drain())
 	if m := b.Subscribe(1, []string{"b"}).Messages(1)[0]; !m.Retain {
-		t.Errorf("what is retained is %+v", m)
+		t.Errorf("got %+v, want a retained message", m)
 	}
 }
 

@@ -69,7 +69,7 @@ func (s *Shared) divert(line string) bool {
 // Close stops the broker if it was started.
 func (s *Shared) Close() {
 	if s.broker != nil {
-		_ = s.broker.server.Close() // the next run removes a directory that is left
+		_ = s.broker.server.Close() // if the directory is left behind, the next test run removes it
 	}
 }
 

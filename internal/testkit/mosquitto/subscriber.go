@@ -102,7 +102,7 @@ func (s *Subscriber) readLoop(tb testing.TB, out io.Reader) {
 	for lines.Scan() {
 		m, err := parse(lines.Text())
 		if err != nil {
-			tb.Errorf("mosquitto_sub says %q: %v", lines.Text(), err)
+			tb.Errorf("mosquitto_sub printed %q: %v", lines.Text(), err)
 			break
 		}
 		m.Topic = strings.TrimPrefix(m.Topic, s.b.prefix)

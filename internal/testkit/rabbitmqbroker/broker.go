@@ -40,8 +40,8 @@ func (c Config) Setup(s *daemon.Server) error {
 	if err != nil {
 		return err
 	}
-	// A single broker names this port as epmd's, to keep away from an epmd of the machine's own. A
-	// node of a cluster listens on it for the others.
+	// A single broker uses this as its epmd port, so that it never contacts an epmd already on the machine.
+	// A cluster node listens on it for the other nodes.
 	sparePort, err := s.Port()
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (c Config) Setup(s *daemon.Server) error {
 		listenForPeers(cmd, sparePort)
 		return cmd
 	}
-	// The broker takes connections before this, but does not yet tell consumers of a deleted queue.
+	// The broker accepts connections earlier, but until then it does not notify consumers of a deleted queue.
 	s.Ready = s.HasLogged("Server startup complete")
 	return nil
 }
@@ -90,15 +90,15 @@ func command(erl, plugins, dir, name string, epmdPort int) *exec.Cmd {
 	cmd.Env = []string{
 		"PATH=" + filepath.Dir(erl) + string(os.PathListSeparator) + os.Getenv("PATH"),
 		"HOME=" + dir, "LANG=C.UTF-8", "ERL_LIBS=" + plugins, "ERL_CRASH_DUMP_SECONDS=0",
-		// epmd would listen on all interfaces and outlive the broker. These flags are in the environment
-		// because the broker runs erl every minute to start it. Nothing listens for other nodes either,
-		// so the port numbers are never opened, and rabbitmqctl cannot connect.
+		// epmd is turned off, because it would listen on all interfaces and outlive the broker. The flags go in
+		// the environment, because the broker runs erl every minute to start epmd. The node listener is off too,
+		// so these ports are never opened and rabbitmqctl cannot connect.
 		"ERL_FLAGS=-start_epmd false -dist_listen false -erl_epmd_port 1", fmt.Sprint("ERL_EPMD_PORT=", epmdPort),
 		"RABBITMQ_NODENAME=" + name, "RABBITMQ_LOGS=-", "RABBITMQ_LOG_BASE=" + dir,
 		"RABBITMQ_HOME=" + filepath.Dir(plugins), "RABBITMQ_PLUGINS_DIR=" + plugins,
 		"RABBITMQ_MNESIA_BASE=" + filepath.Join(dir, "data"),
 		"RABBITMQ_CONFIG_FILE=" + filepath.Join(dir, "rabbitmq.conf"),
-		// Naming these keeps the machine's own files from being read.
+		// Setting these paths keeps the broker from reading the machine's own configuration files.
 		"RABBITMQ_CONFIG_FILES=" + filepath.Join(dir, "conf.d"),
 		"RABBITMQ_ADVANCED_CONFIG_FILE=" + filepath.Join(dir, "advanced.config"),
 		"RABBITMQ_CONF_ENV_FILE=" + filepath.Join(dir, "rabbitmq-env.conf"),

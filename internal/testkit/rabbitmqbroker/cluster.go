@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 )
 
-// node is the place of a broker in a cluster.
+// node identifies a broker within a cluster.
 type node struct {
 	name     string
 	epmdPort int

@@ -45,14 +45,14 @@ func dial(t *testing.T, p *proxy.Proxy) net.Conn {
 	return nc
 }
 
-// exchange writes a packet and reads the first byte of the answer.
+// exchange writes a packet and checks the first byte of the response.
 func exchange(t *testing.T, nc net.Conn, packet []byte, want byte) {
 	t.Helper()
 	if _, err := nc.Write(packet); err != nil {
 		t.Fatal(err)
 	}
 	if got := answer(t, nc); got != want {
-		t.Fatalf("the answer is of %#x, want %#x", got, want)
+		t.Fatalf("got a response of type %#x, want %#x", got, want)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestCutAt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		at      proxy.CutPoint
 		arrives int
-	}{"behind": {proxy.After, 1}, "before": {proxy.Before, 0}, "inside": {proxy.Inside, 0}} {
+	}{"after": {proxy.After, 1}, "before": {proxy.Before, 0}, "inside": {proxy.Inside, 0}} {
 		t.Run(name, func(t *testing.T) {
 			b, p, connect := start(t)
 			nc := dial(t, p)
@@ -109,7 +109,7 @@ func TestCutAt(t *testing.T) {
 			if _, err := nc.Write(publish); err != nil {
 				t.Fatal(err)
 			}
-			b.Await(1, "Client c ", "connect") // "closed its connection" or "disconnected"
+			b.Await(1, "Client c ", "connect") // Mosquitto logs "closed its connection" or "disconnected"
 			if got := len(b.Lines("Received PUBLISH from c")); got != 1+tt.arrives {
 				t.Errorf("%d messages have arrived", got)
 			}
@@ -135,7 +135,7 @@ func TestStall(t *testing.T) {
 	_ = nc.SetReadDeadline(time.Now().Add(waittest.Timeout))
 	p.Resume()
 	if got := answer(t, nc); got != 0xd0 {
-		t.Errorf("the answer is of %#x", got)
+		t.Errorf("got a response of type %#x, want PINGRESP", got)
 	}
 }
 
