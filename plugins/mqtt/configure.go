@@ -16,7 +16,7 @@ import (
 
 const (
 	maxKeepAlive = math.MaxUint16 * time.Second
-	// longest excludes the value that means "never expires".
+	// longest is the maximum interval. One second more would mean "never expires" in MQTT.
 	longest = (math.MaxUint32 - 1) * time.Second
 )
 

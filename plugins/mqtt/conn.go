@@ -34,14 +34,14 @@ type conn struct {
 // connection is one MQTT session. Subscriptions choose it by name.
 type connection struct {
 	*session.Session
-	routes map[string]*route // by wire filter; guarded by conn.mu
+	routes map[string]*route // by filter as sent in SUBSCRIBE; guarded by conn.mu
 }
 
 // route is a filter that one or more subscriptions share.
 type route struct {
 	*session.Route
 	reader  reader
-	members int // guarded by conn.mu
+	members int // the number of subscriptions; guarded by conn.mu
 }
 
 func (o *connection) route(r *reader) *route {

@@ -43,7 +43,7 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	return c, nil
 }
 
-// logSessionAdvice points out that a session is not persistent.
+// logSessionAdvice logs a hint if QoS 1 or 2 subscriptions run without a persistent session.
 func (e *endpoint) logSessionAdvice() {
 	if e.persistent() || !slices.ContainsFunc(e.readers, func(r reader) bool { return *r.options.QoS > 0 }) {
 		return
@@ -55,7 +55,7 @@ func (e *endpoint) logSessionAdvice() {
 	e.log.Info(text, "clean_start", *e.settings.CleanStart, "session_expiry", e.settings.SessionExpiry.String(), "fix", fix)
 }
 
-// openAll opens all connections concurrently, or none.
+// openAll opens all connections concurrently. If one fails, it closes the others.
 func (c *conn) openAll(ctx context.Context, byName map[string][]reader) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -125,7 +125,7 @@ func (e *endpoint) session(name string) session.Config {
 		},
 		Outbox: outbox.Config{
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,
-			// Brokers count up from 1, and some confuse our identifiers with their own.
+			// Use the highest identifiers. Brokers count up from 1, and some confuse ours with theirs.
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
 			Birth:   e.birth(name),
 		},
@@ -171,7 +171,7 @@ func (e *endpoint) connectPacket(name string) paho.Connect {
 	return c
 }
 
-// seconds converts an optional interval.
+// seconds converts d to an MQTT interval. It returns nil if d is zero.
 func seconds(d core.Duration) *uint32 {
 	if d == 0 {
 		return nil

@@ -45,7 +45,7 @@ func (e *endpoint) clientID(connection string) string {
 	return e.settings.ClientID + "-" + connection
 }
 
-// ackMode is cumulative with ordered acks, because no message can be skipped.
+// ackMode returns the endpoint's ack mode. Ordered acks are cumulative, because they cannot skip a message.
 func (e *endpoint) ackMode() core.AckMode {
 	if e.settings.OrderedAcks {
 		return core.AckCumulative

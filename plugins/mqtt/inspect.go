@@ -102,7 +102,7 @@ func (e *endpoint) conflicts(r *reader) []pluginapi.Finding {
 	return nil
 }
 
-// conflict explains why two subscriptions cannot share a connection, if so.
+// conflict explains why two subscriptions cannot share a connection. It returns nil if they can.
 func conflict(o, r *reader) []pluginapi.Finding {
 	switch {
 	case o.wire == r.wire && !o.sameOptions(r):

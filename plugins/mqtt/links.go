@@ -16,7 +16,7 @@ type links struct {
 	mu        sync.Mutex
 	each      map[string]pluginapi.LinkState // by connection name
 	last      pluginapi.LinkState
-	known     bool // last has been reported
+	known     bool // the listener has received the state in last
 	to        func(pluginapi.LinkState)
 	notifying bool
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/topic"
 )
 
-// badTopic returns an empty message if name is a valid topic.
+// badTopic explains why name is not a valid topic. The message is empty if it is valid.
 func badTopic(name string) (message, fix string) {
 	return messageAndFix(topic.CheckTopic(name))
 }
@@ -51,7 +51,7 @@ func badText(text string) string {
 	return ""
 }
 
-// shown names the subscription in messages.
+// shown formats the subscription's name for error messages.
 func (r *reader) shown() string {
 	if r.options.Group != "" {
 		return shown(r.name) + " of the group " + shown(r.options.Group)

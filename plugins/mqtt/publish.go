@@ -75,8 +75,8 @@ func fill(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) *co
 	return nil
 }
 
-// keepRetainAndExpiry applies the retain flag and the expiry of a forward's original. Any process
-// may have received the original, so the carry's instance does not matter.
+// keepRetainAndExpiry gives a forwarded message the retain flag and expiry of its original. Unlike
+// origin, it accepts a carry from any process.
 func keepRetainAndExpiry(p *outbox.Post, m *pluginapi.Outgoing) {
 	if m.Message.Headers.Value(message.Retained) == "true" {
 		p.Retain = true

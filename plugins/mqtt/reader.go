@@ -31,8 +31,8 @@ func (r *reader) filter() session.Filter {
 	}
 }
 
-// address returns the topic for retry copies. A filter has none, and no_local would
-// hide the copies.
+// address returns the topic that retry copies go to. It is empty for a filter, which is not a topic, and
+// with no_local, which would hide the copies.
 func (r *reader) address() string {
 	if r.options.Filter || r.options.NoLocal {
 		return ""

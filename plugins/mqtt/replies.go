@@ -189,7 +189,7 @@ func (r *requests) read() {
 	}
 }
 
-// take delivers and acks replies.
+// take passes replies to their pending requests, and acks them.
 func (r *requests) take(ds []pluginapi.Delivery) {
 	var verdicts []pluginapi.Verdict
 	var released []any
@@ -212,7 +212,7 @@ func (r *requests) take(ds []pluginapi.Delivery) {
 	}
 }
 
-// deliver reports false for a late or duplicate reply.
+// deliver passes a reply to its request. It reports false for a late or duplicate reply.
 func (r *requests) deliver(d *pluginapi.Delivery) bool {
 	id, _ := d.Message.Headers.Get(headerCorrelation)
 	r.mu.Lock()

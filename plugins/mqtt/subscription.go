@@ -15,7 +15,7 @@ type subscription struct {
 	connection *connection
 	route      *route
 	reader     reader
-	qos        int // granted
+	qos        int // the QoS that the broker granted
 }
 
 // Profiles reflects the QoS and session expiry that the broker granted.
@@ -23,8 +23,8 @@ func (s *subscription) Profiles() []core.Capabilities {
 	return s.reader.profiles(s.conn.endpoint.ackMode(), s.qos, s.conn.endpoint.persistent() && s.connection.Persistent())
 }
 
-// StopIntake also leaves the group if asked to, so that retry copies published during
-// shutdown go to the other members.
+// StopIntake stops deliveries. With leave_group it also unsubscribes, so that retry copies published
+// during shutdown go to the group's other members.
 func (s *subscription) StopIntake() {
 	s.Receiver.StopIntake()
 	s.conn.mu.Lock()

@@ -52,7 +52,7 @@ const (
 	atSerial   = atID + 2
 )
 
-// Size is the longest encoding.
+// Size is the maximum length of an encoded carry, in bytes.
 const Size = atSerial + 2*binary.MaxVarintLen64
 
 // Append appends the encoding of c.

@@ -61,7 +61,7 @@ func ParseURLs(text string) ([]Address, Credentials, *core.Diagnostic) {
 		}
 		text = scheme + "://" + text[at+1:]
 	}
-	if strings.ContainsAny(text, "?#") { // not quoted, because it may hold a token
+	if strings.ContainsAny(text, "?#") { // the error omits the URL, whose query may hold a token
 		return nil, Credentials{}, &core.Diagnostic{Message: "a query or fragment is not supported", Fix: "remove it, and pass tokens in username or password"}
 	}
 	var all []Address

@@ -31,10 +31,10 @@ const (
 	// flapping is how many short-lived connections in a row suggest that another
 	// client has our id. Mosquitto 2.0 closes the old connection without saying why.
 	flapping = 5
-	// flappingFactor extends the longest delay while flapping. The result stays
-	// below the time that a publish waits for a connection.
+	// flappingFactor multiplies the maximum reconnect delay while connections keep dropping. The result
+	// stays below the time that a publish waits for a connection.
 	flappingFactor = 3
-	// warnInterval spaces repeated warnings.
+	// warnInterval is the minimum time between repeats of a warning.
 	warnInterval = 30 * time.Second
 )
 
@@ -49,19 +49,19 @@ type Client struct {
 
 	mu        sync.Mutex
 	started   bool
-	closeCode byte  // for the final DISCONNECT; set before life is canceled
+	closeCode byte  // the reason code of the final DISCONNECT; set before life is canceled
 	link      *Link // the latest link
 
 	// Owned by run until done is closed.
 	address    Address
-	password   []byte // of the latest attempt
+	password   []byte // the password of the latest attempt
 	links      uint64 // successful connections
 	shortLived int    // consecutive connections that the broker dropped early
 	failures   int    // failed attempts since the last warning
 	lastErr    error
 	final      *core.Fault
 
-	warnedFailure  map[string]time.Time // by the failure's fix
+	warnedFailure  map[string]time.Time // when each kind of failure was last logged, keyed by its fix
 	warnedFlapping time.Time
 }
 
@@ -165,14 +165,14 @@ func (c *Client) run() {
 			return
 		}
 		f := c.diagnose(err)
-		// After a takeover, trying another node would evict the other client in turn. An
-		// unusable file is the same for all nodes.
+		// Give up once every address has failed permanently. Give up at once on a takeover, since trying another
+		// node would evict the other client, and on an unusable TLS or password file.
 		if f.Transient {
 			refusals = 0
 		} else {
 			refusals++
 			if refusals == len(addresses) || f.Code == core.FaultConflict || is[*core.Fault](err) {
-				f.Transient = certdate.Invalid(err) // the host decides whether to wait for that
+				f.Transient = certdate.Invalid(err) // the host decides whether to wait for the certificate to become valid
 				c.final = f
 				if c.links > 0 {
 					c.config.Handler.Fatal(f)
@@ -194,8 +194,8 @@ func (c *Client) run() {
 	}
 }
 
-// reportFailure passes on a failed attempt. It logs each kind of failure at once, and
-// then at intervals.
+// reportFailure tells the handler of a failed reconnect. It logs each kind of failure at once, and then
+// at most once per warnInterval.
 func (c *Client) reportFailure(f *core.Fault) {
 	if c.links > 0 {
 		c.config.Handler.Retrying(f)
@@ -207,7 +207,7 @@ func (c *Client) reportFailure(f *core.Fault) {
 	}
 }
 
-// connect makes one attempt.
+// connect makes one connection attempt.
 func (c *Client) connect() (*Link, error) {
 	request, err := c.config.connectPacket(c.links > 0)
 	if err != nil {
@@ -227,7 +227,7 @@ func (c *Client) connect() (*Link, error) {
 			l.cut(context.Cause(ctx))
 			return
 		}
-		// The broker may have accepted the will already, so say goodbye.
+		// The broker may have stored the will already, so send DISCONNECT instead of cutting the link.
 		l.disconnect(ErrClosed, c.closeCode)
 		l.cutAfter(c.times.abort, ErrClosed)
 	})()
@@ -257,7 +257,7 @@ func (c *Client) serve(l *Link) error {
 	c.link = nil
 	c.mu.Unlock()
 	if !errors.Is(err, ErrClosed) {
-		// The host warns about the lost connection.
+		// Log at debug level, because the host already warns about a lost connection.
 		c.log(slog.LevelDebug, "MQTT connection lost", "reason", err)
 		c.warnedFailure[unreachableAdvice.fix], c.failures = time.Now(), 0
 	}

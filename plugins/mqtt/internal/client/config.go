@@ -122,8 +122,8 @@ type times struct {
 	backoffFirst, backoffLast time.Duration
 	stable                    time.Duration // uptime after which the backoff resets
 	stall                     time.Duration // how long the broker may accept no data
-	linger                    time.Duration // wait for the broker to close after our DISCONNECT
-	abort                     time.Duration // the same during the handshake or after a write error
+	linger                    time.Duration // how long to wait for the broker to close after our DISCONNECT
+	abort                     time.Duration // like linger, but during the handshake or after a write error
 	readPause                 time.Duration // time between the reads of a busy connection
 }
 

@@ -21,11 +21,11 @@ import (
 // socket is an open connection to the broker.
 type socket struct {
 	stream net.Conn        // carries MQTT, possibly over TLS and WebSocket
-	tcp    net.Conn        // the bottom layer
-	raw    syscall.RawConn // of tcp; nil for in-memory connections
+	tcp    net.Conn        // the TCP connection under stream
+	raw    syscall.RawConn // the socket of tcp; nil for in-memory connections
 }
 
-// close closes the bottom layer first, so that no closing handshake can block.
+// close closes the TCP connection first, so that no TLS or WebSocket closing handshake can block.
 func (s socket) close() {
 	_ = s.tcp.Close()
 	_ = s.stream.Close()

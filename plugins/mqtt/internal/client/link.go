@@ -52,7 +52,7 @@ func newLink(number uint64, s socket, request *paho.Connect, h Handler, t times)
 	return l
 }
 
-// Number counts a client's links from 1.
+// Number returns the link's sequence number. A client's first link is 1.
 func (l *Link) Number() uint64 { return l.number }
 
 // Present reports whether the broker resumed the session.
@@ -91,7 +91,7 @@ func (l *Link) Unsubscribe(id uint16, filter string) bool {
 	return l.sent(err)
 }
 
-// sent interprets the result of a Paho call that was made with noWait.
+// sent reports whether a Paho call made with noWait has buffered its packet.
 func (l *Link) sent(err error) bool {
 	if !errors.Is(err, context.Canceled) {
 		l.Abort(err)
@@ -130,7 +130,7 @@ func (l *Link) handshake() error {
 
 // wait blocks until the link has ended, and returns the reason.
 func (l *Link) wait() error {
-	l.setCause(<-l.pahoErr) // Paho reports it after its goroutines have stopped
+	l.setCause(<-l.pahoErr) // Paho sends its error after its goroutines have stopped
 	l.writing.Wait()
 	return *l.cause.Load()
 }

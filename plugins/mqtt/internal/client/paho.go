@@ -76,7 +76,7 @@ func (sessionManager) AddToSession(ctx context.Context, p session.Packet) (<-cha
 
 // PacketReceived bypasses Paho's router, so Paho never acks a message itself.
 func (m sessionManager) PacketReceived(p *packets.ControlPacket, _ chan<- *packets.Publish) error {
-	m.link.in.routing.Wait() // do not overtake QoS 0 messages
+	m.link.in.routing.Wait() // let the QoS 0 messages that arrived earlier go first
 	m.dispatch(p.Content)
 	return nil
 }

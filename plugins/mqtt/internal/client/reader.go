@@ -21,12 +21,12 @@ const (
 	readBuffer = 64 << 10
 	// maxControl limits packets other than PUBLISH.
 	maxControl = 64 << 10
-	// maxUnsent stops a broker that provokes acks without reading them. It exceeds
-	// the largest message that we publish.
+	// maxUnsent limits the buffered output, in case a broker keeps sending but never reads our acks. It
+	// exceeds the largest message that we publish.
 	maxUnsent = 80 << 20
 	// smallRead is less than a full TCP segment on any network.
 	smallRead = 1200
-	// yieldEvery is a quarter of the host's largest default window, in messages.
+	// yieldEvery is the number of QoS 0 messages between yields: a quarter of the host's largest default window.
 	yieldEvery = 256
 )
 
@@ -40,7 +40,7 @@ type reader struct {
 
 	// routing counts the QoS 0 messages that are queued in Paho's router.
 	routing sync.WaitGroup
-	qos0    uint64 // messages so far
+	qos0    uint64 // the number of QoS 0 messages read so far
 	// identifiers is set if the current PUBLISH has subscription identifiers that
 	// Paho drops. It changes only while the router is idle.
 	identifiers []uint32
@@ -82,7 +82,7 @@ func (r *reader) next() (packet.Frame, error) {
 	case l.Waiting() > maxUnsent:
 		return nil, &packet.ProtocolError{Code: packet.CodeQuota, Type: typ, Reason: "the broker keeps sending but does not read"}
 	case r.connected && typ >= packets.PUBACK && typ <= packets.PUBCOMP && len(f) > maxControl:
-		// mochi echoes a message's user properties in its ack. Keep only the packet
+		// The mochi broker echoes a message's user properties in its ack. Keep only the packet
 		// identifier and the reason code.
 		return append(packet.Frame{f[0], 3}, f.Body()[:3]...), nil
 	case typ != packets.PUBLISH && len(f) > maxControl:
@@ -111,7 +111,8 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 		return nil, err
 	}
 	dropped := len(ids) > 1 || len(checked) < len(f)
-	// Waiting before a large message also bounds the bytes in the router's queue.
+	// Wait for Paho's router before changing r.identifiers. Also wait before a large message, to bound
+	// the bytes in the router's queue.
 	if dropped || r.identifiers != nil || len(f) > readBuffer {
 		r.routing.Wait()
 		r.identifiers = nil
@@ -130,11 +131,11 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 }
 
 // yield lets the queued messages reach the host. On one core, Paho's goroutines would otherwise
-// run by turns until the QoS 0 queue overflows.
+// keep the processor until the QoS 0 queue overflows.
 func (r *reader) yield() {
 	r.routing.Wait()
 	runtime.Gosched()
-	time.Sleep(100 * time.Microsecond) // only an idle scheduler polls for the host's credit at once
+	time.Sleep(100 * time.Microsecond) // Go polls promptly for the host's credit only when idle
 }
 
 // identifiersOf returns all subscription identifiers of the message being dispatched.
@@ -152,7 +153,7 @@ func (r *reader) fail(err error) error {
 	switch {
 	case r.connected && (violation || l.aborted.Load()):
 		l.Abort(err)
-		_, _ = io.Copy(io.Discard, l.socket.stream) // until the broker has read our DISCONNECT
+		_, _ = io.Copy(io.Discard, l.socket.stream) // keep reading until the broker closes in response to our DISCONNECT
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		err = fmt.Errorf("the broker closed the connection within a packet: %w", err)
 	case errors.Is(err, io.EOF):
@@ -160,8 +161,8 @@ func (r *reader) fail(err error) error {
 	}
 	select {
 	case <-l.closed:
-		// Nobody has set a cause only if Paho closed the socket during a read, which
-		// it does when a ping times out.
+		// If no cause is set yet, Paho closed the socket during the read. It does that when a ping
+		// times out.
 		err = errPingTimeout
 	default:
 	}
@@ -233,9 +234,9 @@ func (s *source) Read(b []byte) (n int, err error) {
 	return s.last, err
 }
 
-// pace spaces out the reads of a connection that only consumes with acks. A pause would delay
-// the answers to publishes and requests, and the pacer could not see that beside other traffic.
-// TLS and WebSocket return one record a read, however many are buffered.
+// pace spaces out reads, but only on a plain TCP connection that just consumes QoS 1 and 2. A pause would
+// delay the responses to publishes and requests, and other traffic would hide that from the pacer.
+// TLS and WebSocket are excluded because they return only one record per read.
 func (s *source) pace() {
 	l := s.link
 	if other := l.in.qos0 + l.out.publishEnd.Load(); other != s.other || l.socket.stream != l.socket.tcp {

@@ -119,8 +119,7 @@ func (a advice) fault(message string) *core.Fault {
 	return &core.Fault{Code: a.code, Message: message, Diagnostics: []core.Diagnostic{{Path: a.setting, Fix: a.fix}}}
 }
 
-// retryable reports whether a later attempt may succeed. connected says that an earlier
-// one did.
+// retryable reports whether a later attempt may succeed. connected is true if an earlier one did.
 func (e *ReasonError) retryable(connected bool) bool {
 	switch e.Code {
 	case packet.CodeTakenOver, packet.CodeSharedUnsupported, packet.CodeIdentifiersUnsupported, packet.CodeWildcardsUnsupported:
@@ -152,7 +151,7 @@ func tlsAdvice(err error) advice {
 
 func is[E error](err error) bool { return errors.As(err, new(E)) }
 
-// unreachable is the fault of a Start whose context has ended.
+// unreachable returns the fault for a Start whose context has ended.
 func (c *Client) unreachable(cause error) *core.Fault {
 	f := unreachableAdvice.fault("")
 	f.Transient = true

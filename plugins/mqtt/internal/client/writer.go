@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// writeChunk is how much the broker must accept within the stall timeout.
+	// writeChunk is the size of each write. The broker must accept that much within the stall timeout.
 	writeChunk = 64 << 10
 	// maxSpare is the largest buffer that is reused.
 	maxSpare = 1 << 20
@@ -86,7 +86,7 @@ func (w *writer) flush() {
 }
 
 func (w *writer) buffered() int {
-	written := w.written.Load() // first, so that the result is never negative
+	written := w.written.Load() // load this before queued, so that the result is never negative
 	return int(w.queued.Load() - written)
 }
 
@@ -110,7 +110,7 @@ func (w *writer) run(s socket, stall time.Duration, stop <-chan struct{}, progre
 				return err
 			}
 		}
-		// TLS and WebSocket also write by themselves, for example to answer pings.
+		// Clear the deadline, because TLS and WebSocket also write by themselves, for example to answer pings.
 		_ = s.tcp.SetWriteDeadline(time.Time{})
 		if cap(batch) > maxSpare {
 			batch = nil

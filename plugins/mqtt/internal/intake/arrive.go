@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// maxFollowers bounds the entries that wait for an earlier one with their identifier.
+// maxFollowers limits the entries that wait for an earlier entry with the same packet identifier.
 const maxFollowers = 1 << 18
 
 // arrival is a PUBLISH that has not been routed yet.
@@ -44,7 +44,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 		in.spill(&it)
 	}
 	if it.spilled != nil {
-		defer in.store.release(it.spilled) // each route has become a holder by then
+		defer in.store.release(it.spilled) // by then, each route holds its own reference
 	}
 
 	in.mu.Lock()
@@ -66,7 +66,7 @@ func (in *Intake) accept(l Link, a arrival) error {
 	if len(routes) == 0 {
 		in.warnings.count(unmatched, p.Topic)
 		if e != nil {
-			in.ack(e) // or it would keep its slot forever
+			in.ack(e) // ack it, or it would keep its receive-maximum slot forever
 		}
 	}
 	for _, rt := range routes {
@@ -87,7 +87,7 @@ func (in *Intake) Pubrel(l Link, id uint16) {
 	}
 	e := in.ids[id]
 	if e == nil || e.qos != 2 || e.state == stateUnsettled {
-		// An earlier process received it, or the PUBREL is repeated.
+		// The message was received by an earlier process, or this PUBREL is a duplicate.
 		in.send(packet.Ack{Type: packets.PUBCOMP, ID: id, Code: packet.CodeIDNotFound})
 		return
 	}
@@ -120,8 +120,8 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 		case sameLink && in.reused(old, resent):
 			return in.follow(old, &entry{id: p.PacketID, qos: p.QoS, hash: hash})
 		case old.state == stateReceived:
-			repeat = same // or else the broker discarded the old one while we were disconnected
-		case sameLink: // forbidden by 4.4, but some brokers do it
+			repeat = same // if it differs, the broker discarded the old message while we were disconnected
+		case sameLink: // section 4.4 forbids a resend on the same link, but some brokers do it
 			repeat = !old.released
 		default:
 			repeat = same && (p.Duplicate || old.qos == 2)
@@ -143,17 +143,17 @@ func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	return e, nil
 }
 
-// reused reports whether a packet with old's identifier on old's link is another
-// message. resent says that it looks like a retransmission of old.
+// reused reports whether a packet that has old's identifier, on the same link, is a different message.
+// resent is true if the packet looks like a retransmission of old.
 //
-// Mosquitto counts through the identifiers without skipping those in use. Beyond the
-// receive maximum that is common, and identical messages must not be taken for one.
+// Mosquitto cycles through the identifiers without skipping those in use. That is common once it exceeds
+// the receive maximum, and then even an identical message must count as a new one.
 func (in *Intake) reused(old *entry, resent bool) bool {
 	return in.overrun || len(old.followers) > 0 || !resent
 }
 
-// follow adds e behind the entries that have its identifier. It is delivered as usual,
-// but acked after them, because the broker applies an ack to the oldest.
+// follow queues e after the entries with the same packet identifier. It is delivered as usual, but
+// acked after them, because the broker applies an ack to the oldest.
 func (in *Intake) follow(first, e *entry) (*entry, error) {
 	if in.followers == maxFollowers {
 		return nil, &packet.ProtocolError{

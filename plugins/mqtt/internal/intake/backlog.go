@@ -27,7 +27,7 @@ const (
 // The backlog extends the socket's buffer: its messages have no entries yet, and they
 // are dropped with their link.
 type backlog struct {
-	// full diverts arrivals to spool. It is set with both mutexes held.
+	// While full is true, arrivals go to spool. It is set with both mutexes held.
 	full atomic.Bool
 
 	// mu keeps arrivals in order. It is locked before Intake.mu.
@@ -78,7 +78,7 @@ func (in *Intake) refill() {
 			err = in.accept(b.link, a)
 		}
 		if err != nil {
-			in.Down(b.link) // later messages must not overtake this one
+			in.Down(b.link) // stop accepting, so that later messages do not overtake the failed one
 			b.link.Abort(err)
 			return
 		}

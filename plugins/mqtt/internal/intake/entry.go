@@ -13,12 +13,12 @@ type entry struct {
 	ordered  bool   // a receiver with KeepOrder has acked it
 	link     uint64 // the link that it last arrived on
 	hash     uint64
-	handles  []*handle // that are still unsettled
+	handles  []*handle // the deliveries of this packet that are still unsettled
 
-	// Only the oldest entry with an identifier is in Intake.ids. It lists the others,
-	// which are all of its link.
+	// A broker may reuse a packet identifier that is in use. Intake.ids holds only the oldest such entry,
+	// and followers lists the later ones, which all arrived on the same link.
 	followers []*entry
-	follows   bool // it is in such a list
+	follows   bool // this entry is in another entry's followers
 }
 
 type state uint8
@@ -61,13 +61,13 @@ func (h *handle) detach(f fate) {
 	h.entry, h.fate = nil, f
 }
 
-// release gives up a delivery. Its packet stays unacked and keeps its slot.
+// release gives up a delivery. Its packet stays unacked and keeps its receive-maximum slot.
 func (h *handle) release() {
 	h.entry.released = true
 	h.detach(fateOver)
 }
 
-// complete ends e's exchange, and passes its identifier on.
+// complete ends e's exchange. Its first follower, if any, takes over the packet identifier.
 func (in *Intake) complete(e *entry) {
 	if len(e.followers) == 0 {
 		delete(in.ids, e.id)

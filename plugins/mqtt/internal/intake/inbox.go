@@ -11,8 +11,8 @@ import (
 
 // item is a queued message.
 type item struct {
-	publish  *packets.Publish      // nil if spilled
-	spilled  *blob                 // holds the packet, if set
+	publish  *packets.Publish      // nil if the packet was spilled to disk
+	spilled  *blob                 // the packet on disk, or nil
 	name     unique.Handle[string] // the start of the topic, if spilled
 	handle   *handle               // nil if the message has no ack
 	volatile bool                  // counted in Intake.volatile
@@ -75,7 +75,7 @@ func (b *inbox) moveTo(to *inbox, owner *Receiver) {
 	}
 }
 
-// reserve makes room for a message without an ack, or counts it as dropped.
+// reserve counts a message without an ack against the QoS 0 limits. It reports false if it must be dropped.
 func (in *Intake) reserve(it *item) bool {
 	next := usage{in.volatile.messages + 1, in.volatile.bytes + int64(it.size)}
 	tooMany := in.c.QoS0Messages > 0 && next.messages > in.c.QoS0Messages

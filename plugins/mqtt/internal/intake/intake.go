@@ -58,19 +58,19 @@ type Intake struct {
 
 	mu         sync.Mutex
 	live       Link   // nil while disconnected
-	number     uint64 // of the latest link
+	number     uint64 // the number of the latest link
 	persistent bool   // the session outlives this process
-	unflushed  bool   // acks are buffered on live
+	unflushed  bool   // the live link has buffered acks
 	fault      *core.Fault
 	closed     bool
 
 	ids       map[uint16]*entry
-	followers int                 // entries that wait behind those in ids
+	followers int                 // the total number of followers of the entries in ids
 	order     []*entry            // with OrderedAcks: the live link's unacked packets, oldest first
 	flight    int                 // receive-maximum slots in use on the live link
 	overrun   bool                // the live link has exceeded the receive maximum
-	returns   map[uint64]struct{} // by serial; see Returns
-	serial    uint64              // of the latest arrival
+	returns   map[uint64]struct{} // serials of the deliveries that the broker will redeliver; see Returns
+	serial    uint64              // the serial number of the latest message
 
 	routes  map[string]*Route
 	byID    map[uint32]*Route
@@ -79,7 +79,7 @@ type Intake struct {
 
 	volatile  usage   // queued messages that have no ack
 	excess    int64   // size of queued messages that arrived beyond the receive maximum
-	discarded []*blob // for unlock to release
+	discarded []*blob // blobs that unlock will release
 	warnings  warnings
 }
 

@@ -21,11 +21,11 @@ const (
 	ProfileNoAcks = 1
 )
 
-// A batch is about one frame of the plugin protocol.
+// These limits keep a batch to about one frame of the plugin protocol.
 const (
 	maxBatch   = 256
 	frameBytes = 120 << 10
-	perMessage = 64 // framing and header names
+	perMessage = 64 // estimated bytes of framing and header names
 )
 
 // Receiver is the receiving and settling part of a [pluginapi.Subscription].
@@ -119,7 +119,7 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 		h := it.handle
 		late := it.deadline != 0 && time.Now().UnixMilli() >= it.deadline
 		switch {
-		case h != nil && h.fate == fateOver: // its redelivery is further back
+		case h != nil && h.fate == fateOver: // a redelivery of this message is later in the queue
 			in.discard(&it)
 			continue
 		case !h.queued():
@@ -140,12 +140,12 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 	}
 }
 
-// undecided reports whether only the next link can tell if h will be redelivered.
+// undecided reports whether h must wait for a reconnect, which decides if the broker redelivers it.
 func (in *Intake) undecided(h *handle) bool {
 	return h.queued() && h.entry.qos == 1 && (in.live == nil || h.entry.link != in.number)
 }
 
-// decode converts rc.batch. It runs without the mutex.
+// decode converts rc.batch to deliveries. It runs without the mutex.
 func (rc *Receiver) decode() ([]pluginapi.Delivery, error) {
 	rc.deliveries = rc.deliveries[:0]
 	carries := make([]byte, 0, len(rc.batch)*carry.Size)

@@ -20,7 +20,7 @@ const (
 // Filter is a subscription at the broker.
 type Filter struct {
 	Wire       string // as sent in SUBSCRIBE, including any $share prefix
-	Filter     string // without the prefix
+	Filter     string // without the $share prefix
 	Identifier uint32
 	QoS        byte
 }
@@ -30,7 +30,7 @@ type Filter struct {
 type Route struct {
 	in      *Intake
 	filter  Filter
-	qos     byte // granted
+	qos     byte // the QoS that the broker granted
 	members []*Receiver
 	turn    int
 	box     inbox // messages that wait for a receiver
@@ -123,8 +123,8 @@ func (rt *Route) next() *Receiver {
 	return rc
 }
 
-// match finds a message's routes by subscription identifier. It falls back to the
-// topic, because a stale subscription may carry the messages of its replacement.
+// match finds a message's routes by subscription identifier. It falls back to the topic, because the
+// message may come through an earlier process's subscription whose filter has since changed.
 func (in *Intake) match(name string, identifiers []uint32) []*Route {
 	routes := in.matched[:0]
 	for _, id := range identifiers {

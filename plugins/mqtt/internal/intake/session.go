@@ -13,8 +13,8 @@ import (
 
 // Session describes the broker's session at the start of a link.
 type Session struct {
-	Present    bool // it was resumed, so unacked messages will be redelivered
-	Persistent bool // it outlives this process
+	Present    bool // the session was resumed, so unacked messages will be redelivered
+	Persistent bool // the session outlives this process
 }
 
 // Up starts a link. In a resumed session, unacked QoS 1 deliveries become void and
@@ -42,7 +42,7 @@ func (in *Intake) Up(l Link, s Session) {
 		case e.state == stateUnsettled && (e.qos == 1 || e.released):
 			in.void(e, fateReturns)
 		case e.ordered && e.qos == 1:
-			// An earlier PUBACK may be lost. If only that message ran again, its key would end on it.
+			// The PUBACK of an earlier message may be lost. Redeliver this one too, so that the key stays in order.
 			in.void(e, fateReturns)
 		default:
 			in.voidFollowers(e, fateReturns)
@@ -92,8 +92,8 @@ func (in *Intake) Returns(c *carry.Carry) bool {
 	return ok && c.Instance == in.c.Instance
 }
 
-// prune removes the queued messages that will be redelivered. Those of a lost
-// session stay, within the QoS 0 budget, since sessions can be lost repeatedly.
+// prune removes the queued messages that will be redelivered. Messages of a lost session stay, but count
+// against the QoS 0 limits, so that repeated session losses cannot fill memory.
 func (in *Intake) prune() {
 	for b := range in.inboxes {
 		for _, it := range b.drain() {

@@ -37,7 +37,7 @@ func (rc *Receiver) apply(v *pluginapi.Verdict) pluginapi.ResultStatus {
 		rc.in.settle(h)
 		return pluginapi.ResultDone
 	case h.fate == fateGone:
-		// Stale would make the host expect a redelivery and skip the retry copy.
+		// ResultStale would make the host expect a redelivery and skip the retry copy.
 		return pluginapi.ResultDone
 	default:
 		return pluginapi.ResultStale
@@ -55,7 +55,7 @@ func (rc *Receiver) Release(handles []any) {
 	}
 }
 
-// settle acks one delivery, and its packet if that was the last one.
+// settle marks one delivery as acked. It acks the packet once all its deliveries are acked.
 func (in *Intake) settle(h *handle) {
 	e := h.entry
 	h.detach(fateOver)
@@ -79,11 +79,11 @@ func (in *Intake) ack(e *entry) {
 	}
 	for len(in.order) > 0 {
 		oldest := in.order[0]
-		current := in.ids[oldest.id] == oldest // else void, or a follower
+		current := in.ids[oldest.id] == oldest // false if the entry was voided or is a follower
 		if oldest.follows || current && oldest.state == stateUnsettled {
 			return
 		}
-		in.order = in.order[1:] // first, because sendAck may ack a follower
+		in.order = in.order[1:] // remove it before sendAck, which may call ack again for a follower
 		if current && oldest.state == stateSettled {
 			in.sendAck(oldest)
 		}

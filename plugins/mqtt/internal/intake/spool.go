@@ -20,7 +20,7 @@ const (
 // spool is a queue of arrivals in an unlinked temporary file. The zero value is empty.
 type spool struct {
 	count  uint64
-	size   int64 // of the file, which only reset shrinks
+	size   int64 // the file's size; only reset shrinks it
 	files  []*os.File
 	writer *bufio.Writer
 	reader *bufio.Reader
@@ -56,7 +56,7 @@ func (s *spool) push(a arrival) error {
 			return err
 		}
 	}
-	// The writer keeps its first error, and returns it for the packet.
+	// Ignore these errors: the writer keeps its first one, and WriteTo below returns it.
 	header := spoolHeader{a.deadline, uint32(len(a.identifiers))}
 	_ = binary.Write(s.writer, binary.NativeEndian, header)
 	_ = binary.Write(s.writer, binary.NativeEndian, a.identifiers)
@@ -93,7 +93,7 @@ func (s *spool) pop() (arrival, error) {
 
 func (s *spool) reset() {
 	for _, f := range s.files {
-		_ = f.Close() // nothing is kept
+		_ = f.Close() // the contents are no longer needed
 	}
 	*s = spool{}
 }

@@ -31,7 +31,7 @@ type store struct {
 	segments []*segment
 	current  *segment // takes new blobs; may be nil
 	writer   bufio.Writer
-	stuck    bool // compaction has failed, and nothing suggests free space since
+	stuck    bool // compaction has failed; retry only after a successful write or a closed file
 	closed   bool
 }
 
@@ -39,7 +39,7 @@ type store struct {
 type segment struct {
 	file  *os.File
 	size  int64
-	used  int64   // by blobs
+	used  int64   // bytes that belong to live blobs
 	blobs []*blob // in no order
 }
 
@@ -48,8 +48,8 @@ type blob struct {
 	segment *segment
 	offset  int64
 	size    int64
-	index   int32        // in segment.blobs
-	holders atomic.Int32 // each must release it once
+	index   int32        // the position in segment.blobs
+	holders atomic.Int32 // a reference count; each holder calls release once
 }
 
 // put stores the concatenation of parts. The caller is the blob's first holder.
@@ -165,7 +165,7 @@ func (s *store) closeEmpty() {
 		if len(seg.blobs) > 0 || seg == s.current {
 			return false
 		}
-		_ = seg.file.Close() // nothing is kept
+		_ = seg.file.Close() // the contents are no longer needed
 		s.stuck = false
 		return true
 	})
@@ -211,7 +211,7 @@ func (b *blob) read() ([]byte, error) {
 	return data, err
 }
 
-// detach removes b from its segment, whose last blob takes over the index.
+// detach removes b from its segment. The segment's last blob moves into b's position.
 func (b *blob) detach() {
 	seg := b.segment
 	last := len(seg.blobs) - 1

@@ -38,8 +38,8 @@ var eventText = [events]string{
 type warnings struct {
 	events [events]struct {
 		total, logged uint64
-		at            time.Time // of the last record
-		topic         string    // set while a record is due
+		at            time.Time // when the event was last logged
+		topic         string    // the topic to log; empty if no warning is due
 	}
 	unread  uint64 // messages that were queued at shutdown and will not be redelivered
 	lost    uint64 // the sum of what takeLost has returned

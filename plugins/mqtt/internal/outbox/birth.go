@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// birthID is reserved, because the messages of an earlier link can hold all other identifiers.
+// birthID is reserved for the birth message, because unconfirmed messages may hold all other identifiers.
 const birthID = 0xFFFF
 
 // birth is the state of [Config.Birth] on the current link. The message stays out of the queue, so
@@ -23,7 +23,7 @@ type birth struct {
 func (o *Outbox) sendBirth() {
 	o.birth.due = false
 	e := &entry{post: *o.c.Birth}
-	// Without an ack, a disconnect that the birth causes would be blamed on the next message.
+	// Use QoS 1 if possible. Otherwise a disconnect that the birth causes would be blamed on the next message.
 	e.post.QoS = min(1, o.server.MaximumQoS)
 	p := message.Encode(&e.post.Message, e.post.ContentType)
 	p.QoS, p.Retain = e.post.QoS, e.post.Retain

@@ -53,7 +53,7 @@ func (o *Outbox) Fail(f *core.Fault) {
 	o.end(f)
 }
 
-// end gives every message a receipt. Those in a live link's buffer may still be sent.
+// end gives every message a receipt. A message in a live link's buffer may still be sent, so it gets "unknown".
 func (o *Outbox) end(why *core.Fault) {
 	o.mu.Lock()
 	for e := o.queue.first; e != nil && o.link != nil; e = e.next {
@@ -69,7 +69,7 @@ func (o *Outbox) end(why *core.Fault) {
 	o.unlock()
 }
 
-// arm schedules ring, unless an earlier deadline is already scheduled.
+// arm schedules a call of ring at the given time, unless one is already scheduled.
 func (o *Outbox) arm(at time.Time) {
 	if o.timer != nil {
 		return

@@ -10,15 +10,15 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// entry is a message without a receipt.
+// entry is a published message that has no receipt yet.
 type entry struct {
 	post   Post
 	packet *packets.Publish
 	size   int
 	since  time.Time // when it was added, if that was while disconnected
 
-	id   uint16 // 0 until assigned
-	mark uint64 // its end in the link's output
+	id   uint16 // the packet identifier; 0 until assigned
+	mark uint64 // the offset at which the packet ends in the link's output
 
 	given     bool // passed to the current link
 	sent      bool // fully written in this session, so a resend has DUP
@@ -97,7 +97,7 @@ func (o *Outbox) detach(e *entry) {
 type ids struct {
 	base    int
 	entries []*entry // indexed by id minus base
-	stale   []bool   // an earlier process may have left an exchange open
+	stale   []bool   // the identifiers under which an earlier process may have left an exchange open
 	ring    []uint16 // the free identifiers
 	first   int
 	n       int
@@ -135,7 +135,7 @@ func (s *ids) of(id uint16) *entry {
 
 func (s *ids) nextIsStale() bool { return s.stale[int(s.ring[s.first])-s.base] }
 
-// clearStale reports whether id was stale.
+// clearStale clears the stale mark of id, and reports whether it was set.
 func (s *ids) clearStale(id uint16) bool {
 	i := int(id) - s.base
 	if i <= 0 || i >= len(s.stale) || !s.stale[i] {

@@ -59,7 +59,7 @@ func (o *Outbox) renew() {
 	}
 }
 
-// withdraw refuses unsent copies whose originals the broker redelivers.
+// withdraw refuses the unsent retry copies whose originals the broker will redeliver.
 func (o *Outbox) withdraw() {
 	for e := o.queue.first; e != nil; {
 		following := e.next
@@ -85,8 +85,8 @@ func (o *Outbox) Down(l Link, end End) {
 	o.unlock()
 }
 
-// unlink records which messages were fully written. A broker cannot have read a
-// partial packet.
+// unlink detaches the current link, and records which messages were fully written. A broker cannot
+// have processed a partial packet.
 func (o *Outbox) unlink(end End) {
 	if o.link == nil {
 		return

@@ -84,9 +84,9 @@ type Post struct {
 	ContentType string      // overrides the header
 	Deadline    int64       // expiry in Unix milliseconds, or 0
 	Copy        bool        // a retry copy or dead letter
-	Carry       carry.Carry // the original delivery, if Carried
+	Carry       carry.Carry // describes the original delivery; valid if Carried is true
 	Carried     bool
-	// DropIfExpired treats an expired message like an expired copy, instead of failing it.
+	// DropIfExpired confirms an expired message without sending it, as for a copy, instead of failing it.
 	DropIfExpired bool
 	// Done is called once with I and the receipt, without the mutex.
 	Done func(i int, r pluginapi.Receipt)
@@ -102,16 +102,16 @@ type Outbox struct {
 	broken    bool // link has ended, and Down will follow
 	unflushed bool
 	server    Server
-	quota     int  // limit on inflight
+	quota     int  // the maximum of inflight
 	inflight  int  // unconfirmed QoS 1 and 2 messages on link
 	begun     bool // there has been a connection
 	strays    int  // unexpected PUBRECs on link
 	releasing bool // releaseStale has run on link
 	birth     birth
 
-	queue     list     // until PUBACK or PUBREC
-	next      *entry   // first in queue that link does not have
-	released  list     // between PUBREC and PUBCOMP
+	queue     list     // messages that await PUBACK or PUBREC
+	next      *entry   // the first message in queue that has not been passed to link
+	released  list     // messages that have their PUBREC and await PUBCOMP
 	unwritten []*entry // QoS 0 messages in link's buffer
 	count     int
 	bytes     int64
@@ -122,7 +122,7 @@ type Outbox struct {
 
 	since   time.Time // when the last link ended
 	timer   *time.Timer
-	alarm   uint64 // generation of timer
+	alarm   uint64 // counts the timers, so that ring can ignore a stopped one
 	timers  sync.WaitGroup
 	closed  bool
 	failed  *core.Fault

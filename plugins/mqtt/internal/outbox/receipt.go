@@ -85,8 +85,8 @@ func returning(name string) *core.Fault {
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-// because returns p's fault. After Fail, that of a copy is permanent: its original is
-// not affected by the difference, and retrying it would only delay the shutdown.
+// because wraps why as the fault for p. After Fail, a copy's fault is permanent. Retrying would only
+// delay the shutdown, and the original fares the same either way.
 func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
 	f := fault.Wrap(fault.PublishTo(p.Message.Name), why)
 	f.Transient = f.Transient && (o.failed == nil || !p.Copy)
@@ -112,8 +112,8 @@ func (o *Outbox) expire(e *entry) pluginapi.Receipt {
 	}
 }
 
-// unsent returns "refused" if the broker cannot have the message, and "unknown"
-// otherwise.
+// unsent returns the receipt for a message that was not confirmed: "refused" if the broker cannot have
+// it, and "unknown" otherwise.
 func (o *Outbox) unsent(e *entry, why *core.Fault) pluginapi.Receipt {
 	f := o.because(&e.post, why)
 	if e.maybe || e.rel {

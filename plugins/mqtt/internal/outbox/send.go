@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
 
-// maxBuffered is how far we fill the link's buffer: enough to keep it busy.
+// maxBuffered limits the bytes waiting in the link's buffer. It is enough to keep the link busy.
 const maxBuffered = 256 << 10
 
 // pump passes queued messages to the link while there is room.

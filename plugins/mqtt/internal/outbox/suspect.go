@@ -20,12 +20,12 @@ import (
 // has a score, each connection starts with a quiet period in which no message is sent. A
 // disconnect in that period clears the score.
 const (
-	// isolateAfter is the number of disconnects with the same oldest message.
+	// isolateAfter is how many disconnects with the same oldest message start the one-at-a-time mode.
 	isolateAfter = 3
 	giveUpScore  = 5 * strongScore
-	strongScore  = 4 // the broker closed right after the message
-	weakScore    = 1 // a bad network could explain it too
-	// blameWindow defines "right after".
+	strongScore  = 4 // the broker closed the connection right after the message
+	weakScore    = 1 // a bad network could also explain the disconnect
+	// blameWindow is how soon after a message a disconnect must come to count as strong evidence.
 	blameWindow = 2 * time.Second
 	// isolationTimeout is how long an unanswered message delays the others.
 	isolationTimeout = 5 * time.Second
@@ -98,7 +98,7 @@ func (o *Outbox) blame(written uint64, end End) {
 	}
 }
 
-// track makes e the suspect, with a clean record. e may be nil.
+// track makes e the suspect, with a score of zero. e may be nil.
 func (s *suspect) track(e *entry) {
 	s.e, s.links, s.score, s.slowest = e, 0, 0, 0
 }
@@ -113,7 +113,7 @@ func (o *Outbox) scoreOf(e *entry, written uint64, end End) int {
 			return 0
 		}
 		return weakScore
-	case o.released.first != nil || o.next != e.next: // not alone
+	case o.released.first != nil || o.next != e.next: // e was not the only message on the link
 		return 0
 	case end == EndRejected && time.Since(s.sentAt) <= blameWindow:
 		return giveUpScore
@@ -252,7 +252,7 @@ func (o *Outbox) mustWait(e *entry) bool {
 	return false
 }
 
-// disconnectFault blames the message, so that the host does not make its topic wait for it.
+// disconnectFault returns a permanent fault for the message, so that the host does not hold up its topic.
 func disconnectFault(name string, until time.Time) *core.Fault {
 	f := fault.Permanent(core.FaultInvalid,
 		"%s: the broker disconnects whenever it receives this message; identical messages are refused until %s",

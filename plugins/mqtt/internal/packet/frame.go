@@ -65,7 +65,7 @@ func peek(r *bufio.Reader, n int) ([]byte, error) {
 	return b, err
 }
 
-// validFlags applies section 2.1.3. It also exposes peers that speak another protocol.
+// validFlags checks the fixed header's flags (2.1.3). This also detects peers that speak another protocol.
 func validFlags(typ, flags byte) bool {
 	switch typ {
 	case packets.PUBLISH:
@@ -88,7 +88,7 @@ func (f Frame) Body() []byte {
 	return f[1+n:]
 }
 
-// Unpack has Paho decode the body into p.
+// Unpack decodes the body into p, using Paho.
 func (f Frame) Unpack(p packets.Packet) error {
 	if err := p.Unpack(bytes.NewBuffer(f.Body())); err != nil {
 		return &ProtocolError{CodeMalformed, f.Type(), err.Error()}

@@ -75,7 +75,7 @@ func Name(typ byte) string {
 // A ProtocolError reports that the broker violated MQTT 5. It ends the connection.
 type ProtocolError struct {
 	Code   byte // reason code for our DISCONNECT
-	Type   byte // of the offending packet
+	Type   byte // the type of the offending packet
 	Reason string
 }
 

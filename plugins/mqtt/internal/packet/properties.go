@@ -47,7 +47,7 @@ func ScanPublish(f Frame, ids []uint32) (Frame, []uint32, error) {
 			if users == MaxUserProperties+1 {
 				keep = len(block) - len(props.rest)
 			}
-		default: // including topic aliases, which we never enable
+		default: // any other property, including a topic alias, which we never enable
 			props.failed = true
 		}
 	}
@@ -65,7 +65,7 @@ func ScanPublish(f Frame, ids []uint32) (Frame, []uint32, error) {
 func CompleteWill(f Frame, will *paho.WillProperties) Frame {
 	missing := packets.Properties{ContentType: will.ContentType, PayloadFormat: will.PayloadFormat, MessageExpiry: will.MessageExpiry}
 	delay := packets.Properties{WillDelayInterval: will.WillDelayInterval}
-	first, _ := delay.Pack(packets.CONNECT) // only subscription identifiers can fail
+	first, _ := delay.Pack(packets.CONNECT) // Pack can fail only for subscription identifiers
 	second, _ := missing.Pack(packets.PUBLISH)
 
 	body := scanner{rest: f.Body()}

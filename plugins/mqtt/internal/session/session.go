@@ -30,7 +30,7 @@ type Config struct {
 	Outbox outbox.Config
 
 	Persistent bool          // the session should outlive this process
-	Expiry     time.Duration // as requested
+	Expiry     time.Duration // the session expiry that was requested
 	// State receives the session's state, which is up while it is connected and no
 	// resubscribe is refused. It must not block or call the session.
 	State func(up bool, reason string)
@@ -45,7 +45,7 @@ type Session struct {
 	in       *intake.Intake
 	out      *outbox.Outbox
 	subs     *subscriptions
-	limits   atomic.Pointer[client.Limits] // of the latest connection
+	limits   atomic.Pointer[client.Limits] // the broker's limits on the latest connection
 }
 
 // New returns a session that is not yet connected.

@@ -55,13 +55,13 @@ type sub struct {
 	filter  Filter
 	route   route
 	stage   stage
-	level   byte // QoS; it never rises after a grant
+	level   byte // the QoS to request; it never rises after a grant
 	id      uint16
 	proven  bool      // granted at least once
 	rejoins bool      // the session may still have this shared subscription
 	again   time.Time // earliest retry
 	retries int
-	refusal *core.Fault   // of the resubscribe that is being retried
+	refusal *core.Fault   // why the resubscribe that is being retried was refused
 	done    chan struct{} // closed at the first response
 	fault   *core.Fault
 }
@@ -268,7 +268,7 @@ func (s *subscriptions) ask() {
 			break
 		}
 		filter := u.filter
-		if u.rejoins { // Mosquitto would repeat the retained messages
+		if u.rejoins { // otherwise Mosquitto would send the retained messages again
 			filter.RetainHandling = RetainNever
 		}
 		if !s.link.Subscribe(id, filter.request(min(u.level, s.limits.MaximumQoS), s.limits.Identifiers)) {

@@ -18,7 +18,7 @@ const Max = 1<<16 - 1
 
 const share = "$share/"
 
-// CheckTopic returns nil if name is a valid topic. The caller sets the path.
+// CheckTopic returns nil if name is a valid topic. The caller sets the diagnostic's Path.
 func CheckTopic(name string) *core.Diagnostic {
 	if d := CheckDelivered(name); d != nil {
 		return d
