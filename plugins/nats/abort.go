@@ -18,7 +18,7 @@ func (s *session) AbortPublishes(ctx context.Context) error {
 		s.fail(errors.New("the connection was reset, so that unconfirmed publishes cannot arrive late"))
 		_ = s.socket.Close() // fails if it is already closed
 	}
-	defer time.AfterFunc(abortGrace, reset).Stop() // only that interrupts a blocked write
+	defer time.AfterFunc(abortGrace, reset).Stop() // only closing the socket interrupts a blocked write
 	if s.publisher.awaitsLookup() || s.flush(ctx) != nil {
 		reset()
 	}

@@ -27,14 +27,14 @@ type ackDenials struct {
 	byConsumer map[consumerID]ackDenial
 }
 
-// consumerID tells a consumer from an earlier one with the same name.
+// consumerID distinguishes a consumer from an earlier one with the same name.
 type consumerID struct {
 	stream, name string
 	created      int64
 }
 
 type ackDenial struct {
-	subject string // the latest that was denied
+	subject string // the ack subject that was denied last
 	// acks are the subjects of the acks to send again. The host's window bounds them, because a
 	// denial ends Read.
 	acks []string
@@ -47,7 +47,7 @@ func (d denial) deniesAckOf(o *origin) bool {
 	return strings.HasPrefix(d.subject, ackPrefix) && strings.Contains(d.subject, "."+o.stream+"."+o.name+".")
 }
 
-// add records d if it concerns a message of the consumer, with the acks among verdicts.
+// add records d if it concerns a message of the consumer. It saves the acks in verdicts for a resend.
 func (a *ackDenials) add(o *origin, d denial, verdicts ...pluginapi.Verdict) {
 	if !d.deniesAckOf(o) {
 		return
@@ -94,7 +94,7 @@ func (s *session) checkAcks(ctx context.Context, o *origin) error {
 			return err
 		}
 	}
-	return s.probeAck(ctx, o, subject) // its answer follows the acks, which a pull could overtake
+	return s.probeAck(ctx, o, subject) // wait for the server to process the acks, or the next pull could overtake them
 }
 
 // probeAck returns a fault if the server denies an ack's subject. It extends that message's lease,

@@ -37,7 +37,7 @@ func (s *session) parseAdvisory(m *nats.Msg) (a advisory, ok bool) {
 // a server can limit those.
 type deletions struct {
 	subscribe sync.Once
-	err       error    // of subscribe
+	err       error    // the error from subscribing to the advisories
 	readers   sync.Map // the keys are of type *reader
 }
 
@@ -88,7 +88,7 @@ func (r *reader) watchAdvisories() (stop func(), err error) {
 func (r *reader) handleAdvisory(m *nats.Msg) {
 	event := firstToken(strings.TrimPrefix(m.Subject, advisoryPrefix+"CONSUMER."))
 	if event == "MSG_NAKED" {
-		return // there is one for every retry, so do not spend time decoding it
+		return // every retry causes this advisory, so do not spend time decoding it
 	}
 	switch a, ok := r.session.parseAdvisory(m); {
 	case !ok:

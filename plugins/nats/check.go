@@ -13,7 +13,7 @@ import (
 
 // FindDestination implements [pluginapi.DestinationFinder].
 func (s *session) FindDestination(ctx context.Context, to pluginapi.Target) error {
-	// Ask even with auto_create, which cannot work unless JetStream answers.
+	// Query the server even with auto_create, which also needs JetStream to be reachable.
 	switch names, err := s.streamNames(ctx, to.Name); {
 	case err != nil || len(names) > 0:
 		return err

@@ -100,7 +100,7 @@ func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
 		return fault(core.FaultInvalid, "%s; a work queue does not fan out, so use a stream with limits or interest retention for several groups", answer)
 	case codeSealed:
 		return fault(core.FaultDenied, "%s; move the subject to another stream", answer)
-	case codeStreamMoving, codeMembersChanging, codeStreamRecreated, codeStreamReconfiguring: // their status is 400, but they pass
+	case codeStreamMoving, codeMembersChanging, codeStreamRecreated, codeStreamReconfiguring: // these have status 400, but are temporary
 		return transient(core.FaultUnavailable, "%s", answer)
 	case codeNoPeers:
 		if strings.Contains(api.Description, "peer offline") {
@@ -116,7 +116,7 @@ func classifyAnswer(operation string, api *jetstream.APIError) *core.Fault {
 	case codeMaxBytesTooHigh:
 		return fault(core.FaultInvalid, "%s; lower stream_max_bytes", answer)
 	case codeInvalidStream, jetstream.JSErrCodeConsumerCreate:
-		// Their status is 500, but waiting helps only if the server was closing the stream or consumer.
+		// These have status 500, but waiting helps only if the server was closing the stream or consumer.
 		if strings.HasSuffix(api.Description, " closed") {
 			return transient(core.FaultUnavailable, "%s; its server may be shutting down", answer)
 		}

@@ -17,7 +17,7 @@ import (
 // them, so placeholders reserve those subscriptions. A limit that is too low then fails at startup.
 
 // reservePull returns the placeholder for a reader's pull. Call it after the reader's other
-// subscriptions, so that it checks them too.
+// subscriptions, so that its check of the limit covers them too.
 func (s *session) reservePull(ctx context.Context) (*nats.Subscription, error) {
 	placeholder, err := s.conn.SubscribeSync(s.conn.NewInbox())
 	if err != nil {

@@ -62,7 +62,7 @@ func checkLogin(s *settings.Settings, servers serverList) error {
 	return nil
 }
 
-// hasSeed reports whether a path is really a secret, which the error for a missing file would print.
+// hasSeed reports whether path is really an NKey seed. The error for a missing file would print that secret.
 func hasSeed(path string) bool {
 	const seedLength = 58
 	return slices.ContainsFunc(strings.Fields(path), func(word string) bool {

@@ -35,11 +35,11 @@ func (s *sequence) abandon(d time.Duration) {
 	}
 }
 
-// follow tells the driver if deliveries were skipped before m.
+// follow records m's delivery number, and reports to the driver if any deliveries were skipped before it.
 func (s *sequence) follow(m jetstream.Msg, sub *driver.Subscription) {
 	meta, err := m.Metadata()
 	if err != nil {
-		return // put reports it
+		return // reader.put reports the error
 	}
 	if meta.Sequence.Consumer != s.last+1 {
 		sub.Skipped(!s.abandonedUntil.IsZero())
@@ -58,8 +58,8 @@ func (r *reader) keepOrder() {
 		r.sequence.abandon(pullTimeout) // the server may not know that the last connection is dead
 	}
 	r.sub.OnUnacked(r.unacked)
-	// In a rolling deploy, a message could be handed back by each replica, and the server counts every
-	// delivery. That costs no attempt here, because KeepOrder retries locally, but it uses up max_deliver.
+	// Naks at shutdown could use up max_deliver, because in a rolling deploy each replica may nak the same
+	// message. Without that limit they are harmless, since KeepOrder counts attempts locally.
 	if r.sub.Capabilities.MaxDeliveries == 0 {
 		r.sub.OnHandBack(r.handBack)
 	}

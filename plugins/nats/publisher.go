@@ -31,7 +31,7 @@ type publisher struct {
 	session *session
 	// queue holds messages while auto_create looks up their stream. Its key is a subject's first token.
 	queue   *driver.SendQueue[string, *nats.Msg]
-	lookups sync.WaitGroup // for the reasons of refusals
+	lookups sync.WaitGroup // the goroutines that look up why a message was refused
 	begin   sync.Once      // runs before the first publish
 
 	// Never call the NATS client while holding mu. The client calls finish with its own lock held,
@@ -66,8 +66,8 @@ func (p *publisher) options() []jetstream.JetStreamOpt {
 	}
 }
 
-// checkStored returns a fault if ack does not prove that the stream has m. A cluster of version 2.10
-// remembers the ID of a message that it has refused, and confirms a resend as a duplicate of sequence 0.
+// checkStored returns a fault if ack does not prove that the stream has m. A NATS 2.10 cluster remembers
+// the ID of a message that it has refused, and confirms a resend as a duplicate of sequence 0.
 func checkStored(m *nats.Msg, ack *jetstream.PubAck) error {
 	if ack.Duplicate && ack.Sequence == 0 {
 		return transient(core.FaultTimeout,
@@ -143,7 +143,7 @@ func (p *publisher) ensureStream(subject string) error {
 	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultTimeout {
 		f.Code = core.FaultUnavailable // only the lookup timed out; the message was not sent
 	} else if ok && f.Code == core.FaultInvalid {
-		f.Code = core.FaultNotFound // the server refused to create the stream, whatever the message
+		f.Code = core.FaultNotFound // the server refused to create the stream; the message is not at fault
 	}
 	if err != nil {
 		return err
@@ -162,7 +162,7 @@ func (p *publisher) publish(m *nats.Msg) {
 	if p.joinRefused(m) {
 		return
 	}
-	p.begin.Do(func() { unsubscribe(p.session.inbox) }) // makes room for the client's subscription to confirmations
+	p.begin.Do(func() { unsubscribe(p.session.inbox) }) // free a subscription slot for the client's publish confirmations
 	if _, err := p.session.js.PublishMsgAsync(m, noRetries...); err != nil {
 		p.fail(m, err)
 	}

@@ -25,7 +25,7 @@ const (
 // quorum tracks whether a JetStream cluster has a leader, which needs a majority of its servers.
 // The connection stays open without one.
 type quorum struct {
-	next            time.Time // of the next check
+	next            time.Time // the time of the next check
 	leaderlessSince time.Time // zero if the last answer came from a leader
 	denied          bool      // the user may not make the request
 }
@@ -39,7 +39,7 @@ func (q *quorum) check(ctx context.Context, s *session) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	// Only the leader lists streams, and publishing already needs the permission to ask.
+	// List streams, because only the leader answers that, and a publisher already has the permission.
 	_, err := s.listStreams(ctx, s.inbox.Subject)
 	f, _ := errors.AsType[*core.Fault](err)
 	_, answered := errors.AsType[*jetstream.APIError](err)

@@ -182,7 +182,7 @@ func (r *reader) fetch(ctx context.Context, room pluginapi.Room) error {
 		}
 	}
 	if ctx.Err() != nil {
-		return nil // the host would not take the messages now, and only r.waiting has its leases renewed
+		return nil // the host has stopped asking; keep the messages in r.waiting, where renew extends their leases
 	}
 	return r.put(room)
 }
@@ -282,7 +282,7 @@ func (r *reader) receive(m jetstream.Msg, ok bool) {
 		r.arrivals = nil
 		// The client returns no error if it gives up waiting for the server to expire a pull.
 		if err := r.pull.Error(); err != nil && !errors.Is(err, jetstream.ErrBatchCompleted) || time.Now().After(r.owedUntil) {
-			r.sequence.abandon(0) // the server learns of that before it gets the next pull
+			r.sequence.abandon(0) // the server sees this pull end before it gets the next one
 		}
 		return
 	}

@@ -21,7 +21,7 @@ const storeOverhead = 34
 // explanation returns the fault of a refused message.
 type explanation func(*nats.Msg) error
 
-// fail reports the receipt of a message that the client or the server has failed.
+// fail reports the receipt of a message whose publish failed in the client or the server.
 func (p *publisher) fail(m *nats.Msg, err error) {
 	api, _ := errors.AsType[*jetstream.APIError](err)
 	switch {
@@ -59,8 +59,8 @@ func (p *publisher) refuse(m *nats.Msg, lookUp func(subject string) explanation)
 	})
 }
 
-// joinRefused refuses m too if an earlier message for its subject waits for the reason of its
-// refusal. Otherwise m could be stored before the host learns of that refusal.
+// joinRefused also refuses m if the reason for an earlier refusal on its subject is still being looked up.
+// Otherwise m could be stored before the host learns of that refusal.
 func (p *publisher) joinRefused(m *nats.Msg) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +71,7 @@ func (p *publisher) joinRefused(m *nats.Msg) bool {
 	return waits
 }
 
-// explainNoAnswer tells a missing stream from one that has no leader.
+// explainNoAnswer finds out whether the subject's stream is missing or has no leader.
 func (p *publisher) explainNoAnswer(subject string) explanation {
 	var f *core.Fault
 	switch names, err := p.session.streamNames(p.session.ctx, subject); {
@@ -89,7 +89,7 @@ func (p *publisher) explainNoAnswer(subject string) explanation {
 	return func(*nats.Msg) error { return f }
 }
 
-// explainNoRoom tells a full stream from a message that would not even fit in the empty stream. The
+// explainNoRoom finds out whether the stream is full, or the message is larger than the whole stream. The
 // server gives the same answer for both, but such a message would block its subject permanently.
 func (p *publisher) explainNoRoom(subject string, answer error) explanation {
 	var limit int64

@@ -138,7 +138,7 @@ func (s *session) Ping(ctx context.Context) error {
 		return err
 	}
 	if f := s.checkSubscriptionLimit(); f != nil {
-		return errors.New(f.Message) // a plain error, because only a new connection restores what was refused
+		return errors.New(f.Message) // a plain error causes a reconnect, which alone restores the refused subscription
 	}
 	return s.quorum.check(ctx, s)
 }

@@ -18,7 +18,7 @@ import (
 // assumes that a lease starts when it receives the message. During a pause, it first gives back
 // those that it can.
 func (r *reader) renew() {
-	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // a long ack wait must not delay giveBack
+	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // cap the interval, so that a long ack wait does not delay giveBack
 	ticker := time.NewTicker(max(lease/renewalsPerLease, time.Millisecond))
 	defer ticker.Stop()
 	for {
@@ -78,8 +78,8 @@ func (r *reader) keepPull() {
 // first, or the server would deliver them to it again. The caller holds r.mu.
 func (r *reader) giveBack() {
 	r.closePull()
-	// The server redelivers in the order of the naks. A message that went back a second time would
-	// queue behind later ones that still wait from the first. KeepOrder has no other replica to serve.
+	// Keep redeliveries. The server redelivers in the order of the naks, so a second nak would put a message
+	// after later ones. With KeepOrder there is no other replica to take the messages.
 	if r.sub.KeepOrder || slices.ContainsFunc(r.waiting, isRedelivery) {
 		return
 	}
@@ -101,7 +101,7 @@ func (r *reader) closePull() {
 		m, ok := <-r.arrivals
 		r.receive(m, ok)
 	}
-	r.pull = nil // if it failed, the next pull meets the same problem
+	r.pull = nil // ignore the pull's error: the next pull will report the same problem
 }
 
 // hasSpareDelivery reports whether m can be given back. The server counts every delivery towards

@@ -104,7 +104,7 @@ func queueIDs(s *settings.Settings, consumer, subject string) (ids []string) {
 	servers, _ := parseServers(s.URL) // checkSettings has accepted them
 	for _, server := range servers {
 		user := cmp.Or(s.Username, s.CredentialsFile, s.NKeyFile, s.Cert)
-		if _, hasPassword := server.User.Password(); hasPassword { // otherwise the name is a secret token
+		if _, hasPassword := server.User.Password(); hasPassword { // without a password, the user name is a secret token
 			user = server.User.Username()
 		}
 		address := net.JoinHostPort(server.Hostname(), cmp.Or(server.Port(), defaultPort))

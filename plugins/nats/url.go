@@ -66,7 +66,7 @@ func parseLogin(text string) (*url.Userinfo, error) {
 	return url.User(user), nil
 }
 
-// forClient returns the list as nats.Connect takes it, which splits it at every comma.
+// forClient formats the list for nats.Connect, which splits its argument at every comma.
 func (l serverList) forClient() string {
 	texts := make([]string, len(l))
 	for i, server := range l {

@@ -57,10 +57,11 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	return nil
 }
 
-// lookUp runs a passive declaration. If its object does not exist, the fault has the message missing.
+// lookUp runs a passive declaration. If the queue or exchange does not exist, it returns a fault whose
+// text is the argument missing.
 func (s *session) lookUp(ctx context.Context, find func(*amqp.Channel) error, missing string) error {
-	// The client takes no context. The request ends with the connection at the latest. It uses the
-	// consuming connection, because the broker does not read the other during an alarm.
+	// The client takes no context, but the request ends when the connection does. Use the consuming
+	// connection, because the broker stops reading the publishing one during an alarm.
 	answer := make(chan error, 1)
 	go func() { answer <- s.consuming.withChannel(find) }()
 	select {

@@ -46,14 +46,14 @@ type consumer struct {
 
 	mu          sync.Mutex
 	generation  int    // the number of the current AMQP consumer; see resize
-	prefetch    int    // of the current AMQP consumer
+	prefetch    int    // the prefetch count of the current AMQP consumer
 	minPrefetch int    // how many messages the workers handle at once
 	fixed       bool   // the prefetch must not change
 	ordered     bool   // the host keeps key order
 	firstTag    uint64 // the lowest delivery tag that the current AMQP consumer can have
-	probeTag    uint64 // of the message that probe got, if any
+	probeTag    uint64 // the delivery tag of the message that probe received, if any
 	lastTag     uint64
-	lastAttempt uint32    // of the message with lastTag
+	lastAttempt uint32    // the attempt number of the message with lastTag
 	unacked     []arrival // in ascending order of tags
 	size        int       // moving average of the message size in bytes
 	buffer      []pluginapi.Delivery
@@ -255,7 +255,7 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	return len(batch) > 0
 }
 
-// take removes up to room deliveries from the buffer, and records whether they or the host had to wait.
+// take removes up to room deliveries from the buffer. It records how long they waited, or that the host waits.
 func (c *consumer) take(room int) []pluginapi.Delivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -296,7 +296,8 @@ func (c *consumer) close() {
 // flushAcks waits for a quorum queue to apply the channel's acks. The broker buffers them while the
 // queue is busy, and loses them if the channel closes first.
 func (c *consumer) flushAcks(replaced bool) {
-	// A full prefetch shows that the queue has applied the acks, except those of replaced consumers.
+	// If the prefetch is used up again, the queue has applied the current AMQP consumer's acks. That
+	// proves nothing about the consumers that it replaced.
 	if c.awaitLastDeliveries() && !replaced {
 		return
 	}

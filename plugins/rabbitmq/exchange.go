@@ -73,7 +73,7 @@ func (c *connection) checkOnlyCopies(b route) error {
 	case amqp.ExchangeDirect, amqp.ExchangeFanout, amqp.ExchangeTopic, amqp.ExchangeHeaders,
 		"x-jms-topic", "x-message-deduplication", "x-recent-history":
 		return nil
-	case "", "x-delayed-message": // the latter can route like any other type
+	case "", "x-delayed-message": // a delayed-message exchange can route like any other type
 		// A consistent-hash exchange accepts only a weight as the key.
 		if _, err := strconv.ParseUint(b.key, 10, 64); err != nil {
 			return nil //nolint:nilerr // the key is not a weight

@@ -17,7 +17,7 @@ import (
 
 const (
 	// quietTime is how long a session must see no delivery and no confirm before it checks the
-	// cluster. An idle session checks every other time.
+	// cluster. A check counts as activity, so an idle session checks once in two such periods.
 	quietTime = 5 * time.Second
 	// electionTime is how long a check may take while the cluster replaces one failed node.
 	electionTime = 8 * time.Second
@@ -33,7 +33,7 @@ const (
 // check is therefore a change without effect: it removes a binding that does not exist. It has its
 // own connection, because the broker closes the connection when such a request times out.
 type majority struct {
-	active atomic.Bool // the broker has done work since the last look
+	active atomic.Bool // there was a delivery or confirm since watchCluster last woke up
 	// lost holds a fault once a check is overdue, until one is answered. The endpoint's next session
 	// inherits it, because a node in a minority also accepts new connections.
 	lost *atomic.Pointer[core.Fault]
@@ -157,8 +157,8 @@ func (m *majority) disconnect(ctx context.Context) {
 	m.conn = nil
 }
 
-// permittedName returns the name that the user is most likely to have permissions for: that of a
-// queue which the session reads.
+// permittedName returns the name that the user most likely has permissions for: a queue that the
+// session reads.
 func (s *session) permittedName() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

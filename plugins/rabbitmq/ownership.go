@@ -19,7 +19,7 @@ const minOwnership = time.Second
 // channel shows that it has not.
 func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
 	c.update(func() {
-		c.ordered = true // no other host asks
+		c.ordered = true // the host calls confirm only if it keeps key order
 		c.reviewPrefetch()
 	})
 	select {
@@ -33,7 +33,7 @@ func (c *consumer) confirm(ctx context.Context) (time.Duration, error) {
 	go func() {
 		defer func() { <-c.calling }()
 		q, err := c.inspect()
-		if err == nil && q.Consumers == 0 && c.consuming.Load() { // the answer of a node that cannot reach a quorum queue's leader
+		if err == nil && q.Consumers == 0 && c.consuming.Load() { // a node gives this answer if it cannot reach a quorum queue's leader
 			err = transientf(core.FaultUnavailable, "queue %q reports no consumers", c.source.queue)
 		}
 		answered <- err

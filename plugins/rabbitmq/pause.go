@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// maxPauseGrace is how long a pause keeps the prefetch, unless half the consumer timeout is less.
-	// Returning a message costs it a delivery, so this exceeds a circuit breaker's usual pauses.
+	// maxPauseGrace is how long a paused subscription keeps its prefetched messages, up to half the consumer
+	// timeout. Returning a message costs it a delivery, so this exceeds a circuit breaker's usual pauses.
 	maxPauseGrace = 90 * time.Second
-	// pauseCheckInterval is how often a long pause looks whether the prefetch can be returned.
+	// pauseCheckInterval is how often a long pause checks whether it can return the prefetched messages.
 	pauseCheckInterval = time.Second
 )
 
@@ -31,7 +31,7 @@ func (r *reader) setDemand(ctx context.Context, wanted bool) {
 	r.cancelPause = cancel
 	r.pausing.Go(func() {
 		if r.awaitIdle(paused) {
-			r.returnPrefetch(ctx) // it must finish even if the pause ends
+			r.returnPrefetch(ctx) // use ctx, because this must finish even if the pause ends
 		}
 	})
 }
@@ -65,7 +65,8 @@ func (c *consumer) mayReturn(pause time.Duration) bool {
 	if slices.ContainsFunc(c.unacked, func(a arrival) bool { return a.redelivered }) {
 		return false
 	}
-	// A handover waits for running handlers, and keeps the other workers from resuming meanwhile.
+	// A handover waits for running handlers and blocks the other workers meanwhile. Start one only if the
+	// host has no messages, or the pause has lasted twice as long as the slowest ack.
 	hostIsEmpty := len(c.unacked) == len(c.buffer)
 	return hostIsEmpty || c.pace.slowest > 0 && pause > 2*c.pace.slowest
 }
@@ -75,7 +76,7 @@ func (c *consumer) mayReturn(pause time.Duration) bool {
 func (r *reader) returnPrefetch(ctx context.Context) {
 	handover, cancel := context.WithTimeout(ctx, time.Duration(r.source.ConsumerTimeout))
 	defer cancel()
-	_ = r.sub.HandOver(handover, "") // after that timeout the broker takes the messages anyway
+	_ = r.sub.HandOver(handover, "") // ignore a timeout: by then the broker has requeued the messages anyway
 	if ctx.Err() != nil {
 		return
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// This file decides how large the prefetch should be, and resize.go changes it. A prefetched message
-// is kept from other replicas, ages toward the consumer timeout, and loses a delivery at a restart.
-// The prefetch therefore starts at what the workers hold, and grows only while the host has to wait.
+// This file decides how large the prefetch should be, and resize.go changes it. A prefetched message is
+// unavailable to other replicas, ages toward the consumer timeout, and uses up a delivery at a restart.
+// The prefetch therefore starts at the number of workers, and grows only while the host has to wait.
 
 const (
 	// sparePrefetch is how far a quick handler's prefetch may exceed two of the host's windows. It
@@ -22,8 +22,8 @@ const (
 	maxPrefetch   = 1<<16 - 1 // AMQP's limit
 	usualWindow   = 1024      // assumed if the host does not report its window
 
-	// maxReadAhead is how much work the prefetch holds at most, unless a tenth of the consumer timeout
-	// is less. The prefetch shrinks once a message has waited staleReadAheads times as long.
+	// maxReadAhead limits the handler time that the prefetched messages represent, up to a tenth of the
+	// consumer timeout. The prefetch shrinks once a message has waited staleReadAheads times as long.
 	maxReadAhead    = time.Second
 	staleReadAheads = 4
 	// minSamples keeps one quick job among long ones from raising the prefetch.
@@ -32,12 +32,12 @@ const (
 
 // pace measures the time from the arrival of messages to their acks.
 type pace struct {
-	last     time.Duration // of the latest ack
-	slowest  time.Duration // of all acks
+	last     time.Duration // the time to the latest ack
+	slowest  time.Duration // the longest time to any ack
 	fit      int           // the prefetch that holds readAhead of work; 0 if unknown
 	buffered time.Duration // how long the first message of the latest fetch had waited in the buffer
 
-	// The current round, which lasts for one prefetch of acks.
+	// The current sample, which ends after as many acks as the prefetch count.
 	acks    int
 	longest time.Duration
 }
@@ -53,7 +53,7 @@ func (c *consumer) setFirstPrefetch(room int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.minPrefetch = max(c.sub.Workers, 1)
-	if c.sub.Batch { // only the room shows the size of the batches
+	if c.sub.Batch { // the batch size is known only from the room that the host offers
 		c.minPrefetch = room
 	}
 	size := min(c.minPrefetch, room)
@@ -97,7 +97,7 @@ func (c *consumer) timeAcks(tag uint64, n int) {
 	p := &c.pace
 	p.last = max(time.Since(c.unacked[i].arrived), time.Microsecond)
 	p.slowest = max(p.slowest, p.last)
-	if tag < c.firstTag { // it says nothing about the current prefetch
+	if tag < c.firstTag { // an earlier AMQP consumer's message says nothing about the current prefetch
 		return
 	}
 	p.acks += n
@@ -131,9 +131,9 @@ func (c *consumer) nextPrefetch() (size int, early bool) {
 	return min(size, limit), early
 }
 
-// mustTakeReturned reports whether key order needs the rest of the messages that an earlier consumer
-// left unacked. A quorum queue puts returned messages behind those, so a consumer that ends with only
-// the first few would change their order. Near the delivery limit, keeping them matters more.
+// mustTakeReturned reports whether, to keep key order, this consumer must prefetch all messages that an
+// earlier one left unacked. A quorum queue puts newly returned messages after older ones, so taking and
+// returning only the first few would reorder them. Near the delivery limit, avoiding a loss matters more.
 func (c *consumer) mustTakeReturned() bool {
 	if !c.ordered || c.source.QueueType != quorum || c.lastAttempt <= 1 {
 		return false
@@ -142,20 +142,20 @@ func (c *consumer) mustTakeReturned() bool {
 	return limit == 0 || c.lastAttempt <= limit/2
 }
 
-// prefetchForRoom is nextPrefetch for a host that has the whole prefetch and wants more. That
+// prefetchForRoom returns the next prefetch if the host has all prefetched messages and wants more. That
 // happens when the handler is fast, or when messages wait for a retry, their key or a forward.
 func (c *consumer) prefetchForRoom() (size int, early bool) {
 	longJobs := time.Since(c.unacked[len(c.unacked)-1].arrived) > c.readAhead()
 	if (longJobs || c.pace.last > c.readAhead()) && time.Since(c.demand.since) < probeInterval {
-		return 0, true // an ack usually follows a long job soon, and the next job follows that
+		return 0, true // wait: with long jobs, an ack usually comes soon and brings the next message
 	}
-	if longJobs { // the new AMQP consumer takes its whole prefetch in addition
+	if longJobs { // the new AMQP consumer gets its whole prefetch on top of the unacked messages
 		return max(c.minPrefetch, c.demand.room), false
 	}
 	return max(c.window(), c.prefetchForPace(maxPrefetch)), false
 }
 
-// prefetchForPace is nextPrefetch for a host that waits for messages in transit.
+// prefetchForPace returns the next prefetch if the host is waiting for messages in transit.
 func (c *consumer) prefetchForPace(limit int) int {
 	size := min(c.pace.fit, 2*c.window()+sparePrefetch, limit)
 	if size <= c.prefetch+c.prefetch/4 { // too little to be worth a new AMQP consumer

@@ -67,7 +67,7 @@ func (r *reader) poll(ctx context.Context) error {
 	r.sub.OnConfirm(func(ctx context.Context) (time.Duration, error) { return r.consumer.Load().confirm(ctx) })
 	r.sub.OnBacklogStats(func(ctx context.Context) (pluginapi.Stats, error) {
 		ready, err := r.backlog(ctx)
-		return pluginapi.Stats{Backlog: ready}, err // no CountedAt, because unacked messages are missing
+		return pluginapi.Stats{Backlog: ready}, err // leave CountedAt zero, because the count omits unacked messages
 	})
 	r.sub.OnDemand(func(wanted bool) error {
 		r.setDemand(ctx, wanted)

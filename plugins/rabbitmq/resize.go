@@ -66,7 +66,7 @@ func (c *consumer) regulate(ctx context.Context) {
 		if postponed && !backoff.Sleep(ctx, probeInterval) {
 			return
 		}
-		if usedUp && (size > 0 || postponed) { // no delivery may come that would prompt another look
+		if usedUp && (size > 0 || postponed) { // check again, because no delivery will arrive to trigger a check
 			monitor.Signal(c.misfit)
 		}
 	}
@@ -98,7 +98,7 @@ func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
 		return c.sharing == unknownSharing, err
 	}
 	if c.sharing == singleActive && c.source.QueueType == quorum && c.session.consuming.isVersion3() {
-		c.update(func() { c.fixed = true }) // it would ignore successorPriority
+		c.update(func() { c.fixed = true }) // RabbitMQ 3 would ignore successorPriority
 		return false, nil
 	}
 	c.update(func() { c.prefetch = size })

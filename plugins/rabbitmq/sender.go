@@ -61,7 +61,7 @@ func (s *sender) send(p *publication) {
 	if err := s.open(p); err != nil {
 		err = classify(p.action(), err)
 		if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultInvalid {
-			f.Code = core.FaultNotFound // the broker refused to create the destination, whatever the message
+			f.Code = core.FaultNotFound // the broker refused to create the destination; the message is not at fault
 		}
 		p.finish(err)
 		return

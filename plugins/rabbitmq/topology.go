@@ -87,7 +87,7 @@ func (c *connection) checkReadable(name string) error {
 func (c *connection) isLavinMQ() bool { return c.Properties["product"] == "LavinMQ" }
 
 // checkLavinQueue is like checkQueueType, for LavinMQ. Its queues count deliveries only if they have
-// a delivery limit. known says that the queue has the arguments of src.
+// a delivery limit. known is true if the queue is known to have the arguments in src.
 func (c *connection) checkLavinQueue(src *source, known bool) error {
 	if err := c.withChannel(findQueue(src.queue)); err != nil {
 		return err

@@ -15,12 +15,12 @@ const (
 	sampleTime = 10 * time.Millisecond
 	// busyReads is how many reads one pause must replace to be worth its delay.
 	busyReads = 3
-	// largeRead is the size in bytes from which a read is a batch already.
+	// largeRead is the size in bytes at which a read is big enough to need no pause after it.
 	largeRead = 48 << 10
 	// pausingTime is how long pauses last before the rate without them is measured again.
 	pausingTime = 250 * time.Millisecond
-	// A peer that waits for answers sends less during pauses. They end below this share of
-	// the earlier rate, and are tried again after a rest that doubles each time.
+	// A peer that waits for responses sends less during pauses. If the rate falls below keptRate times
+	// the unpaused rate, pauses stop. They resume after a delay that doubles each time, up to maxRest.
 	keptRate = 0.8
 	maxRest  = 2 * time.Second
 )
@@ -32,7 +32,7 @@ type Pacer struct {
 	Pause time.Duration
 
 	since        time.Time // the start of the current sample
-	reads, bytes int       // in the sample
+	reads, bytes int       // totals of the current sample
 	unpaused     float64   // bytes per second before the pauses; 0 while there are none
 	rest         time.Duration
 	restUntil    time.Time
@@ -81,7 +81,7 @@ func (p *Pacer) decide(now time.Time, elapsed time.Duration) {
 	case elapsed >= pausingTime:
 		p.unpaused, p.rest = 0, 0
 	default:
-		return // the sample goes on
+		return // keep adding to the current sample
 	}
 	p.since, p.reads, p.bytes = now, 0, 0
 }
