@@ -170,7 +170,7 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 	}
 }
 
-// In a group, another member may receive a copy, so the journal cannot keep its row until it is handled.
+// The journal normally keeps a retry until it is handled. In a group it cannot, as another member may get it.
 func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 0)

@@ -132,7 +132,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 	}
 }
 
-// A copy uses its delivery's connection, because only that connection knows if the delivery will return.
+// A retry copy goes out on its original's connection, which alone knows if the original will be redelivered.
 func TestCopyUsesTheConnectionOfItsDelivery(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

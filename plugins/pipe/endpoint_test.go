@@ -138,7 +138,7 @@ func TestSubscribeRefusesABadKey(t *testing.T) {
 	}
 }
 
-// For every combination of settings, the SDK must find Inspect's capabilities within Describe's ceilings.
+// With any settings, the capabilities from Inspect must not exceed the maximum that Describe declares.
 func TestInspectStaysWithinTheCeilings(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {

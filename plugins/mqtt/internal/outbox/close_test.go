@@ -184,8 +184,8 @@ func TestWaitTimeoutStartsAtDisconnect(t *testing.T) {
 	})
 }
 
-// An expired message is not sent. A retry copy is then confirmed and logged. Another message is refused,
-// or reported as unknown if it was sent before.
+// Expired messages are not sent. An expired retry copy is logged and confirmed. Other expired messages are
+// refused, or reported as unknown if they were sent before.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer

@@ -189,8 +189,8 @@ func TestDeadLink(t *testing.T) {
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
-// A PUBREC counts even if the receive maximum has kept its message from being resent on this link. It must
-// not free a slot that the message never took.
+// After a reconnect, a PUBREC can arrive for a message that is still waiting to be resent. The outbox must
+// complete that exchange without then exceeding the receive maximum.
 func TestAckArrivesBeforeTheResend(t *testing.T) {
 	r := newRig(t, Config{})
 	r.up(Server{})
