@@ -37,7 +37,7 @@ func messageAndFix(d *core.Diagnostic) (message, fix string) {
 }
 
 // badText returns "" if text is safe to send. Brokers may disconnect over control
-// characters (1.5.4).
+// characters (section 1.5.4).
 func badText(text string) string {
 	switch {
 	case len(text) > packet.MaxString:

@@ -11,8 +11,8 @@ import (
 // abortGrace is how long the server gets to show that it has read all publishes.
 const abortGrace = 500 * time.Millisecond
 
-// AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so it
-// stays open if the server has read everything, as when only a stream is down.
+// AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so it is
+// reset only if some publish may not have reached the server yet.
 func (s *session) AbortPublishes(ctx context.Context) error {
 	reset := func() {
 		s.fail(errors.New("the connection was reset, so that unconfirmed publishes cannot arrive late"))

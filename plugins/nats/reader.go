@@ -32,9 +32,9 @@ const (
 	// transit arrive. Any that arrive after the pull has closed are not redelivered until the ack
 	// wait expires.
 	pullGrace = 250 * time.Millisecond
-	// renewalsPerLease is at least how many times per ack wait the reader renews the leases of buffered
-	// messages. A lease is then at most a twentieth used when the host gets the message, which is
-	// the safety margin that the host allows.
+	// renewalsPerLease is the minimum number of times per ack wait that the reader renews the leases of
+	// buffered messages. At most a twentieth of a lease has then passed when the host gets the message,
+	// which is the safety margin that the host allows.
 	renewalsPerLease = 20
 	// identityBytes is the size of a delivery's identity, which consists of the message's stream
 	// sequence number and timestamp.

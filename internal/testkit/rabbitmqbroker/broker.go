@@ -58,7 +58,7 @@ func (c Config) Setup(s *daemon.Server) error {
 		listenForPeers(cmd, sparePort)
 		return cmd
 	}
-	// The broker accepts connections earlier, but until then it does not notify consumers of a deleted queue.
+	// Before it logs this, the broker accepts connections but does not tell consumers of a deleted queue.
 	s.Ready = s.HasLogged("Server startup complete")
 	return nil
 }

@@ -26,7 +26,7 @@ func NewInstance() Instance {
 // Carry describes the origin of a delivery.
 type Carry struct {
 	Instance Instance
-	Serial   uint64 // counts the session's arrivals, because packet identifiers are reused
+	Serial   uint64 // the message's number in its session; unlike ID, it is never reused
 	ID       uint16 // packet identifier; 0 at QoS 0
 	QoS      byte
 	Deadline int64 // expiry in Unix milliseconds, or 0

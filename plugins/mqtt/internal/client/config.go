@@ -59,7 +59,7 @@ type Handler interface {
 	Fatal(f *core.Fault)
 }
 
-// Limits are the values that the broker granted in CONNACK (3.2.2.3).
+// Limits are the values that the broker granted in CONNACK (section 3.2.2.3).
 type Limits struct {
 	ReceiveMaximum      uint16
 	MaximumQoS          byte

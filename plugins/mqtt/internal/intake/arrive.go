@@ -113,7 +113,7 @@ func (in *Intake) hash(p *packets.Publish) uint64 {
 func (in *Intake) admit(p *packets.Publish, hash uint64) (*entry, error) {
 	if old := in.ids[p.PacketID]; old != nil {
 		sameLink, same := old.link == in.number, old.hash == hash && old.qos == p.QoS
-		// Until PUBREL, a retransmission need not have the DUP flag (4.3.3).
+		// Until PUBREL, a retransmission need not have the DUP flag (section 4.3.3).
 		resent := same && (p.Duplicate || old.state == stateReceived)
 		var repeat bool
 		switch {

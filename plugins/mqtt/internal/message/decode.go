@@ -64,5 +64,5 @@ func undecodable(code core.FaultCode, p *packets.Publish, reason string) *core.F
 	return fault.Permanent(code, "decode a message on topic %.200q: %s", p.Topic, reason)
 }
 
-// validText reports whether s is a legal MQTT string (1.5.4).
+// validText reports whether s is a legal MQTT string (section 1.5.4).
 func validText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }

@@ -45,7 +45,7 @@ func (o *Outbox) Ack(l Link, a *packet.Ack) error {
 const maxStrays = 1 << 16
 
 // stray handles an ack for an unknown message. A PUBREC may be meant for an earlier
-// process, and still needs its PUBREL (4.3.3).
+// process, and still needs its PUBREL (section 4.3.3).
 func (o *Outbox) stray(a *packet.Ack) error {
 	if a.Type != packets.PUBREC || a.Code >= packet.CodeError {
 		return nil
@@ -95,7 +95,7 @@ func (o *Outbox) pubcomp(e *entry, a *packet.Ack) error {
 	switch {
 	case !e.rel:
 		return violation(packets.PUBCOMP, a.ID, "has no PUBREC yet")
-		// After a reconnect, "not found" means that the exchange had completed (3.7.2.1).
+		// After a reconnect, "not found" means that the exchange had completed (section 3.7.2.1).
 	case a.Code < packet.CodeError, a.Code == packet.CodeIDNotFound && e.recovered:
 		r := pluginapi.Confirmed()
 		r.Unrouted = e.unrouted

@@ -11,7 +11,7 @@ import (
 
 const maxReceive = 1<<16 - 1
 
-// Up starts a link and resends unconfirmed packets in their original order (4.4).
+// Up starts a link and resends unconfirmed packets in their original order (section 4.4).
 func (o *Outbox) Up(l Link, s Server) {
 	if s.ReceiveMaximum <= 0 {
 		s.ReceiveMaximum = maxReceive

@@ -69,7 +69,7 @@ func (o *Outbox) pubrel(id uint16, code byte) {
 
 // unsendable returns a receipt if e has expired or exceeds the broker's limits.
 func (o *Outbox) unsendable(e *entry) (pluginapi.Receipt, bool) {
-	// Once sent, a message must be resent unchanged (4.4).
+	// Once sent, a message must be resent unchanged (section 4.4).
 	p := &e.post
 	if !e.sent {
 		if p.Deadline != 0 && p.Deadline <= time.Now().UnixMilli() {

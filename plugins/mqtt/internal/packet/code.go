@@ -4,7 +4,7 @@ package packet
 
 import "fmt"
 
-// Reason codes (2.4). CodeError and above are failures.
+// Reason codes (section 2.4). CodeError and above are failures.
 const (
 	CodeSuccess                byte = 0x00
 	CodeWithWill               byte = 0x04

@@ -65,7 +65,7 @@ func peek(r *bufio.Reader, n int) ([]byte, error) {
 	return b, err
 }
 
-// validFlags checks the fixed header's flags (2.1.3). This also detects peers that speak another protocol.
+// validFlags checks the fixed header's flags (section 2.1.3). This also detects peers that speak another protocol.
 func validFlags(typ, flags byte) bool {
 	switch typ {
 	case packets.PUBLISH:

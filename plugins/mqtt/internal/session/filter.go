@@ -19,7 +19,7 @@ type Filter struct {
 	RetainHandling    byte // 0 always, 1 if new, 2 never
 }
 
-// RetainNever is the retain handling that skips retained messages (3.8.3.1).
+// RetainNever is the retain handling that skips retained messages (section 3.8.3.1).
 const RetainNever = 2
 
 // Wire returns the filter as sent in SUBSCRIBE.

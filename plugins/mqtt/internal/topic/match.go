@@ -3,7 +3,7 @@
 package topic
 
 // Matches reports whether a filter matches a topic. A leading wildcard does not match
-// topics that start with $ (4.7.2).
+// topics that start with $ (section 4.7.2).
 func Matches[T ~string | ~[]byte](filter string, topic T) bool {
 	if len(topic) > 0 && topic[0] == '$' && filter != "" && (filter[0] == '+' || filter[0] == '#') {
 		return false

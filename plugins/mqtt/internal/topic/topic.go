@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package topic validates and matches MQTT topics, filters and groups (4.7, 4.8.2).
+// Package topic validates and matches MQTT topics, filters and groups (sections 4.7 and 4.8.2).
 package topic
 
 import (
@@ -110,7 +110,7 @@ func quote(name string) string {
 }
 
 // Unfit describes the first control character or non-character in text, or returns "".
-// Brokers may disconnect over these (1.5.4).
+// Brokers may disconnect over these (section 1.5.4).
 func Unfit[T ~string | ~[]byte](text T) string {
 	for _, r := range string(text) {
 		switch {
