@@ -171,8 +171,8 @@ func describeBuild(ctx context.Context, o process.Options, path string) (entry l
 	}, sum, nil
 }
 
-// withBuild returns a copy of p with the build for platform set. If the checksum is unchanged and origin is
-// empty, the old origin is kept.
+// withBuild returns a copy of p with the build for platform set. If the checksum is unchanged, origin is
+// merged with the one already recorded.
 func withBuild(p lockfile.Plugin, platform, sum string, origin lockfile.Origin) lockfile.Plugin {
 	if strings.EqualFold(p.Checksums[platform], sum) {
 		origin = origin.Or(p.Origins[platform])
