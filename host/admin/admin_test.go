@@ -29,7 +29,7 @@ const (
 	readToken = "read-only-0123456"
 )
 
-// fixture is a handler for a host that has not started.
+// fixture holds an admin handler, a SQLite journal and a host that has not been started.
 type fixture struct {
 	t       *testing.T
 	host    *host.Host
@@ -258,7 +258,7 @@ func TestTokenHeaderLeavesAuthorizationToAProxy(t *testing.T) {
 	}
 }
 
-// patterns collects the routes, so that a test covers those that are added later.
+// patterns is a fake mux that records the registered routes, so that tests also cover routes added later.
 type patterns []string
 
 func (p *patterns) Handle(pattern string, _ http.Handler) { *p = append(*p, pattern) }
@@ -266,7 +266,7 @@ func (p *patterns) Handle(pattern string, _ http.Handler) { *p = append(*p, patt
 func TestReadTokenOnlyReads(t *testing.T) {
 	f := newFixture(t)
 	f.store(time.Now(), "x")
-	f.wait("y")
+	f.addRetry("y")
 	f.schedule("z")
 	f.startWith(&fixedQueue{length: 1})
 	var routes patterns
@@ -312,7 +312,7 @@ func TestReadTokenOnlyReads(t *testing.T) {
 func TestEachChangeIsLoggedOnce(t *testing.T) {
 	f := newFixture(t)
 	f.store(time.Now(), "x", "y")
-	f.wait("z")
+	f.addRetry("z")
 	f.schedule("a\nb")
 	id, untested := "1", patterns{}
 	register(&untested, f.host, f.options, 0)

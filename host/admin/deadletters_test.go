@@ -72,7 +72,7 @@ func TestSearchesArePagedNewestFirst(t *testing.T) {
 		"message_id=b": {{"2"}},
 		"error=a%25":   {{"4", "3"}, {"1"}},
 		"text=a%25":    {{"5", "4"}, {"3", "1"}},
-		"text=hunter2": {{}}, // or else searches could spell out the credential
+		"text=hunter2": {{}}, // credentials are not searched, or repeated searches could reveal them
 		"text=LLL":     {{"7"}, {"6"}, {}},
 		"ids=4,2,99":   {{"2", "4"}},
 	} {
@@ -183,5 +183,5 @@ func TestBadRequestsChangeNothing(t *testing.T) {
 	}
 	equal(t, f.pages("dead-letters", "error"), [][]any{{"x"}})
 	equal(t, f.pages("dead-letters", "edited"), [][]any{{nil}})
-	equal(t, strings.Count(f.log.String(), "\n"), 1) // only the deletion that matched nothing
+	equal(t, strings.Count(f.log.String(), "\n"), 1) // only the deletion that matched nothing is logged
 }

@@ -15,18 +15,18 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// The classes of a stored field.
+// Every stored field belongs to one of these privacy classes.
 const (
-	// structure is a name, an ID or a state that the service or the journal has chosen.
+	// A structure field is a name, ID or state chosen by the service or the journal. It has no personal data.
 	structure = "structure"
-	// label can name a person, so erase searches it. Operators need it to find a message, so it is
-	// never redacted.
+	// A label field may identify a person, so erase searches it. It is never redacted, because operators need
+	// it to find messages.
 	label = "label"
-	// private can hold personal data, so erase searches it and redaction hides it.
+	// A private field may contain personal data, so erase searches it and redaction hides it.
 	private = "private"
 )
 
-// storedFields classifies each string and each byte slice of a stored message.
+// storedFields assigns a privacy class to every string and byte slice field of a stored message.
 var storedFields = map[string]string{
 	"Destination.Endpoint": structure, "Copy.Endpoint": structure, "Copy.Subscription": structure, "JournalEntry.ID": structure,
 	"Entry.State": structure, "Attempt.Replay": structure, "Letter.ID": structure, "Letter.Endpoint": structure,
@@ -42,7 +42,7 @@ var storedFields = map[string]string{
 	"HostData.Span": private, "HostData.KeyWhenDue": private, "Fault.Message": private,
 }
 
-// oneOfEach is a journal with a retry and a dead letter, in which one field has the canary.
+// oneOfEach is a fake journal with one retry and one dead letter. plant sets one of their fields to fieldCanary.
 type oneOfEach struct {
 	journal.Inspector
 	entry  journal.Entry
@@ -71,8 +71,8 @@ func (j *oneOfEach) DeadLetter(context.Context, string) (journal.DeadLetter, err
 
 const fieldCanary = "field@canary"
 
-// plant puts the canary in the nth text of its journal. It returns that field's name, or "" if
-// there are not so many.
+// plant returns a journal whose nth string or byte slice field is set to fieldCanary, and that field's name.
+// The name is "" if n is past the last field.
 func plant(n int) (j *oneOfEach, planted string) {
 	j = new(oneOfEach)
 	var data stored.HostData
@@ -103,21 +103,22 @@ func plant(n int) (j *oneOfEach, planted string) {
 	for _, v := range []any{&j.entry, &j.letter, &data, &publish.To, &publish.Message.Headers} {
 		walk(reflect.ValueOf(v).Elem(), "")
 	}
-	// A publish keeps only these of a copy's other fields.
+	// Of a Copy's remaining fields, a stored publish keeps only these.
 	walk(reflect.ValueOf(&publish.Message.Payload).Elem(), "Message.Payload")
 	walk(reflect.ValueOf(&publish.DedupID).Elem(), "Copy.DedupID")
 	walk(reflect.ValueOf(&publish.Options).Elem(), "Copy.Options")
-	publish.To = cmp.Or(publish.To, j.entry.Awaits) // an entry awaits the destination of a publish
+	publish.To = cmp.Or(publish.To, j.entry.Awaits) // Awaits must equal the destination of a stored publish
 	if j.entry.HostData == nil {
 		data.Publishes = stored.EncodePublishes([]stored.Outgoing{{Copy: publish}})
 		j.entry.HostData = data.Encode()
 	}
-	j.entry.History = append(j.entry.History, j.entry.Copy.History...) // a journal lists the same in both
+	j.entry.History = append(j.entry.History, j.entry.Copy.History...) // a real journal returns the same history in both fields
 	j.entry.ID, j.letter.ID = cmp.Or(j.entry.ID, "1"), cmp.Or(j.letter.ID, "1")
 	return j, planted
 }
 
-// A new stored field fails this test until someone has classified it, and the tools treat it so.
+// When a stored field is added, this test fails until the field is listed in storedFields, and erase and
+// redaction handle it according to its class.
 func TestEveryStoredFieldIsClassifiedForSearchAndRedaction(t *testing.T) {
 	f := newFixture(t)
 	for n := 0; ; n++ {

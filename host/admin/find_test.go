@@ -25,7 +25,7 @@ import (
 // queuedID is the ID of the oldest message of a fixedQueue.
 const queuedID = "queue:db:a~2Fb~20~7E::1"
 
-// fixedQueue is a transport whose one queue always has the same retries. It ignores a query's filters.
+// fixedQueue is a fake transport with one queue, which always lists the same retries and ignores filters.
 type fixedQueue struct {
 	driver.Session
 	length int
@@ -83,7 +83,7 @@ func (f *fixture) find(query string) (page search.Page) {
 	return page
 }
 
-func TestALongSearchAnswersInStepsAndFindsADeadLettersIDFirst(t *testing.T) {
+func TestALongSearchIsPagedAndFindsADeadLettersIDFirst(t *testing.T) {
 	f := newFixture(t)
 	f.store(time.Now(), "lost")
 	f.startWith(&fixedQueue{length: 10_500})

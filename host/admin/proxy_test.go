@@ -61,7 +61,7 @@ func TestAChangeThroughALoginProxyIsLoggedWithItsUser(t *testing.T) {
 	defer server.Close()
 	target, err := url.Parse(server.URL)
 	must(t, err)
-	// The proxy passes on its Basic credentials, and adds the token for Ada.
+	// The proxy forwards the user's Basic credentials, and adds the admin token only for Ada.
 	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(target)
 		r.Out.Host = r.In.Host

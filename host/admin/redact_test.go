@@ -25,7 +25,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
 )
 
-// The canaries are stored wherever their part can be. keyCanary is for a key or a type.
+// Marker strings, one for each part of a message that can be redacted. keyCanary marks keys and types.
 const (
 	payloadCanary = "PAYLOADCANARY"
 	headerCanary  = "HEADERCANARY"
@@ -71,7 +71,7 @@ func (withOutbox) ParkOutbox(context.Context, string) (string, error)       { re
 
 func (withOutbox) DeleteOutbox(context.Context, operator.OutboxFilter) (int, error) { return 1, nil }
 
-// newCanaryFixture stores every kind of message, with canaries in all of its parts.
+// newCanaryFixture stores every kind of message, with a marker string in each part that can be redacted.
 func newCanaryFixture(t *testing.T) *fixture {
 	f, ctx := newFixture(t), t.Context()
 	store := f.options.Inspector.(*journal.Admin)
@@ -110,7 +110,8 @@ func newCanaryFixture(t *testing.T) *fixture {
 	return f
 }
 
-// callEveryRoute returns the bodies of all responses. It reads first, and deletes last.
+// callEveryRoute calls every route and returns the concatenated response bodies. It calls the GET routes
+// first, and the routes that delete messages last.
 func (f *fixture) callEveryRoute() string {
 	var routes patterns
 	register(&routes, f.host, f.options, 0)
@@ -137,7 +138,7 @@ func (f *fixture) callEveryRoute() string {
 	return all.String()
 }
 
-// shows reports whether a response has a canary, as text, hex or base64.
+// shows reports whether response contains canary, as text, hex or base64.
 func shows(response, canary string) bool {
 	forms := []string{canary, hex.EncodeToString([]byte(canary)), base64.RawStdEncoding.EncodeToString([]byte(canary))}
 	return slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(response, form) })
@@ -228,7 +229,7 @@ func TestSearchesOfARedactedPartAreRefusedWithoutReadingTheJournal(t *testing.T)
 	}
 }
 
-// A new action fails this test until someone has decided whether it can reveal a message.
+// When a POST route is added, this test fails until redaction refuses the route or it is listed as harmless.
 func TestRedactionRefusesTheActionsThatCouldRevealAMessage(t *testing.T) {
 	f := newCanaryFixture(t)
 	f.redact("headers")
@@ -271,7 +272,7 @@ func fill(v reflect.Value, name string) {
 	}
 }
 
-// A new string in Health fails this test until someone has decided whether it can quote an error.
+// When a string field is added to Health, this test fails until the field is redacted or listed as harmless.
 func TestRedactedHealthQuotesNoErrors(t *testing.T) {
 	var stopped, serving host.Health
 	fill(reflect.ValueOf(&stopped).Elem(), "")
@@ -295,7 +296,7 @@ func TestReadinessIsRedacted(t *testing.T) {
 	f.redact("errors")
 	f.host.Endpoint("broker", host.Plugin{}, nil)
 	if f.host.Run(t.Context()) == nil {
-		t.Fatal("a host with an invalid endpoint has run")
+		t.Fatal("Run succeeded with an invalid endpoint, want an error")
 	}
 	f.expect(request("GET /readyz"), 503, `"host is stopped: [redacted]"`)
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// wait adds a local retry that failed with the given error, which is also its message ID.
-func (f *fixture) wait(failure string) {
+// addRetry adds a local retry. failure is used as both its error and its message ID.
+func (f *fixture) addRetry(failure string) {
 	must(f.t, f.journal.WriteLocal(f.t.Context(), localretry.Batch{Add: []localretry.Entry{{
 		Endpoint: "broker", Subscription: "orders", Due: time.Now().Add(time.Hour), History: []dlq.Attempt{{Number: 1, Error: failure}},
 		Message: core.Message{Headers: core.Headers{{Name: core.IDHeader, Value: []byte(failure)}, {Name: "cookie", Value: []byte("c")}}},
@@ -21,8 +21,8 @@ func (f *fixture) wait(failure string) {
 
 func TestARetryIsFoundShownAndCancelled(t *testing.T) {
 	f := newFixture(t)
-	f.wait("a")
-	f.wait("b")
+	f.addRetry("a")
+	f.addRetry("b")
 	equal(t, f.pages("retries?message_id=b", "id"), [][]any{{"2"}})
 	for _, want := range []string{`"message_id":"b"`, `"history":[{"number":1,`, `"cookie","value":{"encoding":"redacted"`} {
 		f.expect(request("GET /api/v1/retries/2"), 200, want)

@@ -44,7 +44,7 @@ func TestAScheduledMessageIsShownSentAndCancelledByAnyName(t *testing.T) {
 
 func TestScheduledMessagesAndRetriesAreListedApart(t *testing.T) {
 	f := newFixture(t)
-	f.wait("a")
+	f.addRetry("a")
 	unnamed := host.JournalEntry{Due: time.Now().Add(time.Hour), Copy: host.Copy{To: core.Destination{Endpoint: "broker"}}}
 	_, err := f.journal.Write(t.Context(), host.JournalBatch{Add: []host.JournalEntry{unnamed}})
 	must(t, err)

@@ -40,7 +40,7 @@ func TestAnExportIsImportedWholeOrNotAtAll(t *testing.T) {
 	equal(t, l.Message, m)
 }
 
-// deadlineRecorder stands in for a server's connection.
+// deadlineRecorder is a ResponseWriter that records the read and write deadlines set on it.
 type deadlineRecorder struct {
 	*httptest.ResponseRecorder
 	read, write time.Time
@@ -66,7 +66,7 @@ func (failingInspector) DeadLetters(_ context.Context, _ journal.DeadLetterFilte
 		return nil, errors.New("disk failed")
 	}
 	letters := make([]journal.DeadLetter, 1)
-	letters[0].ID, letters[0].Message.Payload = "1", make([]byte, 1<<20) // large enough to be sent at once
+	letters[0].ID, letters[0].Message.Payload = "1", make([]byte, 1<<20) // too large to buffer, so the response starts before the failure
 	return letters, nil
 }
 

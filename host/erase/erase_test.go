@@ -35,7 +35,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// fixture is a SQLite journal that a host has open.
+// fixture is a SQLite journal that is open both as a host's journal and through an Admin.
 type fixture struct {
 	*journal.Journal
 	t     *testing.T

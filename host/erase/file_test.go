@@ -26,11 +26,11 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// secret is in the person's messages, but is not what the tests search for.
+// secret appears in the person's messages but not in the query. Erasing must remove it from the files too.
 const secret = "12 Rose Lane"
 
-// countInFiles counts a text in the raw bytes of a journal's files. Closing a file drops this
-// process's SQLite locks on it, which is harmless while no other process uses the journal.
+// countInFiles counts the occurrences of text in the raw bytes of a journal's files. Closing a file drops
+// this process's SQLite locks on it, which is harmless while no other process uses the journal.
 func countInFiles(t *testing.T, path, text string) (n int) {
 	names, err := filepath.Glob(path + "*")
 	check(t, err)
@@ -42,9 +42,10 @@ func countInFiles(t *testing.T, path, text string) (n int) {
 	return n
 }
 
-// live stores, retries, finishes, dead-letters and edits messages of many sizes. Every fourth is
-// the person's. That leaves their copies in free pages, inside pages, and behind overflowing rows.
-func (f fixture) live() {
+// simulateUse stores, retries, finishes, dead-letters and edits messages of many sizes. Every fourth belongs
+// to the person. This leaves stale copies of their data in free pages, in unused parts of pages, and in
+// overflow pages.
+func (f fixture) simulateUse() {
 	ctx, random := f.t.Context(), rand.New(rand.NewPCG(1, 2))
 	for round := range 12 {
 		var batch localretry.Batch
@@ -84,8 +85,8 @@ func (f fixture) live() {
 	}
 }
 
-// others returns a hash of the messages that are not the person's.
-func (f fixture) others() string {
+// hashOthers returns a hash of the messages that do not belong to the person.
+func (f fixture) hashOthers() string {
 	sum := sha256.New()
 	scanner, err := operator.Of(f.admin).Scan(f.t.Context(), operator.Scope{}, "")
 	check(f.t, err)
@@ -109,7 +110,7 @@ func (f fixture) keepWriting() (stop func()) {
 			if batch.Remove, err = f.Write(f.t.Context(), batch); err != nil {
 				f.t.Error(err)
 			}
-			time.Sleep(5 * time.Millisecond) // the pace of the load
+			time.Sleep(5 * time.Millisecond) // throttles the writes
 		}
 	})
 	return func() {
@@ -126,24 +127,24 @@ func checkIntegrity(t *testing.T, path string) {
 	}
 }
 
-func TestBytesLeaveTheFiles(t *testing.T) {
+func TestErasedBytesAreRemovedFromTheFiles(t *testing.T) {
 	for name, running := range map[string]bool{"the host is writing": true, "the host is stopped": false} {
 		t.Run(name, func(t *testing.T) {
 			f, stop := newFixture(t), func() {}
-			f.live()
-			want := f.others()
+			f.simulateUse()
+			want := f.hashOthers()
 			if running {
 				stop = f.keepWriting()
 			} else {
 				check(t, f.Close())
-				check(t, os.WriteFile(f.path+".lock", []byte(person), 0o600)) // the problems of a host that has crashed
+				check(t, os.WriteFile(f.path+".lock", []byte(person), 0o600)) // a crashed host leaves its problem list in this file
 			}
 			r, err := Run(t.Context(), f.admin, Query{Key: person}, agree)
 			stop()
 			if err != nil || r.Deleted == 0 {
 				t.Fatalf("got %d deleted, the gaps %v and the error %v", r.Deleted, r.Gaps, err)
 			}
-			if f.others() != want {
+			if f.hashOthers() != want {
 				t.Error("other people's messages have changed")
 			}
 			checkIntegrity(t, f.path)
@@ -156,7 +157,7 @@ func TestBytesLeaveTheFiles(t *testing.T) {
 	}
 }
 
-func TestBytesOfFinishedMessagesLeaveTheFilesOfEarlierReleases(t *testing.T) {
+func TestDeletedRowsAreScrubbedFromTheFilesOfEarlierReleases(t *testing.T) {
 	released, err := filepath.Glob("../../test/compat/testdata/releases/*/sqlite.db")
 	check(t, err)
 	for _, source := range append(released, "../journal/testdata/v1.db", "../journal/testdata/v2.db") {
