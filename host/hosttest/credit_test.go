@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// What is published to a subscription that takes nothing has its receipt all the
-// same, the copies of its own retries included.
+// A publish is confirmed even if the subscription that reads it is paused or its circuit breaker is open.
+// That includes the subscription's own retry copies.
 func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 	withheld := map[string]func(sub *host.Subscription, first bool) error{
 		"paused": func(sub *host.Subscription, first bool) error {
@@ -56,18 +56,18 @@ func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 					time.Sleep(time.Second)
 					c := h.Health().Endpoints[0]
 					if c.Published.Missing != 0 || c.Subscriptions[0].Counters.Retried != 1 {
-						t.Errorf("missing receipts %d, counters %+v; want a retry that is over", c.Published.Missing, c.Subscriptions[0].Counters)
+						t.Errorf("missing receipts %d, counters %+v; want one completed retry", c.Published.Missing, c.Subscriptions[0].Counters)
 					}
 					if _, err := own.Publish(t.Context(), "2", host.WithTimeout(10*time.Second)); err != nil {
 						t.Error(err)
 					}
 					if runs != 1 {
-						t.Errorf("%d runs without credit", runs)
+						t.Errorf("got %d runs before Resume, want 1", runs)
 					}
 					sub.Resume()
 					s.Wait()
 					if runs != 3 {
-						t.Errorf("%d runs, want the copy and the message that were published too", runs)
+						t.Errorf("got %d runs, want 3: the original, its retry copy and the published message", runs)
 					}
 				})
 			})
@@ -75,9 +75,8 @@ func TestReceiptsDoNotWaitForCredit(t *testing.T) {
 	}
 }
 
-// A handler that publishes to its own subscription has a receipt whatever the
-// window, and a host whose sources have caught up does not end before it has
-// handled what it published.
+// A handler's publish to its own subscription is confirmed for any window size. After CatchUp, the host
+// still handles that message before it exits.
 func TestReceiptsWithinAHandler(t *testing.T) {
 	for kind, source := range map[string]core.Capabilities{"queue": hosttest.Queue(), "stream": hosttest.Stream()} {
 		for _, window := range []int{0, 1, 2} {

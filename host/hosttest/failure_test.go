@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// A wait that fails says what came instead and where every message is.
-func TestFailedWaitTellsWhereMessagesAre(t *testing.T) {
+// When a wait times out, its failure message reports what did arrive, and the state of every message.
+func TestFailedWaitReportsWhereMessagesAre(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		text := fails(t, func(tb testing.TB) {
 			b := hosttest.NewBroker()
@@ -33,7 +33,7 @@ func TestFailedWaitTellsWhereMessagesAre(t *testing.T) {
 			b.Deliver("orders", hosttest.Text("zero"), hosttest.Text("one"), hosttest.Text("two"), hosttest.Text("three"))
 			b.WaitPublished(tb, "shipped", 2)
 		})
-		has(t, text, `hosttest: waited 24h0m0s for 2 messages published to "shipped": 1 message came`,
+		wantContains(t, text, `hosttest: waited 24h0m0s for 2 messages published to "shipped": 1 message came`,
 			"  the host is ready\n",
 			`  "orders", read by 1 subscription: 4 messages`,
 			`1 "zero": lost in transit (injected fault), unsettled`,
@@ -43,14 +43,14 @@ func TestFailedWaitTellsWhereMessagesAre(t *testing.T) {
 	})
 }
 
-func TestLimitsHoldOutsideOfBubbles(t *testing.T) {
+func TestWaitLimitAppliesOutsideSynctest(t *testing.T) {
 	text := fails(t, func(tb testing.TB) {
 		hosttest.NewBroker(hosttest.WaitLimit(10*time.Millisecond)).WaitVerdicts(tb, "orders", 1)
 	})
-	has(t, text, `for 1 verdict on "orders": 0 verdicts came`, "WaitLimit", "no host was started on this broker with Start")
+	wantContains(t, text, `for 1 verdict on "orders": 0 verdicts came`, "WaitLimit", "no host was started on this broker with Start")
 }
 
-// A host that ends fails waits at once, not at their limit.
+// When the host exits, a pending wait fails immediately instead of timing out.
 func TestWaitEndsWithTheHost(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		began := time.Now()
@@ -65,16 +65,16 @@ func TestWaitEndsWithTheHost(t *testing.T) {
 			b.Deliver("orders", hosttest.Text("one"))
 			b.WaitPublished(tb, "shipped", 1)
 		})
-		has(t, text, "for 1 message published to \"shipped\", and the host has ended: 0 messages came", "handler panicked: a bug")
+		wantContains(t, text, "for 1 message published to \"shipped\", and the host has ended: 0 messages came", "handler panicked: a bug")
 		if took := time.Since(began).Round(time.Millisecond); took != 0 {
-			t.Errorf("it took %v", took)
+			t.Errorf("the wait took %v, want 0", took)
 		}
 	})
 }
 
-// What goes round for ever ends the test, in a bubble too, where time would not
-// pass.
-func TestEndlessRoundsEnd(t *testing.T) {
+// An endless message loop fails the test at MessageLimit. A timeout would not catch it under synctest,
+// because the fake clock never advances.
+func TestEndlessLoopFailsTheTest(t *testing.T) {
 	for name, register := range map[string]func(h *host.Host, in *host.Endpoint){
 		"requeues": func(_ *host.Host, in *host.Endpoint) {
 			host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
@@ -99,7 +99,7 @@ func TestEndlessRoundsEnd(t *testing.T) {
 					b.Deliver("orders", hosttest.Text("one"))
 					s.Wait()
 				})
-				has(t, text, "the broker has made 100 deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop")
+				wantContains(t, text, "the broker has made 100 deliveries or accepted as many messages, reaching its MessageLimit: check for a message loop")
 			})
 		})
 	}
@@ -112,11 +112,10 @@ func TestStartFailureNamesTheFinding(t *testing.T) {
 		h.Endpoint("in", b.Plugin(), nil).Subscription("orders")
 		hosttest.Start(tb, h, b)
 	})
-	has(t, text, "hosttest: the host did not start", "subscription orders of endpoint in: Handle: has no handler", "call host.Handle for it")
+	wantContains(t, text, "hosttest: the host did not start", "subscription orders of endpoint in: Handle: has no handler", "call host.Handle for it")
 }
 
-// A host that ended with an error fails the test that did not ask for it, and
-// that test alone.
+// If Run returns an error, the test fails, unless the test has retrieved that error with Ended.
 func TestErrorOfRunFailsTheTest(t *testing.T) {
 	test := func(tb testing.TB, ask bool) {
 		b := hosttest.NewBroker()
@@ -135,13 +134,12 @@ func TestErrorOfRunFailsTheTest(t *testing.T) {
 	}
 	bubble(t, func(t *testing.T) {
 		text := fails(t, func(tb testing.TB) { test(tb, false) })
-		has(t, text, "hosttest: the host ended with an error", "no more")
+		wantContains(t, text, "hosttest: the host ended with an error", "no more")
 	})
 	bubble(t, func(t *testing.T) { test(t, true) })
 }
 
-// A handler that does not look at its context is a failure with its name, not a
-// test that hangs.
+// A handler that ignores its context does not hang the test. Cleanup fails it and names the subscription.
 func TestHandlerThatHangsFailsTheStop(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		hang := make(chan bool)
@@ -157,15 +155,14 @@ func TestHandlerThatHangsFailsTheStop(t *testing.T) {
 			b.WaitDelivered(tb, "orders", 1)
 			synctest.Wait()
 		})
-		has(t, text, "hosttest: the host did not stop within 24h0m0s and was aborted", "subscription orders of endpoint in: 1 handlers did not return",
+		wantContains(t, text, "hosttest: the host did not stop within 24h0m0s and was aborted", "subscription orders of endpoint in: 1 handlers did not return",
 			"set a timeout with host.WithDrainLimit", `1 "one": delivered, not yet settled`)
 		close(hang)
 	})
 }
 
-// A test that ends in the middle of everything fails with nothing: the host
-// stops in order.
-func TestStopInTheMiddle(t *testing.T) {
+// A test may end while messages are in flight. Cleanup shuts the host down without failing the test.
+func TestCleanupWithMessagesInFlight(t *testing.T) {
 	both(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		h := host.New(b.Replace())
@@ -177,9 +174,9 @@ func TestStopInTheMiddle(t *testing.T) {
 	})
 }
 
-func TestCrashOfNothing(t *testing.T) {
+func TestCrashOfAnUnknownEndpointFailsTheTest(t *testing.T) {
 	text := fails(t, func(tb testing.TB) { hosttest.NewBroker().Crash(tb, "in") })
-	has(t, text, `crash endpoint "in": it has no plugin on this broker; endpoints on this broker: none`)
+	wantContains(t, text, `crash endpoint "in": it has no plugin on this broker; endpoints on this broker: none`)
 }
 
 func TestMisusePanics(t *testing.T) {

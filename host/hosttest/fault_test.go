@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// bench is a host with one subscription, orders on endpoint in, in a bubble.
+// bench is a host with one subscription, "orders" on the endpoint "in". Use it inside a synctest bubble.
 type bench struct {
 	*hosttest.Broker
 	service *hosttest.Service
@@ -27,8 +27,8 @@ type bench struct {
 	began   time.Time
 }
 
-// begin starts a host on a source. what is the handler, after seen is written.
-func begin(t *testing.T, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
+// startBench starts a host on a source. Its handler records each payload, and then calls handle if it is not nil.
+func startBench(t *testing.T, source core.Capabilities, handle func(m *host.Message[[]byte]) error, rules ...host.Rule) *bench {
 	b := &bench{Broker: hosttest.NewBroker(), began: time.Now()}
 	h := host.New(b.Replace(), hosttest.Logger(t))
 	in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
@@ -45,15 +45,15 @@ func begin(t *testing.T, source core.Capabilities, handle func(m *host.Message[[
 	return b
 }
 
-// texts delivers payloads.
-func (b *bench) texts(payloads ...string) {
+// deliver delivers a text message to "orders" for each payload.
+func (b *bench) deliver(payloads ...string) {
 	for _, p := range payloads {
 		b.Deliver("orders", hosttest.Text(p))
 	}
 }
 
-// saw asserts what the handler saw.
-func (b *bench) saw(t *testing.T, want ...string) {
+// wantHandled checks the payloads that the handler has received.
+func (b *bench) wantHandled(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
 	if diff := cmp.Diff(want, b.seen); diff != "" {
@@ -61,8 +61,8 @@ func (b *bench) saw(t *testing.T, want ...string) {
 	}
 }
 
-// said asserts the verdicts.
-func (b *bench) said(t *testing.T, want ...string) {
+// wantVerdicts checks the verdicts that the broker has received.
+func (b *bench) wantVerdicts(t *testing.T, want ...string) {
 	t.Helper()
 	synctest.Wait()
 	if got := fmt.Sprint(b.Verdicts("orders")); got != "["+strings.Join(want, " ")+"]" {
@@ -72,47 +72,46 @@ func (b *bench) said(t *testing.T, want ...string) {
 
 func bubble(t *testing.T, test func(t *testing.T)) { synctest.Test(t, test) }
 
-// What is lost on the way from a queue comes again when the connection ended.
-func TestLoseOfAQueueComesBackAfterADisconnect(t *testing.T) {
+// On a queue, a delivery that was lost in transit is redelivered after a disconnect.
+func TestLostQueueMessageIsRedeliveredAfterADisconnect(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Lose("orders", 1)
-		b.texts("one", "two")
-		b.service.Wait() // one is not waited for: nothing brings it back by itself
-		b.saw(t, "two")
+		b.deliver("one", "two")
+		b.service.Wait() // Wait ignores "one", which is not redelivered until the disconnect
+		b.wantHandled(t, "two")
 		b.Disconnect(t, "in")
 		b.WaitVerdicts(t, "orders", 2)
-		b.saw(t, "two", "one")
-		b.said(t, "2 ack", "1 ack, attempt 2")
+		b.wantHandled(t, "two", "one")
+		b.wantVerdicts(t, "2 ack", "1 ack, attempt 2")
 	})
 }
 
-// A lease that was lost on the way ends, and its message comes again.
-func TestLoseOfALeaseComesBackByTimeout(t *testing.T) {
+func TestLostMessageIsRedeliveredWhenItsLeaseExpires(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Lease(), nil)
+		b := startBench(t, hosttest.Lease(), nil)
 		b.Lose("orders", 1)
-		b.texts("one")
+		b.deliver("one")
 		b.service.Wait()
-		b.saw(t, "one")
+		b.wantHandled(t, "one")
 		if b.at[0] != 30*time.Second {
-			t.Errorf("it came after %v", b.at[0])
+			t.Errorf("redelivered after %v, want 30s", b.at[0])
 		}
 	})
 }
 
-// A stream has lost what is lost on the way, and goes on.
-func TestLoseOfAStreamIsALoss(t *testing.T) {
+// A stream never redelivers a message that was lost in transit, but later messages still arrive.
+func TestLostStreamMessageIsNotRedelivered(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Stream(), nil)
+		b := startBench(t, hosttest.Stream(), nil)
 		b.Lose("orders", 1)
-		b.texts("one", "two")
+		b.deliver("one", "two")
 		b.service.Wait()
-		b.saw(t, "two")
+		b.wantHandled(t, "two")
 	})
 }
 
-// A credit that a lost delivery has used up would stop a subscription for ever.
+// Lost deliveries do not count against the window. Otherwise they would block the subscription forever.
 func TestLoseUsesNoCredit(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -130,95 +129,94 @@ func TestLoseUsesNoCredit(t *testing.T) {
 
 func TestKeyCanBeBinary(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Deliver("orders", hosttest.Message{Payload: []byte("one"), Headers: core.Headers{{Name: "partition-key", Value: []byte{0, 0x82}}}})
 		b.service.Wait()
-		b.said(t, "1 ack")
+		b.wantVerdicts(t, "1 ack")
 	})
 }
 
-// The host knows nothing of doubles: a handler sees both.
-func TestDoubleIsHandledTwice(t *testing.T) {
+// The host does not deduplicate, so the handler receives both deliveries.
+func TestDuplicateIsHandledTwice(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Double("orders", 1)
-		b.texts("one", "two")
+		b.deliver("one", "two")
 		b.service.Wait()
-		b.saw(t, "one", "one", "two")
-		b.said(t, "1 ack", "1 ack", "2 ack")
+		b.wantHandled(t, "one", "one", "two")
+		b.wantVerdicts(t, "1 ack", "1 ack", "2 ack")
 	})
 }
 
 func TestDelayLetsOthersGoAhead(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Delay("orders", time.Hour, 2)
-		b.texts("one", "two", "three")
+		b.deliver("one", "two", "three")
 		b.service.Wait()
-		b.saw(t, "three", "one", "two")
+		b.wantHandled(t, "three", "one", "two")
 		if b.at[1] != time.Hour {
-			t.Errorf("one came after %v", b.at[1])
+			t.Errorf("the first message arrived after %v, want 1h", b.at[1])
 		}
 	})
 }
 
-func TestReorderTurnsRound(t *testing.T) {
+func TestReorderReversesMessages(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Reorder("orders", 3)
-		b.texts("one", "two")
+		b.deliver("one", "two")
 		time.Sleep(time.Hour)
-		b.saw(t) // it waits for the third
-		b.texts("three", "four")
+		b.wantHandled(t) // Reorder holds the messages until there are three
+		b.deliver("three", "four")
 		b.service.Wait()
-		b.saw(t, "three", "two", "one", "four")
+		b.wantHandled(t, "three", "two", "one", "four")
 	})
 }
 
-// An ack that fails leaves the delivery with its source.
-func TestFailedVerdictComesBackAsTheSourceSays(t *testing.T) {
+// A message whose ack failed stays at the broker, and is redelivered after a disconnect.
+func TestMessageWithAFailedAckIsRedelivered(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.FailVerdicts("orders", 1)
-		b.texts("one")
+		b.deliver("one")
 		b.service.Wait()
-		b.said(t, "1 ack, failed")
+		b.wantVerdicts(t, "1 ack, failed")
 		b.Disconnect(t, "in")
 		b.WaitVerdicts(t, "orders", 2)
-		b.said(t, "1 ack, failed", "1 ack, attempt 2")
-		b.saw(t, "one", "one")
+		b.wantVerdicts(t, "1 ack, failed", "1 ack, attempt 2")
+		b.wantHandled(t, "one", "one")
 	})
 }
 
-// alwaysFails is a handler whose failures become dead letters at once.
 func alwaysFails(*host.Message[[]byte]) error { return errors.New("no") }
 
-// deadAtOnce is a policy of one attempt.
+// deadAtOnce returns rules that dead-letter a message after its first failed attempt.
 func deadAtOnce() []host.Rule {
 	return []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(core.Destination{Name: "dead"})}
 }
 
-// A publish that may succeed later is tried again, off the worker.
+// A dead-letter publish that fails temporarily is retried, and the message is then acked.
 func TestUnavailablePublishIsTriedAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+		b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 		b.FailPublishes("dead", hosttest.Unavailable, 2)
-		b.texts("one")
+		b.deliver("one")
 		b.service.Wait()
-		b.said(t, "1 ack")
+		b.wantVerdicts(t, "1 ack")
 		if n := len(b.Published("dead")); n != 1 {
 			t.Errorf("%d dead letters", n)
 		}
 	})
 }
 
-// One that fails for longer gives the delivery back, and it is tried again then;
-// nothing is lost.
-func TestUnavailablePublishGivesTheDeliveryBack(t *testing.T) {
+// If the dead-letter publish keeps failing, the message is requeued. It is dead-lettered after the
+// destination recovers, so nothing is lost.
+func TestUnavailablePublishRequeuesTheMessage(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+		b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 		b.FailPublishes("dead", hosttest.Unavailable, hosttest.Always)
-		b.texts("one")
+		b.deliver("one")
 		v := b.WaitVerdicts(t, "orders", 1)[0]
 		if v.Kind != core.VerdictRequeue {
 			t.Errorf("got %v", v)
@@ -231,30 +229,30 @@ func TestUnavailablePublishGivesTheDeliveryBack(t *testing.T) {
 	})
 }
 
-// One that is refused for good gives the delivery back after a second.
-func TestRefusedPublishGivesTheDeliveryBack(t *testing.T) {
+// If the dead-letter publish is refused permanently, the message is requeued and runs again a second later.
+func TestRefusedPublishRequeuesTheMessage(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+		b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 		b.FailPublishes("dead", hosttest.Refused, 1)
-		b.texts("one")
+		b.deliver("one")
 		b.service.Wait()
-		b.said(t, "1 requeue", "1 ack, attempt 2")
+		b.wantVerdicts(t, "1 requeue", "1 ack, attempt 2")
 		if b.at[1] != time.Second {
-			t.Errorf("it came again after %v", b.at[1])
+			t.Errorf("redelivered after %v, want 1s", b.at[1])
 		}
 	})
 }
 
-// A copy whose receipt is unknown is sent again where the source can be acked:
-// once where it was lost, twice where it was stored.
+// An unconfirmed dead-letter publish is repeated. The destination ends up with one message if the first
+// publish was lost, and with two if it was stored.
 func TestUnansweredPublishIsSentAgain(t *testing.T) {
 	for how, want := range map[hosttest.PublishFailure]int{hosttest.Unanswered: 1, hosttest.StoredUnanswered: 2} {
 		bubble(t, func(t *testing.T) {
-			b := begin(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
+			b := startBench(t, hosttest.Queue(), alwaysFails, deadAtOnce()...)
 			b.FailPublishes("dead", how, 1)
-			b.texts("one")
+			b.deliver("one")
 			b.service.Wait()
-			b.said(t, "1 ack")
+			b.wantVerdicts(t, "1 ack")
 			if n := len(b.Published("dead")); n != want {
 				t.Errorf("%d dead letters, want %d", n, want)
 			}
@@ -262,17 +260,17 @@ func TestUnansweredPublishIsSentAgain(t *testing.T) {
 	}
 }
 
-// A crash gives back what was in work; the handler runs on, its verdict is
-// stale, and the host is ready again by itself.
-func TestCrashGivesBackWhatWasInWork(t *testing.T) {
+// After a plugin crash, the message in flight is redelivered. Its first handler call finishes, but that ack is
+// discarded. The host becomes ready again on its own.
+func TestCrashRedeliversMessagesInFlight(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		in, done := make(chan bool), make(chan bool)
-		b := begin(t, hosttest.Queue(), func(m *host.Message[[]byte]) error {
+		b := startBench(t, hosttest.Queue(), func(m *host.Message[[]byte]) error {
 			in <- true
 			<-done
 			return nil
 		})
-		b.texts("one")
+		b.deliver("one")
 		<-in
 		b.Crash(t, "in")
 		done <- true
@@ -280,30 +278,30 @@ func TestCrashGivesBackWhatWasInWork(t *testing.T) {
 		<-in
 		done <- true
 		b.service.Wait()
-		b.said(t, "1 ack, attempt 2")
-		b.Crash(t, "in") // a second time
+		b.wantVerdicts(t, "1 ack, attempt 2")
+		b.Crash(t, "in") // the host also recovers from a second crash
 		b.service.Ready()
 	})
 }
 
-// A crash of a stream loses what it had read.
-func TestCrashOfAStreamLosesNothingElse(t *testing.T) {
+// On a stream, a message that arrives after a plugin crash is still delivered.
+func TestStreamContinuesAfterACrash(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Stream(), nil)
-		b.texts("one")
+		b := startBench(t, hosttest.Stream(), nil)
+		b.deliver("one")
 		b.service.Wait()
 		b.Crash(t, "in")
-		b.texts("two")
+		b.deliver("two")
 		b.service.Ready()
 		b.service.Wait()
-		b.saw(t, "one", "two")
+		b.wantHandled(t, "one", "two")
 	})
 }
 
-// Too many crashes end the host.
+// The host exits with an EndpointError when its plugin crashes five times in a row.
 func TestCrashLoopEndsTheHost(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		for range 4 {
 			b.Crash(t, "in")
 			b.service.Ready()
@@ -316,33 +314,33 @@ func TestCrashLoopEndsTheHost(t *testing.T) {
 	})
 }
 
-// The broker can notice a crash after a host has ended. That happens by chance when the
-// crash ends its own host, so this test ends another host beforehand.
+// Crash must wait for the broker to notice the crash, even after a host has exited. That order occurs only
+// by chance when the crash stops its own host, so this test stops a second host first.
 func TestCrashWaitsForTheBrokerAfterAHostHasEnded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		other := host.New(b.Replace(), hosttest.Logger(t))
 		host.Handle(other.Endpoint("other", host.Plugin{Name: "x"}, nil).Subscription("returns"), acks)
 		if err := hosttest.Start(t, other).Stop(); err != nil {
 			t.Fatal(err)
 		}
 		b.Crash(t, "in")
-		b.texts("one")
+		b.deliver("one")
 		b.service.Wait()
-		b.saw(t, "one")
+		b.wantHandled(t, "one")
 	})
 }
 
-// What is taken back is delivered again, and the first verdict comes to nothing.
+// TakeBack redelivers the message in flight, and the ack for its first delivery is discarded.
 func TestTakeBackMakesVerdictsStale(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		in, done := make(chan bool), make(chan bool)
-		b := begin(t, hosttest.Queue(), func(m *host.Message[[]byte]) error {
+		b := startBench(t, hosttest.Queue(), func(m *host.Message[[]byte]) error {
 			in <- true
 			<-done
 			return nil
 		})
-		b.texts("one")
+		b.deliver("one")
 		<-in
 		if n := b.TakeBack("orders"); n != 1 {
 			t.Errorf("took back %d", n)
@@ -351,11 +349,11 @@ func TestTakeBackMakesVerdictsStale(t *testing.T) {
 		<-in
 		done <- true
 		b.service.Wait()
-		b.said(t, "1 ack, attempt 2")
+		b.wantVerdicts(t, "1 ack, attempt 2")
 	})
 }
 
-// While the broker is down publishes fail and the host is not ready.
+// While the broker is down, publishes fail and the host is not ready.
 func TestDownAndUp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -384,12 +382,12 @@ func TestDownAndUp(t *testing.T) {
 
 func TestBreak(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Break("orders", &core.Fault{Code: core.FaultUnavailable, Message: "moved", Transient: true})
 		synctest.Wait()
-		b.texts("one")
-		b.service.Wait() // it was opened again
-		b.saw(t, "one")
+		b.deliver("one")
+		b.service.Wait() // the subscription was reopened, because the fault is transient
+		b.wantHandled(t, "one")
 		b.Break("orders", &core.Fault{Code: core.FaultDenied, Message: "no more"})
 		var lost *host.EndpointError
 		if err := b.service.Ended(); !errors.As(err, &lost) || lost.Subscription != "orders" {
@@ -400,13 +398,13 @@ func TestBreak(t *testing.T) {
 
 func TestHoldAndResume(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		b := begin(t, hosttest.Queue(), nil)
+		b := startBench(t, hosttest.Queue(), nil)
 		b.Hold("orders")
-		b.texts("one")
+		b.deliver("one")
 		time.Sleep(time.Hour)
-		b.saw(t)
+		b.wantHandled(t)
 		b.Resume("orders")
 		b.service.Wait()
-		b.saw(t, "one")
+		b.wantHandled(t, "one")
 	})
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// What handlers and hooks wrote is there after Wait, and may be read without a
-// lock.
+// Wait returns only after handlers and hooks have finished, so a test can read their results without a lock.
 func TestWaitWaitsForHooks(t *testing.T) {
 	both(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

@@ -23,7 +23,7 @@ type order struct {
 	ID int `json:"id"`
 }
 
-// register is a service's own wiring.
+// register declares endpoints and a handler as production code would, with real transport names.
 func register(h *host.Host) {
 	in := h.Endpoint("in", host.Plugin{Name: "mqtt", Path: "/nowhere"}, map[string]any{"address": "nowhere:1883"})
 	out := h.Endpoint("out", host.Plugin{Name: "pulsar", Stdio: &host.Stdio{}}, map[string]any{"url": "nowhere"})
@@ -39,7 +39,7 @@ func register(h *host.Host) {
 	}, host.MaxAttempts(3), host.Backoff(host.Constant(time.Hour).Jitter(0)), host.DeadLetterTo(out.To("dead")), host.Forward(out.To("shipped")))
 }
 
-// both runs a test in a bubble and outside of one.
+// both runs test twice: inside a synctest bubble, and in real time.
 func both(t *testing.T, test func(t *testing.T)) {
 	t.Run("bubble", func(t *testing.T) { synctest.Test(t, test) })
 	t.Run("real", test)
@@ -71,7 +71,7 @@ func TestServiceRunsItsOwnWiring(t *testing.T) {
 	})
 }
 
-func TestTimeIsTheBubbles(t *testing.T) {
+func TestBackoffUsesTheFakeClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
 		h := host.New(b.Replace())
@@ -81,7 +81,7 @@ func TestTimeIsTheBubbles(t *testing.T) {
 		b.Deliver("orders", hosttest.JSON(order{}))
 		dead := b.WaitPublished(t, "dead", 1)[0]
 		if took := time.Since(began).Round(time.Second); took != 2*time.Hour {
-			t.Errorf("it took %v", took)
+			t.Errorf("took %v, want 2h", took)
 		}
 		if dead.Header("x-longshore-attempts") != "3" || dead.Purpose != pluginapi.PurposeDeadLetter {
 			t.Errorf("dead letter %v", dead.Headers)
@@ -114,8 +114,7 @@ func TestHandledReturnsTheVerdict(t *testing.T) {
 	})
 }
 
-// CatchUp and End make Run return by itself; a requeue that waits at the broker
-// is waited for.
+// After CatchUp or End, Run returns on its own, but only once the delayed requeues have been handled.
 func TestHostEndsByItself(t *testing.T) {
 	for name, end := range map[string]func(b *hosttest.Broker){
 		"catch up":      func(b *hosttest.Broker) { b.CatchUp() },
@@ -198,7 +197,7 @@ func TestReplaceEachKeepsQueuesApart(t *testing.T) {
 		right.WaitPublished(t, "orders", 1)
 		s.Wait()
 		if n := len(left.Published("orders")); n != 0 {
-			t.Errorf("%d came back", n)
+			t.Errorf("got %d messages published on the left broker, want 0", n)
 		}
 	})
 }
@@ -230,8 +229,8 @@ func TestTopics(t *testing.T) {
 	}
 }
 
-// A filter reads what is published to a name that it matches, and the verdicts
-// on it are the subscription's.
+// With Matching, a wildcard subscription receives messages published to matching topics. Their verdicts
+// are recorded under the wildcard name.
 func TestMatching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker(hosttest.Matching(hosttest.Topics))
@@ -282,7 +281,7 @@ func TestServeNeedsNoTest(t *testing.T) {
 	})
 }
 
-func TestServeSaysWhyItDoesNot(t *testing.T) {
+func TestServeReturnsTheStartError(t *testing.T) {
 	h := host.New()
 	h.Endpoint("in", hosttest.NewBroker().Plugin(), nil).Subscription("orders")
 	_, err := hosttest.Serve(h)
@@ -292,8 +291,8 @@ func TestServeSaysWhyItDoesNot(t *testing.T) {
 	}
 }
 
-// A copy that waited in the host is handled before a host that has caught up
-// ends, whatever endpoint it was published on.
+// After CatchUp, the host handles its delayed retry copies before it exits, even if they are published on
+// another endpoint.
 func TestHostThatHasCaughtUpWaitsForItsCopies(t *testing.T) {
 	for range 50 {
 		b := hosttest.NewBroker()
@@ -319,7 +318,7 @@ func TestHostThatHasCaughtUpWaitsForItsCopies(t *testing.T) {
 	}
 }
 
-// The same holds for what one subscription of the host sends to another one.
+// After CatchUp, the host also handles the dead letters that one of its subscriptions sends to another.
 func TestHostThatHasCaughtUpWaitsForItsDeadLetters(t *testing.T) {
 	for range 50 {
 		b := hosttest.NewBroker()

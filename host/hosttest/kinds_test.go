@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// What a log takes back is delivered again, and acked then.
-func TestLogGoesOnAfterItTookBack(t *testing.T) {
+// On a log source, unacked messages are redelivered and acked after a disconnect, a crash or TakeBack.
+func TestLogRedeliversUnackedMessages(t *testing.T) {
 	for name, takes := range map[string]func(t *testing.T, b *hosttest.Broker){
 		"disconnect": func(t *testing.T, b *hosttest.Broker) { t.Helper(); b.Disconnect(t, "in") },
 		"crash":      func(t *testing.T, b *hosttest.Broker) { t.Helper(); b.Crash(t, "in") },
@@ -42,8 +42,8 @@ func TestLogGoesOnAfterItTookBack(t *testing.T) {
 	}
 }
 
-// A stream has caught up when what it has delivered was handled: until then it
-// may come back as a copy, for which there is no credit yet.
+// A stream has not caught up until its delivered messages are handled, because they may still produce retry
+// copies. With a window of 1, those copies have to wait at the broker.
 func TestStreamCatchesUpWithItsCopies(t *testing.T) {
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// logged is a test whose log is kept.
+// logged is a testing.TB that captures the test's output.
 type logged struct {
 	testing.TB
 	mu   sync.Mutex
@@ -31,7 +31,7 @@ func (l *logged) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// A crash is logged as one, and the stack of a panic has lines.
+// Logger prints a panic's stack on separate lines. A simulated crash logs no process ID or close timeout.
 func TestLogger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &logged{TB: t}
@@ -49,19 +49,19 @@ func TestLogger(t *testing.T) {
 			t.Error(err)
 		}
 		text := log.text.String()
-		has(t, text, `level=ERROR msg="handler panicked" endpoint=in`, "    stack:\n        goroutine ", "        \t", "logger_test.go:")
+		wantContains(t, text, `level=ERROR msg="handler panicked" endpoint=in`, "    stack:\n        goroutine ", "        \t", "logger_test.go:")
 		for _, not := range []string{`\n`, "pid=", "close timed out"} {
 			if strings.Contains(text, not) {
-				t.Errorf("%q is in:\n%s", not, text)
+				t.Errorf("got an unwanted %q in:\n%s", not, text)
 			}
 		}
 		if !strings.HasSuffix(text, "\n") || strings.Contains(text, "\n\n") {
-			t.Errorf("lines that are none in:\n%s", text)
+			t.Errorf("got a blank or unterminated line in:\n%s", text)
 		}
 	})
 }
 
-func TestFailuresInWords(t *testing.T) {
+func TestPublishFailureString(t *testing.T) {
 	got := fmt.Sprint(hosttest.Unavailable, hosttest.Refused, hosttest.Unanswered, hosttest.StoredUnanswered, hosttest.PublishFailure(9))
 	if want := "unavailable refused unanswered stored, unanswered publish failure 9"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// failing is a test that takes note of its failures.
+// failing is a testing.TB that records failures instead of failing the test.
 type failing struct {
 	testing.TB
 	text     []string
@@ -34,8 +34,7 @@ func (f *failing) Fatalf(format string, args ...any) {
 
 func (f *failing) Cleanup(c func()) { f.cleanups = append(f.cleanups, c) }
 
-// fails runs what must fail a test, its cleanup included, and returns what it
-// failed with.
+// fails runs test and its cleanups, checks that they fail, and returns the failure messages.
 func fails(t *testing.T, test func(tb testing.TB)) string {
 	t.Helper()
 	f := &failing{TB: t}
@@ -51,13 +50,13 @@ func fails(t *testing.T, test func(tb testing.TB)) string {
 		c()
 	}
 	if len(f.text) == 0 {
-		t.Fatal("it did not fail")
+		t.Fatal("the test passed, want a failure")
 	}
 	return strings.Join(f.text, "\n")
 }
 
-// has asserts that a text holds all the words.
-func has(t *testing.T, text string, words ...string) {
+// wantContains checks that text contains each of words.
+func wantContains(t *testing.T, text string, words ...string) {
 	t.Helper()
 	for _, w := range words {
 		if !strings.Contains(text, w) {

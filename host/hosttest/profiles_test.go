@@ -15,9 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// All ready capability sets and destinations can be started with, and give a
-// message twice when it fails once.
-func TestKinds(t *testing.T) {
+// With every predefined source profile, a failed message is retried once, after the backoff delay.
+func TestEveryProfileRetries(t *testing.T) {
 	for name, source := range map[string]core.Capabilities{
 		"queue": hosttest.Queue(), "counting queue": hosttest.CountingQueue(), "delay queue": hosttest.DelayQueue(),
 		"counting topic": hosttest.CountingTopic(), "session": hosttest.Session(), "lease": hosttest.Lease(),
@@ -73,7 +72,8 @@ func TestOrdersKeysHoldsAKeyUntilItsLeaseExpires(t *testing.T) {
 	})
 }
 
-// Where headers are enveloped a dead letter has those of the message alone.
+// On a destination that wraps headers in an envelope, a dead letter has only the message's original
+// headers, without the failure reason.
 func TestEnveloped(t *testing.T) {
 	for name, p := range map[string]core.Publishing{"stored": hosttest.Stored(), "enveloped": hosttest.Enveloped()} {
 		t.Run(name, func(t *testing.T) {

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// asks returns a host that answers at quotes, and what asks it.
-func asks(t *testing.T, b *hosttest.Broker) (*host.Host, func(name string, n int) (int, error)) {
+// newQuoteService returns a host that replies on "quotes", and a function that sends a request through it.
+func newQuoteService(t *testing.T, b *hosttest.Broker) (*host.Host, func(name string, n int) (int, error)) {
 	h := host.New(b.Replace(), hosttest.Logger(t))
 	shop := h.Endpoint("shop", host.Plugin{Name: "nats"}, nil)
 	host.HandleReply(shop.Subscription("quotes"), func(_ context.Context, m *host.Message[int]) (int, error) {
@@ -35,7 +35,7 @@ func asks(t *testing.T, b *hosttest.Broker) (*host.Host, func(name string, n int
 func TestRequestsReachSubscriptions(t *testing.T) {
 	both(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h, ask := asks(t, b)
+		h, ask := newQuoteService(t, b)
 		s := hosttest.Start(t, h)
 		for n := range 3 {
 			if got, err := ask("quotes", n); got != 2*n || err != nil {
@@ -44,7 +44,7 @@ func TestRequestsReachSubscriptions(t *testing.T) {
 		}
 		s.Wait()
 		asked := b.Published("quotes")
-		if len(asked) != 4 { // and a copy
+		if len(asked) != 4 { // three requests and one retry copy
 			t.Fatalf("%d requests", len(asked))
 		}
 		to := asked[0].Header("reply-to")
@@ -55,18 +55,18 @@ func TestRequestsReachSubscriptions(t *testing.T) {
 	})
 }
 
-// A request that is not answered fails, by what a test asks for.
+// Each injected fault makes a request fail with the matching fault code, or time out.
 func TestRequestsFail(t *testing.T) {
 	for name, tt := range map[string]struct {
-		to   string
-		do   func(b *hosttest.Broker)
-		took time.Duration
-		code core.FaultCode
-		late bool
-		sent int
-		say  string
+		to     string
+		do     func(b *hosttest.Broker)
+		took   time.Duration
+		code   core.FaultCode
+		late   bool
+		sent   int
+		advice string
 	}{
-		"nobody":                   {to: "nowhere", code: core.FaultNotFound, say: "Broker.Respond"},
+		"nobody":                   {to: "nowhere", code: core.FaultNotFound, advice: "Broker.Respond"},
 		"a handler without answer": {to: "silent", took: 30 * time.Second, late: true, sent: 1},
 		"unavailable": {to: "quotes", code: core.FaultUnavailable, do: func(b *hosttest.Broker) {
 			b.FailPublishes("quotes", hosttest.Unavailable, 1)
@@ -94,7 +94,7 @@ func TestRequestsFail(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := hosttest.NewBroker()
-				h, ask := asks(t, b)
+				h, ask := newQuoteService(t, b)
 				s := hosttest.Start(t, h)
 				if tt.do != nil {
 					tt.do(b)
@@ -106,24 +106,24 @@ func TestRequestsFail(t *testing.T) {
 					t.Errorf("got %v", err)
 				}
 				if took := time.Since(began).Round(time.Millisecond); took != tt.took {
-					t.Errorf("it took %v", took)
+					t.Errorf("the request took %v", took)
 				}
 				if n := len(b.Published(tt.to)); n != tt.sent {
-					t.Errorf("%d arrived", n)
+					t.Errorf("the broker received %d requests", n)
 				}
-				if tt.say != "" {
-					has(t, err.Error(), tt.say)
+				if tt.advice != "" {
+					wantContains(t, err.Error(), tt.advice)
 				}
 				if name == "down" {
 					time.Sleep(2 * time.Second)
 					s.Ready()
 				}
-				if name == "lost" { // it comes back with the next connection alone
+				if name == "lost" { // the lost request is redelivered only after a reconnect
 					return
 				}
 				if name != "nobody" && tt.to == "quotes" {
 					if _, err := ask(tt.to, 1); err != nil {
-						t.Errorf("the next one: %v", err)
+						t.Errorf("the next request: %v", err)
 					}
 				}
 				s.Wait()
@@ -132,12 +132,11 @@ func TestRequestsFail(t *testing.T) {
 	}
 }
 
-// A function of Respond that is slower than its request does not outlive the
-// test's bubble.
+// A Respond function that is still running when its request times out does not leak out of the synctest bubble.
 func TestSlowResponders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
-		h, ask := asks(t, b)
+		h, ask := newQuoteService(t, b)
 		b.Respond("slow", func(hosttest.Message) hosttest.Message {
 			time.Sleep(time.Hour)
 			return hosttest.JSON(1)
@@ -149,7 +148,7 @@ func TestSlowResponders(t *testing.T) {
 	})
 }
 
-// A message that comes back for ever ends a wait after 1,000 deliveries.
+// A message that is retried endlessly makes Wait fail after 1,000 deliveries.
 func TestReturnLimit(t *testing.T) {
 	for name, source := range map[string]core.Capabilities{"requeued": hosttest.Queue(), "copied": hosttest.Stream()} {
 		t.Run(name, func(t *testing.T) {
@@ -172,7 +171,7 @@ func TestReturnLimit(t *testing.T) {
 					b.Deliver("orders", hosttest.Text("x"))
 					s.Wait()
 				})
-				has(t, text, `message`, `of "orders", "x", has come back 1000 times, the broker's ReturnLimit: check for endless retries`)
+				wantContains(t, text, `message`, `of "orders", "x", has come back 1000 times, the broker's ReturnLimit: check for endless retries`)
 				if runs < 990 || runs > 1001 {
 					t.Errorf("%d runs", runs)
 				}

@@ -69,7 +69,7 @@ func TestWaitAndShortSleepKeepTheHostDuringRetries(t *testing.T) {
 			s.Sleep(7 * time.Minute)
 			s.Wait()
 		})
-		has(t, text, "waited 10m0s", "pass hosttest.WaitLimit to NewBroker, or skip ahead with Service.Sleep")
+		wantContains(t, text, "waited 10m0s", "pass hosttest.WaitLimit to NewBroker, or skip ahead with Service.Sleep")
 		if o.hosts != 1 {
 			t.Errorf("got %d hosts, want 1", o.hosts)
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// Start finds the brokers that the endpoints are on, however they came there.
+// Start finds the broker however an endpoint was attached to it: by Replace, ReplaceEach or Plugin.
 func TestStartFindsBrokers(t *testing.T) {
 	one, other := hosttest.NewBroker(), hosttest.NewBroker()
 	for name, wiring := range map[string]func() (*host.Host, host.Plugin){
@@ -34,7 +34,7 @@ func TestStartFindsBrokers(t *testing.T) {
 			one.Deliver("orders", hosttest.Text("x"))
 			s.Wait()
 			if handled != 1 {
-				t.Error("Wait did not wait for it")
+				t.Error("Wait returned before the message was handled")
 			}
 		})
 	}
@@ -43,11 +43,10 @@ func TestStartFindsBrokers(t *testing.T) {
 		host.Handle(h.Endpoint("in", host.Plugin{Name: "mqtt", Path: "/bin/cat"}, nil).Subscription("orders"), acks)
 		hosttest.Start(tb, h, one)
 	})
-	has(t, text, "no endpoint of the host runs on the broker", "Replace()")
+	wantContains(t, text, "no endpoint of the host runs on the broker", "Replace()")
 }
 
-// A start takes no time in a bubble, so that what a test delivers then is handled
-// at times without a fraction.
+// Start does not advance the fake clock, so tests can assert exact times such as 0s and 1s.
 func TestStartTakesNoTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// service is a host with one subscription, orders, on a broker.
+// service is a host with one endpoint on a test broker.
 type service struct {
 	*hosttest.Service
 	broker *hosttest.Broker
@@ -25,7 +25,7 @@ type service struct {
 	in     *host.Endpoint
 }
 
-// bubble runs a test in a bubble with a service that register fills.
+// bubble runs test in a synctest bubble, on a started service whose handlers register has declared.
 func bubble(t *testing.T, register func(s *service), test func(t *testing.T, s *service), opts ...host.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -38,26 +38,26 @@ func bubble(t *testing.T, register func(s *service), test func(t *testing.T, s *
 	})
 }
 
-// book collects lines.
-type book struct {
+// recorder collects lines of text. It is safe for concurrent use.
+type recorder struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (b *book) add(format string, args ...any) {
+func (b *recorder) add(format string, args ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.lines = append(b.lines, fmt.Sprintf(format, args...))
 }
 
-func (b *book) String() string {
+func (b *recorder) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return fmt.Sprint(b.lines)
 }
 
-// notes is middleware that writes down what came of the next.
-func (b *book) notes(next host.Next) host.Next {
+// recordResults is middleware that records each payload and the error that the next handler returned.
+func (b *recorder) recordResults(next host.Next) host.Next {
 	return func(ctx context.Context, m host.Incoming) error {
 		err := next(ctx, m)
 		b.add("%s: %v", m.Payload(), err)
@@ -65,7 +65,7 @@ func (b *book) notes(next host.Next) host.Next {
 	}
 }
 
-func got(t *testing.T, what fmt.Stringer, want string) {
+func wantText(t *testing.T, what fmt.Stringer, want string) {
 	t.Helper()
 	if got := what.String(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

@@ -20,25 +20,24 @@ import (
 
 type raw = host.Message[[]byte]
 
-// Middleware around Recover sees a panic as an error, and the policy for panics
-// still holds.
+// Middleware that wraps Recover sees a panic as an error, and the OnPanic rule still applies.
 func TestRecover(t *testing.T) {
-	var told book
+	var log recorder
 	bubble(t, func(s *service) {
 		host.Handle(s.in.Subscription("orders"), func(context.Context, *raw) error { panic("ouch") },
-			host.OnPanic(host.AsDrop), host.Middleware(told.notes, middleware.Recover()))
+			host.OnPanic(host.AsDrop), host.Middleware(log.recordResults, middleware.Recover()))
 	}, func(t *testing.T, s *service) {
 		s.broker.Deliver("orders", hosttest.Text("one"))
 		s.Wait()
-		got(t, &told, "[one: handler panicked: ouch]")
+		wantText(t, &log, "[one: handler panicked: ouch]")
 		if vs := fmt.Sprint(s.broker.Verdicts("orders")); vs != "[1 reject]" {
-			t.Errorf("got %s, want what OnPanic says", vs)
+			t.Errorf("got %s, want a reject, as OnPanic configures", vs)
 		}
 	})
 }
 
 func TestTimeout(t *testing.T) {
-	var told book
+	var log recorder
 	bubble(t, func(s *service) {
 		host.Handle(s.in.Subscription("orders"), func(ctx context.Context, m *raw) error {
 			began := time.Now()
@@ -46,26 +45,25 @@ func TestTimeout(t *testing.T) {
 			case <-ctx.Done():
 			case <-time.NewTimer(time.Hour).C:
 			}
-			told.add("%v %v", time.Since(began), context.Cause(ctx))
+			log.add("%v %v", time.Since(began), context.Cause(ctx))
 			return nil
 		}, host.Middleware(middleware.Timeout(3*time.Second)))
 	}, func(t *testing.T, s *service) {
 		s.broker.Deliver("orders", hosttest.Text("one"))
 		s.Wait()
-		got(t, &told, "[3s context deadline exceeded]")
+		wantText(t, &log, "[3s context deadline exceeded]")
 	})
 }
 
-// Several subscriptions share one limiter, and a limit that cannot be waited for is
-// a retry.
+// Subscriptions can share one limiter. If waiting for the limiter fails, that counts as a failed attempt.
 func TestRateLimit(t *testing.T) {
-	var told book
+	var log recorder
 	var began time.Time
 	bubble(t, func(s *service) {
 		limit := middleware.RateLimit(rate.NewLimiter(1, 1))
 		for _, name := range []string{"a", "b"} {
 			host.Handle(s.in.Subscription(name), func(_ context.Context, m *raw) error {
-				told.add("%v", time.Since(began))
+				log.add("%v", time.Since(began))
 				return nil
 			}, host.Middleware(limit))
 		}
@@ -74,13 +72,13 @@ func TestRateLimit(t *testing.T) {
 		s.broker.Deliver("a", hosttest.Text("1"), hosttest.Text("2"))
 		s.broker.Deliver("b", hosttest.Text("3"))
 		s.Wait()
-		got(t, &told, "[0s 1s 2s]")
+		wantText(t, &log, "[0s 1s 2s]")
 	})
 
-	t.Run("it cannot be waited for", func(t *testing.T) {
+	t.Run("limiter fails", func(t *testing.T) {
 		bubble(t, func(s *service) {
 			host.Handle(s.in.Subscription("orders"), func(context.Context, *raw) error { return nil },
-				host.MaxAttempts(1), host.Middleware(middleware.RateLimit(never{})))
+				host.MaxAttempts(1), host.Middleware(middleware.RateLimit(failingLimiter{})))
 		}, func(t *testing.T, s *service) {
 			s.broker.Deliver("orders", hosttest.Text("one"))
 			s.Wait()
@@ -91,18 +89,18 @@ func TestRateLimit(t *testing.T) {
 	})
 }
 
-// never lets nothing through.
-type never struct{}
+// failingLimiter is a rate limiter whose Wait always fails.
+type failingLimiter struct{}
 
-func (never) Wait(context.Context) error { return errors.New("full") }
+func (failingLimiter) Wait(context.Context) error { return errors.New("full") }
 
-// The id goes from a message over the handler's context to what it publishes.
+// The correlation ID of an incoming message is copied, through the context, to the handler's publishes.
 func TestCorrelationID(t *testing.T) {
-	var told book
+	var log recorder
 	bubble(t, func(s *service) {
 		out := host.To[string](s.host, s.in.To("out"), host.PublishMiddleware(middleware.PublishCorrelationID()))
 		host.Handle(s.in.Subscription("orders"), func(ctx context.Context, m *raw) error {
-			told.add("%d", len(middleware.CorrelationIDOf(ctx)))
+			log.add("%d", len(middleware.CorrelationIDOf(ctx)))
 			if _, err := out.Publish(ctx, "x"); err != nil {
 				return err
 			}
@@ -116,7 +114,7 @@ func TestCorrelationID(t *testing.T) {
 		s.broker.Deliver("orders", hosttest.Text("one").With("correlation-id", "c1"))
 		s.broker.Deliver("orders", hosttest.Text("two"))
 		s.Wait()
-		got(t, &told, "[2 26]")
+		wantText(t, &log, "[2 26]")
 		ms := s.broker.Published("out")
 		if len(ms) != 6 {
 			t.Fatalf("%d were published, want 6", len(ms))
@@ -132,7 +130,7 @@ func TestCorrelationID(t *testing.T) {
 }
 
 func TestPublishing(t *testing.T) {
-	var told book
+	var log recorder
 	var began time.Time
 	limit := rate.NewLimiter(1, 1)
 	boom := func(host.PublishNext) host.PublishNext {
@@ -148,7 +146,7 @@ func TestPublishing(t *testing.T) {
 		began = time.Now()
 		for range 2 {
 			_, err := slow.Publish(t.Context(), "x")
-			told.add("%v %v", time.Since(began), err)
+			log.add("%v %v", time.Since(began), err)
 		}
 		limit.SetBurst(1)
 		limit.SetLimit(rate.Every(time.Minute))
@@ -162,17 +160,17 @@ func TestPublishing(t *testing.T) {
 		if !errors.As(err, &p) || p.Value != "boom" || !strings.Contains(p.Stack, "middleware_test") {
 			t.Errorf("got %v, want the panic with its stack", err)
 		}
-		got(t, &told, "[0s <nil> 1s <nil>]")
+		wantText(t, &log, "[0s <nil> 1s <nil>]")
 	})
 }
 
-func TestWhatCannotBeBuilt(t *testing.T) {
+func TestInvalidArgumentsFailStartup(t *testing.T) {
 	for name, m := range map[string]func(host.Next) host.Next{
-		"a timeout of 0":       middleware.Timeout(0),
-		"no limiter":           middleware.RateLimit(nil),
-		"ids without a header": middleware.Deduplicate("", 1, time.Second),
-		"no ids":               middleware.Deduplicate("message-id", 0, time.Second),
-		"ids for no time":      middleware.Deduplicate("message-id", 1, 0),
+		"a timeout of 0": middleware.Timeout(0),
+		"no limiter":     middleware.RateLimit(nil),
+		"no ID header":   middleware.Deduplicate("", 1, time.Second),
+		"zero capacity":  middleware.Deduplicate("message-id", 0, time.Second),
+		"zero retention": middleware.Deduplicate("message-id", 1, 0),
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
@@ -182,7 +180,7 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 			var e *host.StartError
 			if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
 				!strings.Contains(e.Findings[0].Message, "argument 2 panicked during setup: middleware.") || len(e.Findings[0].Places) != 1 {
-				t.Errorf("got %v, want one finding that says which", err)
+				t.Errorf("got %v, want one finding that names the middleware", err)
 			}
 		})
 	}
@@ -199,17 +197,17 @@ func TestWhatCannotBeBuilt(t *testing.T) {
 			var e *host.StartError
 			if err := h.Run(t.Context()); !errors.As(err, &e) || len(e.Findings) != 1 ||
 				!strings.Contains(e.Findings[0].Message, "panicked during setup: middleware.") {
-				t.Errorf("got %v, want one finding that says which", err)
+				t.Errorf("got %v, want one finding that names the middleware", err)
 			}
 		})
 	}
 }
 
 func TestDeduplicate(t *testing.T) {
-	var told book
+	var log recorder
 	fail := map[string]error{"two": errors.New("no")}
 	handle := func(_ context.Context, m *raw) error {
-		told.add("%s", m.Value)
+		log.add("%s", m.Value)
 		err := fail[string(m.Value)]
 		delete(fail, string(m.Value))
 		return err
@@ -224,16 +222,16 @@ func TestDeduplicate(t *testing.T) {
 			s.Wait()
 		}
 		deliver(id("one", "1"), id("one", "1"), hosttest.Text("none"), hosttest.Text("none"))
-		got(t, &told, "[one none none]")
+		wantText(t, &log, "[one none none]")
 		deliver(id("two", "2"))
-		got(t, &told, "[one none none two two]") // what failed is handled again
+		wantText(t, &log, "[one none none two two]") // a failed message is not remembered, so its retry runs
 		deliver(id("two", "2"), id("one", "1"))
-		got(t, &told, "[one none none two two]")
-		deliver(id("three", "3"), id("one", "1")) // the third pushed the first out
-		got(t, &told, "[one none none two two three one]")
+		wantText(t, &log, "[one none none two two]")
+		deliver(id("three", "3"), id("one", "1")) // the capacity is 2, so ID 3 evicts ID 1
+		wantText(t, &log, "[one none none two two three one]")
 		time.Sleep(time.Minute)
 		deliver(id("three", "3"))
-		got(t, &told, "[one none none two two three one three]")
+		wantText(t, &log, "[one none none two two three one three]")
 		for _, v := range s.broker.Verdicts("orders") {
 			if v.String()[len(v.String())-3:] != "ack" {
 				t.Errorf("got %v, want all of them acked", v)
@@ -242,15 +240,14 @@ func TestDeduplicate(t *testing.T) {
 	})
 }
 
-// Two subscriptions do not share what they remember, though they were given one
-// Deduplicate.
+// Each subscription has its own set of seen IDs, even if both use the same Deduplicate value.
 func TestDeduplicateIsPerSubscription(t *testing.T) {
-	var told book
+	var log recorder
 	bubble(t, func(s *service) {
 		d := middleware.Deduplicate("message-id", 10, time.Hour)
 		for _, name := range []string{"a", "b"} {
 			host.Handle(s.in.Subscription(name), func(_ context.Context, m *raw) error {
-				told.add("%s", m.Subscription())
+				log.add("%s", m.Subscription())
 				return nil
 			}, host.Middleware(d))
 		}
@@ -259,13 +256,12 @@ func TestDeduplicateIsPerSubscription(t *testing.T) {
 			s.broker.Deliver(name, hosttest.Text("x").With("message-id", "1"))
 			s.Wait()
 		}
-		got(t, &told, "[a b]")
+		wantText(t, &log, "[a b]")
 	})
 }
 
-// What was handled and could not be published is handled again: its id is not
-// taken for one of finished work. The same holds where middleware around it fails,
-// panics, or ends the goroutine.
+// An ID is remembered only if its message is acked. The retry still runs if the handler succeeded but its
+// forward failed, or if outer middleware returned an error or panicked.
 func TestDeduplicateForgetsWhatIsNotAcked(t *testing.T) {
 	for name, c := range map[string]struct {
 		fail  func(s *service)
@@ -290,7 +286,7 @@ func TestDeduplicateForgetsWhatIsNotAcked(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var told book
+			var log recorder
 			bubble(t, func(s *service) {
 				outer := func(next host.Next) host.Next {
 					return func(ctx context.Context, m host.Incoming) error {
@@ -301,7 +297,7 @@ func TestDeduplicateForgetsWhatIsNotAcked(t *testing.T) {
 					}
 				}
 				host.Handle(s.in.Subscription("orders"), func(_ context.Context, m *raw) error {
-					told.add("%d", m.Attempt())
+					log.add("%d", m.Attempt())
 					return nil
 				}, append(c.rules, host.MaxAttempts(3), host.Middleware(outer, middleware.Deduplicate("message-id", 10, time.Hour)))...)
 			}, func(t *testing.T, s *service) {
@@ -310,20 +306,20 @@ func TestDeduplicateForgetsWhatIsNotAcked(t *testing.T) {
 				}
 				s.broker.Deliver("orders", hosttest.Text("x").With("message-id", "1"))
 				s.Wait()
-				got(t, &told, "[1 2]")
+				wantText(t, &log, "[1 2]")
 			})
 		})
 	}
 }
 
-// Of two at once the second waits; it is handled where the first fails, and
-// retried where its time is over before.
+// A duplicate waits while another delivery with its ID is running. It runs if that delivery fails ("b"), and
+// returns an error if its own context expires first ("c").
 func TestDeduplicateTwoAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var told book
+		var log recorder
 		first := errors.New("no")
 		m := middleware.Deduplicate("message-id", 10, time.Hour)(func(ctx context.Context, m host.Incoming) error {
-			told.add("%s", m.Payload())
+			log.add("%s", m.Payload())
 			time.Sleep(time.Second)
 			err := first
 			first = nil
@@ -331,7 +327,7 @@ func TestDeduplicateTwoAtOnce(t *testing.T) {
 		})
 		call := func(ctx context.Context, text string) {
 			err := m(ctx, incoming{payload: text})
-			told.add("%s %v", text, err)
+			log.add("%s %v", text, err)
 		}
 		go call(t.Context(), "a")
 		synctest.Wait()
@@ -342,11 +338,11 @@ func TestDeduplicateTwoAtOnce(t *testing.T) {
 		call(short, "c")
 		time.Sleep(5 * time.Second)
 		synctest.Wait()
-		got(t, &told, `[a c wait for another delivery with ID "1": context deadline exceeded a no b b <nil>]`)
+		wantText(t, &log, `[a c wait for another delivery with ID "1": context deadline exceeded a no b b <nil>]`)
 	})
 }
 
-// incoming is a message of the id 1.
+// incoming is a fake message whose ID header is "1".
 type incoming struct {
 	host.Incoming
 	payload string
