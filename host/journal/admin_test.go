@@ -32,7 +32,7 @@ func TestAdminErrorsNameTheBadArgument(t *testing.T) {
 	errorContains(t, err, "at least 1")
 }
 
-func TestAdminIgnoresTheClaimsOfAHostThatHasGone(t *testing.T) {
+func TestAdminIgnoresTheClaimsOfAStoppedHost(t *testing.T) {
 	ctx, j := t.Context(), openAt(t, tempPath(t))
 	add(j, entry("a", 0))
 	addLocal(j, "k", "k")

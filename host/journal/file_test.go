@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// version1 returns a copy of a journal in the first format. Never regenerate that file.
+// version1 returns a copy of testdata/v1.db, a journal in the first format. Never regenerate that file.
 func version1(t *testing.T) string {
 	path := tempPath(t)
 	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v1.db")), ownerOnly))
@@ -150,5 +150,5 @@ func TestSecondHostIsRefusedEvenThroughALink(t *testing.T) {
 	_, err := Open(link)
 	equal(t, err, ErrInUse)
 	errorContains(t, err, link)
-	equal(t, claim(j, 0, 1), nil) // the lease still holds
+	equal(t, claim(j, 0, 1), nil) // the first host's claim is still valid
 }

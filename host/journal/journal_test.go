@@ -71,7 +71,7 @@ func adminAt(t *testing.T, path string) *Admin {
 	return a
 }
 
-// entry returns a message of five bytes that is due some time after epoch.
+// entry returns a retry with a five-byte payload that is due at epoch plus after.
 func entry(endpoint string, after time.Duration) host.JournalEntry {
 	return host.JournalEntry{Due: epoch.Add(after), Copy: host.Copy{
 		To: core.Destination{Endpoint: endpoint, Name: "orders"}, Subscription: "orders", Message: core.Message{Payload: []byte("hello")},
@@ -115,7 +115,7 @@ func TestWaitForAnotherWriterEndsWithTheContext(t *testing.T) {
 	equal(t, j.Forget(ctx, "1"), context.DeadlineExceeded)
 }
 
-// In fake time, a read that waited for the write would hang.
+// Under synctest, a read that waited for the blocked write would hang the test.
 func TestReadsContinueWhileAWriteWaitsForAnotherWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := openAt(t, tempPath(t))

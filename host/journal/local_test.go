@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// local returns a message of five bytes for subscription s of endpoint a, due at epoch.
+// local returns a local retry with a five-byte payload, for subscription "s" of endpoint "a", due at epoch.
 func local(orderKey string) localretry.Entry {
 	return localretry.Entry{Endpoint: "a", Subscription: "s", Due: epoch, OrderKey: orderKey, Message: core.Message{Payload: []byte("hello")}}
 }
@@ -61,7 +61,7 @@ func TestBatchCanReplaceAnEntryByOneWithItsKey(t *testing.T) {
 	equal(t, claimLocal(j, 9, 0), []string{"2"})
 }
 
-func TestDamagedLocalEntryHoldsOnlyItsLine(t *testing.T) {
+func TestDamagedLocalEntryBlocksOnlyItsKey(t *testing.T) {
 	ctx, j := t.Context(), openAt(t, tempPath(t))
 	addLocal(j, "x", "y", "", "", "x", "y", "y")
 	check(t, j.db.execScript("UPDATE local_entries SET body = unhex(replace(hex(body), hex('hello'), hex('jello'))) WHERE id IN (1, 3, 6)"))

@@ -16,7 +16,7 @@ import (
 
 var uplink = core.Destination{Endpoint: "up"}
 
-// waiting is like local, for an entry that awaits uplink.
+// waiting is like local, but the entry waits for the destination uplink to accept publishes.
 func waiting(orderKey string) localretry.Entry {
 	e := local(orderKey)
 	e.Awaits = uplink
@@ -36,7 +36,7 @@ func claimWaiting(j *Journal, messages, followers int) (ids []string) {
 	return ids
 }
 
-func TestFollowersEndAtAnEntryOfAnotherWait(t *testing.T) {
+func TestClaimStopsAtAnEntryThatAwaitsAnotherDestination(t *testing.T) {
 	j, other := openAt(t, tempPath(t)), waiting("x")
 	other.Awaits.Name = "other"
 	writeLocal(j, localretry.Batch{Add: []localretry.Entry{waiting("x"), local("x"), waiting("x"), other, local("x"), local("y"), waiting("y")}})
@@ -44,7 +44,7 @@ func TestFollowersEndAtAnEntryOfAnotherWait(t *testing.T) {
 	equal(t, claimLocal(j, 9, 9), []string{"6"})
 }
 
-func TestDamagedEntryLeavesItsWait(t *testing.T) {
+func TestDamagedEntryNoLongerAwaitsItsDestination(t *testing.T) {
 	j := openAt(t, tempPath(t))
 	addWaiting(j, "", 2)
 	check(t, j.db.execScript("UPDATE local_entries SET body = x'00' WHERE id = 1"))

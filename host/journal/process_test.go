@@ -105,7 +105,7 @@ func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 
 	var limit unix.Rlimit
 	check(t, unix.Getrlimit(unix.RLIMIT_FSIZE, &limit))
-	size := fileSize(path+"-wal") + 100 // the next write is torn
+	size := fileSize(path+"-wal") + 100 // so the next write is cut off partway
 	check(t, unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: uint64(size), Max: limit.Max}))
 	for _, letter := range []string{"x", "y", "z"} {
 		want = append(want, strings.Repeat(letter, int(size)))

@@ -19,8 +19,8 @@ import (
 
 const smallDiskSize = 4 << 20
 
-// onSmallDisk runs test with a journal's path on a small file system. It uses a child process with
-// its own user namespace, which may mount one without root.
+// onSmallDisk calls test with a journal path on a small tmpfs. It runs in a child process with its own user
+// namespace, so that it can mount the tmpfs without root.
 func onSmallDisk(t *testing.T, test func(path string)) {
 	if path := os.Getenv(childEnv); path != "" {
 		if err := unix.Mount("tmpfs", filepath.Dir(path), "tmpfs", 0, "size="+strconv.Itoa(smallDiskSize)); err != nil {
@@ -73,7 +73,8 @@ func takeFreeSpace(t *testing.T, path string) {
 	check(t, f.Close())
 }
 
-// drainJournal removes all entries, and returns their number. The first ones fail once, and grow.
+// drainJournal removes all entries and returns their number. It first reschedules 20 of them with more data,
+// as a failed attempt would.
 func drainJournal(t *testing.T, j *Journal) (n int) {
 	failed := must(j.ClaimLocal(t.Context(), localretry.Claim{Endpoint: "a", Subscription: "s", Now: epoch, Messages: 20, Bytes: math.MaxInt64}))
 	for i := range failed {

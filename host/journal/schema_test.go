@@ -15,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 )
 
-// version2 returns a copy of a journal that commit aa26e749 wrote. Never regenerate that file.
-// It has samples(), of which the first is claimed, and has used ID 4. It has dead letters 2 to 5
-// in two groups, with a running and a cancelled replay.
+// version2 returns a copy of testdata/v2.db, which commit aa26e749 wrote. Never regenerate that file.
+// It contains samples(), with the first one claimed, and its next entry ID is 5. It also contains dead letters
+// 2 to 5 in two groups, one running replay and one cancelled replay.
 func version2(t *testing.T) string {
 	path := tempPath(t)
 	check(t, os.WriteFile(path, must(os.ReadFile("testdata/v2.db")), ownerOnly))
@@ -87,7 +87,7 @@ func TestVersion4IsMovedAndThenMigratesWithItsCounts(t *testing.T) {
 	a := adminAt(t, path)
 	check(t, a.CancelReplay(ctx, "1"))
 	equal(t, must(a.Move(ctx, core.Destination{Endpoint: "a"}, core.Destination{Endpoint: "b"})), Moved{Retries: 1, DeadLetters: 4, Scheduled: 2})
-	check(t, a.withWriter(func(w *database) error { // one retry for each endpoint, as format 4 stores them
+	check(t, a.withWriter(func(w *database) error { // add one retry for each endpoint, in format 4
 		return w.execScript(`INSERT INTO entries (endpoint, subscription, due, attempt, failures, reason, message) VALUES ('a', 's', 0, 1, 0, '', x''), ('b', 's', 0, 1, 0, '', x'');
 			INSERT INTO counts VALUES ('a', 1, 0), ('b', 1, 0) ON CONFLICT DO UPDATE SET total = total + 1`)
 	}))

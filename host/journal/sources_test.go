@@ -22,7 +22,7 @@ func TestAdminForgetsTheSourcesOfAKilledHost(t *testing.T) {
 	_, err := sources.Update(t.Context(), store, forget)
 	errorContains(t, err, "still uses it")
 
-	check(t, j.Close()) // like a kill, this releases the lock without a last report
+	check(t, j.Close()) // like SIGKILL, Close releases the lock without recording that the host has stopped
 	_, err = sources.Update(t.Context(), store, forget)
 	check(t, err)
 	equal(t, len(must(sources.Read(t.Context(), store)).Sources), 0)

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// outcome records how a check ends.
+// outcome is a testing.TB that records a check's failure or skip message.
 type outcome struct {
 	testing.TB
 	text string
@@ -33,7 +33,7 @@ func (o *outcome) Fatal(args ...any) {
 	runtime.Goexit()
 }
 
-// altered is a SQLite journal whose arguments are changed on the way in.
+// altered wraps a SQLite journal, and modifies the arguments of its calls to simulate a faulty journal.
 type altered struct {
 	*journal.Journal
 	change func(argument any) error
@@ -66,7 +66,7 @@ func (a altered) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localret
 	return a.Journal.ClaimLocal(ctx, c)
 }
 
-// altering changes the arguments of type T.
+// altering returns a journal wrapper that applies change to every argument of type T.
 func altering[T any](change func(*T)) func(*journal.Journal) host.Journal {
 	return func(j *journal.Journal) host.Journal {
 		return altered{j, func(argument any) error {
