@@ -50,7 +50,8 @@ func TestJournalTransactionThatTheServerStillHoldsIsEnded(t *testing.T) {
 
 const lockSeven = "SELECT pg_advisory_xact_lock(7)"
 
-// dropAt drops the next connection that sends marker. The context then ends, like a caller's timeout.
+// dropAt silently drops the next connection that sends marker. The returned context is cancelled right
+// afterwards, to simulate the caller's timeout.
 func (n *lossyNetwork) dropAt(t *testing.T, marker string) context.Context {
 	n.marker.Store(&marker)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -108,7 +108,7 @@ func TestDamagedNamedMessageIsListedAndThenParked(t *testing.T) {
 	equal(t, []any{e.State, e.Name, e.Copy.To.Endpoint, e.Err}, []any{journal.StateScheduled, "damaged", "bus", stored.ErrDamaged})
 
 	claimed := must(j.Schedule().Claim(ctx, host.JournalClaim{Endpoint: "bus", Now: epoch, Lease: time.Hour, Messages: 9, Bytes: 99}))
-	equal(t, len(claimed)+len(claimAll(j)), 1) // the intact one may have been released, as a copy
+	equal(t, len(claimed)+len(claimAll(j)), 1) // the intact message may already have been converted to a copy
 	equal(t, must(j.Admin().List(ctx, anyEntry, "", 9))[0].Err, stored.ErrDamaged)
 	equal(t, must(j.Admin().Stats(ctx)), []host.JournalStats{{Endpoint: "bus", Scheduled: 1, Parked: 1, NextDue: epoch.Add(time.Hour)}})
 }

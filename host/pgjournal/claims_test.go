@@ -57,7 +57,7 @@ func twoReplicas(t *testing.T) (a, b *Journal) {
 	return open(t, pool, "shop"), open(t, pool, "shop")
 }
 
-// join gives j the endpoint "bus" and its subscription "orders".
+// join registers j as a replica with the endpoint "bus" and the subscription "orders".
 func join(t *testing.T, j *Journal) {
 	succeed(t, j.Shared().Join(t.Context(), shared.Member{
 		Endpoints: []string{"bus"}, Subscriptions: []core.Destination{{Endpoint: "bus", Name: "orders"}},
@@ -69,7 +69,7 @@ func beat(t *testing.T, j *Journal) {
 	succeed(t, j.replica.heartbeatLock.with(t.Context(), func() error { return j.replica.start(t.Context()) }))
 }
 
-// takeOver makes b take over from a, which stays frozen until thaw is called.
+// takeOver makes replica b take over a's claims. a sends no heartbeats until thaw is called.
 func takeOver(t *testing.T, a, b *Journal) (thaw func()) {
 	thaw = expire(t, a)
 	waittest.Until(t, "the takeover", func() (gone bool) {
@@ -99,7 +99,8 @@ func localClaim(n int) localretry.Claim {
 	return localretry.Claim{Endpoint: "bus", Subscription: "orders", Now: epoch, Messages: n, Followers: n, Bytes: math.MaxInt64}
 }
 
-// claimAll claims all copies and local retries, and returns their IDs. A recovered one has a "!".
+// claimAll claims all copies and local retries, and returns their IDs. It appends "!" to the ID of an entry
+// that was recovered from a dead replica.
 func claimAll(j *Journal) (ids []string) {
 	for _, e := range must(j.Claim(context.Background(), host.JournalClaim{Endpoint: "bus", Now: epoch, Lease: time.Hour, Messages: 99, Bytes: math.MaxInt64})) {
 		ids = append(ids, e.ID)
@@ -120,7 +121,7 @@ func states(j *Journal) (all []string) {
 	return all
 }
 
-func TestReplicasShareEntriesOnceAndInLineOrder(t *testing.T) {
+func TestReplicasShareEntriesOnceAndInKeyOrder(t *testing.T) {
 	const total, keys = 600, 7
 	a, b := twoReplicas(t)
 	ctx := t.Context()
@@ -199,7 +200,7 @@ func TestStalledReplicaCannotUndoAnothersWork(t *testing.T) {
 				if rejoined {
 					thaw()
 					beat(t, a)
-					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // its old results would count for these
+					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // a claims nothing yet, or its stale results would apply to the new claims
 				}
 				want := must(a.Admin().List(ctx, anyEntry, "", 9))
 				letter := letters(1).DeadLetters[0]
@@ -244,7 +245,7 @@ func TestClaimWhoseResultIsLostIsReleased(t *testing.T) {
 	equal(t, claimAll(b), []string{"2"})
 }
 
-func TestDamagedRowsBlockOnlyTheirLines(t *testing.T) {
+func TestDamagedRowsBlockOnlyTheirKeys(t *testing.T) {
 	j, _ := twoReplicas(t)
 	ctx := t.Context()
 	must(j.Write(ctx, copies(2)))
@@ -359,7 +360,7 @@ func TestReplaysOfASubscriptionGoToOneReplicaThatHasIt(t *testing.T) {
 
 	succeed(t, a.Close(ctx), b.Close(ctx))
 	beat(t, without)
-	equal(t, running(without), 2) // so that it can stop them, with the reason
+	equal(t, running(without), 2) // a replica without the subscription gets them, so that it can stop them with a reason
 }
 
 func TestCheckListsReplicasAndFindsAnOldTransaction(t *testing.T) {

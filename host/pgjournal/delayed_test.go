@@ -24,7 +24,7 @@ func TestMovedMessageIsScheduledOnlyUntilAHandlerHasHadIt(t *testing.T) {
 		var queued journal.Entry
 		queued.ID, queued.Attempt = stored.QueuedID(stored.QueueName{Topic: "orders"}, stored.FormatID(int64(i))), c.attempts
 		moved := stored.MovedEntry(stored.FromEntry(&queued), c.localRetries)
-		equal(t, moved.Key, "moved "+queued.ID+" 0") // as in every release
+		equal(t, moved.Key, "moved "+queued.ID+" 0") // this key format must not change between releases
 		b.Add[i].Attempts, b.Add[i].History, b.Add[i].Key = moved.Attempts, moved.History, moved.Key
 		if i > 0 {
 			b.Add[i].Due = time.Now().Add(time.Hour)

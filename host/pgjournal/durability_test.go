@@ -67,7 +67,7 @@ func TestCommitsRaiseSynchronousCommitOnlyFromOffAndOnlyIfTheyMustSurvive(t *tes
 	}
 }
 
-// A restart stands in for a failover, since neither can be told from the other.
+// The test restarts PostgreSQL to simulate a failover, because the journal cannot tell the two apart.
 func TestMessagesReadUnderAnEarlierServerStartAreNotRemoved(t *testing.T) {
 	t.Parallel()
 	ctx, pg := t.Context(), postgres.New(t, "fsync=off")
@@ -81,7 +81,7 @@ func TestMessagesReadUnderAnEarlierServerStartAreNotRemoved(t *testing.T) {
 	commit(t, j, "events:1")
 	waittest.Until(t, "the replica is the relay", func() bool { return len(j.Shared().View().Relays) > 0 })
 
-	// read returns a function that removes what it has read.
+	// read claims one message of each kind, and returns a function that deletes them.
 	read := func() (remove func()) {
 		var copies []host.JournalEntry
 		var retries []localretry.Entry

@@ -27,17 +27,17 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// failoverNode is a replica on a primary and its synchronous standby. Each of its subscriptions
-// needs the database before it acks: for a retry, for a dead letter, or for the inbox.
+// failoverNode is a service replica whose journal is on a primary with a synchronous standby. Each of its
+// subscriptions writes to the database before it acks: a retry, a dead letter or an inbox row.
 type failoverNode struct {
 	*node
 	primary, standby *postgres.Server
-	sent             int // messages for each subscription
+	sent             int // messages sent to each subscription
 }
 
 var failoverSubscriptions = []string{"retried", "dead", "booked"}
 
-// startFailoverNode starts a node whose URL has both hosts, followed by settings.
+// startFailoverNode starts a node whose database URL lists both servers. settings is appended to the URL.
 func startFailoverNode(t *testing.T, settings string, booked host.Handler[[]byte]) *failoverNode {
 	primary, standby := postgres.NewPair(t)
 	primary.Exec(t, "CREATE TABLE ledger (entry text)")
@@ -142,7 +142,7 @@ func TestFailoverLeavesAFrozenPrimaryBehind(t *testing.T) {
 	promoted := time.Now()
 	n.wantNothingLost()
 	t.Logf("all messages were handled %v after the promotion", time.Since(promoted))
-	n.until("it is ready", func(h host.Health) bool { return h.Ready })
+	n.until("the host is ready", func(h host.Health) bool { return h.Ready })
 }
 
 func TestShutdownDoesNotWaitForAFrozenPrimary(t *testing.T) {
@@ -169,8 +169,8 @@ func TestFailoverLosesNoAckedMessageWhenTheStandbyWasCutOffFirst(t *testing.T) {
 	waittest.Until(t, "the lease has expired", func() bool { return !n.journal.Shared().View().Lease.Valid() })
 	n.send() // without a lease, even the healthy messages are stored before they run
 
-	// The host cancels a waiting commit every few seconds, and repeats it. Speed that up, for
-	// enough heartbeats that each write is repeated several times.
+	// The host cancels and repeats a stuck commit every few seconds. Cancel the commits sooner here, for 8
+	// heartbeats, so that each write is repeated several times.
 	last, heartbeats := n.journal.Shared().View(), 0
 	cancelStandbyWaits(t, postgres.Pool(t, n.primary.URL("postgres")), func() bool {
 		if view := n.journal.Shared().View(); view != last {
@@ -181,7 +181,7 @@ func TestFailoverLosesNoAckedMessageWhenTheStandbyWasCutOffFirst(t *testing.T) {
 	})
 	for _, name := range failoverSubscriptions {
 		if verdicts := n.broker.Verdicts(name); len(verdicts) > 0 {
-			t.Errorf("%s has %d verdicts that the standby cannot know of", name, len(verdicts))
+			t.Errorf("%s has %d verdicts, want none while the standby is down", name, len(verdicts))
 		}
 	}
 	n.primary.Stop()
@@ -265,7 +265,7 @@ func errorOf[T any](_ T, err error) error { return err }
 // cancelStandbyWaits cancels every commit that waits for a standby, until done returns true.
 func cancelStandbyWaits(t *testing.T, pool *pgxpool.Pool, done func() bool) {
 	t.Helper()
-	// A second signal could reach the next statement, so each commit gets one. The view reads
+	// Cancel each commit only once, because a second signal could hit the next statement. pg_stat_activity reads
 	// wait_event later than backend_xid, so a commit that has just begun may show no ID yet.
 	cancelled := []string{}
 	waittest.Until(t, "enough commits are cancelled", func() bool {

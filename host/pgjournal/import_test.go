@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// filledSQLite returns an open journal with more than a page of copies, and some of everything else.
+// filledSQLite returns an open SQLite journal with more than a page of copies, and a few rows of every other kind.
 func filledSQLite(t *testing.T) (*journal.Journal, string) {
 	ctx, path := t.Context(), filepath.Join(t.TempDir(), "retries.db")
 	j := must(journal.Open(path))
@@ -120,7 +120,7 @@ func TestFailedImportAddsNothing(t *testing.T) {
 	equal(t, err, fs.ErrNotExist)
 
 	succeed(t, from.Close())
-	execute(t, j.db.inbox.Pool, "ALTER TABLE longshore.replays ADD CONSTRAINT refuse CHECK (false)") // the last step
+	execute(t, j.db.inbox.Pool, "ALTER TABLE longshore.replays ADD CONSTRAINT refuse CHECK (false)") // makes the import's last step fail
 	if _, err := j.Import(ctx, path); err == nil {
 		t.Fatal("the import succeeded")
 	}

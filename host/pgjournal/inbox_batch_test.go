@@ -60,7 +60,7 @@ func TestOverlappingInboxBatchesDoNotDeadlock(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)
 	a, b := newNode(t, pool), newNode(t, pool)
-	a.startWithBatches(book, 3) // first, because a batch waits only 3 seconds for a mark
+	a.startWithBatches(book, 3) // start the nodes first, because a batch waits only 3 seconds for a locked inbox row
 	b.startWithBatches(book, 3)
 	middle, handler := beginMarked(t, newNode(t, pool).start(nil).journal, `"bus" "orders" id 2`)
 	a.deliverBatch("1", "2", "3")

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// isolatedLedger returns a pool of 16 with a default isolation level. It counts the conflicts on all
-// connections that copy its configuration.
+// isolatedLedger returns a pool of 16 connections with the given default isolation level. conflicts counts
+// the transaction conflicts on that pool, and on pools that copy its configuration.
 func isolatedLedger(t *testing.T, level string) (_ *pgxpool.Pool, conflicts *atomic.Int32) {
 	config, conflicts := newLedger(t).Config(), new(atomic.Int32)
 	config.MaxConns = 16
@@ -55,7 +55,7 @@ func TestJournalCausesNoConflictsWhateverTheIsolation(t *testing.T) {
 			pool, conflicts := isolatedLedger(t, c.byDefault)
 			const messages = 400
 			n := newNode(t, pool)
-			// Some messages are retried and some are given up, so that all kinds of statement run.
+			// Retry some messages and dead-letter others, so that every kind of journal statement runs.
 			n.start(func(ctx context.Context, m *rawMessage) error {
 				switch payload := string(m.Value); {
 				case strings.HasSuffix(payload, "00"):
@@ -115,7 +115,7 @@ func TestConflictIsRunAgainBeforeItCostsAnAttempt(t *testing.T) {
 			execute(t, pool, `CREATE TABLE doomed ();
 				CREATE FUNCTION conflict() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE SQLSTATE '40001'; END $$;
 				CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON doomed INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION conflict()`)
-			runs := make(map[string]int) // there is one worker
+			runs := make(map[string]int) // needs no lock, because there is one worker
 			n := newNode(t, pool)
 			register(n, func(ctx context.Context, m *rawMessage) error {
 				name := string(m.Value)

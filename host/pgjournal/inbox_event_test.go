@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// event returns a CloudEvent in binary mode. Its "entry" header names it in the ledger.
+// event returns a CloudEvent in binary mode. The handler writes its "entry" header to the ledger table.
 func event(entry, data string, overrides ...string) hosttest.Message {
 	m := hosttest.Text(data).With("entry", entry).With("ce_specversion", "1.0").With("ce_type", "t").With("ce_source", "/s").With("ce_id", "x")
 	for _, header := range overrides {
@@ -34,7 +34,7 @@ func bookEntry(ctx context.Context, m *rawMessage) error {
 	return book(ctx, &rawMessage{Value: []byte(m.Header("entry"))})
 }
 
-// singleAndBatch has both ways to register a handler for "orders".
+// singleAndBatch has two ways to register a handler for "orders": with Handle and with HandleBatch.
 var singleAndBatch = map[string]func(*node, host.Handler[[]byte], ...host.Rule){
 	"single": func(n *node, handler host.Handler[[]byte], rules ...host.Rule) {
 		host.Handle(n.bus.Subscription("orders"), handler, rules...)
@@ -75,7 +75,8 @@ func TestInboxSkipsAnEventOnlyIfItsDataMatchesToo(t *testing.T) {
 	}
 }
 
-// commitOldMarks commits marks of "orders" as release 0885b0ed did, even for an event that it skipped.
+// commitOldMarks inserts inbox rows for "orders" in the format of release 0885b0ed. That release wrote them
+// even for events that it skipped.
 func (n *node) commitOldMarks(marks ...string) {
 	n.t.Helper()
 	for _, mark := range marks {
@@ -89,7 +90,7 @@ func (n *node) commitOldMarks(marks ...string) {
 func TestEventsThatAnEarlierReleaseSkippedCanBeRecovered(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)
-	// Each node has a new broker, so it reads the same positions again.
+	// Each call uses a new broker, so messages get the same positions again, as after a rewind.
 	read := func(inbox host.Rule, messages ...hosttest.Message) {
 		n := newNode(t, pool).start(bookEntry, inbox)
 		n.broker.Deliver("orders", messages...)
@@ -101,7 +102,7 @@ func TestEventsThatAnEarlierReleaseSkippedCanBeRecovered(t *testing.T) {
 	newNode(t, pool).commitOldMarks(`event "/s" "x"`, position(1), position(2), "id m")
 
 	read(host.Inbox(), append(topic, event("new", "4"))...)
-	wantLedger(t, pool, "new") // a rewind alone recovers nothing, but the old event mark skips nothing
+	wantLedger(t, pool, "new") // a rewind alone recovers nothing, but the old event row no longer blocks new events
 
 	recovering := host.Inbox(host.InboxID(func(m core.Message) string { return "recovered " + m.ID() }))
 	for range 2 {

@@ -117,7 +117,7 @@ func TestHandlerThatEndsItsTransactionUsesAnAttempt(t *testing.T) {
 	cases := map[string]struct {
 		handler host.Handler[[]byte]
 		want    string
-		runs    int // for each attempt; a slow database can add more
+		runs    int // handler runs per attempt; a slow database can cause more
 	}{
 		"idles before a query":  {func(ctx context.Context, m *rawMessage) error { idle(ctx); return book(ctx, m) }, timedOut, 1},
 		"idles before commit":   {func(ctx context.Context, _ *rawMessage) error { idle(ctx); return nil }, timedOut, 1},

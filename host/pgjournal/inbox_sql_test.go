@@ -47,7 +47,7 @@ func TestSQLTxIsTheInboxTransaction(t *testing.T) {
 			n := newNode(t, pool)
 			register(n, func(ctx context.Context, m *rawMessage) error {
 				tx := InboxSQLTx(ctx)
-				defer tx.Rollback() // in a batch, the next message gets a new one
+				defer tx.Rollback() // in a batch, the next message gets a new sql.Tx
 				if err := errors.Join(book(ctx, m), execSQL(ctx, "UPDATE ledger SET entry = upper(entry)")); err != nil {
 					return err
 				}
@@ -271,7 +271,7 @@ func TestPreparedStatementsCostNothingInAnyQueryMode(t *testing.T) {
 				const insertLevel = "INSERT INTO ledger VALUES (current_setting($1))"
 				atStartup := must(sharedStore{j}.SQLDB(ledger).Prepare(insertLevel))
 				var trips int32
-				for i := range 2 { // the first fills the caches
+				for i := range 2 { // the first iteration fills the statement caches
 					opts := shared.InboxOptions{Retention: time.Hour, Isolation: "serializable"}
 					tx := must(j.Shared().BeginInbox(t.Context(), [][]byte{fmt.Append(nil, mode, i)}, []byte("gave up"), opts))
 					ctx := tx.Context(t.Context())

@@ -53,7 +53,7 @@ func TestInboxCommitsWorkAndMessagesOnce(t *testing.T) {
 	n := newNode(t, pool)
 	events := host.To[[]byte](n.Host, n.bus.To("events"))
 	n.start(func(ctx context.Context, m *rawMessage) error {
-		defer InboxTx(ctx).Rollback(ctx) // a habit that must do no harm
+		defer InboxTx(ctx).Rollback(ctx) // handlers often do this out of habit, so it must be harmless
 		succeed(t, book(ctx, m), events.PublishWith(m, m.Value))
 		m.ReplaceAll(m.Value, m.Value)
 		switch m.Attempt() {
@@ -70,7 +70,7 @@ func TestInboxCommitsWorkAndMessagesOnce(t *testing.T) {
 	n.awaitPublished("events", "x")
 	n.awaitPublished("done", "x", "x")
 	if done := n.broker.Published("done"); done[0].Header(core.IDHeader) == "1" || done[0].Header(core.IDHeader) == done[1].Header(core.IDHeader) {
-		t.Errorf("got %v, want IDs of their own", done)
+		t.Errorf("got %v, want a new, distinct ID on each", done)
 	}
 }
 
@@ -168,7 +168,8 @@ func TestTakeoverEndsAFrozenInboxTransaction(t *testing.T) {
 	wantLedger(t, pool, "b")
 }
 
-// The inbox would skip the later messages of its key, so its effect would be the last.
+// Rerunning a redelivered dead letter would break key order: the inbox skips the later messages of its key,
+// so this older message would take effect last.
 func TestRedeliveredDeadLetterDoesNotRunUnderKeepOrderUntilItIsReplayed(t *testing.T) {
 	t.Parallel()
 	pool := newLedger(t)

@@ -53,7 +53,7 @@ func configuredPool(t *testing.T, url string, configure func(*pgxpool.Config)) *
 
 func countRoundTrips(c *pgxpool.Config) {
 	c.MaxConns = 1
-	c.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false } // it depends on timing
+	c.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false } // pings depend on timing, and would add round trips
 	c.ConnConfig.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		return &countingConn{Conn: conn}, err
@@ -89,7 +89,7 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 				}
 				trips("first") // fills the caches
 				want := "3 3 2"
-				if mode == "describe_exec" { // it describes each statement first
+				if mode == "describe_exec" { // this mode describes each statement before executing it
 					want = "5 6 3"
 				}
 				if got := fmt.Sprint(trips("quiet"), trips("publishes"), trips("first")); got != want {
@@ -103,7 +103,7 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 
 var forAnHour = shared.InboxOptions{Retention: time.Hour}
 
-// beginMarked returns an inbox transaction as the host and as a handler see it.
+// beginMarked begins an inbox transaction for mark. It returns the host's view of it and the handler's.
 func beginMarked(t *testing.T, j *Journal, mark string) (shared.InboxTx, pgx.Tx) {
 	tx := must(j.Shared().BeginInbox(t.Context(), [][]byte{[]byte(mark)}, nil, forAnHour))
 	t.Cleanup(tx.Rollback)
@@ -129,7 +129,7 @@ func TestKeepalivesApplyOnlyToTheInbox(t *testing.T) {
 		if got != 3 {
 			t.Errorf("%s: the transaction has %d keepalive settings, want 3", name, got)
 		}
-		for range 10 { // PgBouncer's server connections take turns
+		for range 10 { // repeat, because PgBouncer rotates its server connections
 			succeed(t, pool.QueryRow(ctx, countSettings).Scan(&got))
 			if got != 0 {
 				t.Fatalf("%s: %d settings have leaked to the application", name, got)
@@ -215,7 +215,7 @@ func TestTransactionThatReplacesTheInboxsOwnIsNotCommitted(t *testing.T) {
 		}
 		inbox.Rollback()
 	}
-	// Once the marks are committed, a retry would be skipped.
+	// After COMMIT AND CHAIN the inbox row is committed and a retry would be skipped, so Commit must succeed.
 	inbox, tx := beginMarked(t, j, "committed")
 	succeed(t, errorOf(tx.Exec(ctx, "COMMIT AND CHAIN")), errorOf(tx.Exec(ctx, insertEntry, "kept")), inbox.Commit(ctx, nil))
 	wantLedger(t, pool, "kept")

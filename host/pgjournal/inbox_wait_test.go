@@ -21,13 +21,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// cheapPassword is the password "x", hashed with one iteration instead of 4,096. The server refuses a
-// connection only after its login. On a busy machine, so many full logins make heartbeats time out.
+// cheapPassword is the password "x", hashed with one iteration instead of 4,096. The server enforces its
+// connection limit only after the login, and on a busy machine that many slow logins make heartbeats time out.
 const cheapPassword = "SCRAM-SHA-256$1:c2FsdA==$LzZnpJx9nyllHcButE6xdMfvR0D6Q/nY1+IfZB/t0N0=:DHjdQWhf2UfGb66KdZjVrwxEI6+FrasCnM9Yoswga4o="
 
 func acked(n *node) uint64 { return n.Health().Endpoints[0].Subscriptions[0].Counters.Acked }
 
-// limitedRole returns a superuser's pool, and a pool of 16 for a new role that owns the ledger.
+// limitedRole creates a role with a connection limit, which owns the ledger table. It returns a superuser's
+// pool, a pool of 16 connections for the role, and the role's name.
 func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, role string) {
 	admin = newLedger(t)
 	role = "role_of_" + admin.Config().ConnConfig.Database
@@ -40,7 +41,7 @@ func limitedRole(t *testing.T, connections int) (admin, limited *pgxpool.Pool, r
 // busyNode is a replica with 16 inbox workers that never run out of messages.
 type busyNode struct {
 	*node
-	running atomic.Int32 // handlers
+	running atomic.Int32 // handlers currently running
 	gate    sync.Mutex   // handlers wait while the test holds it
 	unready atomic.Pointer[string]
 }
@@ -83,14 +84,14 @@ func (n *busyNode) expectSteady() {
 	n.t.Helper()
 	for range 3 {
 		before, at := acked(n.node), n.journal.Shared().View().At
-		n.until("it has made progress", func(host.Health) bool {
+		n.until("the replica has made progress", func(host.Health) bool {
 			view := n.journal.Shared().View()
 			succeed(n.t, view.Err)
 			return acked(n.node) > before && view.At != at
 		})
 	}
 	if reason := n.unready.Load(); reason != nil {
-		n.t.Errorf("it was unready: %s", *reason)
+		n.t.Errorf("the replica was unready: %s", *reason)
 	}
 }
 
@@ -99,7 +100,7 @@ func TestInboxGivesWayWhenTheRoleRunsOutOfConnections(t *testing.T) {
 	admin, pool, role := limitedRole(t, 14)
 	a := startBusyNode(t, pool, "a")
 	waittest.Until(t, "the cause is logged", func() bool { return len(a.log.Lines("WARN", "short of connections", "CONNECTION LIMIT")) > 0 })
-	a.journal.db.pool.Reset() // the journal's connections reach the end of their lifetime
+	a.journal.db.pool.Reset() // simulates the journal's connections reaching their maximum lifetime
 	a.expectSteady()
 
 	b := startBusyNode(t, pool, "b")
@@ -136,7 +137,7 @@ func TestInboxMakesRoomForAReplicaThatTheServerRefuses(t *testing.T) {
 	admin, pool, role := limitedRole(t, -1)
 	a := startBusyNode(t, pool, "a")
 	a.awaitAllWorkers()
-	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // a has all that it needs, so it is never refused
+	execute(t, admin, "ALTER ROLE "+role+" CONNECTION LIMIT 14") // a already has its connections, so only b is refused
 	startBusyNode(t, pool, "b").expectSteady()
 	a.expectSteady()
 }

@@ -22,7 +22,7 @@ const versionWithoutWaits = 7
 
 var uplink = core.Destination{Endpoint: "uplink", Name: "readings"}
 
-// awaitingUplink is like retries, for entries that await uplink.
+// awaitingUplink is like retries, but the entries wait for the destination uplink to accept publishes.
 func awaitingUplink(orderKeys ...string) localretry.Batch {
 	b := retries(orderKeys...)
 	for i := range b.Add {
@@ -66,7 +66,7 @@ func TestDamagedEntryLeavesItsGroup(t *testing.T) {
 	wantUplinkWait(t, j, 1, false)
 }
 
-// A replica that has not noticed the migration sends the same statements as an earlier release.
+// An older release is simulated by a replica that has not noticed the migration. Both send the same statements.
 func TestBackoffOfAnOlderReplicaEndsAWait(t *testing.T) {
 	j, older := twoReplicas(t)
 	ctx, later := t.Context(), epoch.Add(time.Hour)

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// replyLosingPool returns a pool that loses one reply: the one to the first request that
-// contains marker. The server has run that request by then.
+// replyLosingPool returns a pool that loses the server's reply to the first request containing marker.
+// The server still executes that request.
 func replyLosingPool(t *testing.T, direct *pgxpool.Pool, marker []byte) *pgxpool.Pool {
 	var sent atomic.Bool
 	isFirstMarked := func(request []byte) bool { return bytes.Contains(request, marker) && !sent.Swap(true) }
@@ -53,8 +53,8 @@ func (c *replyLosingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// Read breaks the connection when the reply arrives. PostgreSQL sends a short reply only after
-// the commit.
+// Read breaks the connection when the reply arrives. By then the write has committed, because PostgreSQL
+// buffers a short reply until the commit.
 func (c *replyLosingConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if c.losing.Load() {
@@ -80,7 +80,7 @@ func TestRetryDoesNotRunAgainUntilItsFailedWriteIsRepeated(t *testing.T) {
 	if err := a.WriteLocal(ctx, result); err == nil {
 		t.Fatal("the write succeeded")
 	}
-	equal(t, states(b), []string{"1 waiting"}) // it has committed all the same
+	equal(t, states(b), []string{"1 waiting"}) // the write committed despite the error
 	succeed(t, a.WriteLocal(ctx, retries("")))
 	equal(t, claimAll(a), []string{"2"})
 
@@ -106,7 +106,7 @@ func TestRepeatedWriteDoesNotPutAFinishedEntryBehindLaterOnes(t *testing.T) {
 	}
 	succeed(t, b.WriteLocal(ctx, localretry.Batch{Remove: []string{"1"}}))
 
-	succeed(t, a.WriteLocal(ctx, write)) // a third entry has joined the two
+	succeed(t, a.WriteLocal(ctx, write)) // repeats the write, now with a third entry
 	claim := localClaim(9)
 	claim.Followers = 9
 	var got []uint64
@@ -116,7 +116,7 @@ func TestRepeatedWriteDoesNotPutAFinishedEntryBehindLaterOnes(t *testing.T) {
 	equal(t, got, []uint64{2, 3})
 }
 
-// frozenContext is the context of a process that froze before its timer could fire.
+// frozenContext has a past deadline but is not yet cancelled, as in a process that was frozen and just resumed.
 type frozenContext struct {
 	context.Context //nolint:containedctx // it is a context
 }
@@ -126,7 +126,7 @@ func (frozenContext) Deadline() (time.Time, bool) { return time.Now().Add(-time.
 func TestWriteToAKeyIsNotCommittedAfterItsDeadline(t *testing.T) {
 	t.Parallel()
 	j := open(t, newPool(t), "shop")
-	succeed(t, j.WriteLocal(t.Context(), retries(""))) // connects, which a past deadline would prevent
+	succeed(t, j.WriteLocal(t.Context(), retries(""))) // opens the connection first, which a past deadline would prevent
 	if err := j.WriteLocal(frozenContext{t.Context()}, retries("k")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v, want a timeout", err)
 	}

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 // newPool returns a pool on an empty database.
 func newPool(t *testing.T) *pgxpool.Pool { return postgres.Pool(t, server.Database(t)) }
 
-// open returns a journal that closes with the test.
+// open opens a journal, and closes it when the test ends.
 func open(t *testing.T, pool *pgxpool.Pool, service string, opts ...Option) *Journal {
 	t.Helper()
 	j, err := Open(t.Context(), pool, service, opts...)
@@ -38,8 +38,8 @@ func open(t *testing.T, pool *pgxpool.Pool, service string, opts ...Option) *Jou
 	return j
 }
 
-// expire makes j look as if it had been silent for too long. Its heartbeats stop, as in a frozen
-// process, until the returned function is called.
+// expire backdates j's last heartbeat, so that other replicas consider it dead. j sends no more heartbeats
+// until thaw is called.
 func expire(t *testing.T, j *Journal) (thaw func()) {
 	t.Helper()
 	j.replica.heartbeatLock <- struct{}{}

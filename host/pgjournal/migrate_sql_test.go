@@ -60,7 +60,7 @@ func TestPrintedMigrationChangesNothingAtAnotherVersion(t *testing.T) {
 	installSchema(t, postgres.Pool(t, url), 1)
 	before := dumpSchema(t, url)
 	for _, from := range []int{0, 2} {
-		out, err := postgres.Client(t, printed(from, len(migrations)), "psql", "-X", url) // it continues after an error
+		out, err := postgres.Client(t, printed(from, len(migrations)), "psql", "-X", url) // without ON_ERROR_STOP, psql continues after an error
 		if want := fmt.Sprint("has version 1, but this script needs ", from); err != nil || !strings.Contains(out, want) {
 			t.Errorf("got %q, %v, want %q", out, err, want)
 		}
@@ -89,7 +89,7 @@ func TestMigrationWaitsForAPrintedOne(t *testing.T) {
 
 func TestStepsHaveNothingThatMigrationToolsInterpret(t *testing.T) {
 	for i, m := range migrations {
-		for _, text := range []string{"${", "+goose", "$step$", "$migration$"} { // ${ begins a placeholder of Flyway
+		for _, text := range []string{"${", "+goose", "$step$", "$migration$"} { // ${ starts a Flyway placeholder
 			if strings.Contains(m.script, text) {
 				t.Errorf("step %d contains %s", i+1, text)
 			}

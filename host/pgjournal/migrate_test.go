@@ -80,7 +80,7 @@ func installSchema(t *testing.T, pool *pgxpool.Pool, version int) {
 	}
 }
 
-// PostgreSQL refuses to change the rows of a published table that has none.
+// PostgreSQL refuses to update or delete rows of a table that is in a publication but has no primary key.
 func TestEveryTableHasAPrimaryKey(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
@@ -175,7 +175,7 @@ func TestMigrationGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
 	_, _, err := Migrate(ctx, pool)
 	succeed(t, err)
 
-	// A trigger runs its function without that privilege.
+	// Trigger functions are excluded, because a trigger needs no EXECUTE privilege to run.
 	var denied, public []string
 	succeed(t, pool.QueryRow(ctx, `SELECT
 			array_agg(proname::text) FILTER (WHERE NOT has_function_privilege('caller', oid, 'EXECUTE')),

@@ -50,7 +50,7 @@ func TestMessagesInTheLanesOfKeysAreCountedAndMovedByDestination(t *testing.T) {
 	}
 	move("events", "later", 1)
 	n.store(n.bus.To("later"), "unrelated")
-	n.awaitPublished("later", "unrelated") // a2 is still behind a1
+	n.awaitPublished("later", "unrelated") // a2 still waits for a1, which has the same key
 	move(stuck.Name, "repaired", 3)
 	n.awaitPublished("later", "unrelated", "a2")
 }
@@ -66,7 +66,7 @@ func TestOnlyTheRelayDeletesFromTheOutbox(t *testing.T) {
 	n.wantOutbox("waiting")
 }
 
-func TestOutboxSendsDedupIDsExceptBehindARowOfAnEarlierRelease(t *testing.T) {
+func TestOutboxSendsDedupIDsExceptAfterARowOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	pool := newPool(t)
 	n := newNode(t, pool)

@@ -62,7 +62,7 @@ func TestOutboxPublishesWhatCommitsAndNothingElse(t *testing.T) {
 		succeed(t, err, events.PublishTx(ctx, n.journal.SQLTx(tx), value), end(tx))
 	}
 	n.awaitPublished("events", "2")
-	succeed(t, late.Commit(ctx)) // it has the lower row ID
+	succeed(t, late.Commit(ctx)) // this transaction has the lower row ID, but commits last
 	n.service.Wait()
 	n.awaitPublished("events", "2", "1")
 	if got := n.broker.Published("events"); got[0].Header(core.IDHeader) == "" || got[1].Header(core.IDHeader) != "own" {
@@ -93,7 +93,7 @@ func TestOutboxKeepsOrderThroughFailuresAndKeepsIDs(t *testing.T) {
 	}
 	n.broker.FailPublishes("events", hosttest.Unavailable, 3)
 	n.start(nil).awaitPublished("events", want...)
-	for i := range want { // more destinations than one read takes
+	for i := range want { // there are more destinations than one outbox read returns
 		n.awaitPublished(fmt.Sprint("device/", i), "x")
 	}
 
@@ -123,7 +123,7 @@ func TestOnlyParkedAndDelayedMessagesAreOvertaken(t *testing.T) {
 
 	admin := n.journal.Admin()
 	var kept []journal.Entry
-	waittest.Until(t, "the others are kept", func() bool {
+	waittest.Until(t, "the damaged and refused messages are stored", func() bool {
 		kept, _ = admin.List(ctx, journal.Filter{}, "", 9)
 		return len(kept) == 2
 	})
@@ -148,7 +148,7 @@ func TestRelayMovesToAReplicaThatIsConnected(t *testing.T) {
 	b := newNode(t, pool).start(nil)
 	commit(t, b.journal, "events:2")
 	a.awaitPublished("events", "1", "2")
-	a.until("it is recorded", func(h host.Health) bool { return h.Outbox == 0 })
+	a.until("the outbox is empty", func(h host.Health) bool { return h.Outbox == 0 })
 	a.broker.Down()
 	commit(t, a.journal, "events:3", "events:4")
 	b.awaitPublished("events", "3", "4")
@@ -161,5 +161,5 @@ func TestOutboxForAnUnknownEndpointIsOrphaned(t *testing.T) {
 	succeed(t, pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
 		return host.PublishTx(t.Context(), n.journal.Tx(tx), core.Destination{Endpoint: "b\x00s", Name: strings.Repeat("n", 200)}, 1)
 	}))
-	n.until("it is counted", func(h host.Health) bool { return h.Orphaned == 1 && h.Outbox == 0 })
+	n.until("the message is counted as orphaned", func(h host.Health) bool { return h.Orphaned == 1 && h.Outbox == 0 })
 }

@@ -65,7 +65,7 @@ func TestEndlessOutboxWaitStopsNoOtherMessageAndAnOperatorCanSeeAndEndIt(t *test
 		"destination does not answer": failing(hosttest.Unanswered),
 		"broker is down": func(n *node) core.Destination {
 			other := hosttest.NewBroker()
-			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger())) // one that keeps each endpoint's plugin
+			n.Host = host.New(host.WithJournal(n.journal), host.WithLogger(n.log.Logger())) // without Replace, so that each endpoint keeps its own broker
 			n.bus = n.Endpoint("bus", n.broker.Plugin(hosttest.Queue()), nil)
 			to := n.Endpoint("other", other.Plugin(hosttest.Queue()), nil).To("stuck")
 			n.start(nil)

@@ -28,7 +28,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// bouncerSetting is what the application's own connections need behind PgBouncer.
+// bouncerSetting is the URL parameter that the application's own connections need with PgBouncer.
 const bouncerSetting = "&default_query_exec_mode=cache_describe"
 
 func TestEverythingWorksThroughPgBouncer(t *testing.T) {
@@ -40,7 +40,7 @@ func TestEverythingWorksThroughPgBouncer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The first replica's pool has the defaults, which are enough for the journal's own connections.
+	// The first replica's pool has pgx's default settings. The journal's own queries must work with those.
 	defaults, app := postgres.Pool(t, url), postgres.Pool(t, url+bouncerSetting)
 	_, _, err := Migrate(ctx, defaults)
 	check(err)

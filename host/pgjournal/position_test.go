@@ -32,23 +32,24 @@ import (
 
 var interleavings = flag.Int("interleavings", 12, "how many seeds TestPositionMissesNothingInAnyInterleaving runs")
 
-// pauseInserts stops an insert after it has drawn its ID, while another session holds the advisory lock
-// with the number of its process. It has no transaction ID yet, unless the sequence wrote to the WAL.
+// pauseInserts installs a trigger that blocks an outbox insert after it has taken its row ID, for as long as
+// another session holds the advisory lock numbered with the inserter's PID. At that point the insert has no
+// transaction ID yet, unless the sequence wrote to the WAL.
 const pauseInserts = `CREATE FUNCTION pause() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	PERFORM pg_advisory_lock(pg_backend_pid()), pg_advisory_unlock(pg_backend_pid());
 	RETURN new;
 END $$;
 CREATE TRIGGER pause BEFORE INSERT ON longshore.outbox FOR EACH ROW EXECUTE FUNCTION pause()`
 
-// interleaving takes turns between the steps of several writers and of a relay.
+// interleaving runs the steps of several outbox writers and a relay in a random order.
 type interleaving struct {
 	t       *testing.T
 	rng     *rand.Rand
 	control *pgx.Conn
 	relay   *Journal
-	old     *Journal // never scans, so it reads from the start as schema 3's releases do
-	mark    *mark    // of a read that has not reached the database yet
-	raise   func()   // applies a result that has not reached the position yet
+	old     *Journal // has no position, so it reads the whole outbox, as releases on schema 3 do
+	mark    *mark    // the position taken for a read that has not been sent yet
+	raise   func()   // applies a pending query result to the position
 	counts  map[string]int
 }
 
@@ -204,7 +205,8 @@ func (in *interleaving) read() {
 	}
 }
 
-// raiseLate applies the result of its previous call, and looks at the lanes for the next one.
+// raiseLate advances the position with stale data. It applies the query result from its previous call, then
+// queries the lanes for its next call.
 func (in *interleaving) raiseLate() {
 	if in.raise != nil {
 		in.raise()
@@ -241,8 +243,8 @@ func (in *interleaving) committed() []int64 {
 	return ids
 }
 
-// checkAndDelete requires a read to have every committed message, in order. It then deletes the
-// first few of each lane.
+// checkAndDelete checks that a read returned every committed message, in order. It then deletes the first
+// few messages of each lane, as if they had been published.
 func (in *interleaving) checkAndDelete(lanes [][]stored.Outgoing, err error) {
 	succeed(in.t, err)
 	got, published := []int64{}, []int64{}
@@ -305,7 +307,8 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 	commit(t, n.journal, "stuck:x", "events:1")
 	n.start(nil).awaitPublished("events", "1")
 
-	// An old transaction has a snapshot and a message. The rest went to one destination and to many keys.
+	// An old transaction holds a snapshot and an uncommitted message. Then many rows are inserted and deleted,
+	// half of them for one destination and half for distinct keys.
 	old, err := pool.BeginTx(ctx, pgx.TxOptions{IsoLevel: pgx.RepeatableRead})
 	succeed(t, err, host.PublishTx(ctx, n.journal.Tx(old), n.bus.To("events"), []byte("late")))
 	defer old.Rollback(ctx)
@@ -313,7 +316,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 		SELECT 'shop', 'bus', CASE WHEN i %% 2 = 0 THEN %d ELSE i END, repeat('x', 50)::bytea FROM generate_series(1, %d) i;
 		DELETE FROM longshore.outbox WHERE id > 3`, hash("events"), deleted))
 	outbox := n.journal.replica.outbox
-	// If those statements were slow, the position has passed them while open, and goes back once.
+	// If that insert was slow, the position skipped it while it was open, and moves back once after its commit.
 	waittest.Until(t, "the position has passed them after their commit", func() bool {
 		m := outbox.mark(everyLane)
 		return m.id > deleted && len(m.passed) == 1 && outbox.isComplete()
@@ -322,7 +325,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 		after := time.Now()
 		waittest.Until(t, "a heartbeat", func() bool { return n.journal.Shared().View().At.After(after) })
 	}
-	awaitHeartbeat() // the previous one may have begun without the position
+	awaitHeartbeat() // the previous heartbeat may have started before the position was set
 	statements.take()
 	commit(t, n.journal, "events:2")
 	n.awaitPublished("events", "1", "2")
@@ -348,7 +351,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 	n.awaitPublished("events", "1", "2", "late", "3")
 }
 
-// awaitPosition starts a relay, and returns once it reads from a position.
+// awaitPosition starts a relay, and waits until it has a position to read from.
 func awaitPosition(t *testing.T, n *node) *outboxScanner {
 	commit(t, n.journal, "events:1")
 	n.start(nil).awaitPublished("events", "1")
@@ -363,7 +366,7 @@ func (n *node) awaitEmptyPosition() {
 	})
 }
 
-// hideMessage adds a message behind the position.
+// hideMessage inserts an outbox message with an ID below the relay's position, where normal reads miss it.
 func hideMessage(t *testing.T, n *node, pool *pgxpool.Pool) {
 	row := n.journal.db.outboxRow(&host.Copy{To: n.bus.To("events"), Message: core.Message{Payload: []byte("hidden")}}, time.Time{})
 	_, err := pool.Exec(t.Context(), "INSERT INTO longshore.outbox (id, service, endpoint, lane, due, message) OVERRIDING SYSTEM VALUE VALUES (1, $1, $2, $3, $4, $5)", row...)

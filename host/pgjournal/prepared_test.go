@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/client/pgprepare"
 )
 
-// preparingPool is like the pool of package service, with one connection.
+// preparingPool returns a pool of one connection that prepares statements as package service's pool does.
 func preparingPool(t *testing.T) *pgxpool.Pool {
 	pool := configuredPool(t, server.Database(t)+bouncerSetting, func(c *pgxpool.Config) {
 		c.MaxConns = 1
@@ -44,7 +44,7 @@ func TestPreparedStatementsOfAHandlerCostNoAttempt(t *testing.T) {
 	for i, payload := range []string{"a", "b", "c", "d"} {
 		n.broker.Handled(t, "orders", identified(fmt.Sprint(i), payload))
 	}
-	seen.await(t, "a:2", "b:3", "c:0", "d:2") // two are the inbox's own
+	seen.await(t, "a:2", "b:3", "c:0", "d:2") // two of the prepared statements are the inbox's own
 	wantLedger(t, pool, "a b c d")
 }
 

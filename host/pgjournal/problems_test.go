@@ -22,7 +22,7 @@ func TestOtherReplicasAndTheAdminSeeAReplicasProblem(t *testing.T) {
 	for range 5 {
 		failing.broker.Deliver("orders", hosttest.Text("x"))
 	}
-	other.until("it lists the problem", func(h host.Health) bool { return len(h.Problems) > 0 })
+	other.until("the other replica lists the problem", func(h host.Health) bool { return len(h.Problems) > 0 })
 	stored, err := other.journal.Admin().(admin).Problems(t.Context())
 	succeed(t, err)
 	for _, got := range [][]host.Problem{other.Health().Problems, stored} {
@@ -31,10 +31,10 @@ func TestOtherReplicasAndTheAdminSeeAReplicasProblem(t *testing.T) {
 		}
 	}
 	succeed(t, failing.service.Stop())
-	other.until("the problem has left with its replica", func(h host.Health) bool { return len(h.Problems) == 0 })
+	other.until("the stopped replica's problem is gone", func(h host.Health) bool { return len(h.Problems) == 0 })
 }
 
-// untilOnly waits for a list of one problem, whose headline or impact contains text.
+// untilOnly waits until Health lists exactly one problem, and its headline or impact contains text.
 func (n *node) untilOnly(text string) {
 	n.until("the only problem mentions "+text, func(h host.Health) bool {
 		return len(h.Problems) == 1 && strings.Contains(h.Problems[0].Headline+h.Problems[0].Impact, text)

@@ -167,5 +167,5 @@ func TestSendAtIsNotEarlyOnceASlowClockIsCorrected(t *testing.T) {
 		FROM (SELECT due FROM longshore.outbox UNION ALL SELECT due FROM longshore.scheduled) stored`
 	var minutes string
 	succeed(t, pool.QueryRow(ctx, query, at.UnixNano()).Scan(&minutes))
-	equal(t, minutes, "-10 0 0") // a delay lasts as long by either clock
+	equal(t, minutes, "-10 0 0") // the clock offset shifts the delay's due time, but not the two absolute times
 }

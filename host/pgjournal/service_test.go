@@ -30,7 +30,7 @@ import (
 
 type rawMessage = host.Message[[]byte]
 
-// node is one replica. It has a broker of its own, so a test decides which replica gets a message.
+// node is one replica of a service. Each node has its own broker, so a test chooses which one gets a message.
 type node struct {
 	*host.Host
 	t       *testing.T
@@ -80,7 +80,7 @@ func (n *node) published(name string) (payloads []string) {
 	return payloads
 }
 
-// calls records what handlers have seen.
+// calls records handler calls as strings.
 type calls struct {
 	mu  sync.Mutex
 	all []string
@@ -242,7 +242,7 @@ func TestRetryThatCrashesThreeReplicasIsDeadLettered(t *testing.T) {
 	pool := newPool(t)
 	var runs atomic.Int32
 	hanging := make(chan struct{})
-	// A replica that hangs and stops its heartbeats has crashed, as far as the others can tell.
+	// Simulate a crash: the handler hangs, and expire stops the replica's heartbeats.
 	handler := func(ctx context.Context, m *rawMessage) error {
 		if m.Attempt() > 1 {
 			runs.Add(1)
@@ -253,7 +253,7 @@ func TestRetryThatCrashesThreeReplicasIsDeadLettered(t *testing.T) {
 	}
 	n := newNode(t, pool).start(handler, host.MaxAttempts(9), host.StoreDeadLetters())
 	n.broker.Deliver("orders", hosttest.Text("poison"))
-	for range 4 { // the first crash leaves no mark
+	for range 4 { // four runs, because the first crash happens before a crash mark is set
 		waittest.Receive(t, hanging)
 		expire(t, n.journal)
 		n = newNode(t, pool).start(handler, host.MaxAttempts(9), host.StoreDeadLetters())
@@ -314,10 +314,10 @@ func TestOutageAcksNothingUnstoredAndEndsByItself(t *testing.T) {
 	n.broker.Deliver("orders", hosttest.Text("x"))
 	n.broker.Deliver("payments", hosttest.Text("y"))
 	seen.await(t, "1")
-	n.until("it is unready", func(h host.Health) bool {
+	n.until("the host is unready", func(h host.Health) bool {
 		return !h.Ready && strings.Contains(h.Reason, "check that PostgreSQL is running")
 	})
-	n.until("it has one problem, and stale counts", func(h host.Health) bool {
+	n.until("the host has one problem, and stale counts", func(h host.Health) bool {
 		return len(h.Problems) == 1 && h.Problems[0].Headline == "PostgreSQL is unreachable" && h.CountsStale
 	})
 	if verdicts := append(n.broker.Verdicts("orders"), n.broker.Verdicts("payments")...); len(verdicts) > 0 {

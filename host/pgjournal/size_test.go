@@ -51,17 +51,17 @@ func TestMarkRateTellsRetentionsAndServicesApart(t *testing.T) {
 	const day = 24 * time.Hour
 	ctx, pool := t.Context(), newPool(t)
 	meter := open(t, pool, "shop").Admin().(operator.Replicated)
-	// write adds the marks of the given time before now.
+	// write inserts the inbox rows that a service would have written at perSecond over the last period since.
 	write := func(service string, retention, since time.Duration, perSecond float64) {
 		succeed(t, errorOf(pool.Exec(ctx, `INSERT INTO longshore.inbox SELECT uuid_send(gen_random_uuid()), $1, now() + $2::interval - i / $3::float8 * interval '1 s'
 			FROM generate_series(1, $4::int) i`, service, retention, perSecond, int(since.Seconds()*perSecond))))
 	}
-	write("shop", 7*day, 10*time.Minute, 1.2*maxCountedMarks/600) // more than are counted
-	write("shop", 2*time.Hour, 2*time.Hour, 1)                    // these overlap the next
+	write("shop", 7*day, 10*time.Minute, 1.2*maxCountedMarks/600) // more rows than MarkRate counts
+	write("shop", 2*time.Hour, 2*time.Hour, 1)                    // these expiry times overlap those of the next line
 	write("shop", time.Hour, time.Hour, 2)
 	write("other", day, time.Hour, 1)
 	for retention, want := range map[time.Duration]float64{7 * day: 1.2 * maxCountedMarks / 600, 2 * time.Hour: 1, time.Hour: 2, day: 0} {
-		// The rates fall while the test runs, because nothing writes any more marks.
+		// Allow 25% error, because no new rows are written and the rates fall while the test runs.
 		if got := must(meter.MarkRate(ctx, retention)); math.Abs(got-want) > want/4 {
 			t.Errorf("%v: got %.2f marks a second, want about %v", retention, got, want)
 		}

@@ -23,10 +23,10 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// lossyNetwork drops connections without telling either side.
+// lossyNetwork silently drops connections: neither the client nor the server sees them close.
 type lossyNetwork struct {
 	conns  sync.Map
-	marker atomic.Pointer[string] // if set, the next connection that sends it is dropped just before
+	marker atomic.Pointer[string] // if set, the next connection to send this text is dropped just before it
 }
 
 func lossyPool(t *testing.T, direct *pgxpool.Pool) (*lossyNetwork, *pgxpool.Pool) {
@@ -106,7 +106,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 	a.broker.Deliver("orders", hosttest.Text("stalls"))
 	waittest.Until(t, "a has stalled", func() bool { return network.marker.Load() == nil })
 	var waiting sync.WaitGroup
-	for range poolSize { // these must leave a connection for the remedy
+	for range poolSize { // these blocked writes must leave a connection free to end the stalled session
 		waiting.Go(func() {
 			delayed := []stored.Outgoing{{Copy: host.Copy{To: core.Destination{Endpoint: "bus"}}, Due: time.Now().Add(time.Hour)}}
 			if err := b.journal.Shared().SettleOutbox(t.Context(), delayed); err != nil {
@@ -115,7 +115,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 		})
 	}
 	b.broker.Deliver("orders", hosttest.Text("other"))
-	waittest.Until(t, "a retry has run", func() bool { // a can time out, and run its own right afterwards
+	waittest.Until(t, "a retry has run", func() bool { // a's retry may run too, if a times out first
 		seen.mu.Lock()
 		defer seen.mu.Unlock()
 		return len(seen.all) > 0
@@ -134,7 +134,7 @@ func TestSilentConnectionsAreReplacedTogether(t *testing.T) {
 	network, pool := lossyPool(t, newPool(t))
 	var seen calls
 	n := newNode(t, pool).start(failOnce(&seen))
-	var full []*pgxpool.Conn // or the heartbeat might open a new connection and notice nothing
+	var full []*pgxpool.Conn // fill the pool, or the heartbeat might open a new connection and notice nothing
 	for range poolSize {
 		conn, err := n.journal.db.pool.Acquire(t.Context())
 		succeed(t, err)
@@ -147,7 +147,7 @@ func TestSilentConnectionsAreReplacedTogether(t *testing.T) {
 		conn.Release()
 	}
 	n.broker.Deliver("orders", hosttest.Text("x"))
-	n.until("it is unready", func(h host.Health) bool { return !h.Ready && strings.Contains(h.Reason, "did not answer") })
+	n.until("the host is unready", func(h host.Health) bool { return !h.Ready && strings.Contains(h.Reason, "did not answer") })
 	seen.await(t, "x")
 	for conn := range network.conns.Range {
 		if c := conn.(*lossyConn); c.dropped.Load() && !c.closed.Load() {

@@ -16,14 +16,14 @@ import (
 	"github.com/longshore-go/longshore/host/journaltest"
 )
 
-// Each subtest is a service of its own in one database, which also checks that services keep apart.
+// Each subtest uses its own service name in one shared database, which also checks that services are isolated.
 func TestSuite(t *testing.T) {
 	t.Parallel()
 	config, err := pgxpool.ParseConfig(server.Database(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The server logs its warnings, so one in each transaction would flood its log.
+	// Fail on any server warning. One warning per transaction would flood the server's log.
 	var warned sync.Map
 	config.ConnConfig.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 		if _, again := warned.LoadOrStore(n.Message, true); !again && n.SeverityUnlocalized == "WARNING" {
