@@ -35,7 +35,7 @@ func TestOnApicurio(t *testing.T) {
 		wantPermanent(t, err, "Incompatible artifact")
 	})
 
-	t.Run("missing subject and ID are answers", func(t *testing.T) {
+	t.Run("missing subject and ID are permanent errors", func(t *testing.T) {
 		for _, own := range []Option{nil, WithSchema[placed](Avro, placedAvro)} {
 			_, err := client(own).Encode(t.Context(), "missing", Avro, placed{})
 			wantPermanent(t, err, "has no AVRO schema")

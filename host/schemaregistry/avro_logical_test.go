@@ -30,7 +30,7 @@ func fixedAvro(size int, logicalType string) string {
 
 func varint(n int64) string { return string(binary.AppendVarint(nil, n)) }
 
-// schemaFor is WithSchema for the type of v. It does nothing without a schema.
+// schemaFor is like WithSchema for the type of v. It returns a nil Option if text is empty.
 func schemaFor(v any, text string) Option {
 	if text == "" {
 		return nil

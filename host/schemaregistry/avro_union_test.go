@@ -17,7 +17,7 @@ type (
 		ID string `avro:"id"`
 	}
 	closed opened
-	// anyEvent is named after neither record.
+	// anyEvent's name matches neither shop.Opened nor shop.Closed.
 	anyEvent opened
 	choice   struct {
 		Opened *opened `avro:"shop.Opened"`
@@ -39,7 +39,7 @@ var (
 
 func withAvro(fieldType string) string { return avroText("With", `{"name":"v","type":`+fieldType+`}`) }
 
-// withField returns a pointer to a struct like with, whose field has the type of v.
+// withField is like &with[T]{v}, where T is the dynamic type of v.
 func withField(v any) any {
 	record := reflect.New(reflect.StructOf([]reflect.StructField{{Name: "V", Type: reflect.TypeOf(v), Tag: `avro:"v"`}}))
 	record.Elem().Field(0).Set(reflect.ValueOf(v))
@@ -54,7 +54,7 @@ func mapOf(values string) string { return `{"type":"map","values":` + values + `
 
 func enumOf(name string) string { return `{"type":"enum","name":"` + name + `","symbols":["RED"]}` }
 
-func TestPublishedValueGetsTheBranchThatItStandsFor(t *testing.T) {
+func TestPublishedValueGetsTheMatchingUnionBranch(t *testing.T) {
 	type record = map[string]any
 	type inner struct {
 		Event closed `avro:"v"`
@@ -64,7 +64,7 @@ func TestPublishedValueGetsTheBranchThatItStandsFor(t *testing.T) {
 	type unexported struct {
 		anyEvent `avro:"v"`
 	}
-	optionalAvro := avroText("Optional", centsField) // any map fits it
+	optionalAvro := avroText("Optional", centsField) // any map matches this record, because its only field has a default
 	skipField := `{"name":"skip","type":"int","default":3}`
 	for name, c := range map[string]struct {
 		union  string

@@ -29,7 +29,8 @@ var (
 
 const valuesPerSchema = 10
 
-// generated is a schema, a later version of it, and what Python has written and read with them.
+// generated is a test case from the Python script: a schema, a later version of it, payloads that Python
+// wrote, and the values that Python read from them with each schema.
 type generated struct {
 	Writer, Reader string
 	Cases          []struct {
@@ -72,8 +73,8 @@ func TestAvroAgreesWithPythonOnGeneratedSchemasAndValues(t *testing.T) {
 	}
 }
 
-// readAndWrite decodes Python's payloads in several ways. It returns the same values as Go encodes
-// them, and what Python must read from those.
+// readAndWrite decodes Python's payloads in several ways, and encodes the results again. It returns Go's
+// payloads, and the values that Python must read from them.
 func (d *differential) readAndWrite(g generated) (payloads [][]byte, want []any) {
 	s := newServer(d.t)
 	id, _, err := header.DecodeID(g.Cases[0].Payload)
@@ -129,7 +130,7 @@ func structFor(t *testing.T, text string) reflect.Type {
 	return goTypeFor(root, nil)
 }
 
-// goTypeFor returns the Go type that a user might declare for a. outer holds the records around it.
+// goTypeFor returns the Go type that a user might declare for a. outer lists the enclosing records.
 func goTypeFor(a *avroType, outer []*avroType) reflect.Type {
 	leaves := map[string]any{
 		"boolean": false, "int": int32(0), "long": int64(0), "float": float32(0), "double": 0.0,
@@ -177,7 +178,7 @@ func describeAll(values ...any) (described []any) {
 // otherBranch matches the names of the generated branches that are not records.
 var otherBranch = regexp.MustCompile(`^(boolean|int|long|float|double|bytes|string|array|map|.*\.[EF]\d+)$`)
 
-// describe returns a value in a notation that both languages can write exactly.
+// describe converts a value to a notation that both Go and Python can produce exactly.
 func describe(v reflect.Value) any {
 	if !v.IsValid() {
 		return nil
@@ -235,7 +236,7 @@ func describeStruct(v reflect.Value) any {
 		}
 	}
 	if len(fields) == 0 {
-		return nil // an empty choice
+		return nil // a union struct with no branch set
 	}
 	return fields
 }

@@ -35,7 +35,7 @@ const (
 	idField    = `{"name":"id","type":"string"}`
 	centsField = `{"name":"cents","type":"long","default":100}`
 	placedJSON = `{"title":"shop.Placed","type":"object","properties":{"id":{"type":"string"},"cents":{"minimum":0}}}`
-	// The tests borrow well-known types, so that they need no generated code.
+	// The schema reuses protobuf's well-known types, so that the tests need no generated code.
 	protoText = `syntax = "proto3"; package google.protobuf; import "other.proto";
 		message Int64Value { int64 value = 1; }
 		enum Kind { NONE = 0; } // message Comment {}
@@ -52,7 +52,7 @@ func avroText(name string, fields ...string) string {
 	return `{"type":"record","name":"` + name + `","fields":[` + strings.Join(fields, ",") + `]}`
 }
 
-// server is a registry that needs no socket, so that it works under synctest.
+// server is a fake schema registry. It is an http.RoundTripper with no socket, so it works under synctest.
 type server struct {
 	*srfake.Registry
 	t        testing.TB

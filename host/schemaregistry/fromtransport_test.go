@@ -28,7 +28,7 @@ type schemaBroker struct {
 	*hosttest.Broker
 	pluginapi.Transport
 	endpoint *host.Endpoint
-	schemas  sync.Map // by reference, a format and a definition
+	schemas  sync.Map // maps a schema reference to [2]string{format, definition}
 	down     atomic.Bool
 }
 
@@ -92,7 +92,7 @@ func referring(reference, payload string) hosttest.Message {
 	return hosttest.Message{Payload: []byte(payload), Headers: servicetest.Headers(core.SchemaHeader, reference)}
 }
 
-// newTransportShop returns a shop that also has the codec of FromTransport.
+// newTransportShop returns a shop that has both the FromTransport codec and a registry's codec.
 func newTransportShop(t *testing.T, opts ...Option) (*shop, *schemaBroker) {
 	r, err := FromTransport(opts...)
 	check(t, err)

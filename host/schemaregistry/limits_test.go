@@ -133,7 +133,7 @@ func TestManySchemasTakeBoundedMemoryAndOutliveAnOutage(t *testing.T) {
 	const fields, schemas = 70, 250 // 3 kB each, and 85 MB if all stayed parsed
 	s := newServer(t)
 	text := avroText("R", numbered(fields, `{"name":"f%d","type":["null","int"]}`)...)
-	s.fail(answer(200, `{"schema":`+strconv.Quote(text)+`}`)) // for every ID
+	s.fail(answer(200, `{"schema":`+strconv.Quote(text)+`}`)) // the registry returns this schema for every ID
 	payload := func(id int) []byte { return append(frame(id, nil), make([]byte, fields)...) }
 	c, before := s.client().Codec(), liveHeap()
 	for id := range schemas {

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-func TestOnlyTheRegistrysOwnAnswerIsNoOutage(t *testing.T) {
+func TestServerErrorsAndUnexpectedResponsesAreOutages(t *testing.T) {
 	for name, fault := range map[string]http.HandlerFunc{
 		"store error":  answer(500, `{"error_code":50001,"message":"store"}`),
 		"gateway":      answer(502, ""),

@@ -34,12 +34,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// patientClient waits for a registry that has just started. Java can take many seconds over the
-// first request of each kind.
+// patientClient has a long timeout, because a Java registry that has just started can take many seconds to
+// answer the first request of each kind.
 var patientClient = &http.Client{Timeout: time.Minute}
 
-// shopFiles has a public import, a file that is imported twice, a map before a nested message, and
-// the well-known types.
+// shopFiles describes .proto files that cover the hard cases: a public import, a file imported twice, a map
+// field before a nested message, and the well-known types.
 const shopFiles = `{"file": [
 	{"name": "shop/money.proto", "package": "shop", "syntax": "proto3", "messageType": [
 		{"name": "Money", "field": [{"name": "cents", "number": 1, "type": "TYPE_INT32"}]}]},
@@ -96,7 +96,7 @@ func shopMessage(t *testing.T, name protoreflect.FullName, value string) proto.M
 	return m
 }
 
-// Apicurio has no GUIDs, which Confluent's serializers put into the header.
+// Confluent's serializers put the schema's GUID in the header. Apicurio has no GUIDs, so this uses a fake registry.
 func TestPythonSendsTheSchemasGUIDInAHeader(t *testing.T) {
 	t.Parallel()
 	fake := srfake.New()
@@ -128,7 +128,7 @@ func exchangeWithPython(t *testing.T, url string, inHeader bool) {
 	files := protojson.Format(shopDescriptors(t))
 	cases := map[string]*struct {
 		Format, Record string
-		Schema         string // Python writes with it
+		Schema         string // the schema that Python writes with
 		InHeader       bool
 		value          any
 		inPython       string

@@ -99,7 +99,8 @@ func TestPublishErrorsNameTheirCause(t *testing.T) {
 	}
 }
 
-// Confluent's Errors.java has 409 for an incompatible schema in older versions, and 40901 in newer ones.
+// Confluent's registry reports an incompatible schema with error code 409 in older versions, and 40901 in
+// newer ones (see its Errors.java).
 func TestRefusedRegistrationHasTheRegistrysExplanation(t *testing.T) {
 	for code, status := range map[int]int{409: 409, 40901: 409, 42201: 422, 42205: 422, 42208: 422, 42209: 422} {
 		s := newServer(t)

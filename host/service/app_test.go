@@ -35,7 +35,7 @@ type application struct {
 	result chan error
 	stop   context.CancelFunc
 
-	// A test may replace these before run. setup is the last step of Setup.
+	// A test may replace these before it calls run. setup runs as the last step of Service.Setup.
 	setup   func(context.Context, *App) error
 	handle  host.Handler[int]
 	request http.HandlerFunc

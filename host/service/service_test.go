@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// orders returns a service that reads from b, and sends each of its hosts to the channel.
+// orders returns a service that reads from b, and a channel that receives each host that the service creates.
 func orders(t *testing.T, b *hosttest.Broker, handler host.Handler[int]) (Service, <-chan *host.Host) {
 	hosts := make(chan *host.Host, 10)
 	return Service{
@@ -46,7 +46,7 @@ func giveUp(context.Context, *host.Message[int]) error {
 	return host.DeadLetter(errors.New("no stock"))
 }
 
-// start runs a command until the returned function is called, and waits until its host is ready.
+// start runs a service command in the background, and waits until its host is ready. stop shuts it down.
 func start(t *testing.T, s Service, hosts <-chan *host.Host, args ...string) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -72,7 +72,7 @@ func start(t *testing.T, s Service, hosts <-chan *host.Host, args ...string) (st
 
 func TestRestartedServiceServesItsStoredDeadLetters(t *testing.T) {
 	const token = "read-only-token-of-the-team"
-	t.Setenv(serve.ReadTokenVariable, token+"\n") // as in a Kubernetes Secret that was made from a file
+	t.Setenv(serve.ReadTokenVariable, token+"\n") // a Kubernetes Secret created from a file often ends with a newline
 	b := hosttest.NewBroker()
 	s, hosts := orders(t, b, giveUp)
 	stop := start(t, s, hosts)
@@ -145,7 +145,7 @@ func TestExplainShowsTheDefaultsAndCreatesNothing(t *testing.T) {
 
 func TestExplainShowsTheDefaultMemoryBudgetUnlessItIsTurnedOff(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "8GiB")
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(8 << 30)) // as the runtime would have done
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(8 << 30)) // the runtime reads GOMEMLIMIT only at startup
 	s, _ := orders(t, hosttest.NewBroker(), giveUp)
 	for want, option := range map[bool]host.Option{true: {}, false: host.WithMemoryBudget(0)} {
 		var out strings.Builder

@@ -44,7 +44,8 @@ func inNewProcess(t *testing.T, name string, test func(*testing.T)) {
 	})
 }
 
-// newCollector starts a collector, and points the OTEL_* variables at it. It returns the requests' bodies.
+// newCollector starts a fake OTLP collector and points the OTEL_* variables at it. The returned log receives
+// the request bodies.
 func newCollector(t *testing.T) *servicetest.Log {
 	received := new(servicetest.Log)
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -58,10 +59,10 @@ func newCollector(t *testing.T) *servicetest.Log {
 	return received
 }
 
-// handleOne runs a service with setup until its handler has had one message with trace headers. The
-// handler records a span and a metric through the globals, and handleOne returns its context.
+// handleOne runs a service with the given Setup until it has handled one message with trace headers. The
+// handler records a span and a metric with the global providers. handleOne returns the handler's context.
 func handleOne(t *testing.T, setup func(context.Context, *App) error) (handled context.Context) {
-	tracer := otel.Tracer("shop") // before any provider is set, as in a package variable
+	tracer := otel.Tracer("shop") // obtained before any provider is set, as a package variable would be
 	counter, _ := otel.Meter("shop").Int64Counter("stock.reserved")
 	b := hosttest.NewBroker()
 	s, hosts := orders(t, b, func(ctx context.Context, _ *host.Message[int]) error {
@@ -112,7 +113,7 @@ func TestTelemetryOfTheHostAndTheHandlerReachesTheCollector(t *testing.T) {
 	})
 }
 
-// wrappedTracers is a provider that is not the SDK's, as some vendors have.
+// wrappedTracers is a TracerProvider that is not the SDK's own type, like those of some vendors.
 type wrappedTracers struct{ traceapi.TracerProvider }
 
 func TestProgramsOwnProvidersAreUsedAndLeftRunning(t *testing.T) {
@@ -120,10 +121,10 @@ func TestProgramsOwnProvidersAreUsedAndLeftRunning(t *testing.T) {
 		inSetup, wrapped bool
 		tracesExporter   string
 	}{
-		"set before Run":            {},
-		"set in Setup":              {inSetup: true},
-		"not the SDK's":             {wrapped: true},
-		"exporter that only it has": {tracesExporter: "zipkin"},
+		"set before Run":                {},
+		"set in Setup":                  {inSetup: true},
+		"not the SDK's":                 {wrapped: true},
+		"exporter that longshore lacks": {tracesExporter: "zipkin"},
 	} {
 		inNewProcess(t, name, func(t *testing.T) {
 			collected := newCollector(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// Plugins validate the retry policy too, and must not refuse one in which they take no part.
+// Plugins also validate the retry policy. They must accept the defaults, even if the host does all the retries.
 func TestBundledTransportsAcceptTheDefaults(t *testing.T) {
 	type object = map[string]any
 	file, pulsar := object{"path": filepath.Join(t.TempDir(), "orders.ss")}, object{"url": "pulsar://127.0.0.1:1"}

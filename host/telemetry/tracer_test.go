@@ -49,7 +49,7 @@ func newFixture(opts ...telemetry.TracerOption) *fixture {
 	return f
 }
 
-// deliver runs the host until m is settled, and returns the n spans in the order they began.
+// deliver runs the host until m is settled. It checks that there are n spans, and returns them in start order.
 func (f *fixture) deliver(t *testing.T, m hosttest.Message, n int) []trace.ReadWriteSpan {
 	t.Helper()
 	s := hosttest.Start(t, f.host, f.Broker)

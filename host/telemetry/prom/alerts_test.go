@@ -17,7 +17,7 @@ var (
 	labelPattern    = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
 )
 
-// selectors returns the metrics that text names, with the metric's name as the label __name__.
+// selectors returns the labels of each metric selector in text, with the metric's name as the label __name__.
 func selectors(text string) (all []map[string]string) {
 	for _, metric := range selectorPattern.FindAllStringSubmatch(text, -1) {
 		labels := map[string]string{"__name__": metric[1]}
@@ -29,7 +29,7 @@ func selectors(text string) (all []map[string]string) {
 	return all
 }
 
-// selects reports whether selector can match a series, given the right service.
+// selects reports whether selector can match series. Labels that vary between services match any value.
 func selects(selector, series map[string]string) bool {
 	for name, want := range selector {
 		got, ok := series[name]
@@ -61,7 +61,7 @@ func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {
 	exported := selectors(busyService(t) + backlogs(t))
 	rules := readDeployFile(t, "alerts.yml")
 	used := selectors(rules + readDeployFile(t, "alerts_test.yml"))
-	// The recording rules pass the result label on.
+	// The recording rules keep the result label, so check the values used with those rules too.
 	for _, results := range regexp.MustCompile(`result=~?"(.*?)"`).FindAllStringSubmatch(rules, -1) {
 		for result := range strings.SplitSeq(results[1], "|") {
 			used = append(used, map[string]string{"__name__": "longshore_settlements_total", "result": result})
@@ -77,7 +77,7 @@ func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {
 	}
 }
 
-// Both checks must be in one case, because an alert is always silent in a case about other metrics.
+// Both checks must be in the same case, because an alert is trivially silent in a case about other metrics.
 func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 	cases := strings.Split(readDeployFile(t, "alerts_test.yml"), "- name: ")
 	for _, rule := range strings.Split(readDeployFile(t, "alerts.yml"), "- alert: ")[1:] {
@@ -89,12 +89,13 @@ func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 	}
 }
 
-// LongshoreProblem covers a new kind by default, so only its exclusions need a reason.
+// The LongshoreProblem alert covers every kind of problem by default. Each kind that it excludes must have
+// its own alert, or be listed as exempt.
 func TestEveryKindOfProblemHasOneAlertOrIsExempt(t *testing.T) {
 	exempt := []string{
 		"source_unread",        // a worker may be stopped on purpose
 		"starting", "stopping", // part of every deploy
-		"unlisted", // the list has at least one problem of each kind
+		"unlisted", // a truncated problem list still has one problem of each kind
 	}
 	ownAlerts := map[string][]string{
 		"LongshoreMessagesLost":       {"lost"},

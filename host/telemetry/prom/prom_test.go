@@ -38,7 +38,7 @@ func scrape(t *testing.T, m *telemetry.Metrics) string {
 	return w.Body.String()
 }
 
-// busyService returns the metrics of a service that has seen each kind of result.
+// busyService runs a service that acks, retries, dead-letters and drops messages, and returns its metrics.
 func busyService(t *testing.T) (page string) {
 	synctest.Test(t, func(t *testing.T) {
 		b, metrics := hosttest.NewBroker(), telemetry.NewMetrics()
