@@ -36,7 +36,7 @@ func TestAbortedMessageIsNotResentAfterAReconnect(t *testing.T) {
 	}
 	p.Resume()
 	confirm(t, c, to(name, "next"))
-	if got := kept(t, b, name+"-partition-0", sub, 1)[0].Payload(); string(got) != "next" {
+	if got := readTopic(t, b, name+"-partition-0", sub, 1)[0].Payload(); string(got) != "next" {
 		t.Errorf("got %q, want next", got)
 	}
 }

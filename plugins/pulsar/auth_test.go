@@ -43,7 +43,7 @@ func issuer(t *testing.T, token string) settings.URL {
 	return settings.URL(server.URL)
 }
 
-// These tests need other broker settings. They share one broker, which is slow to start.
+// These subtests need a broker with authentication. They share one, because a broker is slow to start.
 func TestSecuredBroker(t *testing.T) {
 	t.Parallel()
 	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
@@ -96,12 +96,12 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 				tt.set.AdminURL = settings.URL(b.WebURL())
 			}
 			s := newService(t, serviceOptions{broker: b, set: func(set *settings.Settings) { *set = tt.set }})
-			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+			s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 			var err error
 			if tt.rejected == "" {
 				s.Start()
 				s.put("t", texts("x")...)
-				s.handled(1, "x")
+				s.expectRuns(1, "x")
 				s.Eventually("the admin API accepts the login", func() bool { return tt.set.AdminURL == "" || s.backlog() != nil })
 				s.stop(0)
 			} else {
@@ -122,34 +122,34 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	p, file := proxy.Start(t, b.Address()), tempFile(t, b.Token("shop"))
 	s := isolated(t, serviceOptions{broker: b, url: p.URL(), set: func(set *settings.Settings) { set.TokenFile = file }})
 	b.Grant(s.namespace(), "shop", "consume")
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	os.WriteFile(file, []byte("expired"), 0o600)
 	p.Cut()
 	p.Await(proxy.ToClient, proxy.Error, 1)
 	os.WriteFile(file, []byte(b.Token("shop")), 0o600)
 	s.put("t", texts("x")...)
-	s.handled(1, "x")
-	s.left(0) // the broker would deliver x again if the revocation overtook its ack
+	s.expectRuns(1, "x")
+	s.awaitBacklog(0) // wait for the ack of x, or the revocation could cause a redelivery
 	b.Revoke(s.namespace(), "shop")
 	s.AwaitDown(s.topic("t"), "AuthorizationError")
 	s.put("t", texts("y")...)
 	b.Grant(s.namespace(), "shop", "consume")
 	s.Eventually("the service is ready", s.Ready)
-	s.handled(1, "y")
+	s.expectRuns(1, "y")
 	s.stop(0)
 }
 
-// The message has one attempt, which the wait must not use up.
+// A forward waits while the permission to publish is revoked. Waiting must not use up its only attempt.
 func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 	s := isolated(t, serviceOptions{broker: b, set: func(set *settings.Settings) {
 		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()
 	}})
 	b.Grant(s.namespace(), "shop", "consume", "produce")
-	host.Handle[[]byte](s.reads("t", settings.SubscribeOptions{}), nil, s.dead(host.MaxAttempts(1), host.Forward(s.in.To(s.topic("out"))))...)
+	host.Handle[[]byte](s.subscription("t", settings.SubscribeOptions{}), nil, s.withDeadLetter(host.MaxAttempts(1), host.Forward(s.in.To(s.topic("out"))))...)
 	s.Start()
 	s.put("t", texts("before")...)
-	s.left(0)
+	s.awaitBacklog(0)
 	b.Grant(s.namespace(), "shop", "consume")
 	s.Eventually("the broker has closed the producer", func() bool { return len(b.Stats(s.topic("out")).Publishers) == 0 })
 	s.put("t", texts("during")...)
@@ -158,14 +158,14 @@ func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 		t.Error("one destination made the service unready")
 	}
 	b.Grant(s.namespace(), "shop", "consume", "produce")
-	s.left(0)
+	s.awaitBacklog(0)
 	s.stop(0)
 	if out, dead := b.Stats(s.topic("out")).MsgInCounter, b.Stats(s.topic("q")).MsgInCounter; out != 2 || dead != 0 {
 		t.Errorf("got %d forwarded and %d dead, want 2 and 0", out, dead)
 	}
 }
 
-// An older connection stays open, as when only one broker of a cluster restarts.
+// The broker refuses a new connection while an older one stays open, as when one broker of a cluster restarts.
 func testRefusedSecondConnection(t *testing.T, b *pulsarbroker.Broker) {
 	file := tempFile(t, b.Token("admin"))
 	c, err := configure(t, settings.Settings{
@@ -187,25 +187,25 @@ func testRefusedSecondConnection(t *testing.T, b *pulsarbroker.Broker) {
 	}
 }
 
-// The message stays unacked while others are handled. Once the permission is granted, it
-// is dead-lettered without another run.
+// Without permission for the dead-letter topic, the failed message stays unacked while others are handled.
+// Once the permission is granted, the message is dead-lettered without running its handler again.
 func testForbiddenDeadLetter(t *testing.T, b *pulsarbroker.Broker) {
 	s := isolated(t, serviceOptions{broker: b, host: []host.Option{host.WithPublishLimit(2 * time.Second)}, set: func(set *settings.Settings) {
 		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()
 	}})
 	b.GrantTopic(s.topic("t"), "shop", "consume")
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
 		if string(m.Value) == "fine" {
 			return nil
 		}
 		return host.Retry(nil)
-	}, s.dead(host.MaxAttempts(1))...)
+	}, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	s.put("t", texts("x")...)
-	s.logs("L-COPY", s.topic("q"))
+	s.awaitLog("L-COPY", s.topic("q"))
 	s.put("t", texts("fine")...)
 	servicetest.Expect(t, "runs", s.AwaitStarted(2), s.run("t", 1, "x"), s.run("t", 1, "fine"))
-	s.left(1)
+	s.awaitBacklog(1)
 	b.GrantTopic(s.topic("q"), "shop", "produce", "consume")
 	s.stop(0)
 	if b.Stats(s.topic("q")).MsgInCounter == 0 || s.Log.CountCode("L-LOST") > 0 {

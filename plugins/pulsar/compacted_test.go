@@ -27,7 +27,7 @@ func compactedView(kind string) settings.SubscribeOptions {
 	return settings.SubscribeOptions{Type: kind, ReadCompacted: true, InitialPosition: settings.PositionEarliest}
 }
 
-// onTwoKeys returns the numbers from first to last. The even ones share a key, and so do the odd ones.
+// onTwoKeys returns messages numbered from first to last. Even numbers share one key, and odd numbers another.
 func onTwoKeys(first, last int) (ms []*lib.ProducerMessage) {
 	for i := first; i <= last; i++ {
 		ms = append(ms, &lib.ProducerMessage{Key: strconv.Itoa(i % 2), Payload: []byte(strconv.Itoa(i))})
@@ -67,29 +67,29 @@ func TestRestartDoesNotRepeatTheCompactedView(t *testing.T) {
 			s := newService(t, serviceOptions{})
 			s.putWith(c.producer, "t", onTwoKeys(0, 9)...)
 			s.compact()
-			s.Handle(s.reads("t", compactedView(c.kind)), servicetest.Always(nil))
+			s.Handle(s.subscription("t", compactedView(c.kind)), servicetest.Always(nil))
 			s.Start()
 			s.putWith(c.producer, "t", onTwoKeys(10, 12)...)
-			s.handled(0, "8", 0, "9", 0, "10", 0, "11", 0, "12")
+			s.expectRuns(0, "8", 0, "9", 0, "10", 0, "11", 0, "12")
 			s.Stop()
 
 			next := startService(t, compactedView(c.kind), servicetest.Always(nil))
 			next.put("t", onTwoKeys(13, 13)...)
-			next.handled(0, "13")
+			next.expectRuns(0, "13")
 			next.stop(0)
 		})
 	}
 }
 
-// The broker repeats 9 even if it is acked, so 11 must follow it again.
-func TestCompactedKeysEndOnTheirNewestValueBehindAnUnfinishedMessage(t *testing.T) {
+// After a restart the broker redelivers 9, although it was acked. The newer 11 must then be redelivered too.
+func TestCompactedKeysEndOnTheirNewestValueAfterAnUnfinishedMessage(t *testing.T) {
 	t.Parallel()
 	o := compactedView(settings.TypeExclusive)
 	s := newService(t, serviceOptions{})
 	s.put("t", onTwoKeys(0, 9)...)
 	s.compact()
 	s.put("t", onTwoKeys(11, 11)...)
-	host.Handle(s.reads("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
+	host.Handle(s.subscription("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "8" {
 			return host.Snooze(time.Minute, nil)
 		}
@@ -100,33 +100,33 @@ func TestCompactedKeysEndOnTheirNewestValueBehindAnUnfinishedMessage(t *testing.
 	s.Stop()
 
 	next := startService(t, o, servicetest.Always(nil))
-	next.handled(0, "8", 0, "9", 0, "11")
+	next.expectRuns(0, "8", 0, "9", 0, "11")
 	next.stop(0)
 }
 
 func TestCompactedViewIsAckedAgainAfterASeekAndAReconnect(t *testing.T) {
 	t.Parallel()
-	types(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
 		p := proxy.Start(t, broker.Broker(t).Address())
 		s := newService(t, serviceOptions{url: p.URL()})
 		s.b.CreateSubscription(s.topic("t"), "retains")
 		s.put("t", onTwoKeys(0, 9)...)
 		s.compact()
-		orders := s.reads("t", compactedView(o.Type))
+		orders := s.subscription("t", compactedView(o.Type))
 		s.Handle(orders, servicetest.Always(nil))
 		s.Start()
-		s.handled(0, "8", 0, "9")
-		s.left(0)
+		s.expectRuns(0, "8", 0, "9")
+		s.awaitBacklog(0)
 
 		if err := orders.Seek(t.Context(), host.Earliest()); err != nil {
 			t.Fatal(err)
 		}
-		s.handled(0, "8", 0, "9")
-		s.left(0)
+		s.expectRuns(0, "8", 0, "9")
+		s.awaitBacklog(0)
 
 		p.CutAt(proxy.ToServer, proxy.Ack, 1, proxy.Before)
 		s.put("t", onTwoKeys(10, 10)...)
-		s.handled(0, "10", 0, "10")
+		s.expectRuns(0, "10", 0, "10")
 		s.stop(0)
 	})
 }
@@ -153,14 +153,14 @@ func TestCumulativeAckDoesNotPassAnUnreadableMessage(t *testing.T) {
 			s.put("t", onTwoKeys(0, 9)...)
 			s.compact()
 			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: 4}, "t", texts(c.payload, "next")...)
-			s.Handle(s.reads("t", o), servicetest.Always(nil))
+			s.Handle(s.subscription("t", o), servicetest.Always(nil))
 			s.Start()
-			s.handled(0, "8", 0, "9", 0, "next")
+			s.expectRuns(0, "8", 0, "9", 0, "next")
 			s.stop(c.entries)
 
 			o.TrustChunks = true
 			direct := startService(t, o, servicetest.Always(nil))
-			direct.handled(0, c.payload)
+			direct.expectRuns(0, c.payload)
 			direct.stop(0)
 		})
 	}
@@ -176,7 +176,7 @@ func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
 	first.put("t", onTwoKeys(0, 9)...)
 	first.compactTopic(partition)
 	o.ConsumerName = "a"
-	host.Handle(first.reads("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
+	host.Handle(first.subscription("t", o), func(_ context.Context, m *host.Message[[]byte]) error {
 		if string(m.Value) == "8" {
 			return host.Snooze(time.Minute, nil)
 		}
@@ -192,14 +192,14 @@ func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
 	waittest.Until(t, "11 is acked", func() bool { return first.counters().Acked == 3 })
 	first.Stop()
 
-	standby.handled(0, "8", 0, "9", 0, "11")
+	standby.expectRuns(0, "8", 0, "9", 0, "11")
 	standby.b.AwaitBacklog(partition, sub, 0)
 	standby.Stop()
 }
 
 func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
 	t.Parallel()
-	// A reader's library hides a corrupt entry, which must still count as skipped.
+	// The client library hides corrupt entries from readers. A skipped corrupt entry must still be detected.
 	for name, corrupt := range map[string]bool{"intact": false, "corrupt": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -216,24 +216,25 @@ func TestCumulativeAckDoesNotPassAMessageThatTwoFailoversSkip(t *testing.T) {
 			s := newService(t, serviceOptions{url: p.Load().URL()})
 			s.put("t", onTwoKeys(0, 9)...)
 			s.compact()
-			s.Handle(s.reads("t", o), servicetest.Always(nil))
+			s.Handle(s.subscription("t", o), servicetest.Always(nil))
 			s.Start()
-			s.handled(0, "9")
+			s.expectRuns(0, "9")
 			s.Stop()
 			if got := s.b.Backlog(s.topic("t"), sub); got != 9 {
 				t.Fatalf("got a backlog of %d, want 9", got)
 			}
-			s.logs("acks individually", "skipped older messages")
+			s.awaitLog("acks individually", "skipped older messages")
 
 			direct := startService(t, o, servicetest.Always(nil))
-			direct.handled(0, "8", 0, "9")
+			direct.expectRuns(0, "8", 0, "9")
 			direct.stop(0)
 		})
 	}
 }
 
-// The reader that verifies the start gets the last acked entry first.
-func TestFailoverAcksCumulativelyAfterAGapBehindAnAckedMessage(t *testing.T) {
+// The plugin opens a reader to check that no message was skipped. That reader first gets the last acked
+// entry, which must not count as a skipped message.
+func TestFailoverAcksCumulativelyAfterAGapThatFollowsAnAckedMessage(t *testing.T) {
 	t.Parallel()
 	for name, producer := range map[string]lib.ProducerOptions{
 		"batches": {BatchingMaxMessages: 3},
@@ -249,13 +250,13 @@ func TestFailoverAcksCumulativelyAfterAGapBehindAnAckedMessage(t *testing.T) {
 				m.Key = string(m.Payload)
 			}
 			s.putWith(producer, "t", messages...)
-			s.handled(0, "one", 0, "two", 0, "three")
+			s.expectRuns(0, "one", 0, "two", 0, "three")
 			s.stop(0)
 			s.put("t", onTwoKeys(0, 9)...)
 			s.compact()
 
 			next := startService(t, o, servicetest.Always(nil))
-			next.handled(0, "8", 0, "9")
+			next.expectRuns(0, "8", 0, "9")
 			next.stop(0)
 		})
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// make cards runs the whole suite on a shared subscription. These are the cases that it
-// has no means to run, and those that depend on the type or the ack timeout.
+// `make cards` runs the whole suite on a shared subscription. This test adds the cases that need control
+// over the broker, and those that depend on the subscription type or the ack timeout.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	const timeout, timeoutCases = core.Duration(3 * time.Second), `unsettled/(after-timeout|void)|honesty/max-delay`
@@ -50,7 +50,7 @@ func TestConformance(t *testing.T) {
 				},
 				// After an unload, the broker reads the topic and its cursor from storage.
 				Restart: func(_ context.Context, at plugintest.Place) error {
-					s.b.AwaitBacklog(at.Name, sub, 6) // the acks of 3 of 9 messages are asynchronous
+					s.b.AwaitBacklog(at.Name, sub, 6) // the case acks 3 of 9 messages; wait until the broker has those acks
 					s.b.Unload(at.Name)
 					p.Cut()
 					return nil

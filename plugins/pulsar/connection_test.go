@@ -18,14 +18,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// The connection is lost while handlers run, and the topic is unloaded as in a broker
-// restart. The storm in test/e2e restarts a real broker.
+// The connection is lost while handlers run, and the topic is unloaded to simulate a broker restart.
+// The storm test in test/e2e restarts a real broker.
 func TestAcksSurviveAnOutage(t *testing.T) {
 	t.Parallel()
 	for name, during := range map[string]bool{"acked during it": true, "acked after it": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) { acksSurviveAnOutage(t, o, during) })
+			forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) { acksSurviveAnOutage(t, o, during) })
 		})
 	}
 }
@@ -34,9 +34,9 @@ func acksSurviveAnOutage(t *testing.T, o settings.SubscribeOptions, during bool)
 	const n = 10
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL()})
-	var handled counted
+	var handled payloadCounter
 	release := make(chan struct{})
-	s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", o), func(m *host.Message[[]byte]) error {
 		handled.add(m.Value)
 		<-release
 		return nil
@@ -60,7 +60,7 @@ func acksSurviveAnOutage(t *testing.T, o settings.SubscribeOptions, during bool)
 	if !during {
 		close(release)
 	}
-	s.left(0)
+	s.awaitBacklog(0)
 	endAll(s)
 	if runs := handled.of(n); slices.Max(runs) > 2 {
 		t.Errorf("got %v runs of each message, want at most 2", runs)
@@ -100,12 +100,12 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	first := startService(t, exclusive, servicetest.Always(nil))
 	launch := func() *service {
 		s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.OperationRetryDelay = core.Duration(100 * time.Millisecond) }})
-		s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
+		s.Handle(s.subscription("t", exclusive), servicetest.Always(nil))
 		s.Launch()
 		return s
 	}
 
-	// Without a host, which would try again until its connect timeout.
+	// Subscribe directly, because a host would keep retrying until its connect timeout.
 	limited := settings.Settings{OperationRetries: new(2), OperationRetryDelay: core.Duration(100 * time.Millisecond)}
 	_, err := connection(t, first.b, limited, usage()).Subscribe(t.Context(), registration(t, first.topic("t"), exclusive))
 	if err == nil || !strings.Contains(err.Error(), first.topic("t")) || !strings.Contains(err.Error(), "exclusive") {
@@ -113,18 +113,18 @@ func TestSecondExclusiveConsumerWaits(t *testing.T) {
 	}
 
 	canceled := launch()
-	canceled.logs("cannot start yet")
+	canceled.awaitLog("cannot start yet")
 	canceled.Cancel()
-	_ = canceled.Wait() // returns although the retries are unlimited
+	_ = canceled.Wait() // must return, although the retries are unlimited
 
 	second := launch()
-	second.logs("cannot start yet")
+	second.awaitLog("cannot start yet")
 	if second.Ready() {
-		t.Error("the second consumer is ready beside the first")
+		t.Error("the second consumer is ready while the first is still subscribed")
 	}
 	first.Stop()
 	second.Eventually("the second consumer is ready", second.Ready)
 	second.put("t", texts("x")...)
-	second.handled(0, "x")
+	second.expectRuns(0, "x")
 	second.stop(0)
 }

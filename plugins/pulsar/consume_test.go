@@ -42,7 +42,7 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.Chunking, set.MaxMessageSize, set.PublishWindow = true, 8<<20, 1 }})
 	payload := bytes.Repeat([]byte("abc"), 2<<20)
 	var runs atomic.Int32
-	host.Handle(s.reads("t", settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[[]byte]) error {
+	host.Handle(s.subscription("t", settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[[]byte]) error {
 		runs.Add(1)
 		if len(m.Value) < 5<<20 || !bytes.HasPrefix(payload, m.Value) {
 			t.Errorf("got %d wrong bytes", len(m.Value))
@@ -55,11 +55,11 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
 	s.Start()
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true}, "t", &lib.ProducerMessage{Payload: payload})
-	// This size alone does not prove that the message is complete.
+	// This payload is too small to prove by its size that no chunk is missing, so the recorded size is needed.
 	if _, err := out.Publish(t.Context(), payload[:5<<20+1]); err != nil {
 		t.Fatal(err)
 	}
-	s.left(0)
+	s.awaitBacklog(0)
 	s.stop(0)
 	if n := runs.Load(); n != 4 {
 		t.Errorf("got %d runs, want 4", n)
@@ -69,7 +69,7 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 	t.Parallel()
 	const size = 3000
-	// Renumbering uncompressed_size removes it, as in the Python client's messages.
+	// The proxy removes uncompressed_size by changing its field number. The Python client omits that field too.
 	p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
 		if kind == proxy.Message {
 			entry := frame[8+binary.BigEndian.Uint32(frame[4:]):]
@@ -80,24 +80,24 @@ func TestTruncatedChunksNeverReachAHandler(t *testing.T) {
 		}
 	})
 	s := newService(t, serviceOptions{url: p.URL()})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	payload := strings.Repeat("x", size)
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true, ChunkMaxMessageSize: size / 3}, "t",
 		&lib.ProducerMessage{Payload: []byte(payload), Properties: map[string]string{"x-longshore-size": strconv.Itoa(size)}}, texts(payload)[0], texts("next")[0])
-	s.handled(1, "next")
-	s.logs("WARN", "may be truncated", s.topic("t"))
+	s.expectRuns(1, "next")
+	s.awaitLog("WARN", "may be truncated", s.topic("t"))
 	s.stop(6)
 
-	trusting := startService(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil)) // without the proxy
-	trusting.handled(1, payload, 1, payload)
+	trusting := startService(t, settings.SubscribeOptions{TrustChunks: true}, servicetest.Always(nil)) // connects without the proxy
+	trusting.expectRuns(1, payload, 1, payload)
 	trusting.stop(0)
 }
 
-// A proxy holds back the second chunk of a message until the timer of the first has fired.
+// A proxy delays a message's second chunk until the library's timer for incomplete messages has fired.
 func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 	t.Parallel()
-	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		const n, size = 40, 1000
 		s := newService(t, serviceOptions{})
 		var messages []*lib.ProducerMessage
@@ -108,7 +108,7 @@ func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 		timerFired := func() bool { return len(s.Log.Lines("chunk", "position=")) > 0 }
 		var chunks atomic.Int64
 		p := proxy.StartChanging(t, s.b.Address(), func(kind int, _ []byte) {
-			if kind == proxy.Message && chunks.Add(1) == 2 { // a full queue delays it in the same way
+			if kind == proxy.Message && chunks.Add(1) == 2 { // a full receiver queue would cause the same delay
 				waittest.Within(waittest.Timeout, timerFired)
 			}
 		})
@@ -144,22 +144,22 @@ func TestChunkTimerLosesNothingWhileLaterChunksAreDelayed(t *testing.T) {
 
 func TestCorruptMessageStaysUnacked(t *testing.T) {
 	t.Parallel()
-	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		p := proxy.StartChanging(t, broker.Broker(t).Address(), func(kind int, frame []byte) {
 			if kind == proxy.Message && bytes.HasSuffix(frame, []byte("corrupt")) {
 				frame[len(frame)-1]++
 			}
 		})
 		s := newService(t, serviceOptions{url: p.URL()})
-		s.Handle(s.reads("t", o), servicetest.Always(nil))
+		s.Handle(s.subscription("t", o), servicetest.Always(nil))
 		s.Start()
 		id := s.put("t", texts("corrupt", "next")...)[0]
-		s.handled(nth(o, 1), "next")
-		s.logs("WARN", "stays unacked", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()))
+		s.expectRuns(nthAttempt(o, 1), "next")
+		s.awaitLog("WARN", "stays unacked", s.topic("t"), fmt.Sprintf("position=%d:%d", id.LedgerID(), id.EntryID()))
 		s.stop(1)
 
 		direct := startService(t, o, servicetest.Always(nil))
-		direct.handled(nth(o, 1), "corrupt")
+		direct.expectRuns(nthAttempt(o, 1), "corrupt")
 		direct.stop(0)
 	})
 }
@@ -175,7 +175,7 @@ func TestEmptyMessagesArriveEmpty(t *testing.T) {
 	for _, codec := range []lib.CompressionType{lib.NoCompression, lib.LZ4, lib.ZLib, lib.ZSTD} {
 		s.putWith(lib.ProducerOptions{DisableBatching: true, CompressionType: codec}, "t",
 			&lib.ProducerMessage{Payload: []byte{}}, &lib.ProducerMessage{Payload: []byte{}, Properties: map[string]string{"a": "b"}})
-		s.handled(1, "", 1, "")
+		s.expectRuns(1, "", 1, "")
 	}
 	s.stop(0)
 	servicetest.Expect(t, "warnings about the library's version", s.Log.Lines("untested"))
@@ -186,7 +186,7 @@ func TestBinaryKeysGetOneWarningPerTopic(t *testing.T) {
 	s := newService(t, serviceOptions{})
 	topics := []string{"batched", "single"}
 	for _, name := range append(topics, "text") {
-		s.Handle(s.reads(name, settings.SubscribeOptions{}), servicetest.Always(nil))
+		s.Handle(s.subscription(name, settings.SubscribeOptions{}), servicetest.Always(nil))
 	}
 	s.Start()
 	s.put("text", &lib.ProducerMessage{Key: "AAH/", Payload: []byte("x")})
@@ -213,18 +213,18 @@ func TestEncryptedMessageStaysUnacked(t *testing.T) {
 	encryption := &lib.ProducerEncryptionInfo{Keys: []string{"k"}, KeyReader: crypto.NewFileKeyReader(file, "")}
 	s.putWith(lib.ProducerOptions{DisableBatching: true, Encryption: encryption}, "t", texts("a", "b")...)
 	s.put("t", texts("next")...)
-	s.handled(1, "next")
-	s.logs("WARN", "encrypted", s.topic("t"))
+	s.expectRuns(1, "next")
+	s.awaitLog("WARN", "encrypted", s.topic("t"))
 	s.stop(2)
 }
 
 func TestForwardKeepsNullValuesAndBinaryOrderingKeys(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
-	host.Handle[[]byte](s.reads("t", settings.SubscribeOptions{}), nil, host.Forward(s.in.To(s.topic("out"))))
+	host.Handle[[]byte](s.subscription("t", settings.SubscribeOptions{}), nil, host.Forward(s.in.To(s.topic("out"))))
 	s.Start()
 	s.put("t", &lib.ProducerMessage{Key: "k", OrderingKey: "\x00\x01\xff"})
-	if m := kept(t, s.b, s.topic("out"), sub, 1)[0]; !m.IsNullValue() || m.Key() != "k" || m.OrderingKey() != "\x00\x01\xff" || len(m.Properties()) > 0 {
+	if m := readTopic(t, s.b, s.topic("out"), sub, 1)[0]; !m.IsNullValue() || m.Key() != "k" || m.OrderingKey() != "\x00\x01\xff" || len(m.Properties()) > 0 {
 		t.Errorf("got null %v, keys %q and %q, properties %q", m.IsNullValue(), m.Key(), m.OrderingKey(), m.Properties())
 	}
 	s.stop(0)
@@ -236,9 +236,9 @@ func TestReadCompacted(t *testing.T) {
 	s.putWith(lib.ProducerOptions{}, "t", &lib.ProducerMessage{Key: "a", Payload: []byte("old")}, &lib.ProducerMessage{Key: "b", Payload: []byte("only")})
 	s.put("t", &lib.ProducerMessage{Key: "a", Payload: []byte("new")})
 	s.compact()
-	s.Handle(s.reads("t", compactedView(settings.TypeExclusive)), servicetest.Always(nil))
+	s.Handle(s.subscription("t", compactedView(settings.TypeExclusive)), servicetest.Always(nil))
 	s.Start()
-	s.handled(0, "only", 0, "new")
+	s.expectRuns(0, "only", 0, "new")
 	s.stop(0)
 }
 
@@ -247,7 +247,7 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 	s := newService(t, serviceOptions{})
 	name := "non-persistent://public/default/" + s.topic("t")
 	s.Handle(s.in.Subscription(name, host.Options(settings.SubscribeOptions{Subscription: sub})), servicetest.Always(host.Retry(nil)),
-		s.dead(host.MaxAttempts(3), host.RetryTo(s.in.To(name)))...)
+		s.withDeadLetter(host.MaxAttempts(3), host.RetryTo(s.in.To(name)))...)
 	out := host.To[[]byte](s.Host, s.in.To(name))
 	s.Start()
 	s.Eventually("the broker can dispatch", func() bool {
@@ -265,9 +265,9 @@ func TestNonPersistentTopicRetriesWithCopies(t *testing.T) {
 
 func TestPatternFollowsTopics(t *testing.T) {
 	t.Parallel()
-	s := isolated(t, serviceOptions{set: looking})
+	s := isolated(t, serviceOptions{set: fastDiscovery})
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
-	s.Handle(s.reads(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
+	s.Handle(s.subscription(".*", settings.SubscribeOptions{Pattern: true}), servicetest.Always(nil))
 	s.Start()
 	s.b.CreatePartitioned(s.topic("parts"), 2)
 	s.b.CreateTopic(s.topic("plain"))
@@ -277,10 +277,10 @@ func TestPatternFollowsTopics(t *testing.T) {
 		servicetest.Expect(t, "runs", s.AwaitRuns(2), run, run)
 	}
 	s.b.Delete(s.topic("plain"))
-	s.logs("topic is gone", s.topic("plain"))
+	s.awaitLog("topic is gone", s.topic("plain"))
 	s.b.Admin(http.MethodDelete, "namespaces/"+s.namespace()+"/autoTopicCreation", nil, nil)
 	s.b.CreateSubscription(s.topic("partition-y"), "other")
-	s.logs("WARN", "skipped", s.topic("partition-y"))
+	s.awaitLog("WARN", "skipped", s.topic("partition-y"))
 	s.Stop()
 }
 
@@ -289,7 +289,7 @@ func TestReceiverBytesBoundsPrefetch(t *testing.T) {
 	const n, size = 200, 64 << 10
 	s := newService(t, serviceOptions{})
 	release := make(chan struct{})
-	host.Handle(s.reads("t", settings.SubscribeOptions{ReceiverBytes: 2 * size}, host.Window(1, size)), func(context.Context, *host.Message[[]byte]) error {
+	host.Handle(s.subscription("t", settings.SubscribeOptions{ReceiverBytes: 2 * size}, host.Window(1, size)), func(context.Context, *host.Message[[]byte]) error {
 		<-release
 		return nil
 	})
@@ -300,7 +300,7 @@ func TestReceiverBytesBoundsPrefetch(t *testing.T) {
 		return len(c) == 1 && c[0].Permits <= 0 && c[0].Unacked > 0 && c[0].Unacked < n/4
 	})
 	close(release)
-	s.left(0)
+	s.awaitBacklog(0)
 	s.stop(0)
 }
 
@@ -308,12 +308,12 @@ func TestUnansweredAckIsSentAgain(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(5 * time.Second) }})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	p.Drop(proxy.ToServer, proxy.Ack, 1)
 	s.put("t", texts("x")...)
-	s.handled(1, "x")
-	s.left(0)
+	s.expectRuns(1, "x")
+	s.awaitBacklog(0)
 	s.stop(0)
 }
 
@@ -322,7 +322,7 @@ func TestInterruptedSeekMayHaveMoved(t *testing.T) {
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL()})
 	s.b.CreatePartitioned(s.topic("t"), 2)
-	orders := s.reads("t", settings.SubscribeOptions{})
+	orders := s.subscription("t", settings.SubscribeOptions{})
 	s.Handle(orders, servicetest.Always(nil))
 	s.Start()
 	p.CutAt(proxy.ToServer, proxy.Seek, 2, proxy.Before)
@@ -331,6 +331,6 @@ func TestInterruptedSeekMayHaveMoved(t *testing.T) {
 		t.Errorf("got %v, want MaybeMoved", err)
 	}
 	s.put("t", texts("x", "x")...)
-	s.handled(1, "x", 1, "x")
+	s.expectRuns(1, "x", 1, "x")
 	s.Stop()
 }

@@ -27,20 +27,20 @@ import (
 
 func TestAttemptLimitDeadLettersTheWholeMessage(t *testing.T) {
 	t.Parallel()
-	types(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
 		const payload = "payload \x00\xff"
 		s := newService(t, serviceOptions{})
-		s.Handle(s.reads("t", o), servicetest.Always(host.Retry(nil)), s.dead(host.MaxAttempts(3))...)
+		s.Handle(s.subscription("t", o), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(3))...)
 		s.Start()
 		event := time.UnixMilli(1_700_000_000_123)
 		own := map[string]string{"Tenant": "a", "grüße": "☕", "empty": "", core.CountHeader: "5"}
 		id := s.put("t", &lib.ProducerMessage{Payload: []byte(payload), Key: "k", OrderingKey: "o", EventTime: event, Properties: maps.Clone(own)})[0]
-		s.handled(1, payload, 2, payload, 3, payload)
+		s.expectRuns(1, payload, 2, payload, 3, payload)
 		origin := map[string]string{"REAL_TOPIC": "elsewhere", "ORIGIN_MESSAGE_ID": "1:2:3"}
 		s.put("t", &lib.ProducerMessage{Payload: []byte("y"), Properties: maps.Clone(origin)})
-		s.handled(1, "y", 2, "y", 3, "y")
+		s.expectRuns(1, "y", 2, "y", 3, "y")
 		s.stop(0)
-		s.codes(map[string]int{"L-CAP-DL": 2})
+		s.expectCodes(map[string]int{"L-CAP-DL": 2})
 
 		letters := s.letters(2)
 		l := letters[0]
@@ -72,11 +72,11 @@ func TestDeadLetterIsStoredBeforeTheAck(t *testing.T) {
 	b := broker.Broker(t)
 	p := proxy.Start(t, b.Address())
 	s := newService(t, serviceOptions{url: p.URL()})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(host.Retry(nil)), s.dead(host.MaxAttempts(1))...)
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	p.Record(proxy.SendReceipt, proxy.Ack)
 	s.put("t", texts("x")...)
-	s.handled(1, "x")
+	s.expectRuns(1, "x")
 	s.stop(0)
 	want := []tcpproxy.Packet{{Direction: proxy.ToClient, Kind: proxy.SendReceipt}, {Direction: proxy.ToServer, Kind: proxy.Ack}}
 	if got := p.Recorded(); !slices.Equal(got, want) {
@@ -88,11 +88,11 @@ func TestAckTimeoutsCountAsAttempts(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
 	o := settings.SubscribeOptions{AckTimeout: core.Duration(time.Second)}
-	s.Handle(s.reads("t", o), servicetest.Always(host.Leave()), s.dead(host.MaxAttempts(2))...)
+	s.Handle(s.subscription("t", o), servicetest.Always(host.Leave()), s.withDeadLetter(host.MaxAttempts(2))...)
 	s.Start()
 	s.put("t", texts("x")...)
-	kept(t, s.b, s.topic("q"), "reader", 1)
-	s.left(0)
+	readTopic(t, s.b, s.topic("q"), "reader", 1)
+	s.awaitBacklog(0)
 	endAll(s)
 	if runs := s.Runs(); len(runs) > 2 {
 		t.Errorf("got runs %q, want at most 2", runs)
@@ -104,7 +104,7 @@ func TestDeadLetterEncodesBinaryAndRepeatedHeaders(t *testing.T) {
 	s := newService(t, serviceOptions{})
 	m := memtest.Start(t)
 	from := s.Endpoint("mem", host.Plugin{Name: "memory", Path: m.Path}, m.Settings)
-	s.Handle(from.Subscription("jobs"), servicetest.Always(host.Retry(nil)), s.dead(host.MaxAttempts(1))...)
+	s.Handle(from.Subscription("jobs"), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	for _, headers := range [][]string{{"x-bin", "\x00\xff"}, {"a", "1", "a", "2"}} {
 		m.Publish("jobs", memory.Message{Payload: []byte("x"), Headers: servicetest.Headers(append(headers, "b", "3")...)})
@@ -116,12 +116,12 @@ func TestDeadLetterEncodesBinaryAndRepeatedHeaders(t *testing.T) {
 		if l.properties["x-longshore-headers"] != want || l.properties["b"] != "3" {
 			t.Errorf("dead letter %d has %q, want headers %s", i, l.properties, want)
 		}
-		// From another endpoint it has the count that every source's has.
+		// A dead letter from another endpoint keeps its retry count header, unlike one from Pulsar itself.
 		if n := l.properties["x-ruststream-retry-count"]; n != "1" {
-			t.Errorf("dead letter %d counts %q", i, n)
+			t.Errorf("dead letter %d has retry count %q, want 1", i, n)
 		}
 	}
-	s.codes(map[string]int{"L-CAP-DL": 2})
+	s.expectCodes(map[string]int{"L-CAP-DL": 2})
 }
 
 func TestDeadLetterTopicsGetASubscription(t *testing.T) {
@@ -147,7 +147,7 @@ func TestDeadLetterTopicsGetASubscription(t *testing.T) {
 				t.Fatal(r.Status, r.Fault)
 			}
 		}
-		kept(t, b, dead, "longshore-dead-letters", 6)
+		readTopic(t, b, dead, "longshore-dead-letters", 6)
 	}
 }
 
@@ -156,14 +156,14 @@ func TestReplicasWithOneNameShareADeadLetterTopic(t *testing.T) {
 	t.Parallel()
 	hosts := []*service{newService(t, serviceOptions{}), newService(t, serviceOptions{})}
 	for _, s := range hosts {
-		s.Handle(s.reads("t", settings.SubscribeOptions{ConsumerName: "replica"}), servicetest.Always(host.Retry(nil)), s.dead(host.MaxAttempts(1))...)
+		s.Handle(s.subscription("t", settings.SubscribeOptions{ConsumerName: "replica"}), servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.MaxAttempts(1))...)
 		s.Start()
 	}
 	s, sent := hosts[0], 0
 	s.Eventually("both hosts have handled a message", func() bool {
 		s.put("t", numbered(10)...)
 		sent += 10
-		s.left(0)
+		s.awaitBacklog(0)
 		return len(hosts[0].Runs()) > 0 && len(hosts[1].Runs()) > 0
 	})
 	s.letters(sent)

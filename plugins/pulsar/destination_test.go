@@ -26,7 +26,7 @@ func TestFindDestinationExplainsEachProblemAndCreatesNothing(t *testing.T) {
 	s.enforceSchema("enforced")
 	s.b.Admin(http.MethodPost, "namespaces/"+retaining.namespace()+"/retention", map[string]int{"retentionTimeInMinutes": 60, "retentionSizeInMB": -1}, nil)
 	s.b.CreateTopic(retaining.topic("unread"))
-	// A broker that creates partitioned topics does so on a mere question about their partitions.
+	// With this policy, merely asking for a topic's partitions would create the topic.
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation",
 		map[string]any{"allowAutoTopicCreation": true, "topicType": "partitioned", "defaultNumPartitions": 2}, nil)
 	topics := func() (names []string) {
@@ -96,7 +96,7 @@ func TestFindSourceReportsATopicThatTheBrokerWouldNotCreate(t *testing.T) {
 	for _, missing := range []string{strict.topic("typo"), "public/missing/typo"} {
 		err := find(creating.topic("new"), missing)
 		if f, ok := errors.AsType[*core.Fault](err); !ok || f.Code != core.FaultNotFound || !strings.Contains(f.Message, "typo") {
-			t.Errorf("got %v for %s, want that it does not exist", err, missing)
+			t.Errorf("got %v for %s, want FaultNotFound", err, missing)
 		}
 	}
 }

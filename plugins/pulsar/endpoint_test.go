@@ -38,17 +38,17 @@ func TestDescribe(t *testing.T) {
 	}
 }
 
-// All that is wrong with settings is said at once, by field, before any I/O.
+// Configure reports all invalid settings at once, by field, before any I/O.
 func TestConfigureRefuses(t *testing.T) {
 	const url = `"url":"pulsar://broker"`
 	for _, tt := range []struct {
 		name, json string
-		want       []string // path: what message and fix speak of, by semicolons
+		want       []string // "path: word; word", where the message or the fix must contain each word
 	}{
 		{"nothing", `{}`, []string{"url: pulsar://; missing"}},
 		{"no scheme", `{"url":"broker:6650"}`, []string{"url: broker:6650; pulsar://"}},
 		{"another scheme", `{"url":"amqp://broker"}`, []string{"url: amqp; pulsar+ssl"}},
-		{"the administration", `{"url":"http://broker:8080"}`, []string{"url: http; binary protocol; pulsar://"}},
+		{"an admin URL", `{"url":"http://broker:8080"}`, []string{"url: http; binary protocol; pulsar://"}},
 		{"no host", `{"url":"pulsar://"}`, []string{"url: host is missing; pulsar://host:6650"}},
 		{"no second host", `{"url":"pulsar://a,,b"}`, []string{"url: host is missing"}},
 		{"a bad port", `{"url":"pulsar://broker:web"}`, []string{"url: web; 65535"}},
@@ -71,11 +71,11 @@ func TestConfigureRefuses(t *testing.T) {
 			[]string{"operation_timeout: at most 10m", "operation_retries: at least 1", "operation_retry_delay: at least 10ms", "discovery_interval: at least 1s"}},
 		{"a large message", `{` + url + `,"max_message_size":67108865}`, []string{"max_message_size: at most 67108864"}},
 		{"compression", `{` + url + `,"compression":"gzip"}`, []string{"compression: gzip; none; lz4; zlib; zstd"}},
-		{"batches that are off", `{` + url + `,"batch_delay":"1ms","batch_messages":10}`, []string{"batch_delay: batching: true", "batch_messages: batching: true"}},
-		{"TLS without TLS", `{` + url + `,"tls_ca":"a","tls_cert":"b","tls_key":"c","tls_verify_hostname":false}`,
+		{"batch settings without batching", `{` + url + `,"batch_delay":"1ms","batch_messages":10}`, []string{"batch_delay: batching: true", "batch_messages: batching: true"}},
+		{"TLS settings with a plain URL", `{` + url + `,"tls_ca":"a","tls_cert":"b","tls_key":"c","tls_verify_hostname":false}`,
 			[]string{"tls_ca: pulsar+ssl", "tls_cert: pulsar+ssl", "tls_key: pulsar+ssl", "tls_verify_hostname: pulsar+ssl"}},
-		{"half a certificate", `{"url":"pulsar+ssl://broker","tls_cert":"b"}`, []string{"tls_key: tls_cert"}},
-		{"the other half", `{"url":"pulsar+ssl://broker","tls_key":"b"}`, []string{"tls_cert: tls_key"}},
+		{"certificate without a key", `{"url":"pulsar+ssl://broker","tls_cert":"b"}`, []string{"tls_key: tls_cert"}},
+		{"key without a certificate", `{"url":"pulsar+ssl://broker","tls_key":"b"}`, []string{"tls_cert: tls_key"}},
 		{"unsupported", `{` + url + `,"encryption":{},"schema":"avro"}`, []string{"encryption: not supported", "schema: publish option"}},
 		{"chunked batches", `{` + url + `,"chunking":true,"batching":true}`, []string{"chunking: batching"}},
 		{"no password", `{` + url + `,"username":"ann"}`, []string{"password: username"}},
@@ -105,7 +105,6 @@ func TestConfigureRefuses(t *testing.T) {
 	}
 }
 
-// No message about settings shows a secret.
 func TestConfigureHidesSecrets(t *testing.T) {
 	for _, s := range []string{
 		`"url":"pulsar://ann:hunter2@broker"`, `"url":"pulsar://hunter2@broker"`, `"url":"ann:hunter2@broker"`, `"url":"http://hunter2@broker"`,
@@ -124,7 +123,7 @@ func TestConfigureHidesSecrets(t *testing.T) {
 	}
 }
 
-func TestConfigureTakes(t *testing.T) {
+func TestConfigureAcceptsValidSettings(t *testing.T) {
 	for _, s := range []string{
 		`"url":"pulsar://broker"`, `"url":"PULSAR://broker:6650/"`, `"url":"pulsar+ssl://broker.example"`, `"url":"pulsar://[::1]"`,
 		`"url":"pulsar://a:6650,b,[::1]:6651"`, `"url":"pulsar://broker","token":"a.b.c \r\n"`, `"url":"pulsar://broker","token_file":"/nowhere/yet"`,

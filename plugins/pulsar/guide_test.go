@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// The texts of the guide's last table are those that people see.
-func TestGuideKnowsTheTexts(t *testing.T) {
+// The messages quoted in the guide's troubleshooting table must exist in the source code.
+func TestTroubleshootingTableQuotesRealMessages(t *testing.T) {
 	servicetest.CheckTroubleshooting(t, "../../docs/reference/transports/pulsar.md", nil, ".", "../internal/fault", "../../core", "../../host")
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// broker is one for all tests of the package; each has topics of its own.
+// broker is shared by all tests of the package. Each test uses its own topics.
 var broker pulsarbroker.Shared
 
 func TestMain(m *testing.M) {
@@ -25,18 +25,18 @@ func TestMain(m *testing.M) {
 	broker.Main(m)
 }
 
-// nowhere are settings of an endpoint that is not connected.
-func nowhere() settings.Settings {
+// offlineSettings returns settings for an endpoint that never connects.
+func offlineSettings() settings.Settings {
 	return settings.Settings{URL: "pulsar://127.0.0.1:1", DefaultSubscription: "shop"}
 }
 
-// configure configures an endpoint that logs nowhere.
+// configure configures an endpoint without a log.
 func configure(t testing.TB, set settings.Settings) pluginapi.Endpoint {
 	t.Helper()
 	return servicetest.Configure(t, pulsar.New(), set, nil, nil)
 }
 
-// registration is one with options.
+// registration returns a registration with the given options.
 func registration(t testing.TB, name string, o settings.SubscribeOptions) pluginapi.Registration {
 	t.Helper()
 	options, err := pluginapi.EncodeOptions(o)
@@ -46,7 +46,7 @@ func registration(t testing.TB, name string, o settings.SubscribeOptions) plugin
 	return pluginapi.Registration{Name: name, Options: options}
 }
 
-// usage is that of a service with these subscriptions.
+// usage returns the Usage of a service with these subscriptions, and assigns their IDs.
 func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 	for i := range rs {
 		rs[i].ID = uint32(i)
@@ -54,9 +54,9 @@ func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 	return pluginapi.Usage{Registrations: rs}
 }
 
-// finds says what is wrong with findings that should be one which names all
-// words.
-func finds(got []pluginapi.Finding, warning bool, words string) string {
+// checkFinding returns "" if got is a single finding that has a fix and contains all the words, which are
+// separated by "; ". Otherwise it describes the mismatch.
+func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
 	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
 		return fmt.Sprintf("got %+v", got)
 	}

@@ -31,24 +31,24 @@ func TestBacklogAddsUpThePartitionsWithoutDelayedMessages(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{set: withAdmin(broker.Broker(t))})
 	s.b.CreatePartitioned(s.topic("t"), 2)
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(host.RetryAfter(time.Hour, nil)))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(host.RetryAfter(time.Hour, nil)))
 	s.Start()
 	s.put("t", &lib.ProducerMessage{Payload: []byte("delayed"), DeliverAfter: time.Hour})
 	s.put("t", numbered(6)...)
 	s.Eventually("the backlog is 6", func() bool { return s.backlog() != nil && *s.backlog() == 6 })
 	s.Eventually("the retries count as unacked", func() bool { return s.Health().Endpoints[0].Subscriptions[0].BacklogUnacked == 6 })
-	s.Eventually("the delayed message is counted apart", func() bool { return s.Health().Endpoints[0].Subscriptions[0].QueuedDelayed == 1 })
+	s.Eventually("the delayed message is counted separately", func() bool { return s.Health().Endpoints[0].Subscriptions[0].QueuedDelayed == 1 })
 	endAll(s)
 }
 
-// The endpoint has no permission at the second broker, which stands in for a restricted admin API.
+// admin_url points to the secured broker, which denies access. Messages must still be handled.
 func testBacklogWithoutPermission(t *testing.T, b *pulsarbroker.Broker) {
 	s := newService(t, serviceOptions{set: withAdmin(b)})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
-	s.logs("backlog is unknown", "HTTP 401")
+	s.awaitLog("backlog is unknown", "HTTP 401")
 	s.put("t", texts("x")...)
-	s.handled(1, "x")
+	s.expectRuns(1, "x")
 	if got := s.backlog(); got != nil || !s.Ready() {
 		t.Errorf("got backlog %v and ready = %v, want a ready service without a backlog", got, s.Ready())
 	}
@@ -101,18 +101,18 @@ func TestMessagesWaitForATopicThatEnforcesASchema(t *testing.T) {
 			t.Parallel()
 			s := isolated(t, serviceOptions{})
 			s.enforceSchema("q")
-			source := s.reads("t", settings.SubscribeOptions{})
+			source := s.subscription("t", settings.SubscribeOptions{})
 			if forwards {
 				s.Handle(source, servicetest.Always(nil), host.Forward(s.in.To(s.topic("q"))))
 			} else {
-				s.Handle(source, servicetest.Always(host.Retry(nil)), s.dead(host.LocalRetries(), host.MaxAttempts(1))...)
+				s.Handle(source, servicetest.Always(host.Retry(nil)), s.withDeadLetter(host.LocalRetries(), host.MaxAttempts(1))...)
 			}
 			s.Start()
 			s.put("t", texts("x")...)
 			s.AwaitFailing(s.topic("q"), "set the publish option schema")
-			s.left(1)
+			s.awaitBacklog(1)
 			s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/schemaValidationEnforced", false, nil)
-			s.left(0)
+			s.awaitBacklog(0)
 			if got := s.letters(1); got[0].payload != "x" {
 				t.Errorf("got %+v", got)
 			}
@@ -121,7 +121,7 @@ func TestMessagesWaitForATopicThatEnforcesASchema(t *testing.T) {
 	}
 }
 
-// enforceSchema creates a topic with a subscription that refuses producers without its schema.
+// enforceSchema creates a topic with a subscription and a schema, and makes it refuse producers without one.
 func (s *service) enforceSchema(short string) {
 	const record = `{"type":"record","name":"Order","fields":[{"name":"id","type":"int"}]}`
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/schemaValidationEnforced", true, nil)

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// What a subscription can do depends on its type and on an ack timeout.
+// A subscription's capabilities depend on its type and its ack timeout.
 func TestInspectProfiles(t *testing.T) {
 	const timeout = 10 * time.Second
 	counting := core.Capabilities{
@@ -54,7 +54,7 @@ func TestInspectProfiles(t *testing.T) {
 		}()},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := configure(t, nowhere()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations[0]
+			got := configure(t, offlineSettings()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations[0]
 			if diff := cmp.Diff([]core.Capabilities{tt.want}, got.Profiles); diff != "" || len(got.Shares) > 0 || slices.ContainsFunc(got.Findings, func(f pluginapi.Finding) bool { return !f.Risk }) {
 				t.Errorf("%s %+v", diff, got)
 			}
@@ -74,10 +74,10 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	for _, tt := range []struct {
 		name, reg string
 		o         settings.SubscribeOptions
-		words     string // of the finding
+		words     string // expected in the finding
 	}{
 		{"no name", "", settings.SubscribeOptions{}, "name; empty; letters"},
-		{"a pattern that is not said to be one", "orders-.*", settings.SubscribeOptions{}, "name; orders-.*; pattern: true"},
+		{"a pattern without the pattern option", "orders-.*", settings.SubscribeOptions{}, "name; orders-.*; pattern: true"},
 		{"non-persistent", "non-persistent://public/default/jobs", settings.SubscribeOptions{InitialPosition: "earliest"}, "initial_position; non-persistent"},
 		{"mixed persistence", "non-persistent://a/b/c", settings.SubscribeOptions{Topics: []string{"d"}}, "topics; non-persistent"},
 		{"another kind", "mqtt://public/default/jobs", settings.SubscribeOptions{}, "name; mqtt; persistent://"},
@@ -86,9 +86,9 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"a wildcard", "jobs-*", settings.SubscribeOptions{}, "name; jobs-*; '*'; letters"},
 		{"a long name", strings.Repeat("n", 1025), settings.SubscribeOptions{}, "name; 1025 bytes; 1024"},
 		{"a bad partition", "jobs-partition-x", settings.SubscribeOptions{}, "name; jobs-partition-x; partition; another name"},
-		{"a bad topic beside", "jobs", settings.SubscribeOptions{Topics: []string{"mails", "a b"}}, "topics[1]; a b; letters"},
+		{"a bad additional topic", "jobs", settings.SubscribeOptions{Topics: []string{"mails", "a b"}}, "topics[1]; a b; letters"},
 		{"a topic twice", "jobs", settings.SubscribeOptions{Topics: []string{"persistent://public/default/jobs"}}, "topics[0]; public/default/jobs; once"},
-		{"a partition of it", "jobs", settings.SubscribeOptions{Topics: []string{"jobs-partition-1"}}, "topics[0]; jobs-partition-1; once"},
+		{"a partition of the same topic", "jobs", settings.SubscribeOptions{Topics: []string{"jobs-partition-1"}}, "topics[0]; jobs-partition-1; once"},
 		{"a bad pattern", "public/default/jobs-(", pattern, "name; jobs-(; RE2"},
 		{"a pattern of namespaces", "public/.*/jobs", pattern, "name; public/.*/jobs; namespace; letters"},
 		{"a non-persistent pattern", "non-persistent://public/default/.*", pattern, "name; non-persistent"},
@@ -103,8 +103,8 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		{"a bad consumer", "jobs", settings.SubscribeOptions{ConsumerName: "a\x00"}, "consumer_name; control; text"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := configure(t, nowhere()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
-			if wrong := finds(got[0].Findings, false, tt.words); wrong != "" || len(got[0].Profiles) > 0 {
+			got := configure(t, offlineSettings()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
+			if wrong := checkFinding(got[0].Findings, false, tt.words); wrong != "" || len(got[0].Profiles) > 0 {
 				t.Error(wrong)
 			}
 		})
@@ -117,16 +117,16 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		`{"schema":"json"}`:        "schema; publish option",
 		`{"subscription_type":""}`: "subscription_type; not known",
 	} {
-		got := configure(t, nowhere()).Inspect(usage(pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(options))})).Registrations
-		if wrong := finds(got[0].Findings, false, words); wrong != "" {
+		got := configure(t, offlineSettings()).Inspect(usage(pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(options))})).Registrations
+		if wrong := checkFinding(got[0].Findings, false, words); wrong != "" {
 			t.Errorf("%s: %s", options, wrong)
 		}
 	}
 }
 
-// A bare topic needs a subscription, of its own or the endpoint's.
+// A subscription name is required, either in the options or as the endpoint's default_subscription.
 func TestInspectNeedsSubscription(t *testing.T) {
-	without := nowhere()
+	without := offlineSettings()
 	without.DefaultSubscription = ""
 	for _, tt := range []struct {
 		set   settings.Settings
@@ -135,17 +135,17 @@ func TestInspectNeedsSubscription(t *testing.T) {
 	}{
 		{without, settings.SubscribeOptions{}, "subscription; jobs; default_subscription; option subscription"},
 		{without, settings.SubscribeOptions{Subscription: "shop"}, ""},
-		{nowhere(), settings.SubscribeOptions{}, ""},
+		{offlineSettings(), settings.SubscribeOptions{}, ""},
 	} {
 		got := configure(t, tt.set).Inspect(usage(registration(t, "jobs", tt.o))).Registrations[0].Findings
-		if wrong := finds(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
+		if wrong := checkFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
 			t.Errorf("%+v: %+v", tt.o, got)
 		}
 	}
 }
 
-// What a registration declares, and of what type it is, fit together.
-func TestInspectDeclarations(t *testing.T) {
+// The retry rules must suit the subscription type.
+func TestInspectChecksRetryRules(t *testing.T) {
 	timed := settings.SubscribeOptions{AckTimeout: core.Duration(10 * time.Second)}
 	of := func(kind string) settings.SubscribeOptions { return settings.SubscribeOptions{Type: kind} }
 	both := pluginapi.Registration{Attempts: 3, DeadLetter: "q"}
@@ -153,7 +153,7 @@ func TestInspectDeclarations(t *testing.T) {
 		name  string
 		o     settings.SubscribeOptions
 		g     pluginapi.Registration
-		words string // of the finding, "" = none
+		words string // expected in the finding, "" = no finding
 	}{
 		{"nothing", of("shared"), pluginapi.Registration{}, ""},
 		{"both", of("shared"), both, ""},
@@ -172,29 +172,29 @@ func TestInspectDeclarations(t *testing.T) {
 		{"backoff at the ack timeout", timed, pluginapi.Registration{Backoff: 10 * time.Second}, "shop; ack_timeout; Backoff; 10s"},
 		{"backoff at the ack timeout, longer", timed, pluginapi.Registration{Backoff: time.Minute, Attempts: 3, DeadLetter: "q"}, "shop; ack_timeout; Backoff; 1m0s; 10s"},
 		{"backoff at the ack timeout, just below", timed, pluginapi.Registration{Backoff: 10*time.Second - 1}, ""},
-		{"a time as the cap", of("shared"), pluginapi.Registration{Elapsed: time.Hour, DeadLetter: "q"}, ""},
-		{"both caps", of("shared"), pluginapi.Registration{Elapsed: time.Hour, Attempts: 3, DeadLetter: "q"}, ""},
-		{"a time without a dead letter", of("shared"), pluginapi.Registration{Elapsed: time.Hour}, "shop; jobs; DeadLetterTo"},
-		{"a time, exclusive", of("exclusive"), pluginapi.Registration{Elapsed: time.Hour, DeadLetter: "q"}, "type; exclusive; MaxElapsed; key_shared"},
+		{"a time limit", of("shared"), pluginapi.Registration{Elapsed: time.Hour, DeadLetter: "q"}, ""},
+		{"time and attempt limits", of("shared"), pluginapi.Registration{Elapsed: time.Hour, Attempts: 3, DeadLetter: "q"}, ""},
+		{"a time limit without a dead letter", of("shared"), pluginapi.Registration{Elapsed: time.Hour}, "shop; jobs; DeadLetterTo"},
+		{"a time limit, exclusive", of("exclusive"), pluginapi.Registration{Elapsed: time.Hour, DeadLetter: "q"}, "type; exclusive; MaxElapsed; key_shared"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			g := registration(t, "jobs", tt.o)
 			g.Attempts, g.DeadLetter, g.RetryTo, g.Backoff, g.Elapsed = tt.g.Attempts, tt.g.DeadLetter, tt.g.RetryTo, tt.g.Backoff, tt.g.Elapsed
-			got := configure(t, nowhere()).Inspect(usage(g)).Registrations[0].Findings
-			if wrong := finds(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
+			got := configure(t, offlineSettings()).Inspect(usage(g)).Registrations[0].Findings
+			if wrong := checkFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
 				t.Errorf("got %+v", got)
 			}
 		})
 	}
 }
 
-// A subscription has one type, and an exclusive one has one consumer.
+// Registrations that share a Pulsar subscription must have the same type, and that type cannot be exclusive.
 func TestInspectSameSubscription(t *testing.T) {
 	of := func(kind string) settings.SubscribeOptions { return settings.SubscribeOptions{Type: kind} }
 	for _, tt := range []struct {
 		name          string
 		first, second pluginapi.Registration
-		words         string // of the second one's finding, "" = none
+		words         string // expected in the second registration's finding, "" = no finding
 	}{
 		{"shared twice", registration(t, "a", of("shared")), registration(t, "a", of("shared")), ""},
 		{"failover twice", registration(t, "a", of("failover")), registration(t, "a", of("failover")), ""},
@@ -203,27 +203,27 @@ func TestInspectSameSubscription(t *testing.T) {
 		{"two topics", registration(t, "a", of("exclusive")), registration(t, "b", of("exclusive")), ""},
 		{"two subscriptions", registration(t, "a", of("exclusive")), registration(t, "a", settings.SubscribeOptions{Type: "shared", Subscription: "other"}), ""},
 		{"two partitions", registration(t, "a-partition-0", of("exclusive")), registration(t, "a-partition-1", of("exclusive")), ""},
-		{"a partition of it", registration(t, "a", of("exclusive")), registration(t, "a-partition-1", of("exclusive")), "type; exclusive"},
+		{"a partition of the same topic", registration(t, "a", of("exclusive")), registration(t, "a-partition-1", of("exclusive")), "type; exclusive"},
 		{"one in common", registration(t, "a", of("exclusive")), registration(t, "b", settings.SubscribeOptions{Type: "exclusive", Topics: []string{"a"}}), "type; exclusive"},
 		{"a pattern", registration(t, "a", of("shared")), registration(t, "public/default/[ab]", settings.SubscribeOptions{Type: "failover", Pattern: true}), "type; shared; failover"},
 		{"one pattern twice", registration(t, "public/default/.*", settings.SubscribeOptions{Pattern: true}),
 			registration(t, "public/default/.*", settings.SubscribeOptions{Pattern: true, Type: "exclusive"}), "type; shared; exclusive"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := configure(t, nowhere()).Inspect(usage(tt.first, tt.second)).Registrations
+			got := configure(t, offlineSettings()).Inspect(usage(tt.first, tt.second)).Registrations
 			if len(got[0].Findings) > 0 {
-				t.Errorf("the first: %+v", got[0].Findings)
+				t.Errorf("findings of the first registration: %+v", got[0].Findings)
 			}
-			if wrong := finds(got[1].Findings, false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(got[1].Findings) > 0 {
-				t.Errorf("the second: %+v", got[1].Findings)
+			if wrong := checkFinding(got[1].Findings, false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(got[1].Findings) > 0 {
+				t.Errorf("findings of the second registration: %+v", got[1].Findings)
 			}
 		})
 	}
 }
 
-// Consumers of one subscription share its messages.
+// Inspect reports which registrations compete for the messages of one Pulsar subscription.
 func TestInspectShares(t *testing.T) {
-	got := configure(t, nowhere()).Inspect(usage(
+	got := configure(t, offlineSettings()).Inspect(usage(
 		registration(t, "a", settings.SubscribeOptions{}), registration(t, "b", settings.SubscribeOptions{Topics: []string{"a"}}),
 		registration(t, "b", settings.SubscribeOptions{}), registration(t, "a", settings.SubscribeOptions{Subscription: "other"}),
 	)).Registrations
@@ -234,7 +234,7 @@ func TestInspectShares(t *testing.T) {
 	}
 }
 
-// Who gets what is published to a topic. A pattern matches whole names.
+// Inspect reports which subscriptions receive the messages published to a topic. Patterns match whole names.
 func TestInspectDestinations(t *testing.T) {
 	u := usage(
 		registration(t, "orders", settings.SubscribeOptions{}),                                                // 0
@@ -256,10 +256,10 @@ func TestInspectDestinations(t *testing.T) {
 		{"orders-dead", []uint32{1}, nil, true},
 		{"old-orders", nil, nil, true},
 		{"mails", []uint32{3}, []uint32{3}, true},
-		{"acme/eu/orders", []uint32{4}, []uint32{4}, false}, // the broker delays nothing there
+		{"acme/eu/orders", []uint32{4}, []uint32{4}, false}, // the broker ignores delays on a failover subscription
 	} {
 		u.Destinations = []pluginapi.Target{{Name: tt.name, Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}}}
-		got := configure(t, nowhere()).Inspect(u).Destinations[0]
+		got := configure(t, offlineSettings()).Inspect(u).Destinations[0]
 		if diff := cmp.Diff(tt.to, got.ReturnsTo); diff != "" || len(got.Findings) > 0 {
 			t.Errorf("%s: %s %+v", tt.name, diff, got.Findings)
 		}
@@ -297,19 +297,19 @@ func TestInspectRefusesDestinations(t *testing.T) {
 		{"a", `{"event_time":"1969-01-01T00:00:00Z"}`, "event_time; 1969; 1970"},
 	} {
 		for _, p := range []pluginapi.Purpose{pluginapi.PurposeApplication, pluginapi.PurposeRetry, pluginapi.PurposeDeadLetter} {
-			got := configure(t, nowhere()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
+			got := configure(t, offlineSettings()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 				{Name: tt.name, Purpose: p, Options: pluginapi.NewOptions([]byte(tt.options))},
 			}}).Destinations[0]
-			if wrong := finds(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
+			if wrong := checkFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
 				t.Errorf("%q %s for %v: %s, returns to %v", tt.name, tt.options, p, wrong, got.ReturnsTo)
 			}
 		}
 	}
 }
 
-// Where nothing sees to it that a dead letter is kept there is a warning.
-func TestInspectWarnsOfDeadLettersThatNobodyKeeps(t *testing.T) {
-	set := nowhere()
+// Without dead_letter_subscription, Inspect warns about a dead-letter topic that has no subscription.
+func TestInspectWarnsOfDeadLetterTopicWithoutSubscription(t *testing.T) {
+	set := offlineSettings()
 	set.DeadLetterSubscription = new("")
 	u := usage(registration(t, "orders", settings.SubscribeOptions{}), registration(t, "read", settings.SubscribeOptions{}),
 		registration(t, "public/default/matched", settings.SubscribeOptions{Pattern: true}))
@@ -318,15 +318,15 @@ func TestInspectWarnsOfDeadLettersThatNobodyKeeps(t *testing.T) {
 	} {
 		u.Destinations = []pluginapi.Target{{Name: name, Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}}}
 		got := configure(t, set).Inspect(u).Destinations[0].Findings
-		if wrong := finds(got, true, words); words == "" && len(got) > 0 || words != "" && wrong != "" {
+		if wrong := checkFinding(got, true, words); words == "" && len(got) > 0 || words != "" && wrong != "" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-// The last Inspect counts.
+// Each Inspect call forgets the registrations of the previous one.
 func TestInspectAgain(t *testing.T) {
-	e := configure(t, nowhere())
+	e := configure(t, offlineSettings())
 	u := usage(registration(t, "a", settings.SubscribeOptions{}), registration(t, "b", settings.SubscribeOptions{}))
 	u.Destinations = []pluginapi.Target{{Name: "a"}, {Name: "b"}}
 	first := e.Inspect(u)

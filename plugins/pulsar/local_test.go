@@ -17,15 +17,15 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// The broker does not count the deliveries of a failover subscription.
+// The broker does not count the deliveries of a failover subscription, so the host must count them.
 func TestLocalRetriesLimitAttemptsOnFailover(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(errors.New("no")),
-		s.dead(host.LocalRetries(), host.MaxAttempts(3))...)
+	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(errors.New("no")),
+		s.withDeadLetter(host.LocalRetries(), host.MaxAttempts(3))...)
 	s.Start()
 	s.put("t", texts("x")...)
-	s.handled(1, "x", 2, "x", 3, "x")
+	s.expectRuns(1, "x", 2, "x", 3, "x")
 	s.letters(1)
 	s.stop(0)
 }
@@ -34,7 +34,7 @@ func TestLocalBackoffThatReachesAckTimeoutNeedsJournal(t *testing.T) {
 	t.Parallel()
 	build := func(opts ...host.Option) *service {
 		s := newService(t, serviceOptions{host: opts})
-		s.Handle(s.reads("t", settings.SubscribeOptions{AckTimeout: core.Duration(time.Hour)}), servicetest.Always(errors.New("no")),
+		s.Handle(s.subscription("t", settings.SubscribeOptions{AckTimeout: core.Duration(time.Hour)}), servicetest.Always(errors.New("no")),
 			host.LocalRetries(), host.Backoff(host.Constant(time.Hour)))
 		return s
 	}
@@ -49,7 +49,7 @@ func TestLocalBackoffThatReachesAckTimeoutNeedsJournal(t *testing.T) {
 	s = build(host.WithJournal(j))
 	s.Start()
 	s.put("t", texts("x")...)
-	s.handled(1, "x")
-	s.stop(0) // the retry waits in the journal, acked
+	s.expectRuns(1, "x")
+	s.stop(0) // the message is acked, and its retry waits in the journal
 	servicetest.Expect(t, "warnings about the timeout", s.Log.Lines("level=WARN", "timeout"))
 }

@@ -33,21 +33,21 @@ const (
 	orderedMessages = 1600
 )
 
-// replicas share a topic with two partitions and a backlog. The first replica's handlers wait at a
-// gate, so it still has its prefetched messages when its keys move.
+// replicas is a set of services that share a topic with two partitions and a backlog. The first replica's
+// handlers block at a gate, so it still holds prefetched messages when its keys are reassigned.
 type replicas struct {
 	*service // the first replica
 	kind     string
 	rules    []host.Rule
 
-	open      func() // the gate
+	open      func() // opens the gate
 	gate      chan struct{}
-	waiting   atomic.Int64 // handlers at the gate
-	cancelled atomic.Int64 // of those, the ones that were reassigned
-	lapsed    atomic.Int64 // of those, the ones whose ownership was not confirmed in time, as on a busy machine
+	waiting   atomic.Int64 // handlers blocked at the gate
+	cancelled atomic.Int64 // blocked handlers that were cancelled with ErrReassigned
+	lapsed    atomic.Int64 // cancellations caused by a late ownership confirmation, as on a busy machine
 
 	mu   sync.Mutex
-	last map[string]int // by key
+	last map[string]int // the number of the last handled message, by key
 }
 
 func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas {
@@ -70,7 +70,7 @@ func startReplicas(t *testing.T, kind, url string, rules ...host.Rule) *replicas
 	return r
 }
 
-// add returns a replica that has not started. Any failed attempt would become a dead letter.
+// add returns a replica that has not started. It has MaxAttempts(1), so any failed attempt is dead-lettered.
 func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *service {
 	j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
 	if err != nil {
@@ -79,7 +79,7 @@ func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *se
 	s := newService(t, serviceOptions{url: url, host: []host.Option{host.WithJournal(j)}})
 	s.CloseAtExit(j)
 	rules := append([]host.Rule{host.Workers(orderedKeys), host.ByKey(), host.LocalRetries(), host.MaxAttempts(1)}, r.rules...)
-	host.Handle(s.reads("t", settings.SubscribeOptions{Type: r.kind, ConsumerName: name}), func(ctx context.Context, m *host.Message[[]byte]) error {
+	host.Handle(s.subscription("t", settings.SubscribeOptions{Type: r.kind, ConsumerName: name}), func(ctx context.Context, m *host.Message[[]byte]) error {
 		if gate != nil {
 			if err := r.wait(ctx); err != nil {
 				return err
@@ -89,7 +89,7 @@ func (r *replicas) add(t *testing.T, name, url string, gate <-chan struct{}) *se
 		defer r.mu.Unlock()
 		r.last[m.Header("partition-key")], _ = strconv.Atoi(string(m.Value))
 		return nil
-	}, s.dead(rules...)...)
+	}, s.withDeadLetter(rules...)...)
 	return s
 }
 
@@ -122,7 +122,7 @@ func (r *replicas) awaitEmpty(partitions ...int) {
 	}
 }
 
-// finish opens the gate, and checks each key once the replicas have shut down.
+// finish opens the gate, shuts down the replicas, and checks that each key's newest message was handled last.
 func (r *replicas) finish(running ...*service) {
 	r.open()
 	r.awaitEmpty(0, 1)
@@ -149,7 +149,7 @@ func TestFailoverCancelsTheHandlersOfAPartitionThatMoves(t *testing.T) {
 			t.Parallel()
 			r := startReplicas(t, settings.TypeFailover, "", rules...)
 			second := r.join()
-			r.awaitEmpty(1) // it goes to the second consumer by name
+			r.awaitEmpty(1) // Pulsar assigns partition 1 to the second consumer in name order
 			r.mu.Lock()
 			moved := int64(len(r.last))
 			r.mu.Unlock()
@@ -193,7 +193,7 @@ func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 	r := startReplicas(t, settings.TypeFailover, "", host.KeepOrder())
 	second := r.subscribe("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"})
 	r.Eventually("handlers are cancelled", func() bool { return r.cancelled.Load() > 0 })
-	// Pulsar 4.0 overlooks a consumer that leaves while it is announced, and then delivers to nobody.
+	// Wait for a message. If a consumer leaves while it is being made active, Pulsar 4.0 stops delivering.
 	if _, err := second.receive(waittest.Timeout); err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func TestDroppedMessagesReturnWhenAPartitionComesBack(t *testing.T) {
 
 func TestScaleInKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
-	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
 		r := startReplicas(t, o.Type, "", host.KeepOrder())
 		second := r.join()
 		r.Cancel()
@@ -223,7 +223,7 @@ func TestFailoverConsumerIsReplacedOnceIfItStartsAfterAGap(t *testing.T) {
 	}{
 		"no gap":          {},
 		"skipped message": {skipFirst: true, wantReplacements: 1},
-		"lasting gap":     {chunked: true, wantReplacements: 1}, // the message has its last chunk's position
+		"lasting gap":     {chunked: true, wantReplacements: 1}, // a chunked message has its last chunk's position, which looks like a gap
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -235,7 +235,7 @@ func TestFailoverConsumerIsReplacedOnceIfItStartsAfterAGap(t *testing.T) {
 			s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: tt.chunked, ChunkMaxMessageSize: 3}, "t", texts("first", "second")...)
 			o := settings.SubscribeOptions{Type: settings.TypeFailover, InitialPosition: settings.PositionEarliest, TrustChunks: true}
 			handled := make(chan string, 2)
-			s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
+			s.Handle(s.subscription("t", o), func(m *host.Message[[]byte]) error {
 				handled <- string(m.Value)
 				return nil
 			}, host.ByKeyFunc(func(core.Message) string { return "key" }), host.KeepOrder(), host.LocalRetries())
@@ -274,7 +274,7 @@ func failOverDuringPublishes(t *testing.T) {
 		t.Fatal(err)
 	}
 	var next, early atomic.Int64
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"}), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "b"}), func(m *host.Message[[]byte]) error {
 		n, err := strconv.ParseInt(string(m.Value), 10, 64)
 		if n > next.Load() {
 			early.Add(1)
@@ -314,7 +314,7 @@ func failOverDuringPublishes(t *testing.T) {
 
 func TestUnloadKeepsKeyOrder(t *testing.T) {
 	t.Parallel()
-	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
 		r := startReplicas(t, o.Type, "", host.KeepOrder())
 		second := r.join()
 		r.b.Unload(r.topic("t"))
@@ -325,10 +325,10 @@ func TestUnloadKeepsKeyOrder(t *testing.T) {
 	})
 }
 
-// Like a frozen replica, the first one does not hear that the broker has dropped it.
+// The proxy stalls, so the first replica never learns that the broker has dropped it, as if it were frozen.
 func TestSilentReplicaStopsHandlingKeysThatMayHaveMoved(t *testing.T) {
 	t.Parallel()
-	types(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, sharedByKey, func(t *testing.T, o settings.SubscribeOptions) {
 		p := proxy.Start(t, broker.Broker(t).Address())
 		r := startReplicas(t, o.Type, p.URL(), host.KeepOrder())
 		p.Stall(proxy.ToServer, proxy.ToClient)
@@ -342,34 +342,34 @@ func TestSilentReplicaStopsHandlingKeysThatMayHaveMoved(t *testing.T) {
 	})
 }
 
-// The library would wait a whole operation_timeout for the answer before it reconnects.
+// On its own, the library would wait a whole operation_timeout for the ack's confirmation before reconnecting.
 func TestUnloadDoesNotWaitForAnIgnoredAck(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.OperationTimeout = core.Duration(10 * time.Minute) }})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 	s.Start()
 	p.Record(proxy.Ack)
 	p.Drop(proxy.ToServer, proxy.Ack, 1)
 	s.put("t", texts("before")...)
-	s.handled(1, "before")
+	s.expectRuns(1, "before")
 	p.AwaitThat("the ack is dropped", func() bool { return len(p.Recorded()) > 0 })
 	s.b.Unload(s.topic("t"))
-	s.handled(1, "before")
+	s.expectRuns(1, "before")
 	s.stop(0)
 }
 
-// Pulsar 4.0 can overlook a consumer that joins while it makes an earlier one active.
+// Startup must subscribe only once. Pulsar 4.0 can ignore a consumer that joins while another is being activated.
 func TestFailoverStartsWithOneConsumerAtTheLatestMessage(t *testing.T) {
 	t.Parallel()
 	p := proxy.Start(t, broker.Broker(t).Address())
 	s := newService(t, serviceOptions{url: p.URL()})
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
-	s.b.CreateSubscription(s.topic("t"), "other") // keeps the old message
+	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
+	s.b.CreateSubscription(s.topic("t"), "other") // makes the broker retain the old message
 	s.put("t", texts("old")...)
 	s.Start()
 	s.put("t", texts("new")...)
-	s.handled(0, "new") // failover counts no attempts
+	s.expectRuns(0, "new") // the attempt is 0, because failover subscriptions do not count deliveries
 	if n := p.Count(proxy.ToServer, proxy.Subscribe); n != 1 {
 		t.Errorf("got %d consumers, want 1", n)
 	}
@@ -386,12 +386,12 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 		case kind == proxy.CloseConsumer && delivered.Load():
 			replaced.Store(true)
 		case kind == proxy.ActiveChange && !replaced.Load():
-			frame[len(frame)-1] = 0 // is_active
+			frame[len(frame)-1] = 0 // clear the is_active field
 		}
 	})
 	s := newService(t, serviceOptions{url: p.URL()})
 	var handled atomic.Int64
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), func(m *host.Message[[]byte]) error {
+	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), func(m *host.Message[[]byte]) error {
 		n, err := strconv.ParseInt(string(m.Value), 10, 64)
 		handled.CompareAndSwap(n, n+1) // counts only the messages that arrive in order
 		return err
@@ -400,7 +400,7 @@ func TestFailoverConsumerThatIsNeverMadeActiveIsReplaced(t *testing.T) {
 	s.put("t", numbered(10, "key")...)
 	s.Eventually("all messages are handled", func() bool { return handled.Load() == 10 })
 	if !replaced.Load() {
-		t.Error("the first consumer handled them")
+		t.Error("the first consumer handled the messages, want it replaced")
 	}
 	s.Cancel()
 	s.ExpectCleanExit()
@@ -411,16 +411,16 @@ func TestFailoverConsumerThatOnlyTheAdminAPICallsActiveIsReplaced(t *testing.T) 
 	b := broker.Broker(t)
 	p := proxy.StartChanging(t, b.Address(), func(kind int, frame []byte) {
 		if kind == proxy.ActiveChange {
-			frame[len(frame)-1] = 0 // is_active
+			frame[len(frame)-1] = 0 // clear the is_active field
 		}
 	})
 	p.Drop(proxy.ToClient, proxy.Message, 1)
 	s := newService(t, serviceOptions{url: p.URL(), set: func(set *settings.Settings) { set.AdminURL = settings.URL(b.WebURL()) }})
-	s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeFailover}), servicetest.Always(nil))
 	s.b.CreateSubscription(s.topic("t"), sub)
 	s.put("t", texts("stuck")...)
 	s.Start()
-	s.logs("Pulsar consumer is being recreated", "lists this consumer as active")
+	s.awaitLog("Pulsar consumer is being recreated", "lists this consumer as active")
 	s.b.AwaitBacklog(s.topic("t"), sub, 0)
 	s.Cancel()
 	s.ExpectCleanExit()

@@ -64,7 +64,7 @@ func TestMessagesSurviveCompressionAndBatching(t *testing.T) {
 				to(name, strings.Repeat("y", 200_000)),
 			}
 			receipts := confirm(t, connection(t, b, settings.Settings{Compression: compression, Batching: batching}, pluginapi.Usage{}), sent...)
-			for i, m := range kept(t, b, name, sub, len(sent)) {
+			for i, m := range readTopic(t, b, name, sub, len(sent)) {
 				got, want := decode(t, m), sent[i].Message
 				if !bytes.Equal(got.Message.Payload, want.Payload) || fmt.Sprint(got.Message.Headers) != fmt.Sprint(want.Headers) || !bytes.Equal(got.Position, receipts[i].Position) {
 					t.Errorf("%s, batching %v, message %d: got %.20q, %q at %q", compression, batching, i, got.Message.Payload, got.Message.Headers, got.Position)
@@ -81,13 +81,13 @@ func TestKeysAreRoutedLikeOtherClients(t *testing.T) {
 	hashings := []string{settings.HashingGo, settings.HashingJava, settings.HashingMurmur3}
 	for _, hashing := range hashings {
 		s.b.CreatePartitioned(s.topic(hashing), 3)
-		c := connection(t, s.b, settings.Settings{KeyHashing: strings.TrimPrefix(hashing, settings.HashingGo)}, pluginapi.Usage{}) // go is the default
+		c := connection(t, s.b, settings.Settings{KeyHashing: strings.TrimPrefix(hashing, settings.HashingGo)}, pluginapi.Usage{}) // leave key_hashing unset for "go", which is the default
 		for _, key := range keys {
 			o := settings.PublishOptions{Key: key}
 			if hashing != settings.HashingGo {
 				o.OrderingKey = "o"
 			}
-			confirm(t, c, with(t, to(s.topic(hashing), "x"), o))
+			confirm(t, c, withOptions(t, to(s.topic(hashing), "x"), o))
 		}
 	}
 	args := []string{s.b.URL(), s.topic("")}
@@ -98,7 +98,7 @@ func TestKeysAreRoutedLikeOtherClients(t *testing.T) {
 	pulsarbroker.RunJava(t, "testdata/Produce.java", args...)
 	for _, hashing := range hashings {
 		counts := map[[2]string]int{}
-		for _, m := range kept(t, s.b, s.topic(hashing), sub, 2*len(keys)) {
+		for _, m := range readTopic(t, s.b, s.topic(hashing), sub, 2*len(keys)) {
 			counts[[2]string{m.Key(), m.Topic()}]++
 		}
 		if len(counts) != len(keys) {
@@ -121,7 +121,7 @@ func TestPublishUnderEnforcedSchemas(t *testing.T) {
 		s.b.CreateTopic(name)
 		s.b.Admin(http.MethodPost, "schemas/"+name+"/schema", map[string]any{"type": strings.ToUpper(tt.kind), "schema": tt.definition, "properties": struct{}{}}, nil)
 		under := func(schema *settings.Schema) pluginapi.Outgoing {
-			return with(t, to(name, tt.payload), settings.PublishOptions{Schema: schema})
+			return withOptions(t, to(name, tt.payload), settings.PublishOptions{Schema: schema})
 		}
 		for _, r := range publish(t, c, under(nil), under(&settings.Schema{Type: "avro", Definition: strings.Replace(record, "int", "string", 1)})) {
 			if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultConflict || !r.Fault.Transient {
@@ -129,7 +129,7 @@ func TestPublishUnderEnforcedSchemas(t *testing.T) {
 			}
 		}
 		confirm(t, c, under(&settings.Schema{Type: tt.kind, Definition: tt.definition}), under(&settings.Schema{Type: tt.kind, File: tempFile(t, tt.definition)}))
-		for _, m := range kept(t, s.b, name, sub, 2) {
+		for _, m := range readTopic(t, s.b, name, sub, 2) {
 			if string(m.Payload()) != tt.payload || !bytes.Equal(m.SchemaVersion(), make([]byte, 8)) {
 				t.Errorf("%s: got %q under version %x, want version 0", tt.kind, m.Payload(), m.SchemaVersion())
 			}
@@ -170,7 +170,7 @@ func TestTimedOutMessageIsNotSentLater(t *testing.T) {
 		t.Fatalf("got status %v, %v; want an unknown receipt", r.Status, r.Fault)
 	}
 	confirm(t, c, to(name, "next"))
-	if got := kept(t, b, name, sub, 1)[0].Payload(); string(got) != "next" {
+	if got := readTopic(t, b, name, sub, 1)[0].Payload(); string(got) != "next" {
 		t.Errorf("got %q, want next", got)
 	}
 }
@@ -215,7 +215,7 @@ func TestMessageThatAPolicyForbidsIsBlamedOnceItIsSentAlone(t *testing.T) {
 	if r := publish(t, c, large, small)[1]; r.Fault != nil && !r.Fault.Transient {
 		t.Errorf("got %#v for the next message, which is not at fault", r.Fault)
 	}
-	waittest.Until(t, "the topic takes messages", func() bool { return publish(t, c, small)[0].Fault == nil })
+	waittest.Until(t, "the topic accepts messages", func() bool { return publish(t, c, small)[0].Fault == nil })
 }
 
 func TestMoreTopicsThanProducers(t *testing.T) {

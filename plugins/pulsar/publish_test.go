@@ -25,8 +25,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// connection returns an endpoint's connection to a broker, closed when the test
-// ends.
+// connection connects an endpoint to the broker, and closes it when the test ends.
 func connection(t *testing.T, b *pulsarbroker.Broker, set settings.Settings, u pluginapi.Usage) pluginapi.Conn {
 	t.Helper()
 	set.URL = cmp.Or(set.URL, settings.URL(b.URL()))
@@ -60,8 +59,8 @@ func publish(t *testing.T, c pluginapi.Conn, msgs ...pluginapi.Outgoing) []plugi
 
 var to = servicetest.Message
 
-// with gives a message options.
-func with(t *testing.T, m pluginapi.Outgoing, o settings.PublishOptions) pluginapi.Outgoing {
+// withOptions returns m with the given publish options.
+func withOptions(t *testing.T, m pluginapi.Outgoing, o settings.PublishOptions) pluginapi.Outgoing {
 	t.Helper()
 	var err error
 	if m.Options, err = pluginapi.EncodeOptions(o); err != nil {
@@ -70,8 +69,8 @@ func with(t *testing.T, m pluginapi.Outgoing, o settings.PublishOptions) plugina
 	return m
 }
 
-// kept returns the first n messages of a topic.
-func kept(t *testing.T, b *pulsarbroker.Broker, from, subscription string, n int) []client.Message {
+// readTopic subscribes to a topic from its start, and returns the first n messages.
+func readTopic(t *testing.T, b *pulsarbroker.Broker, from, subscription string, n int) []client.Message {
 	t.Helper()
 	c, err := client.NewClient(client.ClientOptions{URL: b.URL(), Logger: log.DefaultNopLogger(), MetricsRegisterer: prometheus.NewRegistry()})
 	if err != nil {
@@ -99,8 +98,7 @@ func kept(t *testing.T, b *pulsarbroker.Broker, from, subscription string, n int
 	return got
 }
 
-// What cannot be carried is refused before it is sent, with what is wrong, and what
-// comes behind it goes on its way.
+// An invalid message is refused with a reason before it is sent. The next message is unaffected.
 func TestPublishRefused(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
@@ -116,9 +114,9 @@ func TestPublishRefused(t *testing.T) {
 		{"binary header", "text", to("text", "x", "x-bin", "\x00\xff"), core.FaultInvalid, []string{"x-bin", "UTF-8"}},
 		{"repeated header", "twice", to("twice", "x", "X-Tenant", "a", "x-tenant", "b"), core.FaultInvalid, []string{"x-tenant", "twice"}},
 		{"no topic", "", to("a/b", "x"), core.FaultInvalid, []string{"a/b"}},
-		{"delay without storage", "", with(t, to("non-persistent://a/b/c", "x"), settings.PublishOptions{DeliverAfter: core.Duration(time.Second)}), core.FaultInvalid, []string{"deliver_after", "non-persistent"}},
-		{"sequence_id alone", "numbers", with(t, to("numbers", "x"), settings.PublishOptions{SequenceID: new(int64(1))}), core.FaultInvalid, []string{"sequence_id", "producer_name"}},
-		{"deliver_after too long", "late", with(t, to("late", "x"), settings.PublishOptions{DeliverAfter: core.Duration(400 * 24 * time.Hour)}), core.FaultInvalid, []string{"deliver_after"}},
+		{"delay without storage", "", withOptions(t, to("non-persistent://a/b/c", "x"), settings.PublishOptions{DeliverAfter: core.Duration(time.Second)}), core.FaultInvalid, []string{"deliver_after", "non-persistent"}},
+		{"sequence_id alone", "numbers", withOptions(t, to("numbers", "x"), settings.PublishOptions{SequenceID: new(int64(1))}), core.FaultInvalid, []string{"sequence_id", "producer_name"}},
+		{"deliver_after too long", "late", withOptions(t, to("late", "x"), settings.PublishOptions{DeliverAfter: core.Duration(400 * 24 * time.Hour)}), core.FaultInvalid, []string{"deliver_after"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			msgs := []pluginapi.Outgoing{tt.m}
@@ -140,17 +138,16 @@ func TestPublishRefused(t *testing.T) {
 				return
 			}
 			if got[1].Status != pluginapi.ReceiptConfirmed {
-				t.Fatalf("behind it: %v, %v", got[1].Status, got[1].Fault)
+				t.Fatalf("receipt of the next message: %v, %v", got[1].Status, got[1].Fault)
 			}
-			if m := kept(t, b, tt.topic, "reader", 1)[0]; string(m.Payload()) != "behind it" {
+			if m := readTopic(t, b, tt.topic, "reader", 1)[0]; string(m.Payload()) != "behind it" {
 				t.Errorf("the topic has %.20q", m.Payload())
 			}
 		})
 	}
 }
 
-// What the host delays does not come before its time, though the broker counts in
-// ticks.
+// A delayed message never arrives early, although the broker rounds delays to its timer tick.
 func TestPublishDelayed(t *testing.T) {
 	t.Parallel()
 	b, name := broker.Broker(t), rand.Text()
@@ -162,9 +159,9 @@ func TestPublishDelayed(t *testing.T) {
 	if r := publish(t, c, m)[0]; r.Status != pluginapi.ReceiptConfirmed {
 		t.Fatal(r.Status, r.Fault)
 	}
-	kept(t, b, name, "s", 1)
+	readTopic(t, b, name, "s", 1)
 	if took := time.Since(began); took < delay {
-		t.Errorf("it came after %v", took)
+		t.Errorf("the message arrived after %v, before its delay ended", took)
 	}
 }
 
@@ -178,7 +175,7 @@ func TestBrokerSizeLimitAppliesBelowMaxMessageSize(t *testing.T) {
 		t.Errorf("got status %v, %v; want a refusal that names the size", r.Status, r.Fault)
 	}
 	confirm(t, c, to(name, payload[:4<<20]))
-	if got := kept(t, b, name, sub, 1)[0].Payload(); string(got) != payload[:4<<20] {
+	if got := readTopic(t, b, name, sub, 1)[0].Payload(); string(got) != payload[:4<<20] {
 		t.Errorf("got %d wrong bytes", len(got))
 	}
 }

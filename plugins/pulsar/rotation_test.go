@@ -34,7 +34,7 @@ const (
 	deniedFrame    = "\x00\x00\x00\x24\x00\x00\x00\x20\x08\x0e\x72\x1c\x08\x00\x10\x03\x1a\x16Failed to authenticate"
 )
 
-// gate is a broker that does only the TLS and Pulsar handshakes.
+// gate is a fake broker that performs only the TLS and Pulsar handshakes.
 type gate struct {
 	url    settings.URL
 	policy atomic.Pointer[gatePolicy]
@@ -43,7 +43,7 @@ type gate struct {
 type gatePolicy struct {
 	server, clientCA certtest.Certificate
 	token            string
-	ctx              context.Context // closes its connections
+	ctx              context.Context // canceling it closes the connections that use this policy
 	cancel           context.CancelFunc
 }
 
@@ -89,7 +89,7 @@ func (p *gatePolicy) serve(raw net.Conn) {
 	io.Copy(io.Discard, c)
 }
 
-// watchLink returns a function that waits for a link that is down with reason, or up for "".
+// watchLink returns a function that waits until the link is down with the given reason, or up if reason is "".
 func watchLink(t *testing.T, c pluginapi.Conn) func(reason string) {
 	var state atomic.Pointer[pluginapi.LinkState]
 	c.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { state.Store(&s) })
@@ -141,7 +141,7 @@ func (r *rotation) must(err error) {
 	}
 }
 
-// failsUntil restarts the broker, expects an outage with reason, and a recovery after fix.
+// failsUntil restarts the broker and expects an outage with reason. It then calls fix and expects a recovery.
 func (r *rotation) failsUntil(reason string, fix func() error) {
 	r.Helper()
 	r.gate.restart(r.T, r.policy)
@@ -186,7 +186,7 @@ func TestCredentialsRotateWithoutARestart(t *testing.T) {
 			r.failsUntil("is empty", func() error { return os.WriteFile(r.set.TokenFile, []byte("token-1"), 0o600) })
 		},
 	} {
-		for _, verify := range []bool{true, false} { // the TLS files take different paths
+		for _, verify := range []bool{true, false} { // the TLS files are loaded by different code in each mode
 			t.Run(fmt.Sprint(name, ", tls_verify_hostname ", verify), func(t *testing.T) {
 				t.Parallel()
 				test(startRotation(t, func(s *settings.Settings) { s.TLSVerifyHostname = &verify }))

@@ -19,16 +19,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// What docs/reference/scaling.md says is shown here: three hosts, each with a plugin process
-// of its own, on one subscription.
+// These tests check the claims in docs/reference/scaling.md. Several hosts share one subscription, each
+// with its own plugin process.
 
-// handledBy is which of several hosts has handled what, in order.
-type handledBy struct {
+// runLog records, in order, which host handled each message.
+type runLog struct {
 	mu   sync.Mutex
-	runs []runBy
+	runs []hostRun
 }
 
-type runBy struct {
+type hostRun struct {
 	host    int
 	topic   string
 	key     string
@@ -36,31 +36,31 @@ type runBy struct {
 	attempt uint64
 }
 
-func (h *handledBy) add(by int, m *host.Message[[]byte]) {
+func (h *runLog) add(by int, m *host.Message[[]byte]) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.runs = append(h.runs, runBy{by, m.Name(), m.Header("partition-key"), string(m.Value), m.Attempt()})
+	h.runs = append(h.runs, hostRun{by, m.Name(), m.Header("partition-key"), string(m.Value), m.Attempt()})
 }
 
-func (h *handledBy) all() []runBy {
+func (h *runLog) all() []hostRun {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Clone(h.runs)
 }
 
-// crew starts n hosts on topic t of the test; says is what their handlers say.
-func crew(t *testing.T, n int, o settings.SubscribeOptions, says func(by int, m *host.Message[[]byte]) error, rules ...host.Rule) ([]*service, *handledBy) {
+// startHosts starts n hosts on the test's topic "t". Their handlers call handle, or ack if it is nil.
+func startHosts(t *testing.T, n int, o settings.SubscribeOptions, handle func(by int, m *host.Message[[]byte]) error, rules ...host.Rule) ([]*service, *runLog) {
 	t.Helper()
-	h := &handledBy{}
+	h := &runLog{}
 	var all []*service
 	for by := range n {
 		s := newService(t, serviceOptions{})
-		s.Handle(s.reads("t", o), func(m *host.Message[[]byte]) error {
+		s.Handle(s.subscription("t", o), func(m *host.Message[[]byte]) error {
 			h.add(by, m)
-			if says == nil {
+			if handle == nil {
 				return nil
 			}
-			return says(by, m)
+			return handle(by, m)
 		}, rules...)
 		s.Start()
 		all = append(all, s)
@@ -69,7 +69,7 @@ func crew(t *testing.T, n int, o settings.SubscribeOptions, says func(by int, m 
 	return all, h
 }
 
-// endAll ends hosts, whatever they have handled.
+// endAll shuts down the hosts, without checking their handler runs.
 func endAll(all ...*service) {
 	for _, s := range all {
 		s.Cancel()
@@ -77,15 +77,15 @@ func endAll(all ...*service) {
 	}
 }
 
-// await waits for n runs in all.
-func (h *handledBy) await(s *service, n int) []runBy {
+// await waits until the hosts have n runs in total, and returns all runs.
+func (h *runLog) await(s *service, n int) []hostRun {
 	s.t.Helper()
 	s.Eventually(fmt.Sprintf("%d runs", n), func() bool { return len(h.all()) >= n })
 	return h.all()
 }
 
-// by counts the runs of each host.
-func by(runs []runBy, hosts int) []int {
+// runsPerHost counts the runs of each host.
+func runsPerHost(runs []hostRun, hosts int) []int {
 	counts := make([]int, hosts)
 	for _, r := range runs {
 		counts[r.host]++
@@ -93,8 +93,8 @@ func by(runs []runBy, hosts int) []int {
 	return counts
 }
 
-// once reports a payload that was not handled exactly once.
-func once(t *testing.T, runs []runBy, n int) {
+// expectEachOnce checks that n distinct payloads were handled, each exactly once.
+func expectEachOnce(t *testing.T, runs []hostRun, n int) {
 	t.Helper()
 	seen := map[string]int{}
 	for _, r := range runs {
@@ -110,7 +110,7 @@ func once(t *testing.T, runs []runBy, n int) {
 	}
 }
 
-// numbered are n messages of keys, one key after the other.
+// numbered returns n messages with the payloads 0 to n-1. Keys are assigned round-robin.
 func numbered(n int, keys ...string) (ms []*lib.ProducerMessage) {
 	for i := range n {
 		m := &lib.ProducerMessage{Payload: []byte(strconv.Itoa(i))}
@@ -122,8 +122,8 @@ func numbered(n int, keys ...string) (ms []*lib.ProducerMessage) {
 	return ms
 }
 
-// Shared: each message goes to one host, and each host gets some. A message that
-// fails is counted over all hosts: three attempts, whoever makes them.
+// On a shared subscription, each message goes to one host and every host gets some. A failing message's
+// attempts are counted across hosts.
 func TestThreeHostsShareMessages(t *testing.T) {
 	t.Parallel()
 	const n = 90
@@ -133,30 +133,29 @@ func TestThreeHostsShareMessages(t *testing.T) {
 		}
 		return nil
 	}
-	all, h := crew(t, 3, settings.SubscribeOptions{}, failing, host.Workers(4))
+	all, h := startHosts(t, 3, settings.SubscribeOptions{}, failing, host.Workers(4))
 	all[0].put("t", numbered(n)...)
 	runs := h.await(all[0], n+2)
-	all[0].left(0)
+	all[0].awaitBacklog(0)
 	var attempts []uint64
-	runs = slices.DeleteFunc(runs, func(r runBy) bool {
+	runs = slices.DeleteFunc(runs, func(r hostRun) bool {
 		if r.payload == "7" {
 			attempts = append(attempts, r.attempt)
 		}
 		return r.payload == "7"
 	})
-	once(t, runs, n-1)
+	expectEachOnce(t, runs, n-1)
 	if !slices.Equal(attempts, []uint64{1, 2, 3}) {
-		t.Errorf("the one that fails had attempts %v", attempts)
+		t.Errorf("the failing message had attempts %v, want 1, 2 and 3", attempts)
 	}
-	for i, got := range by(runs, 3) {
+	for i, got := range runsPerHost(runs, 3) {
 		if got == 0 {
-			t.Errorf("host %d got nothing: %v", i, by(runs, 3))
+			t.Errorf("host %d got nothing: %v", i, runsPerHost(runs, 3))
 		}
 	}
 }
 
-// KeyShared: what has one key goes to one host, in order, while another host takes
-// other keys.
+// On a key_shared subscription, all messages of a key go to one host, in order. Keys are spread over the hosts.
 func TestThreeHostsKeepTheOrderOfKeys(t *testing.T) {
 	t.Parallel()
 	const n = 100
@@ -164,54 +163,54 @@ func TestThreeHostsKeepTheOrderOfKeys(t *testing.T) {
 	for i := range 20 {
 		keys = append(keys, fmt.Sprint("ship ", i))
 	}
-	all, h := crew(t, 3, settings.SubscribeOptions{Type: settings.TypeKeyShared}, nil, host.Workers(4), host.ByKey())
+	all, h := startHosts(t, 3, settings.SubscribeOptions{Type: settings.TypeKeyShared}, nil, host.Workers(4), host.ByKey())
 	all[0].put("t", numbered(n, keys...)...)
 	runs := h.await(all[0], n)
-	all[0].left(0)
-	once(t, runs, n)
+	all[0].awaitBacklog(0)
+	expectEachOnce(t, runs, n)
 	last, at := map[string]int{}, map[string]int{}
 	for _, r := range runs {
 		number, _ := strconv.Atoi(r.payload)
 		if was, ok := last[r.key]; ok && number < was {
-			t.Errorf("key %s: %d behind %d", r.key, number, was)
+			t.Errorf("key %s: message %d was handled after %d", r.key, number, was)
 		}
 		if was, ok := at[r.key]; ok && was != r.host {
-			t.Errorf("key %s is at hosts %d and %d", r.key, was, r.host)
+			t.Errorf("key %s was handled by hosts %d and %d", r.key, was, r.host)
 		}
 		last[r.key], at[r.key] = number, r.host
 	}
 	busy := 0
-	for _, got := range by(runs, 3) {
+	for _, got := range runsPerHost(runs, 3) {
 		if got > 0 {
 			busy++
 		}
 	}
 	if busy < 2 {
-		t.Errorf("20 keys are at %d hosts: %v", busy, by(runs, 3))
+		t.Errorf("20 keys were handled by %d hosts, want at least 2: %v", busy, runsPerHost(runs, 3))
 	}
 }
 
-// Failover: each partition is read by one host, in order; of three hosts and two
-// partitions one waits. When a host leaves the others take over, and nothing is lost.
+// On a failover subscription, one host reads each partition. With three hosts and two partitions, one host
+// is on standby. When a host leaves, the others take over and no message is lost.
 func TestThreeHostsTakeOverPartitions(t *testing.T) {
 	t.Parallel()
 	const n = 40
 	s := newService(t, serviceOptions{})
 	s.b.CreatePartitioned(s.topic("t"), 2)
-	all, h := crew(t, 3, settings.SubscribeOptions{Type: settings.TypeFailover}, nil)
+	all, h := startHosts(t, 3, settings.SubscribeOptions{Type: settings.TypeFailover}, nil)
 	all[0].put("t", numbered(n, "a", "b", "c", "d")...)
 	runs := h.await(all[0], n)
-	once(t, runs, n)
+	expectEachOnce(t, runs, n)
 	at := map[string]int{}
 	for _, r := range runs {
 		if was, ok := at[r.key]; ok && was != r.host {
-			t.Errorf("key %s, and its partition, are at hosts %d and %d", r.key, was, r.host)
+			t.Errorf("key %s was handled by hosts %d and %d", r.key, was, r.host)
 		}
 		at[r.key] = r.host
 	}
-	counts := by(runs, 3)
+	counts := runsPerHost(runs, 3)
 	if idle := slices.Index(counts, 0); idle < 0 {
-		t.Errorf("three hosts read two partitions: %v", counts)
+		t.Errorf("runs per host = %v, want one idle host", counts)
 	}
 	busiest := slices.Index(counts, slices.Max(counts))
 	for i := range 2 {
@@ -227,9 +226,8 @@ func TestThreeHostsTakeOverPartitions(t *testing.T) {
 	}
 }
 
-// Of a host whose handler does not return so many messages of a topic are unacked at
-// most: its window, its receiver queue, and what is on its way between the two, in
-// batches of 64 at most.
+// While a handler is blocked, the unacked messages are limited to the window, the receiver queue, and a
+// small buffer between the two.
 func TestWindowAndReceiverQueueBoundUnackedMessages(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -242,7 +240,7 @@ func TestWindowAndReceiverQueueBoundUnackedMessages(t *testing.T) {
 			t.Parallel()
 			release := make(chan struct{})
 			s := newService(t, serviceOptions{})
-			s.Handle(s.reads("t", settings.SubscribeOptions{ReceiverQueue: tt.queue}, host.Window(tt.window, 0)), func(*host.Message[[]byte]) error {
+			s.Handle(s.subscription("t", settings.SubscribeOptions{ReceiverQueue: tt.queue}, host.Window(tt.window, 0)), func(*host.Message[[]byte]) error {
 				<-release
 				return nil
 			})
@@ -257,21 +255,20 @@ func TestWindowAndReceiverQueueBoundUnackedMessages(t *testing.T) {
 				t.Errorf("%d messages are unacked, want %d at most", unacked, tt.most)
 			}
 			close(release)
-			s.left(0)
+			s.awaitBacklog(0)
 			endAll(s)
 		})
 	}
 }
 
-// The broker keeps counts in its memory: a topic that is unloaded, as it is when the
-// broker restarts, has none any more.
+// The broker keeps redelivery counts only in memory, so unloading a topic or restarting resets them.
 func TestUnloadResetsCounts(t *testing.T) {
 	t.Parallel()
 	held, release := make(chan struct{}), make(chan struct{})
-	all, h := crew(t, 1, settings.SubscribeOptions{}, func(_ int, m *host.Message[[]byte]) error {
+	all, h := startHosts(t, 1, settings.SubscribeOptions{}, func(_ int, m *host.Message[[]byte]) error {
 		select {
 		case <-held:
-			return nil // it has come again
+			return nil // this is the redelivery after the unload
 		default:
 		}
 		if m.Attempt() < 3 {
@@ -290,21 +287,21 @@ func TestUnloadResetsCounts(t *testing.T) {
 		attempts = append(attempts, r.attempt)
 	}
 	close(release)
-	s.left(0)
+	s.awaitBacklog(0)
 	if !slices.Equal(attempts, []uint64{1, 2, 3, 1}) {
-		t.Errorf("attempts %v, want a first one behind the third", attempts)
+		t.Errorf("attempts = %v, want 1, 2, 3, 1", attempts)
 	}
 }
 
 func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
 	t.Parallel()
 	const backlog = 100
-	h, joined := &handledBy{}, make(chan struct{})
+	h, joined := &runLog{}, make(chan struct{})
 	start := func(id int) *service {
 		s := newService(t, serviceOptions{})
-		s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+		s.Handle(s.subscription("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
 			<-joined
-			time.Sleep(100 * time.Millisecond) // the work
+			time.Sleep(100 * time.Millisecond) // simulate slow work
 			h.add(id, m)
 			return nil
 		})
@@ -318,30 +315,28 @@ func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
 	})
 	second := start(1)
 	close(joined)
-	first.left(0)
+	first.awaitBacklog(0)
 	endAll(first, second)
-	once(t, h.all(), backlog)
-	shares := by(h.all(), 2)
+	expectEachOnce(t, h.all(), backlog)
+	shares := runsPerHost(h.all(), 2)
 	t.Logf("shares: %v", shares)
 	if slices.Min(shares) < 2 {
 		t.Errorf("the hosts handled %v messages, want a share for each", shares)
 	}
 }
 
-// KeyShared with hosts that come and go: of two hosts a third one is started
-// when 30 % are handled, and one is stopped when 60 % are. All are handled, and
-// those of a key in order at first, but for what stands behind a message that came
-// again later.
+// A third host joins a key_shared subscription after 30% of the messages, and one leaves after 60%.
+// Every message is handled, and each key's first attempts are in order. Only one delayed retry runs twice.
 func TestKeySharedWhileScaling(t *testing.T) {
 	t.Parallel()
 	const keys, each = 10, 40
 	const n, late = keys * each, "key 7 number 9"
-	h := &handledBy{}
+	h := &runLog{}
 	join := func(by int) *service {
 		s := newService(t, serviceOptions{})
-		s.Handle(s.reads("t", settings.SubscribeOptions{Type: settings.TypeKeyShared}), func(m *host.Message[[]byte]) error {
+		s.Handle(s.subscription("t", settings.SubscribeOptions{Type: settings.TypeKeyShared}), func(m *host.Message[[]byte]) error {
 			h.add(by, m)
-			time.Sleep(2 * time.Millisecond) // work: the others come while there is some
+			time.Sleep(2 * time.Millisecond) // simulate work, so that messages are in flight when hosts join and leave
 			if string(m.Value) == late && m.Attempt() == 1 {
 				return host.RetryAfter(300*time.Millisecond, nil)
 			}
@@ -360,13 +355,13 @@ func TestKeySharedWhileScaling(t *testing.T) {
 	first.put("t", ms[:n*3/10]...)
 	h.await(first, n*3/10)
 	join(2)
-	h.await(first, n*3/10+1) // a host that left with the retry pending would repeat attempt 1
+	h.await(first, n*3/10+1) // wait for the retry; if its host left first, attempt 1 would run again
 	first.put("t", ms[n*3/10:n*6/10]...)
 	first.put("t", ms[n*6/10:]...)
 	h.await(first, n*6/10)
 	leaver.Cancel()
 	leaver.ExpectCleanExit()
-	first.left(0)
+	first.awaitBacklog(0)
 	runs := h.all()
 	seen, next, at := map[string]int{}, map[string]int{}, map[int]bool{}
 	for i, r := range runs {
@@ -385,6 +380,6 @@ func TestKeySharedWhileScaling(t *testing.T) {
 		next[r.key] = number + 1
 	}
 	if len(seen) != n || seen[late] != 2 || len(at) != 3 {
-		t.Errorf("%d messages were handled, want %d; the late one %d times; at hosts %v", len(seen), n, seen[late], at)
+		t.Errorf("%d messages were handled, want %d; the retried one ran %d times; hosts used: %v", len(seen), n, seen[late], at)
 	}
 }

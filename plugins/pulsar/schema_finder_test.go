@@ -33,7 +33,7 @@ func TestFrozenAdminAPICostsOneTimeoutAndKeepsKnownSchemas(t *testing.T) {
 			}
 		}
 		expect(0, 0, true, false, 1)
-		expect(0, time.Hour, true, false, 1) // the answer is newer than the message
+		expect(0, time.Hour, true, false, 1) // no new request, because the cached schema was fetched after this message was published
 		expect(0, 0, true, false, 2)
 
 		frozen = true

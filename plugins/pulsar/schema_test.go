@@ -47,7 +47,7 @@ type order struct {
 	Qty     int      `avro:"qty" json:"qty"`
 	Cents   int64    `avro:"cents" json:"cents"`
 	Note    *string  `avro:"note" json:"note"`
-	State   string   `avro:"state" json:"-"` // Python's JSON has the number, and Java's the name
+	State   string   `avro:"state" json:"-"` // not compared for JSON, where Python writes the enum's number and Java its name
 	Tags    []string `avro:"tags" json:"tags"`
 	Address address  `avro:"address" json:"address"`
 }
@@ -78,7 +78,7 @@ func newShop(t *testing.T, o serviceOptions, opts ...schemaregistry.Option) *sho
 }
 
 func (s *shop) handle(short string, result func(*host.Message[order]) error, rules ...host.Rule) {
-	host.Handle(s.reads(short, settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[order]) error {
+	host.Handle(s.subscription(short, settings.SubscribeOptions{}), func(_ context.Context, m *host.Message[order]) error {
 		defer func() { s.orders <- m.Value }()
 		return result(m)
 	}, rules...)
@@ -96,7 +96,7 @@ func (s *shop) expect(want ...order) {
 	}
 }
 
-// python publishes with the official client; see testdata/produce.py.
+// python publishes with the official Python client; see testdata/produce.py.
 func (s *service) python(short string, kinds ...string) {
 	s.t.Helper()
 	s.pythonWithClock("+0", short, kinds...)
@@ -116,7 +116,7 @@ func (s *service) pythonWithClock(offset, short string, kinds ...string) {
 	}
 }
 
-// waitForNextSecond makes sure that the next producer gets a reference of its own.
+// waitForNextSecond ensures that the next producer's schema reference differs, since references have whole seconds.
 func waitForNextSecond(t *testing.T, after time.Time) {
 	waittest.Until(t, "the next second begins", func() bool { return time.Now().Unix() > after.Unix() })
 }
@@ -131,9 +131,9 @@ func must(t *testing.T, err error) {
 func TestPythonAndJavaRecordsDecodeWithTheWritersSchema(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, serviceOptions{})
-	s.b.CreatePartitioned(s.topic("parts"), 1) // with more, the broker can hang on registering the first schema twice
+	s.b.CreatePartitioned(s.topic("parts"), 1) // with more partitions, the broker can hang when it registers the first schema twice
 	for _, short := range []string{"avro", "json", "parts", "richjson", "AVRO", "JSON"} {
-		s.handle(short, accept, s.dead(host.MaxAttempts(1))...)
+		s.handle(short, accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	}
 	s.Start()
 	for _, format := range []string{"avro", "json"} {
@@ -166,7 +166,7 @@ func TestReadersSchemaAddsDefaultsToPythonsRecords(t *testing.T) {
 	const reader = `{"type":"record","name":"Order","fields":[{"name":"id","type":["null","string"]},{"name":"qty","type":["null","int"],"default":1},
 		{"name":"state","type":"string","default":"NEW"}]}`
 	s := newShop(t, serviceOptions{}, schemaregistry.WithSchema[order](schemaregistry.Avro, reader))
-	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	s.python("t", "avro:second")
 	s.expect(order{ID: "second", Qty: 2, State: "NEW"})
@@ -181,7 +181,7 @@ func TestSchemaSurvivesRetriesDeadLettersExportsAndReplays(t *testing.T) {
 	s := newShop(t, serviceOptions{host: []host.Option{host.WithJournal(j)}})
 	s.CloseAtExit(j)
 	fail := func(*host.Message[order]) error { return errors.New("no") }
-	s.handle("t", fail, s.dead(host.LocalRetries(), host.Backoff(host.Constant(time.Millisecond)), host.MaxAttempts(2))...)
+	s.handle("t", fail, s.withDeadLetter(host.LocalRetries(), host.Backoff(host.Constant(time.Millisecond)), host.MaxAttempts(2))...)
 	s.handle("q", fail, host.MaxAttempts(1), host.StoreDeadLetters())
 	s.Start()
 	s.python("t", "avro:second")
@@ -196,7 +196,7 @@ func TestSchemaSurvivesRetriesDeadLettersExportsAndReplays(t *testing.T) {
 		return err == nil && len(stored) == 1
 	})
 	var export bytes.Buffer
-	stored[0].ID = "" // an import skips the journal's own letters
+	stored[0].ID = "" // clear the ID, because an import skips letters that the journal already has
 	must(t, letterfile.Write(&export, stored[0]))
 	_, _, err = letterfile.Import(t.Context(), &export, admin)
 	must(t, err)
@@ -222,11 +222,11 @@ func TestReusedVersionIsNotReadWithTheCachedSchema(t *testing.T) {
 					t.Errorf("got the reference %q, want version 0 both times", reference)
 				}
 				return nil
-			}, s.dead(host.MaxAttempts(1))...)
+			}, s.withDeadLetter(host.MaxAttempts(1))...)
 			s.Start()
 			s.python("t", "avro:first")
 			s.expect(firstOrder)
-			s.left(0)
+			s.awaitBacklog(0)
 			handled := time.Now()
 			remove(s)
 			waitForNextSecond(t, handled)
@@ -275,7 +275,7 @@ func TestAdminOutageHoldsOnlyMessagesOfANewVersion(t *testing.T) {
 	}))
 	defer admin.Close()
 	s := newShop(t, serviceOptions{set: func(set *settings.Settings) { set.AdminURL = settings.URL(admin.URL) }})
-	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	s.python("t", "avro:first")
 	s.expect(firstOrder)
@@ -284,7 +284,7 @@ func TestAdminOutageHoldsOnlyMessagesOfANewVersion(t *testing.T) {
 	waitForNextSecond(t, time.Now())
 	s.python("t", "avro:second", "avro:first")
 	s.expect(firstOrder)
-	s.logs("messages wait for the schema registry", "admin_url")
+	s.awaitLog("messages wait for the schema registry", "admin_url")
 
 	down.Store(false)
 	s.expect(secondOrder)
@@ -294,7 +294,7 @@ func TestAdminOutageHoldsOnlyMessagesOfANewVersion(t *testing.T) {
 func TestProducerWithASlowClockIsDecoded(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, serviceOptions{})
-	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.b.CreateSubscription(s.topic("t"), sub)
 	s.pythonWithClock("-2m", "t", "avro:first")
 	s.Start()
@@ -322,7 +322,7 @@ func TestNewVersionOfAnOldSchemaDecodesWithAnySlowClock(t *testing.T) {
 func TestBacklogOfADeletedSchemaIsNotTakenForASlowClock(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, serviceOptions{})
-	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.b.CreateSubscription(s.topic("t"), sub)
 	s.pythonWithClock("-2m", "t", "avro:second")
 	s.b.Admin(http.MethodDelete, "schemas/public/default/"+s.topic("t")+"/schema?force=true", nil, nil)
@@ -330,7 +330,7 @@ func TestBacklogOfADeletedSchemaIsNotTakenForASlowClock(t *testing.T) {
 	s.pythonWithClock("-2m", "t", "avro:first")
 	s.Start()
 	s.expect(firstOrder)
-	s.logs("its own schema was deleted")
+	s.awaitLog("its own schema was deleted")
 	s.Stop()
 }
 
@@ -350,10 +350,10 @@ func TestAdminURLOfAnotherClusterMakesMessagesWait(t *testing.T) {
 			}))
 			defer admin.Close()
 			s := newShop(t, serviceOptions{set: func(set *settings.Settings) { set.AdminURL = settings.URL(admin.URL) }})
-			s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+			s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 			s.Start()
 			s.python("t", "avro:first")
-			s.logs("messages wait for the schema registry", "does not list this service's consumer", "the same cluster")
+			s.awaitLog("messages wait for the schema registry", "does not list this service's consumer", "the same cluster")
 			s.stop(1)
 		})
 	}
@@ -382,14 +382,14 @@ func TestForwardUnderAnotherAvroSchemaIsRefused(t *testing.T) {
 			s.b.CreateSubscription(s.topic("next"), sub)
 			s.b.CreateSubscription(s.topic("q"), sub)
 			next := host.ForwardWith(s.in.To(s.topic("next")), host.Forwarding{Options: settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: tt.label}}})
-			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil), s.dead(host.MaxAttempts(1), next)...)
+			s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil), s.withDeadLetter(host.MaxAttempts(1), next)...)
 			s.Start()
 			for _, kind := range []string{"avro:first", "avro:second", "avro:first"} {
 				s.python("t", kind)
 				s.AwaitRuns(1)
-				s.left(0) // so that no two share a batch, which a backlog counts as one
+				s.awaitBacklog(0) // keep the messages in separate batches, because the backlog counts a batch as one
 			}
-			s.logs("consumers would misread it")
+			s.awaitLog("consumers would misread it")
 			s.b.AwaitBacklog(s.topic("next"), sub, tt.forwarded)
 			s.b.AwaitBacklog(s.topic("q"), sub, tt.dead)
 			s.Stop()
@@ -413,10 +413,10 @@ func TestSchemaLookupConforms(t *testing.T) {
 func TestWithoutAdminURLMessagesWait(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, serviceOptions{set: func(*settings.Settings) {}})
-	s.handle("t", accept, s.dead(host.MaxAttempts(1))...)
+	s.handle("t", accept, s.withDeadLetter(host.MaxAttempts(1))...)
 	s.Start()
 	s.python("t", "avro:first")
-	s.logs("messages wait for the schema registry", "admin_url is not set")
+	s.awaitLog("messages wait for the schema registry", "admin_url is not set")
 	s.stop(1)
 }
 
@@ -430,15 +430,15 @@ func TestPropertyCountsOnlyOnItsOwnPayload(t *testing.T) {
 	m := to(s.topic("t"), "\x02")
 	m.Message.Headers = core.Headers{{Name: core.SchemaHeader, Value: []byte(inherited)}}
 	confirm(t, connection(t, s.b, settings.Settings{}, pluginapi.Usage{}),
-		with(t, m, settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: record}}))
-	properties := kept(t, s.b, s.topic("t"), "first", 1)[0].Properties()
+		withOptions(t, m, settings.PublishOptions{Schema: &settings.Schema{Type: "avro", Definition: record}}))
+	properties := readTopic(t, s.b, s.topic("t"), "first", 1)[0].Properties()
 	changed := func() *lib.ProducerMessage {
 		return &lib.ProducerMessage{Payload: []byte("\x04"), Properties: maps.Clone(properties)}
 	}
 	s.put("t", changed())
 	s.putWith(lib.ProducerOptions{Schema: lib.NewAvroSchema(record, nil)}, "t", changed())
 
-	got := kept(t, s.b, s.topic("t"), sub, 3)
+	got := readTopic(t, s.b, s.topic("t"), sub, 3)
 	for i, want := range []string{inherited, "", "public/default/" + s.topic("t") + "@0"} {
 		m := decode(t, got[i]).Message
 		if reference, _, _ := strings.Cut(m.Headers.Value(core.SchemaHeader), "#"); reference != want {
@@ -453,16 +453,16 @@ func TestPropertyCountsOnlyOnItsOwnPayload(t *testing.T) {
 func TestForwardAtTheSizeLimitIsSentWithoutItsSchemaAndLogged(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.MaxMessageSize = 1024 }})
-	s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil), host.Forward(s.in.To(s.topic("next"))))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil), host.Forward(s.in.To(s.topic("next"))))
 	s.Start()
 	m := to(s.topic("t"), strings.Repeat("x", 450)) // the header fits the host's limit, but not with its checksum
 	m.Message.Headers = core.Headers{{Name: core.SchemaHeader, Value: []byte("public/default/origin@7")}}
 	confirm(t, connection(t, s.b, settings.Settings{}, pluginapi.Usage{}), m)
 
-	if got := decode(t, kept(t, s.b, s.topic("next"), sub, 1)[0]).Message; len(got.Payload) != 450 || got.Headers.Has(core.SchemaHeader) {
+	if got := decode(t, readTopic(t, s.b, s.topic("next"), sub, 1)[0]).Message; len(got.Payload) != 450 || got.Headers.Has(core.SchemaHeader) {
 		t.Errorf("got %d bytes with the headers %v, want 450 without the schema", len(got.Payload), got.Headers)
 	}
-	s.logs("without its schema header", "raise max_message_size")
+	s.awaitLog("without its schema header", "raise max_message_size")
 	s.AwaitRuns(1)
 	s.Stop()
 }

@@ -21,13 +21,13 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// counted counts payloads.
-type counted struct {
+// payloadCounter counts how often each payload was handled.
+type payloadCounter struct {
 	mu sync.Mutex
 	n  map[string]int
 }
 
-func (c *counted) add(payload []byte) (all int) {
+func (c *payloadCounter) add(payload []byte) (all int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.n == nil {
@@ -40,7 +40,7 @@ func (c *counted) add(payload []byte) (all int) {
 	return all
 }
 
-func (c *counted) of(n int) []int {
+func (c *payloadCounter) of(n int) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]int, n)
@@ -50,15 +50,15 @@ func (c *counted) of(n int) []int {
 	return out
 }
 
-// A seek to the earliest message while eight handlers work. What comes behind
-// it is all there is, once more, whatever handlers of before say.
+// A seek to the earliest message, while eight handlers run, redelivers every message. Acks of deliveries
+// from before the seek must not suppress the replay.
 func TestSeekUnderLoad(t *testing.T) {
 	t.Parallel()
-	types(t, all, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, all, func(t *testing.T, o settings.SubscribeOptions) {
 		const n = 100
 		s := newService(t, serviceOptions{})
-		orders := s.reads("t", o)
-		var handled counted
+		orders := s.subscription("t", o)
+		var handled payloadCounter
 		half := make(chan struct{})
 		s.Handle(orders, func(m *host.Message[[]byte]) error {
 			if handled.add(m.Value) == n/2 {
@@ -74,15 +74,15 @@ func TestSeekUnderLoad(t *testing.T) {
 			t.Fatalf("%v\n%s", err, s.Log)
 		}
 		s.Eventually("every message is handled once more", func() bool {
-			return grown(before, handled.of(n))
+			return allIncreased(before, handled.of(n))
 		})
-		s.left(0)
+		s.awaitBacklog(0)
 		endAll(s)
 	})
 }
 
-// grown reports whether each count has grown.
-func grown(before, after []int) bool {
+// allIncreased reports whether every count in after is greater than in before.
+func allIncreased(before, after []int) bool {
 	for i := range before {
 		if after[i] <= before[i] {
 			return false
@@ -91,8 +91,8 @@ func grown(before, after []int) bool {
 	return true
 }
 
-// A seek goes to a time and to a position, of a delivery or of a receipt, and to both
-// ends, over partitions as well.
+// Seek works with the earliest and latest positions, a time, and a delivery's position, with and without
+// partitions.
 func TestSeekToPositions(t *testing.T) {
 	t.Parallel()
 	for name, partitions := range map[string]int{"one topic": 0, "partitions": 3} {
@@ -102,14 +102,14 @@ func TestSeekToPositions(t *testing.T) {
 			if partitions > 0 {
 				s.b.CreatePartitioned(s.topic("t"), partitions)
 			}
-			orders := s.reads("t", settings.SubscribeOptions{})
+			orders := s.subscription("t", settings.SubscribeOptions{})
 			positions := map[string][]byte{}
 			s.Handle(orders, func(m *host.Message[[]byte]) error {
 				positions[string(m.Value)] = m.Clone().Position()
 				return nil
 			})
 			s.Start()
-			s.b.CreateSubscription(s.topic("t"), "keeps") // what all have acked would be deleted
+			s.b.CreateSubscription(s.topic("t"), "keeps") // otherwise the broker could delete acked messages
 			s.put("t", keyed(0, 4)...)
 			s.AwaitRuns(4)
 			between := time.Now()
@@ -122,7 +122,7 @@ func TestSeekToPositions(t *testing.T) {
 			}{
 				{host.Earliest(), []string{"0", "1", "2", "3", "4", "5", "6", "7"}},
 				{host.PublishedAfter(between), []string{"4", "5", "6", "7"}},
-				{host.AtPosition(positions["6"]), []string{"6", "7"}}, // one key, so one partition
+				{host.AtPosition(positions["6"]), []string{"6", "7"}}, // 6 and 7 share a key, and therefore a partition
 			} {
 				if err := orders.Seek(t.Context(), step.to); err != nil {
 					t.Fatalf("%v\n%s", err, s.Log)
@@ -135,7 +135,7 @@ func TestSeekToPositions(t *testing.T) {
 				}
 				slices.Sort(got)
 				if !slices.Equal(got, step.want) {
-					t.Errorf("behind %v: %v, want %v", step.to, got, step.want)
+					t.Errorf("after a seek to %v: got %v, want %v", step.to, got, step.want)
 				}
 			}
 			if err := orders.Seek(t.Context(), host.Earliest()); err != nil {
@@ -144,9 +144,9 @@ func TestSeekToPositions(t *testing.T) {
 			if err := orders.Seek(t.Context(), host.Latest()); err != nil {
 				t.Fatal(err)
 			}
-			_ = s.RemainingRuns() // what came between the two
+			_ = s.RemainingRuns() // discard the runs between the two seeks
 			s.put("t", keyed(8, 9)...)
-			s.Eventually("the new one is handled", func() bool {
+			s.Eventually("the new message is handled", func() bool {
 				return slices.ContainsFunc(s.Runs(), func(run string) bool { return run == s.run("t", 1, "8") })
 			})
 			endAll(s)
@@ -154,8 +154,8 @@ func TestSeekToPositions(t *testing.T) {
 	}
 }
 
-// keyed are the numbers from one up to another, of which all but the first ones of a
-// half have one key.
+// keyed returns messages numbered from from up to, but excluding, to. In each group of four, the first two
+// have their own keys and the last two share the key "late".
 func keyed(from, to int) (ms []*lib.ProducerMessage) {
 	for i := from; i < to; i++ {
 		m := &lib.ProducerMessage{Payload: []byte(strconv.Itoa(i)), Key: "late"}
@@ -167,17 +167,16 @@ func keyed(from, to int) (ms []*lib.ProducerMessage) {
 	return ms
 }
 
-// Two hosts share a subscription that one of them moves: both get what comes again,
-// and nothing is lost of it.
+// When one of two hosts seeks their shared subscription, every message is redelivered to one of them.
 func TestSeekOfASharedSubscription(t *testing.T) {
 	t.Parallel()
 	const n = 60
 	var subs []*host.Subscription
-	h := &handledBy{}
+	h := &runLog{}
 	var hosts []*service
 	for i := range 2 {
 		s := newService(t, serviceOptions{})
-		sub := s.reads("t", settings.SubscribeOptions{})
+		sub := s.subscription("t", settings.SubscribeOptions{})
 		s.Handle(sub, func(m *host.Message[[]byte]) error {
 			h.add(i, m)
 			return nil
@@ -191,13 +190,13 @@ func TestSeekOfASharedSubscription(t *testing.T) {
 	if err := subs[0].Seek(t.Context(), host.Earliest()); err != nil {
 		t.Fatal(err)
 	}
-	hosts[0].Eventually("every message is handled once more", func() bool { return grown(before, countsOf(h.all(), n)) })
-	hosts[0].left(0)
+	hosts[0].Eventually("every message is handled once more", func() bool { return allIncreased(before, countsOf(h.all(), n)) })
+	hosts[0].awaitBacklog(0)
 	endAll(hosts...)
 }
 
-// countsOf are the runs of each number.
-func countsOf(runs []runBy, n int) []int {
+// countsOf returns how often each of the messages 0 to n-1 was handled.
+func countsOf(runs []hostRun, n int) []int {
 	out := make([]int, n)
 	for _, r := range runs {
 		if i, err := strconv.Atoi(r.payload); err == nil && i < n {
@@ -207,11 +206,11 @@ func countsOf(runs []runBy, n int) []int {
 	return out
 }
 
-// A position that is none of the subscription's is refused, and it reads on.
+// A seek to an invalid position, or to one from another topic, is refused. The subscription keeps working.
 func TestSeekToAForeignPositionIsRefused(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
-	orders := s.reads("t", settings.SubscribeOptions{})
+	orders := s.subscription("t", settings.SubscribeOptions{})
 	other := host.To[[]byte](s.Host, s.in.To(s.topic("other")))
 	s.Handle(orders, func(*host.Message[[]byte]) error { return nil })
 	s.Start()
@@ -226,6 +225,6 @@ func TestSeekToAForeignPositionIsRefused(t *testing.T) {
 		}
 	}
 	s.put("t", numbered(1)...)
-	s.handled(1, "0")
+	s.expectRuns(1, "0")
 	s.Stop()
 }

@@ -25,33 +25,32 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// service is a host with this plugin as a process, and topics of a test's own on
-// the broker that all tests share.
+// service is a host that runs this plugin as a process. It uses the test's own topics on the shared broker.
 type service struct {
 	*servicetest.Service
 	t    *testing.T
 	b    *pulsarbroker.Broker
-	base string // what its topics begin with
+	base string // the prefix of the test's topic names
 	in   *host.Endpoint
-	raw  lib.Client // the library, beside the service
+	raw  lib.Client // a plain Pulsar client, independent of the plugin
 }
 
-// serviceOptions are what a test changes of a service.
+// serviceOptions overrides the defaults of newService.
 type serviceOptions struct {
-	broker *pulsarbroker.Broker // nil = the shared one
-	url    string               // "" = the broker's
-	base   string               // "" = the test's own
+	broker *pulsarbroker.Broker // nil = the shared broker
+	url    string               // "" = the broker's URL
+	base   string               // "" = a topic prefix derived from the test's name
 	set    func(*settings.Settings)
 	host   []host.Option
 }
 
-// newService returns a service whose handlers are still to be set.
+// newService returns a service without handlers.
 func newService(t *testing.T, o serviceOptions) *service {
 	t.Helper()
 	if o.broker == nil {
 		o.broker = broker.Broker(t)
 	}
-	// The address tells repeated runs of a test apart.
+	// The pointer keeps topic names unique when a test is repeated.
 	base := fmt.Sprintf("%s-%p", strings.NewReplacer("/", "-", ",", "").Replace(t.Name()), t)
 	s := &service{Service: servicetest.New(t, o.host...), t: t, b: o.broker, base: cmp.Or(o.base, base)}
 	set := settings.Settings{URL: settings.URL(cmp.Or(o.url, o.broker.URL()))}
@@ -70,44 +69,43 @@ func newService(t *testing.T, o serviceOptions) *service {
 	return s
 }
 
-// topic returns a topic of the test's own.
+// topic returns the full name of one of the test's topics.
 func (s *service) topic(short string) string { return s.base + "-" + short }
 
-// dead are rules with a dead letter to q.
-func (s *service) dead(rs ...host.Rule) []host.Rule {
+// withDeadLetter returns rs plus a rule that dead-letters to the test's topic "q".
+func (s *service) withDeadLetter(rs ...host.Rule) []host.Rule {
 	return append(rs, host.DeadLetterTo(s.in.To(s.topic("q"))))
 }
 
-// reads returns a subscription to a topic of the test's own.
-func (s *service) reads(short string, o settings.SubscribeOptions, more ...host.SubscriptionOption) *host.Subscription {
+// subscription returns a subscription to one of the test's topics.
+func (s *service) subscription(short string, o settings.SubscribeOptions, more ...host.SubscriptionOption) *host.Subscription {
 	o.Subscription = cmp.Or(o.Subscription, sub)
 	return s.in.Subscription(s.topic(short), append([]host.SubscriptionOption{host.Options(o)}, more...)...)
 }
 
-// startService starts a service with one subscription, to topic t.
+// startService starts a service that subscribes to the test's topic "t".
 func startService(t *testing.T, o settings.SubscribeOptions, handle func(*host.Message[[]byte]) error, rules ...host.Rule) *service {
 	t.Helper()
 	s := newService(t, serviceOptions{})
-	s.Handle(s.reads("t", o), handle, rules...)
+	s.Handle(s.subscription("t", o), handle, rules...)
 	s.Start()
 	return s
 }
 
-// until returns a handler that says something the first n times that it sees a
-// payload, then acks it.
-func until(n int, says error) func(*host.Message[[]byte]) error {
+// failTimes returns a handler that returns err the first n times it sees a payload, and then acks.
+func failTimes(n int, err error) func(*host.Message[[]byte]) error {
 	seen := map[string]int{}
 	return func(m *host.Message[[]byte]) error {
 		seen[string(m.Value)]++
 		if seen[string(m.Value)] > n {
 			return nil
 		}
-		return says
+		return err
 	}
 }
 
-// types runs a test with types of subscriptions, side by side.
-func types(t *testing.T, ts []string, f func(t *testing.T, o settings.SubscribeOptions)) {
+// forEachType runs f as a parallel subtest for each subscription type.
+func forEachType(t *testing.T, ts []string, f func(t *testing.T, o settings.SubscribeOptions)) {
 	for _, kind := range ts {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -120,25 +118,24 @@ var (
 	counting = []string{settings.TypeShared, settings.TypeKeyShared}
 	ordered  = []string{settings.TypeExclusive, settings.TypeFailover}
 	all      = slices.Concat(counting, ordered)
-	// The plugin has one retry path for counting types and one for ordered types.
+	// One type for each of the plugin's two retry paths: counting and ordered.
 	oneOfEach = []string{settings.TypeShared, settings.TypeFailover}
 )
 
-// counts says whether the broker counts the deliveries of a type.
+// counts reports whether the broker counts deliveries for this subscription type.
 func counts(o settings.SubscribeOptions) bool {
 	return slices.Contains(counting, cmp.Or(o.Type, settings.TypeShared))
 }
 
-// nth is the attempt of the n-th delivery.
-func nth(o settings.SubscribeOptions, n int) int {
+// nthAttempt returns the attempt number of the n-th delivery: n, or 0 if the broker does not count.
+func nthAttempt(o settings.SubscribeOptions, n int) int {
 	if counts(o) {
 		return n
 	}
 	return 0
 }
 
-// put publishes messages to a topic of the test's own, in order and all on their way at
-// a time, and returns their ids as the broker has them.
+// put publishes messages to one of the test's topics, in order and unbatched. It returns their message IDs.
 func (s *service) put(short string, ms ...*lib.ProducerMessage) []lib.MessageID {
 	s.t.Helper()
 	return s.putWith(lib.ProducerOptions{DisableBatching: true}, short, ms...)
@@ -173,7 +170,7 @@ func (s *service) putWith(o lib.ProducerOptions, short string, ms ...*lib.Produc
 	return ids
 }
 
-// texts are messages of payloads.
+// texts returns one message per payload.
 func texts(payloads ...string) (ms []*lib.ProducerMessage) {
 	for _, p := range payloads {
 		ms = append(ms, &lib.ProducerMessage{Payload: []byte(p)})
@@ -181,13 +178,13 @@ func texts(payloads ...string) (ms []*lib.ProducerMessage) {
 	return ms
 }
 
-// run is how a run is noted.
+// run formats a handler run as AwaitRuns does.
 func (s *service) run(short string, attempt int, payload string) string {
 	return fmt.Sprintf("%s %d %s", s.topic(short), attempt, payload)
 }
 
-// handled waits for runs on topic t to be settled. want alternates attempts and payloads.
-func (s *service) handled(want ...any) {
+// expectRuns waits for the next runs on topic "t" and compares them. want alternates attempts and payloads.
+func (s *service) expectRuns(want ...any) {
 	s.t.Helper()
 	var runs []string
 	for i := 0; i < len(want); i += 2 {
@@ -196,16 +193,16 @@ func (s *service) handled(want ...any) {
 	servicetest.Expect(s.t, "runs", s.AwaitRuns(len(runs)), runs...)
 }
 
-// left waits until topic t has n unacked messages.
-func (s *service) left(n int64) {
+// awaitBacklog waits until topic "t" has n unacked messages.
+func (s *service) awaitBacklog(n int64) {
 	s.t.Helper()
 	s.b.AwaitBacklog(s.topic("t"), sub, n)
 }
 
-// stop waits until topic t has left unacked messages, and checks that a shutdown keeps them.
+// stop waits until the backlog of topic "t" equals left, shuts down, and checks that the backlog is unchanged.
 func (s *service) stop(left int64) {
 	s.t.Helper()
-	s.left(left)
+	s.awaitBacklog(left)
 	s.Stop()
 	if left == 0 {
 		return
@@ -218,9 +215,9 @@ func (s *service) stop(left int64) {
 
 func (s *service) counters() host.Counters { return s.Health().Endpoints[0].Subscriptions[0].Counters }
 
-// codes compares how often lines with codes were logged. Those that are not named
-// may not be there, but L-CHECK, L-DECL and L-ERR.
-func (s *service) codes(want map[string]int) {
+// expectCodes checks how often each log code appears. A code missing from want must not appear at all.
+// L-CHECK, L-DECL and L-ERR are not checked.
+func (s *service) expectCodes(want map[string]int) {
 	s.t.Helper()
 	for _, code := range []string{
 		"L-UNS", "L-CAP-DL", "L-CAP-RJ", "L-LOST", "L-DELAY", "L-DEC", "L-PAN", "L-FF", "L-REPLY", "L-STREAM", "L-ABND", "L-COPY", "L-DBL", "L-REF", "L-COUNT", "L-HELD", "L-NACK",
@@ -231,15 +228,14 @@ func (s *service) codes(want map[string]int) {
 	}
 }
 
-// letter is a dead letter as the library reads it.
+// letter is a dead letter, as a plain Pulsar client reads it.
 type letter struct {
 	payload, key, ordering string
 	event                  time.Time
 	properties             map[string]string
 }
 
-// letters are the messages of q, once it has n of them; those of an earlier call
-// are there again.
+// letters reads topic "q" from its start, and checks that it has exactly n messages.
 func (s *service) letters(n int) []letter {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), waittest.Timeout)
@@ -274,8 +270,8 @@ func isolated(t *testing.T, o serviceOptions) *service {
 
 func (s *service) namespace() string { return strings.TrimSuffix(s.base, "/x") }
 
-// logs waits for a log line that contains all words.
-func (s *service) logs(words ...string) {
+// awaitLog waits for a log line that contains all words.
+func (s *service) awaitLog(words ...string) {
 	s.t.Helper()
 	s.Eventually(fmt.Sprintf("%q is logged", words), func() bool { return len(s.Log.Lines(words...)) > 0 })
 }

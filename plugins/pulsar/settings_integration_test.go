@@ -27,7 +27,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// What settings and options say is so at the broker.
+// The broker's statistics show that the settings and options took effect.
 func TestSettingsReachTheBroker(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{set: func(set *settings.Settings) {
@@ -35,10 +35,10 @@ func TestSettingsReachTheBroker(t *testing.T) {
 		set.Batching, set.BatchDelay = true, core.Duration(500*time.Millisecond)
 	}})
 	s.put("t", texts("early")...)
-	s.Handle(s.reads("t", settings.SubscribeOptions{InitialPosition: settings.PositionEarliest, ConsumerName: "till 3"}), servicetest.Always(nil))
+	s.Handle(s.subscription("t", settings.SubscribeOptions{InitialPosition: settings.PositionEarliest, ConsumerName: "till 3"}), servicetest.Always(nil))
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("out")))
 	s.Start()
-	s.handled(1, "early")
+	s.expectRuns(1, "early")
 	if cs := s.b.Stats(s.topic("t")).Subscriptions[sub].Consumers; len(cs) != 1 || cs[0].Name != "till 3" {
 		t.Errorf("consumers %+v", cs)
 	}
@@ -57,15 +57,15 @@ func TestSettingsReachTheBroker(t *testing.T) {
 		t.Errorf("publishers %+v", st.Publishers)
 	}
 	if st.BytesIn > size {
-		t.Errorf("%d messages of %d bytes took %d", n, size, st.BytesIn)
+		t.Errorf("%d messages of %d bytes took %d bytes, want them compressed", n, size, st.BytesIn)
 	}
-	if got := kept(t, s.b, s.topic("out"), "r", n); !slices.ContainsFunc(got, func(m lib.Message) bool { return m.ID().BatchSize() > 1 }) {
-		t.Error("each message has an entry of its own")
+	if got := readTopic(t, s.b, s.topic("out"), "r", n); !slices.ContainsFunc(got, func(m lib.Message) bool { return m.ID().BatchSize() > 1 }) {
+		t.Error("no messages were batched")
 	}
 	s.Stop()
 }
 
-// A broker with deduplication drops what has a number that it has seen.
+// With deduplication on, a repeated sequence ID is confirmed but not stored, so it has no position.
 func TestSequenceIDsDeduplicate(t *testing.T) {
 	t.Parallel()
 	b := broker.Broker(t)
@@ -74,7 +74,7 @@ func TestSequenceIDsDeduplicate(t *testing.T) {
 	b.EnableDeduplication(namespace)
 	c := connection(t, b, settings.Settings{ProducerName: "shop"}, pluginapi.Usage{})
 	for i, number := range []int64{7, 7, 8} {
-		m := with(t, to(namespace+"/t", "x"), settings.PublishOptions{SequenceID: &number})
+		m := withOptions(t, to(namespace+"/t", "x"), settings.PublishOptions{SequenceID: &number})
 		if r := publish(t, c, m)[0]; r.Status != pluginapi.ReceiptConfirmed || (r.Position == nil) != (i == 1) {
 			t.Errorf("message %d: %v, %v, position %x", i, r.Status, r.Fault, r.Position)
 		}
@@ -93,8 +93,8 @@ func TestUnsentMessageIsRefusedAtThePublishTimeout(t *testing.T) {
 	}
 }
 
-// The delay of a copy is the broker's: the copy leaves at once, the original is acked,
-// and a host that stops has nothing to wait for.
+// The broker delays a retry copy. The copy is published and the original is acked at once, so shutdown has
+// nothing to wait for.
 func TestCopiesWaitAtTheBroker(t *testing.T) {
 	t.Parallel()
 	s := newService(t, serviceOptions{})
@@ -108,10 +108,10 @@ func TestCopiesWaitAtTheBroker(t *testing.T) {
 	s.AwaitRuns(1)
 	s.b.AwaitBacklog(s.topic("again"), sub, 1)
 	s.Stop()
-	s.codes(nil)
+	s.expectCodes(nil)
 }
 
-// A namespace that is not there is named, and not waited for.
+// A missing namespace fails startup and publishes at once, with an error that names the topic.
 func TestMissingNamespace(t *testing.T) {
 	t.Parallel()
 	const missing = "public/nowhere/t"

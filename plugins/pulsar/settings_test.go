@@ -18,12 +18,11 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// Files that cannot be used, and a certificate of another host, are named by the
-// setting.
-func TestSecurityIsChecked(t *testing.T) {
+// Connect fails for an unreadable credential file or a certificate for another host. The fault names the setting.
+func TestTLSAndTokenErrorsNameTheSetting(t *testing.T) {
 	web := httptest.NewUnstartedServer(nil)
 	web.Config.ErrorLog = log.New(io.Discard, "", 0)
-	web.StartTLS() // with a certificate for 127.0.0.1, not for localhost
+	web.StartTLS() // its certificate is for 127.0.0.1, not for localhost
 	defer web.Close()
 	ca := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw}), 0o600); err != nil {
@@ -41,7 +40,7 @@ func TestSecurityIsChecked(t *testing.T) {
 		{"no such key", settings.Settings{TLSCert: ca, TLSKey: "none"}, core.FaultInvalid, "tls_key"},
 		{"no such token", settings.Settings{TokenFile: "none"}, core.FaultInvalid, "token_file"},
 		{"another host", settings.Settings{TLSCA: ca}, core.FaultDenied, "url"},
-		{"another host, unchecked", settings.Settings{TLSCA: ca, TLSVerifyHostname: new(false)}, core.FaultUnsupported, "url"}, // no broker
+		{"another host, unchecked", settings.Settings{TLSCA: ca, TLSVerifyHostname: new(false)}, core.FaultUnsupported, "url"}, // TLS succeeds, but the server is not a broker
 	} {
 		tt.set.URL, tt.set.OperationTimeout = address, core.Duration(100*time.Millisecond)
 		_, err := configure(t, tt.set).Connect(t.Context(), nil)

@@ -17,7 +17,7 @@ import (
 
 func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
 	t.Parallel()
-	types(t, all, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, all, func(t *testing.T, o settings.SubscribeOptions) {
 		release := make(chan struct{})
 		s := startService(t, o, func(m *host.Message[[]byte]) error {
 			switch string(m.Value) {
@@ -29,7 +29,7 @@ func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
 			return nil
 		}, host.Workers(2))
 		s.put("t", texts("slow", "ack", "drop")...)
-		s.left(1)
+		s.awaitBacklog(1)
 		close(release)
 		s.AwaitRuns(3)
 		s.stop(0)
@@ -37,34 +37,34 @@ func TestAckAndDropRemoveOnlyTheirMessage(t *testing.T) {
 	})
 }
 
-// The library's default delay of a minute for each nack would time this test out.
+// With the library's default nack delay of one minute, this test would time out.
 func TestRetryIsRedeliveredAndCounted(t *testing.T) {
 	t.Parallel()
-	types(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
-		s := startService(t, o, until(4, host.Retry(nil)), host.Floor(0))
+	forEachType(t, counting, func(t *testing.T, o settings.SubscribeOptions) {
+		s := startService(t, o, failTimes(4, host.Retry(nil)), host.Floor(0))
 		s.put("t", texts("x")...)
-		s.handled(1, "x", 2, "x", 3, "x", 4, "x", 5, "x")
+		s.expectRuns(1, "x", 2, "x", 3, "x", 4, "x", 5, "x")
 		s.stop(0)
-		s.codes(nil)
+		s.expectCodes(nil)
 	})
 }
 
 func TestRetryKeepsItsPlaceOnOrderedSubscriptions(t *testing.T) {
 	t.Parallel()
-	types(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, ordered, func(t *testing.T, o settings.SubscribeOptions) {
 		s := newService(t, serviceOptions{})
-		s.Handle(s.reads("t", o, host.Window(1, 1<<20)), until(1, host.Retry(nil)))
+		s.Handle(s.subscription("t", o, host.Window(1, 1<<20)), failTimes(1, host.Retry(nil)))
 		s.Start()
 		s.put("t", texts("a", "b")...)
-		s.handled(0, "a", 0, "a", 0, "b", 0, "b")
+		s.expectRuns(0, "a", 0, "a", 0, "b", 0, "b")
 		s.stop(0)
-		s.codes(nil)
+		s.expectCodes(nil)
 	})
 }
 
 func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
 	t.Parallel()
-	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		const delay = 400 * time.Millisecond
 		var runs []time.Time
 		s := startService(t, o, func(*host.Message[[]byte]) error {
@@ -75,7 +75,7 @@ func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
 			return nil
 		})
 		s.put("t", texts("x")...)
-		s.handled(nth(o, 1), "x", nth(o, 2), "x")
+		s.expectRuns(nthAttempt(o, 1), "x", nthAttempt(o, 2), "x")
 		s.stop(0)
 		if took := runs[1].Sub(runs[0]); took < delay {
 			t.Errorf("redelivered after %v, want at least %v", took, delay)
@@ -83,11 +83,11 @@ func TestDelayedRetryWaitsWithoutACopy(t *testing.T) {
 		if n := s.b.Stats(s.topic("t")).MsgInCounter; n != 1 {
 			t.Errorf("got %d published messages, want 1", n)
 		}
-		s.codes(nil)
+		s.expectCodes(nil)
 	})
 }
 
-// Package intake tests the exact times. Here, a busy machine can cause further timeouts.
+// The tests in package intake check the exact timing. Here, a busy machine may cause extra timeouts.
 func TestAckTimeoutRedelivers(t *testing.T) {
 	t.Parallel()
 	for name, first := range map[string]func(redelivered <-chan struct{}) error{
@@ -97,7 +97,7 @@ func TestAckTimeoutRedelivers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+			forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 				o.AckTimeout = core.Duration(time.Second)
 				var runs atomic.Int32
 				redelivered := make(chan struct{})
@@ -112,7 +112,7 @@ func TestAckTimeoutRedelivers(t *testing.T) {
 				}, host.Workers(2))
 				s.put("t", texts("x")...)
 				waittest.Receive(t, redelivered)
-				s.left(0)
+				s.awaitBacklog(0)
 				endAll(s)
 				if name == "longer delay" && s.Log.CountCode("L-DELAY") != 1 {
 					t.Errorf("want one L-DELAY line in:\n%s", s.Log)

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// killPlugin ends a service's plugin as kill -9 does.
+// killPlugin kills the service's plugin process with SIGKILL.
 func (s *service) killPlugin() {
 	s.t.Helper()
 	var pid int
@@ -46,26 +46,26 @@ func TestShutdownSendsTheLastAcks(t *testing.T) {
 	s.put("t", numbered(n)...)
 	waittest.Receive(t, last)
 	endAll(s)
-	s.left(0)
+	s.awaitBacklog(0)
 	if got := runs.Load(); got != n {
 		t.Errorf("got %d runs, want %d", got, n)
 	}
 }
 
-// Neither waits for the delay of an hour, and the message is not lost.
+// The message is redelivered after a plugin crash and after a shutdown, without waiting for its one-hour delay.
 func TestDelayedRetrySurvivesShutdownAndCrash(t *testing.T) {
 	t.Parallel()
-	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		s := startService(t, o, servicetest.Always(host.RetryAfter(time.Hour, nil)))
 		s.put("t", texts("x")...)
-		s.handled(nth(o, 1), "x")
+		s.expectRuns(nthAttempt(o, 1), "x")
 		s.Eventually("the plugin holds the retry", func() bool { return s.counters().Retried == 1 })
 		s.killPlugin()
-		s.handled(nth(o, 1), "x")
+		s.expectRuns(nthAttempt(o, 1), "x")
 		s.stop(1)
 
 		next := startService(t, o, servicetest.Always(nil))
-		next.handled(nth(o, 1), "x")
+		next.expectRuns(nthAttempt(o, 1), "x")
 		next.stop(0)
 	})
 }
@@ -75,7 +75,7 @@ func TestPluginCrashIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	var runs atomic.Int32
 	holder, release := make(chan int, 1), make(chan struct{})
-	hosts, h := crew(t, 2, settings.SubscribeOptions{}, func(by int, _ *host.Message[[]byte]) error {
+	hosts, h := startHosts(t, 2, settings.SubscribeOptions{}, func(by int, _ *host.Message[[]byte]) error {
 		switch runs.Add(1) {
 		case 1:
 			return host.Retry(nil)
@@ -92,5 +92,5 @@ func TestPluginCrashIsNotAnAttempt(t *testing.T) {
 	if got := h.await(s, 3)[2].attempt; got != 2 {
 		t.Errorf("got attempt %d after the crash, want 2 again", got)
 	}
-	s.left(0)
+	s.awaitBacklog(0)
 }

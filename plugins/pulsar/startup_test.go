@@ -39,7 +39,7 @@ func TestInvalidPolicyIsRefusedBeforeConnecting(t *testing.T) {
 		topic        string
 		options      settings.SubscribeOptions
 		rules        []host.Rule
-		option, text string // of the finding
+		option, text string // expected in the finding
 	}{
 		"attempt limit alone":             {"orders", settings.SubscribeOptions{}, []host.Rule{host.MaxAttempts(3)}, "DeadLetterTo", "orders"},
 		"non-persistent dead letter":      {"orders", settings.SubscribeOptions{}, limit(volatile), "DeadLetterTo", volatile},

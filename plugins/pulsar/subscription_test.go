@@ -28,7 +28,7 @@ import (
 type consumer struct {
 	*service
 	pluginapi.Subscription
-	void  map[any]bool // by handle
+	void  map[any]bool // by handle: the delivery is void and will be redelivered
 	close func() error
 }
 
@@ -38,7 +38,7 @@ func (s *service) subscribe(short string, o settings.SubscribeOptions) *consumer
 	return s.subscribeWith(settings.Settings{}, short, o)
 }
 
-// subscribeWith is subscribe with settings of the endpoint.
+// subscribeWith is like subscribe, with the given endpoint settings.
 func (s *service) subscribeWith(set settings.Settings, short string, o settings.SubscribeOptions) *consumer {
 	s.t.Helper()
 	o.Subscription, o.InitialPosition = sub, settings.PositionEarliest
@@ -105,12 +105,12 @@ func (c *consumer) ack(ds ...pluginapi.Delivery) {
 func (c *consumer) finish(ds ...pluginapi.Delivery) {
 	c.t.Helper()
 	c.ack(ds...)
-	c.left(0)
+	c.awaitBacklog(0)
 	c.put("t", texts("last")...)
 	c.expect("last")
 }
 
-// putBatch publishes the messages a to e as one batch.
+// putBatch publishes the messages a to e as one batch, and returns their deliveries.
 func (c *consumer) putBatch() []pluginapi.Delivery {
 	c.t.Helper()
 	c.putWith(lib.ProducerOptions{}, "t", texts("a", "b", "c", "d", "e")...)
@@ -128,7 +128,7 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 	run := func(name string, kinds []string, f func(*testing.T, *consumer, settings.SubscribeOptions, []pluginapi.Delivery)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			types(t, kinds, func(t *testing.T, o settings.SubscribeOptions) {
+			forEachType(t, kinds, func(t *testing.T, o settings.SubscribeOptions) {
 				c := newService(t, serviceOptions{broker: b}).subscribe("t", o)
 				f(t, c, o, c.putBatch())
 			})
@@ -144,8 +144,8 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 		for attempt := 2; attempt <= 3; attempt++ {
 			c.settle(core.VerdictRequeue, 0, d)
 			d = c.expect("d")[0]
-			if int(d.Attempt) != nth(o, attempt) {
-				t.Errorf("got attempt %d, want %d", d.Attempt, nth(o, attempt))
+			if int(d.Attempt) != nthAttempt(o, attempt) {
+				t.Errorf("got attempt %d, want %d", d.Attempt, nthAttempt(o, attempt))
 			}
 		}
 		c.finish(d)
@@ -178,7 +178,7 @@ func testBatches(t *testing.T, b *pulsarbroker.Broker, indexAcks bool) {
 
 func TestUnloadRedeliversUnackedMessagesOnce(t *testing.T) {
 	t.Parallel()
-	types(t, all, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, all, func(t *testing.T, o settings.SubscribeOptions) {
 		c := newService(t, serviceOptions{}).subscribe("t", o)
 		c.put("t", texts("running", "delayed")...)
 		ds := c.expect("running", "delayed")
@@ -194,7 +194,7 @@ func TestUnloadRedeliversUnackedMessagesOnce(t *testing.T) {
 
 func TestFailoverVoidsTheDeliveriesOfTheFormerConsumer(t *testing.T) {
 	t.Parallel()
-	const partition = "t-partition-1" // goes to the second of two consumers by name
+	const partition = "t-partition-1" // Pulsar assigns it to the second of two consumers in name order
 	s := newService(t, serviceOptions{})
 	s.b.CreatePartitioned(s.topic("t"), 2)
 	first := s.subscribe(partition, settings.SubscribeOptions{Type: settings.TypeFailover, ConsumerName: "a"})
@@ -217,13 +217,13 @@ func TestFailoverVoidsTheDeliveriesOfTheFormerConsumer(t *testing.T) {
 // out duplicates. A seek must deliver those messages again.
 func TestSeekForgetsAcks(t *testing.T) {
 	t.Parallel()
-	types(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
+	forEachType(t, oneOfEach, func(t *testing.T, o settings.SubscribeOptions) {
 		c := newService(t, serviceOptions{}).subscribe("t", o)
 		c.put("t", texts("retried")...)
 		c.settle(core.VerdictRequeue, 0, c.expect("retried")...)
 		c.ack(c.expect("retried")...)
 		c.ack(c.putBatch()[:2]...)
-		c.left(1)
+		c.awaitBacklog(1)
 		if err := c.Subscription.(pluginapi.Seeker).Seek(t.Context(), pluginapi.Position{Kind: pluginapi.PositionBeginning}); err != nil {
 			t.Fatal(err)
 		}

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// looking has a service look for new partitions once a second.
-func looking(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }
+// fastDiscovery makes a service look for new partitions once a second.
+func fastDiscovery(set *settings.Settings) { set.DiscoveryInterval = core.Duration(time.Second) }
 
 // The connection is cut while the plugin subscribes to the new partitions.
 func TestAddedPartitionsAreRead(t *testing.T) {
@@ -29,10 +29,10 @@ func TestAddedPartitionsAreRead(t *testing.T) {
 			t.Parallel()
 			const n = 20
 			p := proxy.Start(t, broker.Broker(t).Address())
-			s := newService(t, serviceOptions{url: p.URL(), set: looking})
+			s := newService(t, serviceOptions{url: p.URL(), set: fastDiscovery})
 			s.b.CreatePartitioned(s.topic("t"), 2)
-			var handled counted
-			s.Handle(s.reads("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
+			var handled payloadCounter
+			s.Handle(s.subscription("t", settings.SubscribeOptions{}), func(m *host.Message[[]byte]) error {
 				handled.add(m.Value)
 				return nil
 			})
@@ -57,15 +57,15 @@ func TestRecreatedTopicIsRead(t *testing.T) {
 	for name, wait := range map[string]bool{"at once": false, "after a while": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := isolated(t, serviceOptions{set: looking})
+			s := isolated(t, serviceOptions{set: fastDiscovery})
 			s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
 			full := s.topic("t")
 			s.b.CreateTopic(full)
-			s.Handle(s.reads("t", settings.SubscribeOptions{}), servicetest.Always(nil))
+			s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
 			s.Start()
 			s.put("t", texts("before")...)
-			s.handled(1, "before")
-			s.left(0)
+			s.expectRuns(1, "before")
+			s.awaitBacklog(0)
 			s.b.Delete(full)
 			if wait {
 				s.AwaitDown(full, "create the tenant, namespace and topic")
@@ -74,7 +74,7 @@ func TestRecreatedTopicIsRead(t *testing.T) {
 			s.put("t", numbered(10)...)
 			s.AwaitRuns(10)
 			s.Eventually("the service is ready", s.Ready)
-			s.left(0)
+			s.awaitBacklog(0)
 			s.Stop()
 		})
 	}
@@ -87,11 +87,11 @@ func TestExclusiveStandbyIsReadyOnceItsTopicWorksAgain(t *testing.T) {
 	s.b.Admin(http.MethodPost, "namespaces/"+s.namespace()+"/autoTopicCreation", map[string]any{"allowAutoTopicCreation": false}, nil)
 	full, exclusive := s.topic("t"), settings.SubscribeOptions{Type: settings.TypeExclusive}
 	s.b.CreateTopic(full)
-	s.Handle(s.reads("t", exclusive), servicetest.Always(nil))
+	s.Handle(s.subscription("t", exclusive), servicetest.Always(nil))
 	s.Start()
 	s.b.Delete(full)
 	s.AwaitDown(full, "create the tenant, namespace and topic")
-	p.Stall(proxy.ToServer) // so that another consumer comes first
+	p.Stall(proxy.ToServer) // lets another consumer subscribe first
 	s.b.CreateTopic(full)
 	s.subscribe("t", exclusive)
 	p.Resume()

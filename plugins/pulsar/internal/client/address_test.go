@@ -17,7 +17,7 @@ func TestParseURL(t *testing.T) {
 	for name, tt := range map[string]struct {
 		url  string
 		want string // the URL with all ports
-		bad  string // part of the refusal
+		bad  string // expected in the error
 	}{
 		"plain":              {url: "pulsar://localhost", want: "pulsar://localhost:6650"},
 		"TLS":                {url: "pulsar+ssl://broker.example", want: "pulsar+ssl://broker.example:6651"},
@@ -63,8 +63,8 @@ func TestParseURL(t *testing.T) {
 	}
 }
 
-// Whatever the text, it is an address whose form means the same, or a refusal that
-// does not show what stands before an @.
+// FuzzParseURL checks that a parsed URL survives a round trip through String, and that an error never
+// shows the credentials before an "@".
 func FuzzParseURL(f *testing.F) {
 	for _, s := range []string{"pulsar://a:1,b", "pulsar+ssl://[::1]", "pulsar://u:p@h", "u@x://", "pulsar://a/b@c:"} {
 		f.Add(s)

@@ -32,6 +32,6 @@ func TestSoleAddressIsNotAvoidedBecauseItMayBeAProxy(t *testing.T) {
 	}
 	f.remove("b:6650")
 	if !f.avoids("a:6650") {
-		t.Error("the frozen broker is not avoided beside a healthy one")
+		t.Error("the frozen broker is not avoided, although a healthy one is known")
 	}
 }

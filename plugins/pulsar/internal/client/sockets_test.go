@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// connectPair returns both ends of a connection. s has the first.
+// connectPair returns both ends of a TCP connection, and registers ours with s.
 func connectPair(t *testing.T, s *sockets) (ours, theirs net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -40,7 +40,7 @@ func TestResetEndsAConnectionWithoutSendingTheRest(t *testing.T) {
 	if _, err := io.ReadAll(ours); err != nil {
 		t.Fatal(err)
 	}
-	ours.Close() // as the library does at the end of its input
+	ours.Close() // the library closes a connection when it reads EOF
 	if _, err := io.ReadAll(theirs); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
@@ -53,7 +53,7 @@ func TestResetSparesAReusedDescriptor(t *testing.T) {
 	ours.Close()
 	for _, id := range s.found {
 		for fd := range others.found {
-			others.found[fd] = id // as if the closed connection had had this descriptor
+			others.found[fd] = id // pretend that the closed connection had used this descriptor
 		}
 	}
 	if err := errors.Join(s.reset(), others.reset()); err != nil {

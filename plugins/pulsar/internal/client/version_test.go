@@ -28,7 +28,7 @@ func TestUntestedLibraryGetsAWarning(t *testing.T) {
 	}
 	for name, tt := range map[string]struct {
 		info *debug.BuildInfo
-		want string // in the warning; "" for none
+		want string // expected in the warning; "" for no warning
 	}{
 		"tested":               {build(tested, nil), ""},
 		"replaced by tested":   {build("v0.99.0", &debug.Module{Path: library, Version: tested}), ""},

@@ -11,7 +11,8 @@ import (
 )
 
 func TestActivationDropsOrDoubtsMessagesBeforeTheRewind(t *testing.T) {
-	// An event is a notice, or the arrival of entry.index. A question mark follows an unverified start.
+	// An event is a notice from the broker ("active", "inactive") or the arrival of a message ("entry.index").
+	// In want, "?" marks a first message that may have overtaken older ones.
 	for name, tt := range map[string]struct {
 		events, want string
 		wantDropping bool

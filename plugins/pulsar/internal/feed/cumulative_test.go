@@ -13,7 +13,7 @@ import (
 func TestCumulativeAckPassesOnlyEntriesThatReachedTheLane(t *testing.T) {
 	type sent struct {
 		entry, chunks int64
-		passes        bool // it completes a message, which goes to the lane
+		passes        bool // this entry completes a message, which is passed to the lane
 	}
 	for name, c := range map[string]struct {
 		sent []sent
@@ -47,7 +47,7 @@ func TestCumulativeAckPassesOnlyEntriesThatReachedTheLane(t *testing.T) {
 }
 
 func TestConsumerSendsNoCumulativeAckAfterItsSeek(t *testing.T) {
-	c := &consumer{} // a call of the library would panic
+	c := &consumer{} // has no library consumer, so sending the ack would panic
 	c.ctx, c.cancel = context.WithCancelCause(t.Context())
 	c.cancel(errSeek)
 	if err := c.ackThrough(lib.NewMessageID(7, 0, -1, 0)); err == nil {

@@ -12,7 +12,7 @@ func TestQueueLimitFollowsThePace(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {
 		limit, prefetched int
-		waits             []time.Duration // for each message
+		waits             []time.Duration // how long each message waited for the host
 		want              int
 	}{
 		"slow with a backlog":    {1000, 100, []time.Duration{50 * ms, 50 * ms, 50 * ms, 50 * ms}, 2},

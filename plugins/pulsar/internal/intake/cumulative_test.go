@@ -14,10 +14,10 @@ import (
 )
 
 func TestCumulativeAckStopsBeforeTheOldestUnfinishedMessage(t *testing.T) {
-	// Each case decides about the only unacked message, which is in the second of three entries.
+	// Of three entries, only one message in the second is unacked. Each case settles it in a different way.
 	for name, c := range map[string]struct {
 		decide func(f *fixture, handle any)
-		want   int64 // entries that are acked
+		want   int64 // the number of entries that the cumulative ack covers
 	}{
 		"running":  {func(*fixture, any) {}, 1},
 		"delayed":  {func(f *fixture, h any) { f.Hold([]any{h}) }, 1},

@@ -26,15 +26,15 @@ type modelID struct {
 func (i modelID) String() string { return fmt.Sprintf("7:%d:%d", i.entry, i.batch) }
 
 type modelEntry struct {
-	acked []bool // by message
+	acked []bool // one element per message in the entry
 	sent  bool
-	count uint32 // of redeliveries
+	count uint32 // the redelivery count
 }
 
-// modelServer is a broker with one partition.
+// modelServer simulates a broker with one partition.
 type modelServer struct {
-	counts  bool // a shared subscription
-	indexes bool // it stores acks for parts of a batch
+	counts  bool // the broker counts redeliveries, as on a shared subscription
+	indexes bool // the broker stores acks for parts of a batch
 	lane    *intake.Lane
 
 	mu      sync.Mutex
@@ -95,7 +95,7 @@ func (s *modelServer) Ack(ids []lib.MessageID) error {
 	return nil
 }
 
-// send dispatches up to n entries. They can cross acks until arrive is called.
+// send dispatches up to n entries. They stay in transit until arrive is called, so acks can overtake them.
 func (s *modelServer) send(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,26 +16,26 @@ import (
 )
 
 const (
-	modelSeeds = 100 // for each kind of server
+	modelSeeds = 100 // random runs for each kind of server
 	modelSteps = 200
 )
 
-// model is a server, a host and an intake between them.
+// model connects a simulated broker and a simulated host through a real Intake.
 type model struct {
 	t     *testing.T
 	r     *rand.Rand
 	s     *modelServer
 	in    *intake.Intake
-	hands []any // deliveries that the host has
-	voids []any // that are void and may be acked late
+	held  []any // deliveries that the host holds
+	voids []any // void deliveries, which the host may still ack late
 	of    map[any]modelID
 	live  map[modelID]any
-	acked map[modelID]bool // by an accepted ack
+	acked map[modelID]bool // messages whose ack the intake has accepted
 	steps []string
 }
 
-// TestModel lets a host and a server do what they like, in any order, and looks that
-// nothing is lost, delivered beside itself, or delivered behind its ack.
+// TestModel runs random host and broker actions. No message may be lost, delivered while the host still
+// holds it, or delivered after its ack.
 func TestModel(t *testing.T) {
 	for _, counts := range []bool{true, false} {
 		for _, indexes := range []bool{true, false} {
@@ -52,7 +52,7 @@ func TestModel(t *testing.T) {
 }
 
 func runModel(t *testing.T, seed uint64, counts, indexes bool) {
-	r, own := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2)) //nolint:gosec // a test's
+	r, own := rand.New(rand.NewPCG(seed, 1)), rand.New(rand.NewPCG(seed, 2)) //nolint:gosec // tests need reproducible randomness
 	m := &model{
 		t: t, r: r, s: newModelServer(own, counts, indexes),
 		of: map[any]modelID{}, live: map[modelID]any{}, acked: map[modelID]bool{},
@@ -107,7 +107,7 @@ func (m *model) step() {
 	}
 }
 
-// receive takes what there is.
+// receive accepts up to room deliveries, without waiting.
 func (m *model) receive(room int) {
 	m.s.arrive()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -122,7 +122,7 @@ func (m *model) receive(room int) {
 		}
 	}
 	if len(b.Deliveries) > room {
-		m.t.Errorf("%d deliveries in a room of %d", len(b.Deliveries), room)
+		m.t.Errorf("got %d deliveries with room for %d", len(b.Deliveries), room)
 	}
 	for i := range b.Deliveries {
 		m.delivered(&b.Deliveries[i])
@@ -136,10 +136,10 @@ func (m *model) void(h any, returns bool) {
 	id := m.of[h]
 	m.note("void %v", id)
 	if !returns {
-		m.t.Errorf("%v does not come again", id)
+		m.t.Errorf("%v is void but will not be redelivered", id)
 	}
 	if m.live[id] != h {
-		return // settled meanwhile
+		return // the host has already settled it
 	}
 	delete(m.live, id)
 	m.drop(h)
@@ -156,12 +156,12 @@ func (m *model) delivered(d *pluginapi.Delivery) {
 		m.t.Errorf("%v is delivered while the host has it", id)
 	}
 	if m.acked[id] {
-		m.t.Errorf("%v is delivered behind its ack", id)
+		m.t.Errorf("%v is delivered after its ack", id)
 	}
 	if !m.s.counts {
 		for o := range m.live {
 			if o.entry > id.entry || o.entry == id.entry && o.batch > id.batch {
-				m.t.Errorf("%v is delivered behind %v", id, o)
+				m.t.Errorf("%v is delivered after the later message %v", id, o)
 			}
 		}
 	}
@@ -169,13 +169,13 @@ func (m *model) delivered(d *pluginapi.Delivery) {
 		m.t.Errorf("%v has attempt %d", id, d.Attempt)
 	}
 	m.of[d.Handle], m.live[id] = id, d.Handle
-	m.hands = append(m.hands, d.Handle)
+	m.held = append(m.held, d.Handle)
 }
 
 func (m *model) drop(h any) {
-	for i := range m.hands {
-		if m.hands[i] == h {
-			m.hands = append(m.hands[:i], m.hands[i+1:]...)
+	for i := range m.held {
+		if m.held[i] == h {
+			m.held = append(m.held[:i], m.held[i+1:]...)
 			return
 		}
 	}
@@ -189,7 +189,7 @@ func (m *model) pick(from []any) (any, bool) {
 }
 
 func (m *model) settle(kind core.VerdictKind) {
-	h, ok := m.pick(m.hands)
+	h, ok := m.pick(m.held)
 	if !ok {
 		return
 	}
@@ -207,7 +207,7 @@ func (m *model) settle(kind core.VerdictKind) {
 }
 
 func (m *model) release() {
-	if h, ok := m.pick(m.hands); ok {
+	if h, ok := m.pick(m.held); ok {
 		m.note("release %v", m.of[h])
 		m.in.Release([]any{h})
 		delete(m.live, m.of[h])
@@ -227,7 +227,7 @@ func (m *model) late() {
 	}
 }
 
-// drain acks all there is until the server has nothing left.
+// drain receives and acks messages until the server has none left.
 func (m *model) drain() {
 	m.note("drain")
 	m.s.lose()
@@ -236,7 +236,7 @@ func (m *model) drain() {
 	for !m.s.done() {
 		m.s.send(100)
 		m.receive(100)
-		for len(m.hands) > 0 {
+		for len(m.held) > 0 {
 			m.settle(core.VerdictAck)
 		}
 		ctx, cancel := context.WithTimeout(m.t.Context(), time.Second)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 )
 
-// orderModel is a host that keeps the order of each key, on a broker that can forget acks.
+// orderModel simulates a host that keeps each key in order, and a broker that can lose acks in a crash.
 type orderModel struct {
 	t      *testing.T
 	r      *rand.Rand
@@ -24,8 +24,8 @@ type orderModel struct {
 	saved  [][]bool // the acks that survive a crash
 
 	keys      map[string]int // by payload
-	newest    [3]string      // published, by key
-	handled   [3]string      // last, by key
+	newest    [3]string      // the last published payload of each key
+	handled   [3]string      // the last handled payload of each key
 	delivered [3][]pluginapi.Delivery
 }
 
@@ -75,7 +75,7 @@ func (m *orderModel) step() {
 	}
 }
 
-// crash restarts the broker. A handler that was running finishes meanwhile.
+// crash restarts the broker with only its saved acks. One running handler finishes during the restart.
 func (m *orderModel) crash() {
 	m.server.lose()
 	for i, e := range m.server.entries {
@@ -128,7 +128,7 @@ func (m *orderModel) drain() {
 	}
 }
 
-func TestHungMessageOfABatchDelaysOnlySoManyAcks(t *testing.T) {
+func TestHungMessageOfABatchDelaysABoundedNumberOfAcks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const batch, limit = 1000, 20_000
 		in, s := intake.New(intake.Config{Profile: ordered, KeepOrder: true}), newModelServer(nil, false, false)
@@ -140,7 +140,7 @@ func TestHungMessageOfABatchDelaysOnlySoManyAcks(t *testing.T) {
 			s.arrive()
 			b, err := in.Receive(t.Context(), pluginapi.Room{Messages: batch, Bytes: 1 << 30})
 			if err != nil || len(b.Deliveries) != batch {
-				t.Fatalf("got %d deliveries and %v behind %d messages", len(b.Deliveries), err, behind)
+				t.Fatalf("got %d deliveries and %v after %d messages", len(b.Deliveries), err, behind)
 			}
 			for _, d := range b.Deliveries {
 				if string(d.Message.Payload) != hung {
@@ -149,10 +149,10 @@ func TestHungMessageOfABatchDelaysOnlySoManyAcks(t *testing.T) {
 			}
 			synctest.Wait()
 			if got := s.lane.Unacked().Behind; behind <= limit && got != behind {
-				t.Errorf("got %d acks behind the batch, want %d", got, behind)
+				t.Errorf("got %d acks waiting for the batch, want %d", got, behind)
 			}
 			if got, want := s.entries[len(s.entries)-1].acked[0], behind > limit; got != want {
-				t.Fatalf("%d messages behind the batch: got acked = %v, want %v", behind, got, want)
+				t.Fatalf("%d messages after the batch: got acked = %v, want %v", behind, got, want)
 			}
 		}
 	})
@@ -169,7 +169,7 @@ func TestAcksDoNotWaitForABatchThatWentBackToTheBroker(t *testing.T) {
 		f.settle(core.VerdictRequeue, pluginapi.ResultDone, handles[1])
 		synctest.Wait()
 		if !f.server.entries[1].acked[0] {
-			t.Error("the message behind the batch is not acked")
+			t.Error("the message after the batch is not acked")
 		}
 	})
 }

@@ -30,7 +30,7 @@ var (
 	plenty  = pluginapi.Room{Messages: 100, Bytes: 1 << 20}
 )
 
-// fixture is an intake on a model server, in a synctest bubble.
+// fixture is an Intake connected to a modelServer, in a synctest bubble.
 type fixture struct {
 	*intake.Intake
 	t      *testing.T
@@ -59,8 +59,8 @@ func runBoth(t *testing.T, timeout time.Duration, test func(*testing.T, *fixture
 	}
 }
 
-// expect checks what is ready now, and returns the deliveries' handles. A message is
-// written as "entry:index", and a void as "-entry:index".
+// expect checks which deliveries and voids are ready now, and returns the deliveries' handles. In want,
+// a delivery is written as "entry:index", and a void as "-entry:index".
 func (f *fixture) expect(want string) (handles []any) {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(f.t.Context())
@@ -192,14 +192,14 @@ func TestRewindSkipsHeldMessages(t *testing.T) {
 	run(t, ordered, []int32{1, 1, 1, 1}, func(_ *testing.T, f *fixture) {
 		ds := f.expect("0:0 1:0 2:0 3:0")
 		f.Hold(ds[2:3])
-		f.requeue(ds[1], ds[3], ds[0]) // the first has already rewound the second
+		f.requeue(ds[1], ds[3], ds[0]) // requeueing ds[1] has already rewound ds[3]
 		again := f.expect("0:0 1:0 3:0")
 		f.requeue(ds[2])
 		f.finish(append(f.expect("-3:0 2:0 3:0"), again[:2]...)...)
 	})
 }
 
-// Each nack raises the count of the whole batch.
+// Each nack raises the redelivery count of the whole batch, so separate nacks would waste attempts.
 func TestFailuresOfABatchShareOneNack(t *testing.T) {
 	run(t, shared, []int32{3}, func(t *testing.T, f *fixture) {
 		ds := f.expect("0:0 0:1 0:2")

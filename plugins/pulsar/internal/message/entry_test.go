@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// entry encodes a payload, and metadata followed by pairs of a field and its value.
+// entry encodes an entry with a valid checksum. fields adds varints to metadata, as pairs of number and value.
 func entry(payload string, metadata []byte, fields ...uint64) []byte {
 	for pair := range slices.Chunk(fields, 2) {
 		metadata = protowire.AppendVarint(protowire.AppendTag(metadata, protowire.Number(pair[0]), protowire.VarintType), pair[1])
@@ -21,7 +21,7 @@ func entry(payload string, metadata []byte, fields ...uint64) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte(checksumMagic), crc32.Checksum(checked, crc32.MakeTable(crc32.Castagnoli))), checked...)
 }
 
-// repaired returns the parsed replacement for data, or nil.
+// repaired parses the result of Entry.Repair. It returns nil if data is malformed or needs no repair.
 func repaired(t *testing.T, data []byte) *Entry {
 	var e Entry
 	if !e.Parse(data) {

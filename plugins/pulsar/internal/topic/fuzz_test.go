@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// What is taken for a name is read the same from its full form, and what a service may
-// name a server may list.
+// FuzzParse checks that a parsed name survives a round trip through String, and that ParseListed accepts
+// every name that Parse does.
 func FuzzParse(f *testing.F) {
 	for _, s := range []string{"orders", "a/b/c", "persistent://a/b/c-partition-3", "non-persistent://a/b/c", "a-partition-x", "://", "a/b/c/d"} {
 		f.Add(s)
@@ -24,7 +24,7 @@ func FuzzParse(f *testing.F) {
 		}
 		strict, strictErr := topic.Parse(s)
 		if strictErr == nil && (err != nil || strict != n) {
-			t.Errorf("%q: a service names %+v, a server lists %+v, %v", s, strict, n, err)
+			t.Errorf("%q: Parse = %+v, but ParseListed = %+v, %v", s, strict, n, err)
 		}
 		if p, err := topic.ParsePattern(s); err == nil && strictErr == nil {
 			_ = p.Matches(strict)
@@ -32,7 +32,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// What is taken for a position is written the same.
+// FuzzPosition checks that a decoded position survives a round trip through AppendPosition.
 func FuzzPosition(f *testing.F) {
 	f.Add(topic.AppendPosition(nil, "persistent://public/default/orders", topic.ID{Ledger: 9, Entry: 1, Partition: 2, Batch: 3}))
 	f.Add(topic.AppendPosition(nil, "persistent://public/default/orders", topic.ID{Partition: topic.NoPartition, Batch: topic.NoBatch}))

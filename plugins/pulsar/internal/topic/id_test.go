@@ -29,7 +29,7 @@ func TestID(t *testing.T) {
 	}
 	for _, s := range []string{"", "1", "1:2", "1:2:3:4:5", "-1:0:0", "0:-1:0", "0:0:-2", "0:0:0:-1", "+1:0:0", "01:0:0", "1:0:2147483648", "a:b:c", "1:0: 2", "9223372036854775808:0:0"} {
 		if id, err := topic.ParseID(s); err == nil {
-			t.Errorf("%q is taken for %+v", s, id)
+			t.Errorf("ParseID(%q) = %+v, want an error", s, id)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestPosition(t *testing.T) {
 			t.Errorf("%v: got %v, %v, %v", id, gotName, gotID, err)
 		}
 		if before, ok := seen[string(at)]; ok {
-			t.Errorf("%v and %v have one position", before, id)
+			t.Errorf("%v and %v have the same position", before, id)
 		}
 		seen[string(at)] = id
 	}

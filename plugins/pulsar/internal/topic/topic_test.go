@@ -34,7 +34,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// What is no topic is refused with the name, the reason and a fix.
+// An invalid topic name is refused with a short reason and a fix.
 func TestParseRefuses(t *testing.T) {
 	long := strings.Repeat("n", topic.Max+1)
 	for s, want := range map[string]string{
@@ -75,14 +75,13 @@ func TestParseRefuses(t *testing.T) {
 	}
 }
 
-// What a server lists may have other characters; what cannot be subscribed to is
-// refused all the same.
+// ParseListed accepts more characters than Parse, but still refuses names that cannot be subscribed to.
 func TestParseListed(t *testing.T) {
 	for s, ok := range map[string]bool{
 		"persistent://a/b/orders:eu ü":       true,
 		"persistent://a/b/c-partition-3":     true,
-		"persistent://a/b/c-partition-x":     false, // the client takes x for a number
-		"persistent://a/cluster/b/c":         false, // a name of Pulsar 1
+		"persistent://a/b/c-partition-x":     false, // the client library would parse x as a number
+		"persistent://a/cluster/b/c":         false, // the Pulsar 1 format, with a cluster
 		"non-persistent://a/b/c":             true,
 		"persistent://a/b/":                  false,
 		"persistent://a/b/" + "c\x00":        false,
@@ -118,7 +117,7 @@ func TestPartitions(t *testing.T) {
 	}
 }
 
-// A pattern matches whole names, of its own namespace alone.
+// A pattern matches whole names, and only in its own namespace.
 func TestPattern(t *testing.T) {
 	for _, tt := range []struct {
 		pattern string
@@ -153,7 +152,7 @@ func TestPattern(t *testing.T) {
 		}
 	}
 	if (topic.Pattern{}).Matches(topic.Name{}) {
-		t.Error("no pattern matches no name")
+		t.Error("the zero Pattern matches the zero Name")
 	}
 }
 
@@ -162,7 +161,7 @@ func TestPatternRefuses(t *testing.T) {
 		"":                         "no expression",
 		"a/b/":                     "no expression",
 		"orders-(":                 "missing closing )",
-		"a)|(b":                    "unexpected )", // else it would end the group around it
+		"a)|(b":                    "unexpected )", // would otherwise close the group that wraps the expression
 		"(?<=a)b":                  "invalid",
 		"a.*/eu/x":                 "the tenant has the character '*'",
 		"acme/e.*u/x":              "the namespace has the character '*'",
