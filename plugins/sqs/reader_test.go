@@ -40,7 +40,7 @@ func (s *stub) receive(sub pluginapi.Subscription) []pluginapi.Delivery {
 	return batch.Deliveries
 }
 
-// settle delivers the messages a, b, c and so on, and applies verdicts whose handles are their indexes.
+// settle receives the messages a to f, and applies verdicts. Each verdict's Handle is a message's index.
 func (s *stub) settle(verdicts ...pluginapi.Verdict) []pluginapi.Result {
 	sub := s.subscribe("q", time.Hour)
 	s.offer(strings.Split("abcdef", "")...)
@@ -240,7 +240,7 @@ func TestLateResponseOfAFIFOQueueIsDeliveredOnlyIfItsLeaseHolds(t *testing.T) {
 	t.Parallel()
 	s := newStub(t)
 	s.on(pollAction, func(c call) any {
-		time.Sleep(time.Second) // over a tenth of the lease
+		time.Sleep(time.Second) // more than a tenth of the lease, so the plugin must renew it
 		return s.succeed(c)
 	})
 	s.on(hideAction, failEntries(map[string]string{"expired": "MessageNotInflight"}))

@@ -156,7 +156,7 @@ func TestHandlersPublishesOfOneKeyKeepTheirOrderThroughAFailedEntry(t *testing.T
 	servicetest.Expect(t, "stored", got, "0", "1", "2", "3")
 }
 
-func TestGroupsShareRequestsButTakeTurnsWithThemselves(t *testing.T) {
+func TestMessagesOfOneGroupGoInSeparateRequests(t *testing.T) {
 	var messages []*message
 	for _, group := range "aabca" {
 		messages = append(messages, &message{group: string(group), dedupID: "id"})

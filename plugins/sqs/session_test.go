@@ -108,8 +108,8 @@ func TestDialNeedsNoPermission(t *testing.T) {
 	check(t, err)
 }
 
-// withCredentialsFile makes the stub's settings use a file. replace writes new credentials to it,
-// and has an action refuse the old ones.
+// withCredentialsFile returns a stub whose settings read credentials from a file. replace writes new
+// credentials to the file, and makes the given action refuse the old ones.
 func withCredentialsFile(t *testing.T) (s *stub, replace func(action string)) {
 	const file = "[default]\naws_secret_access_key = s\naws_access_key_id = "
 	path := setFile(t, "AWS_SHARED_CREDENTIALS_FILE", file+"old")
@@ -203,7 +203,7 @@ func TestDoctorFindsMissingPermissionsAndUnorderedFIFOQueues(t *testing.T) {
 		"DeleteMessageBatch": "sqs:DeleteMessage", hideAction: "sqs:ChangeMessageVisibility", "GetQueueAttributes": "sqs:GetQueueAttributes",
 	} {
 		s := newStub(t)
-		s.setRedrivePolicy("4") // only a warning, which must not hide the risk
+		s.setRedrivePolicy("4") // this causes only a warning, which must not hide the risk
 		s.always(action, apiError{403, "AccessDenied"})
 		if f := find(s, registration(t, "q", 0)); f == nil || !f.Risk || !strings.Contains(f.Message, want) || !strings.Contains(f.Fix, "IAM policy") {
 			t.Errorf("%s: got %+v, want a risk", want, f)

@@ -29,7 +29,7 @@ const topic = "arn:aws:sns:us-east-1:123456789012:events"
 
 var closeMoto = func() {}
 
-// TestMain hides the user's AWS configuration and the metadata service.
+// TestMain keeps the SDK from using the user's AWS configuration or the instance metadata service.
 func TestMain(m *testing.M) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
@@ -54,7 +54,7 @@ type object = map[string]any
 // call is a request to the stub.
 type call struct {
 	action  string
-	form    url.Values // of SNS
+	form    url.Values // the parameters of an SNS request
 	request *http.Request
 
 	QueueName, QueueOwnerAWSAccountID                       string
@@ -67,7 +67,7 @@ type call struct {
 	}
 }
 
-// The answers of a stub, besides a JSON object and a string of XML.
+// A stub's answer can be one of these types, a JSON object, or a string of XML.
 type (
 	apiError struct {
 		status int
@@ -76,11 +76,11 @@ type (
 	hangUp struct{}
 )
 
-// stub answers as AWS's API reference describes, where moto does not.
+// stub is a fake SQS and SNS server that follows AWS's API reference, for behavior that moto lacks.
 type stub struct {
 	*testing.T
 	settings settings.Settings
-	messages chan []object // the answers to polls
+	messages chan []object // each element answers one poll
 
 	mu      sync.Mutex
 	calls   []call
@@ -104,7 +104,7 @@ func (s *stub) on(action string, answer func(call) any) {
 
 func (s *stub) always(action string, answer any) { s.on(action, func(call) any { return answer }) }
 
-// seen returns the calls of an action, without those of checkPermissions.
+// seen returns the calls of an action, except for the probes that checkPermissions makes.
 func (s *stub) seen(action string) []call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,7 +146,7 @@ func (s *stub) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// write sends a code of the form "New/Old" as SQS does, with its older spelling in a header.
+// write sends the error. For a code of the form "New/Old", it puts the old spelling in a header, as SQS does.
 func (e apiError) write(w http.ResponseWriter, c call) {
 	code, old, hasOld := strings.Cut(e.code, "/")
 	if hasOld {
@@ -177,7 +177,8 @@ func (s *stub) succeed(c call) any {
 	return failEntries(nil)(c)
 }
 
-// failEntries answers a batch. codes has the errors, by body or receipt handle. "" omits the entry.
+// failEntries returns an answer to a batch request. codes maps a body or receipt handle to its error code.
+// The code "" leaves that entry out of the response.
 func failEntries(codes map[string]string) func(call) any {
 	return func(c call) any {
 		var successful, failed []object
@@ -236,7 +237,7 @@ func (s *stub) publish(conn pluginapi.Conn, name string, payloads ...string) (re
 var (
 	confirmed = pluginapi.ReceiptConfirmed.String()
 	unknown   = fmt.Sprint(pluginapi.ReceiptUnknown, " ", core.FaultTimeout)
-	broken    = fmt.Sprint(pluginapi.ReceiptUnknown, " ", core.FaultUnavailable) // the driver dials again
+	broken    = fmt.Sprint(pluginapi.ReceiptUnknown, " ", core.FaultUnavailable) // the driver reconnects after this fault
 )
 
 func refused(code core.FaultCode) string { return fmt.Sprint(pluginapi.ReceiptRefused, " ", code) }
