@@ -15,10 +15,10 @@ import (
 	"testing"
 )
 
-// The file transport relies on these facts about the client. Review the transport if a
-// newer client fails these tests.
+// The file transport relies on this behavior of the SeaStreamer client. Review the transport if a newer
+// client fails these tests.
 
-// names shows records as key, sequence and length.
+// names formats each record as "key-sequence(length)".
 func names(records []Record) string {
 	var out []string
 	for _, r := range records {
@@ -33,7 +33,7 @@ func expectWriteFails(t *testing.T, path string) {
 	cmd := exec.Command(Program(t), "write", path)
 	cmd.Stdin = strings.NewReader("k 00\n")
 	if out, err := cmd.CombinedOutput(); err == nil {
-		t.Errorf("the client writes %s: %s", path, out)
+		t.Errorf("the client wrote to %s, want a failure: %s", path, out)
 	}
 }
 
@@ -46,22 +46,22 @@ func TestClientForgetsKeysInBeacons(t *testing.T) {
 	Write(t, path, WriteOptions{}, recordOf("b", 5000))
 	b := Dump(t, path).Beacons
 	if len(b) != 1 || len(b[0].Markers) != 1 || b[0].Markers[0].Key != "b" {
-		t.Errorf("beacons %+v, want b alone", b)
+		t.Errorf("beacons = %+v, want one with a marker only for b", b)
 	}
 }
 
-func TestClientBehindItsEndMark(t *testing.T) {
+func TestClientAppendsAfterItsEndMark(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "mark.ss")
 	Write(t, path, WriteOptions{Interval: 1024, EndMark: true}, recordOf("k", 50))
 	Write(t, path, WriteOptions{}, recordOf("k", 600), recordOf("k", 400))
 	if got, end := Replay(t, path); names(got) != "k-1(50)" || end.Why != "eos" {
-		t.Errorf("it replays %s and ends by %+v", names(got), end)
+		t.Errorf("replayed %s and ended with %+v", names(got), end)
 	}
 	if got := names(Dump(t, path).Records); got != "k-1(50) SEA_STREAMER_INTERNAL-0(3) k-2(600) k-3(400)" {
 		t.Errorf("the file holds %s", got)
 	}
-	// The file has a beacon now: what is behind the mark is written over.
+	// The file now has a beacon, so the next writer overwrites the end mark and the records after it.
 	Write(t, path, WriteOptions{}, recordOf("k", 10))
 	if got := names(Dump(t, path).Records); got != "k-1(50) k-2(10)" {
 		t.Errorf("after a restart the file holds %s", got)
@@ -75,22 +75,22 @@ func TestClientLeavesTheRestOfItsEndMark(t *testing.T) {
 	Write(t, path, WriteOptions{}, recordOf("k", 0))
 	b, err := os.ReadFile(path)
 	if whole := RecordOffsets(b); err != nil || len(whole) != 3 || !bytes.HasSuffix(b[whole[2]:], []byte("EOS\xed\x7c\x0d")) {
-		t.Errorf("the file ends with %x behind offsets %v (%v)", b[len(b)-20:], whole, err)
+		t.Errorf("the file ends with %x, record offsets %v (%v)", b[len(b)-20:], whole, err)
 	}
 }
 
-func TestClientAtAnEndItCannotOpen(t *testing.T) {
+func TestClientCannotAppendAfterABeaconOrATornRecord(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "beacon.ss")
 	Write(t, path, WriteOptions{Interval: 1024}, recordOf("k", 1024-fileHeaderLen-recordHeadLen-1-bodyOverhead))
-	expectWriteFails(t, path) // it ends with a beacon
+	expectWriteFails(t, path) // the file ends with a beacon
 
 	torn := filepath.Join(t.TempDir(), "torn.ss")
 	Write(t, torn, WriteOptions{Interval: 1024}, recordOf("k", 1200))
 	if err := os.Truncate(torn, 1100); err != nil {
 		t.Fatal(err)
 	}
-	expectWriteFails(t, torn) // the record cut by its last beacon is not whole
+	expectWriteFails(t, torn) // the record that spans the last beacon is incomplete
 	Write(t, torn, WriteOptions{EndMark: true})
 	if b, err := os.ReadFile(torn); err != nil || bytes.HasPrefix(b, []byte("Ss")) {
 		t.Errorf("the file begins with %q (%v), want the end mark", b[:min(30, len(b))], err)
@@ -102,6 +102,6 @@ func TestClientSeeksByAnyKey(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "seek.ss")
 	Write(t, path, WriteOptions{}, slices.Concat(slices.Repeat([]Record{recordOf("a", 1)}, 5), slices.Repeat([]Record{recordOf("b", 1)}, 3))...)
 	if got, _ := Replay(t, path, "--key", "b", "--sequence", "3"); names(got) != "b-1(1) b-2(1) b-3(1)" {
-		t.Errorf("from sequence 3 of b it reads %s", names(got))
+		t.Errorf("from sequence 3 of b, replayed %s", names(got))
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// The client reads what it writes, in each of the ways that tests use.
+// Replay, Follow and Dump all read the records that Write wrote.
 func TestClientReadsItself(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	long := bytes.Repeat([]byte{0xff, 0}, 2000)
@@ -20,7 +20,7 @@ func TestClientReadsItself(t *testing.T) {
 		Record{Key: "orders", Payload: Bytes("one")}, Record{Key: "empty"}, Record{Key: "orders", Payload: long})
 	got, end := Replay(t, path)
 	if diff := cmp.Diff(wrote, got); diff != "" || end.Why != "eof" {
-		t.Errorf("it ended by %+v, records (-wrote +read):\n%s", end, diff)
+		t.Errorf("replay ended with %+v, records (-wrote +read):\n%s", end, diff)
 	}
 	follow := Follow(t, path)
 	wrote = append(wrote, Write(t, path, WriteOptions{EndMark: true}, Record{Key: "orders", Payload: Bytes("behind")})...)
@@ -32,7 +32,7 @@ func TestClientReadsItself(t *testing.T) {
 	}
 	got, end = Replay(t, path, "--key", "orders", "--sequence", "2")
 	if diff := cmp.Diff(wrote[2:], got); diff != "" || end.Why != "eos" {
-		t.Errorf("from sequence 2 it ended by %+v, records (-wrote +read):\n%s", end, diff)
+		t.Errorf("replay from sequence 2 ended with %+v, records (-wrote +read):\n%s", end, diff)
 	}
 	c := Dump(t, path)
 	if c.Header.Name != "orders.ss" || c.Header.Interval != 1024 || len(c.Records) != 5 || len(c.Beacons) != 4 || c.End.Why != "eof" {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Files of the client have the layout that tests hold longshore's to.
+// Other tests check longshore's files with Layout, so Layout must agree with files that the client wrote.
 func TestLayoutOfTheClientsFiles(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -37,7 +37,7 @@ func TestLayoutOfTheClientsFiles(t *testing.T) {
 			if whole := RecordOffsets(text); err != nil || !slices.Equal(whole, offsets) {
 				t.Errorf("whole records at %v, by the layout at %v (%v)", whole, offsets, err)
 			}
-			for range 20 { // cut anywhere
+			for range 20 { // truncate the file at random offsets
 				cut := r.Int64N(size)
 				whole := RecordOffsets(text[:cut])
 				if n := len(whole); n > 0 && (whole[n-1] > cut || !slices.Equal(whole, offsets[:n]) && whole[n-1] != offsets[n-1]-offsets[n-1]%int64(interval)) {
@@ -51,17 +51,16 @@ func TestLayoutOfTheClientsFiles(t *testing.T) {
 	}
 }
 
-// A layout that is wrong is told.
-func TestLayoutIsChecked(t *testing.T) {
+func TestLayoutDetectsWrongBeacons(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "orders.ss")
 	Write(t, path, WriteOptions{Interval: 1024}, Record{Key: "orders", Payload: make(Bytes, 3000)}, Record{Key: "orders"})
 	for name, spoil := range map[string]func(c *Content){
-		"a beacon is missing":   func(c *Content) { c.Beacons = c.Beacons[:1] },
-		"a beacon too many":     func(c *Content) { c.Beacons = append(c.Beacons, Beacon{Number: 9}) },
-		"remaining bytes":       func(c *Content) { c.Beacons[1].Remaining++ },
-		"sequence of a marker":  func(c *Content) { c.Beacons[1].Markers[0].Sequence++ },
-		"a key that is not yet": func(c *Content) { c.Beacons[1].Markers[0].Key = "later" },
+		"a beacon is missing":    func(c *Content) { c.Beacons = c.Beacons[:1] },
+		"a beacon too many":      func(c *Content) { c.Beacons = append(c.Beacons, Beacon{Number: 9}) },
+		"remaining bytes":        func(c *Content) { c.Beacons[1].Remaining++ },
+		"sequence of a marker":   func(c *Content) { c.Beacons[1].Markers[0].Sequence++ },
+		"a key without a record": func(c *Content) { c.Beacons[1].Markers[0].Key = "later" },
 		"too many markers": func(c *Content) {
 			c.Beacons[1].Markers = append(c.Beacons[1].Markers, Marker{Key: "orders", Sequence: 1})
 		},
@@ -72,7 +71,7 @@ func TestLayoutIsChecked(t *testing.T) {
 		}
 		spoil(&c)
 		if _, err := c.Layout(); err == nil {
-			t.Errorf("%s: not told", name)
+			t.Errorf("%s: Layout returned no error", name)
 		}
 	}
 }

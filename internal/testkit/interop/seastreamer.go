@@ -97,7 +97,7 @@ func Follow(tb testing.TB, path string, args ...string) *Follower {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait() // the process was killed, so its exit status does not matter
 		if tb.Failed() && log.Len() > 0 {
-			tb.Logf("the SeaStreamer client says:\n%s", &log)
+			tb.Logf("the SeaStreamer client's stderr:\n%s", &log)
 		}
 	})
 	f := &Follower{tb: tb, lines: bufio.NewScanner(out)}

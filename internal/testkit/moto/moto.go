@@ -3,7 +3,7 @@
 //go:build integration
 
 // Package moto runs moto, an imitation of Amazon SQS and SNS, for tests. It keeps its queues in
-// memory, and accepts some requests that AWS refuses. server.py corrects its locking.
+// memory, and accepts some requests that AWS refuses. server.py fixes locking bugs in moto.
 package moto
 
 import (
@@ -39,7 +39,7 @@ const (
 var server string
 
 // Setup is a [daemon.Setup]. The server's URL is the endpoint of both SQS and SNS. A long poll
-// outlives its connection, so it can take messages that nobody receives.
+// continues after its client disconnects, so it can take messages that no client receives.
 func Setup(s *daemon.Server) error { return setup(s) }
 
 // SetupDroppingClosedPolls is like [Setup], but a long poll ends with its connection.
@@ -74,8 +74,8 @@ func Python() (string, error) {
 	return filepath.Join(venv, "bin", "python"), err
 }
 
-// Env returns environment variables that keep an AWS SDK on the endpoint, and away from the user's
-// credentials and the instance metadata service.
+// Env returns environment variables that point an AWS SDK at the endpoint. They also keep it from using
+// the user's credentials and the instance metadata service.
 func Env(endpoint string) []string {
 	return []string{
 		"AWS_ENDPOINT_URL=" + endpoint, "AWS_REGION=" + Region, "AWS_DEFAULT_REGION=" + Region,
@@ -129,8 +129,8 @@ func config(endpoint string) aws.Config {
 	}
 }
 
-// httpClient hides the WriteTo of a request's body, as the plugin does. After a fast response that
-// method fails, and net/http then closes the connection.
+// httpClient hides the WriteTo method of a request's body, as the plugin does. That method fails after a
+// fast response, and net/http would then close the connection.
 type httpClient struct{}
 
 func (httpClient) Do(request *http.Request) (*http.Response, error) {

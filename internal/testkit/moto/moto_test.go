@@ -25,7 +25,7 @@ func TestLateExtensionLocksItsGroupAgain(t *testing.T) {
 	client := moto.SQS(endpoint)
 	queue, err := moto.CreateQueue(ctx, endpoint, "q.fifo", nil)
 	check(queue, err)
-	for _, body := range []string{"a1", "b1", "b2"} { // a group and a number
+	for _, body := range []string{"a1", "b1", "b2"} { // the letter is the message group
 		check(client.SendMessage(ctx, &sqs.SendMessageInput{
 			QueueUrl: &queue, MessageBody: &body, MessageGroupId: new(body[:1]), MessageDeduplicationId: &body,
 		}))

@@ -59,7 +59,7 @@ func (s *Shared) Run(m *testing.M) int {
 
 func (s *Shared) close() {
 	if s.s != nil && s.err == nil {
-		_ = s.s.daemon.Close() // the next run removes a directory that is left
+		_ = s.s.daemon.Close() // if this fails, the next run removes the directory
 	}
 }
 

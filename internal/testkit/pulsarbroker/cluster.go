@@ -15,7 +15,7 @@ import (
 )
 
 // StartCluster starts ZooKeeper, a bookie (a BookKeeper storage server) and two
-// brokers, each in a process of its own. lines are as in [Config].
+// brokers, each in a separate process. lines are extra settings, as in [Config].
 func StartCluster(tb testing.TB, lines ...string) (first, second *Broker) {
 	tb.Helper()
 	metadata := daemon.Start(tb, setupZooKeeper).URL

@@ -118,7 +118,7 @@ func (p *Peer) read(out io.Reader) {
 	for lines.Scan() {
 		var l line
 		if err := json.Unmarshal(lines.Bytes(), &l); err != nil {
-			p.tb.Errorf("the peer says %q", lines.Bytes())
+			p.tb.Errorf("cannot parse the peer's output %q", lines.Bytes())
 			break
 		}
 		switch s := p.socket(l.Socket); {

@@ -22,7 +22,7 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	a, b := libzmq.Start(t), libzmq.Start(t)
 	pull := a.Open("PULL", libzmq.Options{Bind: []string{"tcp://127.0.0.1:*"}})
 	if strings.HasSuffix(pull.Address(), "*") {
-		t.Fatalf("it listens at %s", pull.Address())
+		t.Fatalf("address = %s, want the actual port", pull.Address())
 	}
 	push := b.Open("PUSH", libzmq.Options{Connect: []string{pull.Address()}, Set: map[string]int{"SNDHWM": 10}})
 	push.Send("jobs", "", "\x00\xff")
@@ -35,7 +35,7 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	var got [][][]byte
 	waittest.Until(t, "the last message arrives", func() bool { got = pull.Drain(); return len(got) > 0 })
 	if len(got) != 1 || string(got[0][0]) != "last" {
-		t.Errorf("the rest: %q", got)
+		t.Errorf("Drain = %q, want only the last message", got)
 	}
 	pull.Close()
 	push.AwaitEvent("DISCONNECTED")
@@ -45,6 +45,6 @@ func TestSocketsOfTwoProcesses(t *testing.T) {
 	a.Kill()
 	push.AwaitEvent("DISCONNECTED")
 	if err := push.TrySend(1000, 50*time.Millisecond, "x"); err == nil || !strings.Contains(err.Error(), "Again") {
-		t.Errorf("sent to nobody: %v", err)
+		t.Errorf("TrySend without a peer = %v, want Again", err)
 	}
 }

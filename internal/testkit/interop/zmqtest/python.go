@@ -131,7 +131,7 @@ func (p *Peer) Line() string {
 		defer p.mu.Unlock()
 		p.t.Fatalf("the script has ended: %s", &p.stderr)
 	case <-timer.C:
-		p.t.Fatalf("the script says nothing for %v", waittest.Timeout)
+		p.t.Fatalf("the script printed nothing for %v", waittest.Timeout)
 	}
 	return ""
 }
@@ -151,7 +151,7 @@ func (p *Peer) Expect(lines ...string) {
 	p.t.Helper()
 	for _, want := range lines {
 		if got := p.Line(); got != want {
-			p.t.Fatalf("the script says %q, want %q", got, want)
+			p.t.Fatalf("the script printed %q, want %q", got, want)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func (p *Peer) ExpectNoLine(prefix string) {
 	p.t.Helper()
 	for line, ok := p.TryLine(); ok; line, ok = p.TryLine() {
 		if strings.HasPrefix(line, prefix) {
-			p.t.Errorf("the script says %q", line)
+			p.t.Errorf("the script printed the unexpected line %q", line)
 		}
 	}
 }

@@ -111,7 +111,7 @@ func typeOf(command []byte) int {
 		command = command[n:]
 		if field == baseType && wire == protowire.VarintType {
 			kind, _ := protowire.ConsumeVarint(command)
-			return int(kind) //nolint:gosec // an enum
+			return int(kind) //nolint:gosec // an enum value fits in an int
 		}
 		n = protowire.ConsumeFieldValue(field, wire, command)
 		if n < 0 {
