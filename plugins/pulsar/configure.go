@@ -136,7 +136,7 @@ func (w *diagnostics) tls(cluster client.Address, s *settings.Settings) {
 	}
 }
 
-// nameFix is what to do about a bad name.
+// nameFix is the fix to suggest for an invalid name.
 const nameFix = "use text without control characters"
 
 // badName returns why a string is not a valid name, or "".

@@ -63,8 +63,8 @@ func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error
 	return connected, nil
 }
 
-// retainDeadLetters gives each dead-letter topic a subscription, without which it
-// keeps nothing. A failure is only a warning, since an operator can create one.
+// retainDeadLetters gives each dead-letter topic a subscription, because a topic without one discards
+// its messages. A failure is only a warning, since an operator can create the subscription.
 func (e *endpoint) retainDeadLetters(ctx context.Context, c *client.Client) {
 	ctx, cancel := context.WithTimeout(ctx, deadLetterTimeout)
 	defer cancel()
@@ -150,7 +150,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	return nil, nil
 }
 
-// subscription is a feed that its conn closes if the host does not.
+// subscription is an open feed. Closing the conn also closes any subscription that the host has left open.
 type subscription struct {
 	*feed.Feed
 	conn *conn

@@ -38,7 +38,7 @@ func (c *conn) FindDestination(ctx context.Context, to pluginapi.Target) error {
 	if !exists {
 		return c.explainMissing(ctx, n, getsSubscription)
 	}
-	if o.Schema == nil { // a producer with a schema would register it
+	if o.Schema == nil { // opening a producer with a schema would register that schema
 		if err := c.checkProducer(ctx, partition); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (c *conn) findPartition(ctx context.Context, n topic.Name) (partition topic
 	return n, false, nil
 }
 
-// explainMissing returns what is wrong with a topic that is not listed.
+// explainMissing returns the fault or finding for a topic that its namespace does not list.
 func (c *conn) explainMissing(ctx context.Context, n topic.Name, getsSubscription bool) error {
 	// Asking about a partition never creates a topic.
 	err := client.Do(ctx, func() error {
@@ -95,7 +95,7 @@ func (c *conn) explainMissing(ctx context.Context, n topic.Name, getsSubscriptio
 	switch {
 	case err != nil && client.Explain("look up", err).Code == core.FaultNotFound:
 		return fault.Permanent(core.FaultNotFound, "topic %s or its namespace %s does not exist; correct the name, or create them", n.LocalName(), n.NamespacePath())
-	case n.NonPersistent: // those are never listed
+	case n.NonPersistent: // non-persistent topics are never listed
 		return err
 	case getsSubscription:
 		return &pluginapi.Finding{Message: "the topic does not exist yet", Fix: "create it, unless the broker creates topics automatically"}
@@ -132,7 +132,7 @@ func (c *conn) checkRetention(ctx context.Context, partition topic.Name) error {
 	}
 	found := &pluginapi.Finding{Risk: true, Message: "the topic has no subscription, so it discards messages", Fix: fixUnread}
 	switch retains, err := c.client.Admin.Retains(ctx, partition); {
-	case err != nil: // reading policies takes a tenant's administrator
+	case err != nil: // only a tenant's administrator may read policies
 		found.Message += " unless it has a retention policy"
 	case retains:
 		return nil

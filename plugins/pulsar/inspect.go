@@ -175,7 +175,7 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	}
 	if s := o.Schema; s != nil && len(found) == 0 {
 		if s.File != "" {
-			e.schemas = append(e.schemas, s) // Connect reads it
+			e.schemas = append(e.schemas, s) // Connect reads the file
 		} else if _, err := parseSchema(s.Type, s.Definition); err != nil {
 			found.fault("schema.definition", err)
 		}
@@ -198,7 +198,7 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 			report.Exactly = append(report.Exactly, r.id)
 		}
 		if !counts(r.options.Type) {
-			report.Publishing.MaxDelay = 0 // the broker delays for shared and key_shared alone
+			report.Publishing.MaxDelay = 0 // the broker applies delays only to shared and key_shared subscriptions
 		}
 	}
 	if t.Purpose == pluginapi.PurposeDeadLetter {
@@ -207,10 +207,10 @@ func (e *endpoint) inspectTarget(t *pluginapi.Target) pluginapi.TargetReport {
 	return report
 }
 
-// inspectDead records a dead-letter topic, or warns that it will keep nothing.
+// inspectDead records a dead-letter topic that needs a subscription, or warns that it will discard messages.
 func (e *endpoint) inspectDead(n topic.Name, report *pluginapi.TargetReport) {
 	switch {
-	case len(report.Exactly) > 0: // this service subscribes to it
+	case len(report.Exactly) > 0: // this service already subscribes to the topic
 	case *e.settings.DeadLetterSubscription != "":
 		if !slices.Contains(e.dead, n) {
 			e.dead = append(e.dead, n)

@@ -35,9 +35,9 @@ type publisher struct {
 	topics  map[string]topic.Name
 	schemas schemaCache
 	labels  *labelChecker
-	options []parsedOptions // the most recent ones
+	options []parsedOptions // a cache of the most recently used publish options
 
-	warnedAt time.Time // of a dropped schema header
+	warnedAt time.Time // when a dropped schema header was last logged
 }
 
 type parsedOptions struct {
@@ -93,21 +93,21 @@ func (p *publisher) publish(m *pluginapi.Outgoing, done func(pluginapi.Receipt))
 	}
 	if o.DeliverAfter > 0 {
 		out.DeliverAt = time.Now().Add(time.Duration(o.DeliverAfter))
-	} else if m.DeliverAfter > 0 { // the host's delays must never end early
+	} else if m.DeliverAfter > 0 { // add a tick, because a delay that the host requests must never end early
 		out.DeliverAt = time.Now().Add(m.DeliverAfter + brokerTick)
 	}
 	limit := int(s.MaxMessageSize)
 	if !s.Chunking || to.NonPersistent {
 		limit = min(limit, p.client.MaxMessageSize())
 	}
-	check := p.labels.checkFor(out, schema) // before fit can drop the reference
+	check := p.labels.checkFor(out, schema) // must precede fit, which may drop the schema header
 	if err := p.fit(out, to, limit); err != nil {
 		return err
 	}
 	return p.outbox.Add(outbox.Destination{Topic: to, Schema: schema}, out, check, done)
 }
 
-// fit returns an error if m exceeds limit bytes. The schema's reference alone never gets it refused.
+// fit returns an error if m exceeds limit bytes. If dropping the schema header is enough, it does that instead.
 func (p *publisher) fit(m *lib.ProducerMessage, to topic.Name, limit int) error {
 	err := message.CheckSize(m, limit)
 	if err == nil || !message.DropSchema(m) {

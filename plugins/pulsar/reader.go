@@ -23,11 +23,11 @@ import (
 // reader is a parsed registration.
 type reader struct {
 	id           uint32
-	name         string // as registered
+	name         string // the name in the registration
 	options      settings.SubscribeOptions
 	subscription string
 	topics       []topic.Name
-	pattern      *topic.Pattern // in place of topics
+	pattern      *topic.Pattern // set instead of topics for a pattern subscription
 	keepOrder    bool           // the host keeps the order of each key
 }
 

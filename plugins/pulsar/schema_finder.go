@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// schemaTimeout bounds a request for a schema, for which a worker waits.
+	// schemaTimeout limits a schema request. It is short because a worker waits for the result.
 	schemaTimeout = 5 * time.Second
-	// schemaPause is how long no request follows a slow failure, so that other messages can move.
+	// schemaPause is how long requests are suspended after a slow failure, so that other messages can proceed.
 	schemaPause = 10 * time.Second
 	slowFailure = time.Second
-	// maxKnownBytes limits the definitions in a schemaFinder.
+	// maxKnownBytes limits the total size of the definitions that a schemaFinder caches.
 	maxKnownBytes = 32 << 20
 )
 
@@ -36,7 +36,7 @@ type storedSchema struct {
 	asked time.Time
 }
 
-// schemaFinder remembers the latest answer for each version, because many references share one.
+// schemaFinder caches schemas by version, because many references share the same version.
 // The zero value is ready to use.
 type schemaFinder struct {
 	mu          sync.Mutex
@@ -68,13 +68,13 @@ func (c *conn) FindSchema(ctx context.Context, reference string) (format, defini
 	return strings.ToLower(s.Type), s.Data, nil
 }
 
-// checkNotReused returns an error if r's version may have stood for another schema than s.
+// checkNotReused returns an error if r's version number may have been reused for a different schema, s.
 func (c *conn) checkNotReused(ctx context.Context, s *storedSchema, r message.Reference) error {
 	if r.InUse.IsZero() || !time.UnixMilli(s.Registered).After(r.InUse.Add(message.ClockSkew)) {
 		return nil
 	}
 	if r.Number > 0 {
-		// If version 0 is older than the message, versions have not been counted again since.
+		// If version 0 is older than the message, the version numbers have not restarted since it was published.
 		first, err := c.finder.find(ctx, c.getFromOwnCluster, message.Reference{SchemaVersion: message.SchemaVersion{Path: r.Path}})
 		if err != nil || time.UnixMilli(first.Registered).Before(r.InUse.Add(-message.ClockSkew)) {
 			return err
@@ -84,9 +84,9 @@ func (c *conn) checkNotReused(ctx context.Context, s *storedSchema, r message.Re
 		"if the producer's clock is wrong instead, remove the time from the header %s", time.UnixMilli(s.Registered).UTC().Format(time.RFC3339), core.SchemaHeader)
 }
 
-// getFromOwnCluster is an adminGet that fails if admin_url is another cluster's. There, a version
-// would be missing or stand for another schema. While the cluster cannot be checked because of an
-// outage, a schema is still used, but none counts as deleted.
+// getFromOwnCluster is an adminGet that fails if admin_url belongs to another cluster, where a version
+// would be missing or mean a different schema. If an outage prevents that check, a schema that is found
+// is still used, but a missing one is not reported as deleted.
 func (c *conn) getFromOwnCluster(ctx context.Context, path string, into any) error {
 	doubt := c.checkCluster(ctx)
 	if doubt != nil && doubt.Code == core.FaultConflict {
@@ -99,12 +99,12 @@ func (c *conn) getFromOwnCluster(ctx context.Context, path string, into any) err
 	return err
 }
 
-// checkCluster returns nil if a subscription confirms the cluster, or if none ever could.
+// checkCluster returns nil if a subscription confirms that admin_url is our cluster, or if none can check.
 func (c *conn) checkCluster(ctx context.Context) (doubt *core.Fault) {
 	if c.clusterConfirmed.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, schemaTimeout/2) // the rest is for the schema
+	ctx, cancel := context.WithTimeout(ctx, schemaTimeout/2) // leave half of the timeout for the schema request
 	defer cancel()
 	c.mu.Lock()
 	open := slices.Collect(maps.Keys(c.open))
@@ -161,7 +161,7 @@ func (f *schemaFinder) fetch(ctx context.Context, get adminGet, v message.Schema
 	return s, err
 }
 
-// remember replaces what is known about a version. s is nil if it no longer exists.
+// remember replaces the cached schema of a version. s is nil if the version no longer exists.
 func (f *schemaFinder) remember(v message.SchemaVersion, s *storedSchema) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -21,20 +21,20 @@ import (
 // maxDefinitionBytes limits the schemas that are parsed, because they may come from any producer.
 const maxDefinitionBytes = 1 << 20
 
-// labelChecker refuses Avro that the publish option "schema" would make other clients misread,
-// because that option labels a payload without converting it.
+// labelChecker refuses an Avro payload that does not match its label, the publish option "schema".
+// That option does not convert the payload, so other clients would misread it.
 type labelChecker struct {
 	find func(ctx context.Context, reference string) (format, definition string, err error)
 	log  *slog.Logger
 
-	labels map[lib.Schema]*avro.Schema // nil if it does not parse; owned by checkFor
+	labels map[lib.Schema]*avro.Schema // parsed labels, or nil for one that does not parse; used only by checkFor
 
 	mu       sync.Mutex
 	compared map[relabeling]comparison
 	warnedAt time.Time
 }
 
-// relabeling is a forward of a writer's schema under a label.
+// relabeling pairs the schema that a payload was written with and the label that it is forwarded under.
 type relabeling struct {
 	reference string
 	label     *avro.Schema
@@ -45,8 +45,8 @@ type comparison struct {
 	retryAt time.Time // set if the writer's schema is unknown
 }
 
-// checkFor returns the check for a message that is published under schema, or nil if it needs
-// none. Calls must not overlap, but the checks may.
+// checkFor returns the check for a message that is published under schema, or nil if it needs none.
+// It is not safe for concurrent use, but the returned functions are.
 func (c *labelChecker) checkFor(m *lib.ProducerMessage, schema lib.Schema) func(context.Context) *core.Fault {
 	if schema == nil || schema.GetSchemaInfo().Type != lib.AVRO || len(m.Payload) == 0 {
 		return nil
@@ -79,7 +79,8 @@ func (c *labelChecker) label(schema lib.Schema) *avro.Schema {
 	return label
 }
 
-// writerDiffers returns false if the lookup fails, because forwards must work without the admin API.
+// writerDiffers reports whether the writer's schema conflicts with the label. It returns false if the
+// lookup fails, because forwards must work without the admin API.
 func (c *labelChecker) writerDiffers(ctx context.Context, r relabeling) bool {
 	c.mu.Lock()
 	known, ok := c.compared[r]
@@ -110,8 +111,8 @@ func (c *labelChecker) writerDiffers(ctx context.Context, r relabeling) bool {
 	return result.differs
 }
 
-// parseAsField wraps a schema in a record, which has the same encoding. The library can skip a
-// field, while a decoded value could take thousands of times the size of its payload.
+// parseAsField wraps a schema in a one-field record, which has the same encoding. The Avro library can
+// skip a field without building its value, which could be thousands of times larger than the payload.
 func parseAsField(definition string) (*avro.Schema, error) {
 	if len(definition) > maxDefinitionBytes {
 		return nil, fmt.Errorf("the schema has more than %d bytes", maxDefinitionBytes)

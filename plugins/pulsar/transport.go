@@ -18,7 +18,7 @@ import (
 // Name is the transport's name.
 const Name = "pulsar"
 
-// version is the plugin's own.
+// version is the plugin's version.
 const version = "0.1.0"
 
 // The limits of one message.
@@ -62,7 +62,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 			}},
 		},
 	}
-	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // these cover the other types
+	for _, kind := range []string{settings.TypeKeyShared, settings.TypeFailover} { // their capabilities include those of the other types
 		for _, timeout := range []time.Duration{0, maxAckTimeout} {
 			spec.Ceilings = append(spec.Ceilings, pluginapi.HeldCapabilities(source(kind, timeout)))
 		}

@@ -107,9 +107,9 @@ const (
 // The values of SubscribeOptions.Type.
 const (
 	TypeShared    = "shared"     // each message goes to one consumer; the broker counts deliveries
-	TypeExclusive = "exclusive"  // one consumer alone, in order
-	TypeFailover  = "failover"   // one consumer at a time of each partition, in order
-	TypeKeyShared = "key_shared" // messages of one key go to one consumer, in order; the broker counts
+	TypeExclusive = "exclusive"  // a single consumer gets all messages, in order
+	TypeFailover  = "failover"   // each partition has one active consumer, which gets its messages in order
+	TypeKeyShared = "key_shared" // each key goes to one consumer, in order; the broker counts deliveries
 )
 
 // The values of SubscribeOptions.InitialPosition.
@@ -118,8 +118,8 @@ const (
 	PositionEarliest = "earliest"
 )
 
-// SubscribeOptions are the options of one subscription. Its name is a topic, or
-// with Pattern a pattern.
+// SubscribeOptions are the options of one subscription. The subscription's name is a topic, or a
+// pattern if Pattern is set.
 type SubscribeOptions struct {
 	// Subscription is the subscription name. Consumers with the same name share the messages.
 	Subscription string `json:"subscription,omitempty" min:"1" doc:"The subscription name. Consumers with the same name share the messages."`

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/internal/userinfo"
 )
 
-// The schemes of service URLs, and the ports where a host names none.
+// The schemes of service URLs, and their default ports.
 const (
 	schemePlain = "pulsar"
 	schemeTLS   = "pulsar+ssl"
@@ -42,12 +42,12 @@ func (e *AddressError) Error() string {
 	return fmt.Sprintf("url %q: %s; %s", e.Text, e.Reason, e.Fix)
 }
 
-// example is what a service URL looks like.
+// example is the fix to suggest for an invalid service URL.
 const example = "write pulsar://host:6650, or pulsar+ssl://host:6651 for TLS"
 
-// ParseURL reads a service URL without any I/O: pulsar://host:port or
-// pulsar+ssl://host:port, with port 6650 and 6651 where there is none. Several hosts
-// are separated by commas, as in pulsar://a:6650,b:6650. Errors are *AddressError.
+// ParseURL parses pulsar://host:port or pulsar+ssl://host:port, without any I/O. The default ports are
+// 6650 and 6651. Several hosts are separated by commas, as in pulsar://a:6650,b:6650. Any error is an
+// *AddressError.
 func ParseURL(text string) (Address, error) {
 	refuse := func(reason, fix string) (Address, error) {
 		return Address{}, &AddressError{Text: userinfo.Redact(text, schemePlain, schemeTLS, "http", "https"), Reason: reason, Fix: fix}
@@ -88,13 +88,13 @@ func schemeReason(scheme string) string {
 	case "":
 		return "its scheme is empty"
 	}
-	if strings.ContainsAny(scheme, "@:") { // the cut was within a password
+	if strings.ContainsAny(scheme, "@:") { // the "://" was part of a password, which must not be shown
 		return "it has no scheme"
 	}
 	return fmt.Sprintf("the scheme %q is not supported", scheme)
 }
 
-// parseHost reads one host with its port. It returns why it cannot be used.
+// parseHost parses one host and its port. If the host is invalid, it returns a reason and a fix.
 func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 	host, port := text, ""
 	bracketed := strings.HasPrefix(text, "[")
@@ -134,7 +134,7 @@ func (a *Address) parseHost(text string) (hostPort, reason, fix string) {
 	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), "", ""
 }
 
-// String is the service URL with all ports.
+// String returns the service URL, with an explicit port for each host.
 func (a Address) String() string { return a.scheme() + "://" + strings.Join(a.Hosts, ",") }
 
 func (a Address) scheme() string {

@@ -59,7 +59,7 @@ func (a *Admin) Get(ctx context.Context, path string, into any) error {
 	switch {
 	case err != nil:
 		return a.unavailable(err.Error())
-	case status == http.StatusNoContent: // a policy that is not set
+	case status == http.StatusNoContent: // the requested policy is not set
 		return nil
 	case status != http.StatusOK:
 		return a.refusal(status, body)
@@ -85,8 +85,8 @@ func (a *Admin) fetch(ctx context.Context, address string) (status int, body []b
 	return response.StatusCode, body, err
 }
 
-// RoundTrip adds the credentials to each request, because a broker redirects it to the owner of
-// its topic.
+// RoundTrip adds the credentials to each request. They must survive redirects, because a broker
+// redirects a request to the broker that owns the topic.
 func (a *Admin) RoundTrip(request *http.Request) (*http.Response, error) {
 	if AdminUsesTLS(a.settings) && request.URL.Scheme != "https" {
 		return nil, errors.New("it redirects to an address without TLS")
@@ -122,13 +122,13 @@ func (a *Admin) dialTLS(ctx context.Context, network, address string) (net.Conn,
 	return (&tls.Dialer{NetDialer: deadpeer.Dialer(), Config: config}).DialContext(ctx, network, address)
 }
 
-// refusal explains an error status. Only Pulsar gives a reason in JSON, so a 404 without one
-// comes from another server, and says nothing about the object.
+// refusal converts an error status to a fault. Pulsar always gives a reason in JSON, so a 404 without
+// one comes from some other server, and does not prove that the object is missing.
 func (a *Admin) refusal(status int, body []byte) *core.Fault {
 	var answer struct {
 		Reason string `json:"reason"`
 	}
-	_ = json.Unmarshal(body, &answer) // the status is enough
+	_ = json.Unmarshal(body, &answer) // the reason is optional
 	text := strings.TrimSpace(fmt.Sprintf("HTTP %d %s", status, answer.Reason))
 	switch {
 	case status == http.StatusNotFound && answer.Reason != "":

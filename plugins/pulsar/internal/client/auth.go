@@ -49,7 +49,7 @@ func newCredentials(ctx context.Context, s *settings.Settings, tokens *tokenSour
 	return c, err
 }
 
-// Init leaves fetching a token to the connection attempt, which is retried.
+// Init does nothing. The token is fetched during the connection attempt, so that a failure is retried.
 func (credentials) Init() error { return nil }
 
 func (c credentials) GetData() ([]byte, error) {

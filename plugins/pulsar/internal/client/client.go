@@ -41,7 +41,7 @@ type Client struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	events   *observer
-	listing  chan struct{} // held during Topics
+	listing  chan struct{} // a semaphore that allows one Topics call at a time
 	redialer sync.WaitGroup
 }
 
@@ -108,7 +108,7 @@ func (c *Client) redial() {
 	const probe = "longshore-probe-partition-0"
 	delays := Backoff()
 	for c.Link.Await(c.ctx, false) {
-		go func() { _, _ = c.TopicPartitions(probe) }() // ends within operation_timeout
+		go func() { _, _ = c.TopicPartitions(probe) }() // returns within operation_timeout
 		if backoff.Sleep(c.ctx, delays.Next()) && c.Link.Up() {
 			delays.Reset()
 		}
@@ -119,8 +119,8 @@ func (c *Client) redial() {
 // Its cause gives the reason.
 func (c *Client) Context() context.Context { return c.ctx }
 
-// ProducerRefusal returns the refusal behind a failed reconnect of a producer for n, or nil
-// if it failed for another reason. Call it from the producer's backoff policy.
+// ProducerRefusal returns the fault if a producer for n failed to reconnect because a broker refused it,
+// and otherwise nil. Call it from the producer's backoff policy.
 func (c *Client) ProducerRefusal(n topic.Name) *core.Fault {
 	denial, _ := c.events.denials.LoadAndDelete(n.Base())
 	why, _ := denial.(*core.Fault)
@@ -154,8 +154,8 @@ func (c *Client) Shutdown(ctx context.Context) {
 	c.Dispose(ctx, c.Client)
 }
 
-// Dispose closes a library object. Closes cannot be canceled and block during an
-// outage, so a slow one finishes in the background.
+// Dispose closes a library object. Close cannot be canceled and blocks during an outage, so a slow
+// call finishes in the background.
 func (c *Client) Dispose(ctx context.Context, object interface{ Close() }) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	go func() {
@@ -205,4 +205,4 @@ func Backoff() libbackoff.Policy {
 
 type delays struct{ backoff.Sequence }
 
-func (*delays) IsMaxBackoffReached() bool { return false } // only feeds a library metric
+func (*delays) IsMaxBackoffReached() bool { return false } // the library uses this only for a metric

@@ -14,7 +14,7 @@ import (
 // MarkDeletePosition returns an entry up to which a subscription has acked everything, or nil if that
 // is unknown. askLast must ask one of its consumers for the last message ID, and return nil on failure.
 //
-// The broker's answer has both positions, but the library reveals this one only to its logger.
+// The broker's response to that request includes the mark-delete position, but the library only logs it.
 func (c *Client) MarkDeletePosition(askLast func() lib.MessageID) lib.MessageID {
 	q := &cursorQuery{acked: map[position]position{}}
 	c.events.cursorQueries.Store(q, nil)
@@ -32,13 +32,13 @@ func (c *Client) MarkDeletePosition(askLast func() lib.MessageID) lib.MessageID 
 	return lib.NewMessageID(acked.ledger, acked.entry, -1, 0)
 }
 
-// cursorQuery collects the answers that arrive during one call of MarkDeletePosition.
+// cursorQuery collects the broker's responses during one call of MarkDeletePosition.
 type cursorQuery struct {
 	mu    sync.Mutex
-	acked map[position]position // by the last entry, whose ledger identifies the partition
+	acked map[position]position // keyed by the partition's last entry, whose ledger identifies the partition
 }
 
-// add records an answer. It does not name its subscription, so only the lowest position is safe.
+// add records a response. Responses do not name their subscription, so only the lowest position is safe.
 func (q *cursorQuery) add(last, acked position) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -67,7 +67,7 @@ type entryID interface {
 	GetEntryId() uint64
 }
 
-// positionIn reads a field of an answer. If it is missing, the result precedes all entries.
+// positionIn reads a position field of a response. If it is missing, the result precedes all entries.
 func positionIn(answer proto.Message, field protoreflect.Name) position {
 	id, ok := subcommand(answer, field).(entryID)
 	if !ok {

@@ -17,7 +17,7 @@ import (
 type entryWatches struct {
 	subscribing sync.Map    // *entryWatch by consumerName
 	connected   sync.Map    // *entryWatch by consumer ID
-	used        atomic.Bool // spares other clients the work for each entry
+	used        atomic.Bool // false lets onEntry skip its work for clients without watches
 }
 
 type entryWatch struct {
@@ -36,7 +36,7 @@ func (c *Client) SubscribeWatching(ctx context.Context, o *lib.ConsumerOptions, 
 	subscribing := &c.events.guard.watches.subscribing
 	name := consumerName{o.Topic, o.SubscriptionName, o.Name}
 	w := &entryWatch{ctx: ctx, onEntry: onEntry, subscribed: make(chan struct{})}
-	for { // consumers with the same name take turns, so that each learns its own ID
+	for { // consumers with the same name subscribe one at a time, so that their IDs are not mixed up
 		other, taken := subscribing.LoadOrStore(name, w)
 		if !taken {
 			break
@@ -53,7 +53,7 @@ func (c *Client) SubscribeWatching(ctx context.Context, o *lib.ConsumerOptions, 
 }
 
 // NextCompactedEntry waits for the first entry after id in a partition's compacted view, even a corrupt
-// one or a chunk. Its reader's name starts with subscription, because permissions can require a prefix.
+// entry or a chunk. The reader's name starts with subscription, because permissions can require that prefix.
 func (c *Client) NextCompactedEntry(ctx context.Context, partition, subscription string, id lib.MessageID) (lib.MessageID, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -91,7 +91,7 @@ func (c *Client) NextCompactedEntry(ctx context.Context, partition, subscription
 	}
 }
 
-// onConnected learns a consumer's ID, before it asks for messages.
+// onConnected records a consumer's ID. The library logs it before the consumer requests messages.
 func (ws *entryWatches) onConnected(fields liblog.Fields) {
 	w, found := ws.subscribing.Load(consumerName{fields["topic"], fields["subscription"], fields["name"]})
 	if !found {

@@ -46,8 +46,8 @@ var brokerErrors = []struct {
 	{"request timed out", core.FaultTimeout, true, "check the broker, or raise operation_timeout"},
 }
 
-// Explain converts a library error into a fault that starts with doing. Unknown
-// errors count as temporary.
+// Explain converts a library error into a fault whose message starts with the operation, doing.
+// Unknown errors count as temporary.
 func Explain(doing string, err error) *core.Fault {
 	f := fault.Wrap(doing, err)
 	if _, ok := errors.AsType[*core.Fault](err); ok {
@@ -55,7 +55,7 @@ func Explain(doing string, err error) *core.Fault {
 	}
 	text := err.Error()
 	f.Message, f.Transient = doing+": "+oneLine(text), f.Code != core.FaultCanceled
-	first := len(text) // the error's name comes before any topic name that resembles one
+	first := len(text) // use the earliest match, because a topic name later in the text may resemble an error name
 	for _, e := range brokerErrors {
 		if i := strings.Index(text, e.name); i >= 0 && i < first {
 			first, f.Code, f.Transient, f.Diagnostics = i, e.code, e.transient, []core.Diagnostic{{Fix: e.fix}}
@@ -98,8 +98,8 @@ func connectFault(err error, s *settings.Settings) *core.Fault {
 	return f
 }
 
-// Temporary returns f as an outage. The host then waits for its end, and does not count
-// a failed publish against the message.
+// Temporary returns a copy of f that marks an outage. The host then waits for the outage to end, and
+// a failed publish does not use up one of the message's attempts.
 func Temporary(f *core.Fault) *core.Fault {
 	c := *f
 	c.Code, c.Transient = core.FaultUnavailable, true

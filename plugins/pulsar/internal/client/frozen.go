@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// avoidTime is how long connections to a frozen broker fail at once. With the wait for its pings and
-// for one handshake, that outlasts the 30 s that the cluster takes to replace it.
+// avoidTime is how long connections to a frozen broker fail at once. Together with the ping and
+// handshake timeouts, it exceeds the 30 s that the cluster takes to replace the broker.
 const avoidTime = 2 * keepAlive
 
 // frozenBrokers remembers the brokers that accepted a connection and then did not answer. The library
@@ -21,8 +21,8 @@ func (f *frozenBrokers) remove(host string) { f.since.Store(host, time.Time{}) }
 
 func (f *frozenBrokers) add(host string) { f.since.Store(host, time.Now()) }
 
-// avoids reports whether host is frozen while another is not. A sole address may be that of a
-// proxy, which leads to the healthy brokers too.
+// avoids reports whether host is frozen while another known host is not. The only known address is
+// never avoided, because it may be a proxy that also leads to the healthy brokers.
 func (f *frozenBrokers) avoids(host string) bool {
 	if !f.contains(host) {
 		return false

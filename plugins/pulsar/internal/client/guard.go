@@ -23,14 +23,14 @@ import (
 // guard keeps the library from acking messages that it has not delivered. No option turns
 // those acks off, but the library calls its logger before each, on the same goroutine.
 //
-// The library also acks messages from before the target of a seek, so the feed replaces a
-// consumer that has sought.
+// The library also acks messages that precede the target of a seek, so the feed replaces a
+// consumer after a seek.
 type guard struct {
 	log  *slog.Logger
 	lost *pluginapi.LossCounter
 
-	topics     sync.Map // by the id of an open consumer
-	binaryKeys sync.Map // topics that have had their warning
+	topics     sync.Map // the topic of each open consumer, by consumer ID
+	binaryKeys sync.Map // topics for which a binary key has already been logged
 	watches    entryWatches
 }
 
@@ -59,7 +59,7 @@ func (g *guard) observe(text string, fields liblog.Fields) bool {
 	return true
 }
 
-// onEntry reports an entry to its watch, and repairs it in place.
+// onEntry passes an entry to its entryWatch, if any, and repairs the entry in place.
 func (g *guard) onEntry(command proto.Message, b buffer) {
 	var e message.Entry
 	parsed := e.Parse(b.ReadableSlice())
@@ -88,9 +88,9 @@ func (g *guard) warnOfBinaryKey(command proto.Message) {
 	}
 }
 
-// onChunkRemoval stops the library's chunk timer before it acks anything. The timer cannot
-// tell an abandoned message from one whose other chunks wait at the broker, as they do
-// while the queue is full. Its goroutine has no other job, and defers its unlocks.
+// onChunkRemoval ends the library's chunk timer goroutine before it acks anything. The timer cannot
+// distinguish an abandoned message from one whose other chunks wait at the broker because our queue is
+// full. Ending the goroutine is safe, because it has no other work and unlocks in deferred calls.
 func (g *guard) onChunkRemoval(chunk string, fields liblog.Fields) {
 	if strings.Contains(string(debug.Stack()), ".discardChunkIfExpire(") {
 		g.log.Warn("Pulsar message is still missing chunks and stays unacked",
@@ -101,8 +101,8 @@ func (g *guard) onChunkRemoval(chunk string, fields liblog.Fields) {
 	g.discarded(fields, chunk, "it is a chunk of a message that its producer began again", "check that the second copy was delivered")
 }
 
-// onCorruptEntry changes the id that the library is about to ack to -1:-1, which precedes
-// all entries. A redelivery may be intact, or another client may have the codec.
+// onCorruptEntry keeps a corrupt entry unacked, by changing the ID that the library is about to ack
+// to -1:-1. A redelivery may be intact, or another client may support the entry's codec.
 func (g *guard) onCorruptEntry(fields liblog.Fields) {
 	reason := fmt.Sprintf("it is corrupt (%v)", fields["validationError"])
 	id, ok := fields["msgID"].(entryID)

@@ -18,13 +18,13 @@ import (
 // refuse the new connections that its consumers or producers need. Only the first connection can fail permanently.
 type Link struct {
 	log  *slog.Logger
-	fail func(error) // ends the client
+	fail func(error) // shuts the client down
 
 	mu                 sync.Mutex
 	open               int // connections, including failed ones that the library has yet to close
 	up, wasUp, stopped bool
 	changed            chan struct{} // closed and replaced when up changes
-	failure            *core.Fault   // of the last attempt
+	failure            *core.Fault   // why the last connection attempt failed
 	attempts           int
 	rejection          *core.Fault // see Rejection
 	refusals           []refusal   // oldest first
@@ -87,8 +87,8 @@ func (l *Link) Rejection() *core.Fault {
 	return l.rejection
 }
 
-// Refuse reports the link as down until Accept, because a broker refuses the connection of a
-// consumer or producer. Up does not change. Refuse returns why as a temporary fault.
+// Refuse reports the link as down until Accept, because a broker refuses a connection for the consumer
+// or producer given as of. It does not affect Up. It returns why as a temporary fault.
 func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -186,7 +186,7 @@ func (l *Link) set(up bool) {
 	l.notify()
 }
 
-// notify runs under the lock, which keeps reports in order.
+// notify reports the current state. The caller holds l.mu, which keeps reports in order.
 func (l *Link) notify() {
 	switch {
 	case l.report == nil || l.stopped:

@@ -39,10 +39,10 @@ type observer struct {
 
 	maxMessageSize  atomic.Int32
 	listing         atomic.Pointer[listing]
-	denials         sync.Map // by topic: why a producer could not reconnect, until its backoff asks
+	denials         sync.Map // by topic: why a producer could not reconnect; see Client.ProducerRefusal
 	producers       sync.Map // by ID: the topic of each open producer
 	consumers       sync.Map // by *consumerWatch; see Client.OnDisconnect
-	closedConsumers sync.Map // by ID: those that a broker has closed, until onDisconnect
+	closedConsumers sync.Map // by ID: consumers that a broker has closed; onDisconnect removes them
 	cursorQueries   sync.Map // by *cursorQuery; see Client.MarkDeletePosition
 	onForbidden     atomic.Pointer[func(topic.Name, *core.Fault)]
 }
@@ -87,7 +87,7 @@ func (o *observer) observe(text string, fields liblog.Fields) {
 	}
 }
 
-// onDialed ends a connection to a frozen broker at once, if the library can turn to another.
+// onDialed records a new connection. It closes one to a frozen broker at once, if another broker is up.
 func (o *observer) onDialed(fields liblog.Fields) {
 	local, _ := fields["local_addr"].(*net.TCPAddr)
 	remote, _ := fields["remote_addr"].(*url.URL)
@@ -96,7 +96,7 @@ func (o *observer) onDialed(fields liblog.Fields) {
 	}
 	fd, id, found := o.sockets.add(local, remote)
 	if found && o.frozen.avoids(remote.Host) && o.link.Up() {
-		_ = endInput(fd, id) // otherwise its handshake times out
+		_ = endInput(fd, id) // if this fails, the handshake times out instead
 	}
 }
 
@@ -149,7 +149,7 @@ func (o *observer) onSendError(e sendError) {
 	if !known || report == nil || !strings.Contains(fmt.Sprint(e), "NotAllowedError") {
 		return
 	}
-	// Further answers to the topic's current producers must not be blamed on a later message.
+	// Forget the topic's producers, so that their further errors are not blamed on a later message.
 	for id, its := range o.producers.Range {
 		if its == n {
 			o.producers.Delete(id)
@@ -230,8 +230,8 @@ func (l *logger) Infof(format string, args ...any)        { l.Info(fmt.Sprintf(f
 func (l *logger) Warnf(format string, args ...any)        { l.Infof(format, args...) }
 func (l *logger) Errorf(format string, args ...any)       { l.Infof(format, args...) }
 
-// closeHook is a metrics registry that substitutes itself for the counter of closed
-// connections, which is the library's only sign of a disconnect.
+// closeHook is a metrics registry that intercepts the library's counter of closed connections.
+// That counter is the only way to learn of a disconnect.
 type closeHook struct {
 	prometheus.Counter
 	closed func()

@@ -38,7 +38,7 @@ type socketID struct {
 // add prepares a new connection for a reset, and returns its descriptor. The library cannot close
 // it during the call.
 func (s *sockets) add(local *net.TCPAddr, remote *url.URL) (fd int, id socketID, found bool) {
-	remotePort, _ := strconv.Atoi(remote.Port()) // the library has dialed it
+	remotePort, _ := strconv.Atoi(remote.Port()) // the port is valid, because the library has dialed it
 	id = socketID{local.IP.String(), local.Port, remotePort}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -68,7 +68,7 @@ func descriptorNames() ([]string, error) {
 	return dir.Readdirnames(0)
 }
 
-// reset ends the input of all connections, so that the library closes them.
+// reset shuts down the read side of all connections, so that the library closes them.
 func (s *sockets) reset() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,9 +82,9 @@ func (s *sockets) reset() error {
 	return nil
 }
 
-// endInput does nothing unless fd is still the socket id.
+// endInput shuts down the read side of fd. It does nothing if fd no longer refers to the socket id.
 func endInput(fd int, id socketID) error {
-	// A copy cannot be reused for another file between the check and the shutdown.
+	// Use a duplicate, because fd could be reused for another file between the check and the shutdown.
 	copied, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	if errors.Is(err, unix.EBADF) {
 		return nil
@@ -98,7 +98,7 @@ func endInput(fd int, id socketID) error {
 	return unix.Close(copied)
 }
 
-// identify returns an ID that matches no connection, unless fd is a connected IP socket.
+// identify returns the socketID of fd. If fd is not a connected IP socket, the result matches no connection.
 func identify(fd int) socketID {
 	local, _ := unix.Getsockname(fd)
 	remote, _ := unix.Getpeername(fd)

@@ -15,9 +15,9 @@ import (
 type Subscription struct {
 	// Backlog counts unacked entries that are not delayed. A batch is one entry.
 	Backlog int `json:"msgBacklogNoDelayed"`
-	// Total also counts the delayed ones.
+	// Total counts all unacked entries, including delayed ones.
 	Total int `json:"msgBacklog"`
-	// Unacked counts delivered messages, and only on shared subscriptions.
+	// Unacked counts delivered but unacked messages. The broker reports it only for shared subscriptions.
 	Unacked   int  `json:"unackedMessages"`
 	Blocked   bool `json:"blockedSubscriptionOnUnackedMsgs"`
 	Consumers []struct {
@@ -28,7 +28,7 @@ type Subscription struct {
 	Active string `json:"activeConsumerName"`
 }
 
-// IsActive reports whether the active consumer, and no other, has this name.
+// IsActive reports whether the active consumer has this name, and no other consumer shares the name.
 func (s *Subscription) IsActive(name string) bool {
 	named := 0
 	for _, c := range s.Consumers {
@@ -64,7 +64,7 @@ func (a *Admin) ClosedLedgers(ctx context.Context, n topic.Name) (map[int64]time
 		return nil, unknown
 	}
 	closed := map[int64]time.Time{}
-	for _, l := range info.Ledgers[:len(info.Ledgers)-1] { // the last one is open
+	for _, l := range info.Ledgers[:len(info.Ledgers)-1] { // the last ledger is still open
 		if l.Closed <= 0 {
 			return nil, unknown
 		}

@@ -68,8 +68,8 @@ func loadCertificate(s *settings.Settings) (*tls.Certificate, error) {
 	return &c.Certificates[0], nil
 }
 
-// tlsFault explains why the library could not configure a connection. It reads only
-// tls_ca itself; the other files fail with a fault.
+// tlsFault explains why the library could not configure TLS. tls_ca is the only file that the library
+// reads itself. Errors from the other files are already faults.
 func tlsFault(err error) error {
 	if errors.As(err, new(*core.Fault)) {
 		return err

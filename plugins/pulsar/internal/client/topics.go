@@ -64,7 +64,7 @@ func (c *Client) Topics(ctx context.Context, namespace string) ([]string, error)
 	return nil, fault.Permanent(core.FaultUnsupported, "this version of pulsar-client-go does not log topic listings; %s", fixVersion)
 }
 
-// listing collects the answer to one Topics call.
+// listing collects the broker's response to one Topics call.
 type listing struct {
 	prefix string
 	names  atomic.Pointer[[]string]
@@ -75,7 +75,7 @@ func (l *listing) observe(command proto.Message) {
 	if !ok {
 		return
 	}
-	// A late answer to a canceled call must not replace this call's.
+	// A late response to an earlier, canceled call must not replace the response to this call.
 	if names := answer.GetTopics(); len(names) == 0 {
 		l.names.CompareAndSwap(nil, &names)
 	} else if strings.HasPrefix(names[0], l.prefix) {
@@ -89,7 +89,7 @@ func (c *Client) CreateSubscription(ctx context.Context, n topic.Name, name stri
 	consumer, err := c.Join(ctx, n, name)
 	if err == nil {
 		c.Dispose(ctx, consumer)
-	} else if Explain("subscribe", err).Code != core.FaultConflict { // a busy subscription exists
+	} else if Explain("subscribe", err).Code != core.FaultConflict { // a conflict means that the subscription already exists
 		return err
 	}
 	return nil
@@ -101,7 +101,7 @@ func (c *Client) Join(ctx context.Context, n topic.Name, name string) (lib.Consu
 		return c.Subscribe(lib.ConsumerOptions{
 			Topic: n.String(), SubscriptionName: name, Type: lib.Shared, SubscriptionInitialPosition: lib.SubscriptionPositionEarliest,
 			EnableZeroQueueConsumer: true,
-			PriorityLevel:           math.MaxInt32, // the lowest
+			PriorityLevel:           math.MaxInt32, // the lowest priority
 		})
 	})
 }

@@ -8,31 +8,31 @@ import (
 	lib "github.com/apache/pulsar-client-go/pulsar"
 )
 
-// activation finds where a failover consumer's messages start to be in order.
+// activation finds the point from which a failover consumer's messages are in order.
 //
-// During its failover delay, a broker can send the newest messages to the next active consumer. It
-// then rewinds to the first unacked message, and sends its notice. A read that is in flight at that
-// moment arrives after the notice, and can even undo the rewind.
+// During its failover delay, a broker can send the newest messages to the next active consumer. It then
+// rewinds to the first unacked message, and sends a notice that the consumer is active. A read that is in
+// flight at that moment arrives after the notice, and can even undo the rewind.
 type activation struct {
 	mu       sync.Mutex
-	active   bool          // according to the latest notice
-	dropping bool          // the latest arrival was dropped, so the broker must send it again
-	last     lib.MessageID // the latest arrival since the notice
-	start    lib.MessageID // the first arrival since the notice, until it is verified or the broker rewinds
+	active   bool          // the broker's latest notice made this consumer active
+	dropping bool          // the latest message was dropped, so the broker must send it again
+	last     lib.MessageID // the latest message since the notice
+	start    lib.MessageID // the first message since the notice, until it is verified or the broker rewinds
 }
 
-// notify records the broker's notice.
+// notify records the broker's notice that this consumer is active or inactive.
 func (a *activation) notify(active bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.active, a.last, a.start = active, nil, nil
 	if !active {
-		a.dropping = false // another consumer gets those messages
+		a.dropping = false // another consumer will receive the dropped messages
 	}
 }
 
-// admit records an arrival, and reports whether to keep it. If rewound is true, the broker is about
-// to send all earlier arrivals again.
+// admit records a received message, and reports whether to keep it. If rewound is true, the broker is
+// about to redeliver all the messages received before it.
 func (a *activation) admit(id lib.MessageID) (keep, rewound bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,7 +56,7 @@ func (a *activation) unverified() lib.MessageID {
 	return a.start
 }
 
-// resolve ends the verification of start. It reports false if a notice or a rewind has ended it first.
+// resolve ends the verification of start. It reports false if a notice or a rewind has made start obsolete.
 func (a *activation) resolve(start lib.MessageID) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 // ledgerTimeout is short, because the partition delivers nothing during the request.
 const ledgerTimeout = 2 * time.Second
 
-// ledgerTimes is the admin API's latest answer about a partition's ledgers.
+// ledgerTimes caches the closing times of a partition's ledgers, from the admin API.
 type ledgerTimes struct {
 	asked  time.Time
 	closed map[int64]time.Time
@@ -39,8 +39,8 @@ func (p *partition) ledgerClosed(ledger int64) (_ time.Time, known bool) {
 	return p.ledgers.closed[ledger], p.ledgers.err == nil
 }
 
-// CheckCluster returns nil if the admin API lists one of the feed's consumers, and a fault with
-// FaultConflict if it does not. After any other fault, its cluster is unknown.
+// CheckCluster checks that admin_url belongs to the feed's cluster. It returns nil if the admin API lists
+// one of the feed's consumers, and FaultConflict if it does not. Any other fault means that it cannot tell.
 func (f *Feed) CheckCluster(ctx context.Context) *core.Fault {
 	partitions := slices.Collect(maps.Values(f.snapshot()))
 	partitions = slices.DeleteFunc(partitions, func(p *partition) bool { return p.Topic.NonPersistent })

@@ -25,8 +25,8 @@ const (
 	// 2^nackPrecision ms, so a coarse precision sends them all at the next tick.
 	nackDelay     = 30 * time.Millisecond
 	nackPrecision = 16
-	// chunkTimeout is when an incomplete message is logged. The library keeps a goroutine
-	// that long for every chunked message. The client's guard prevents its ack.
+	// chunkTimeout is how long a message may lack chunks before it is logged. The library keeps a goroutine
+	// that long for every chunked message. The client's guard keeps the library from acking the message.
 	chunkTimeout = 10 * time.Minute
 )
 
@@ -39,20 +39,20 @@ var types = map[string]lib.SubscriptionType{
 	settings.TypeFailover:  lib.Failover,
 }
 
-// consumer is a library consumer and the receiver of its callbacks.
+// consumer wraps a library consumer and implements its callbacks.
 type consumer struct {
 	lib.Consumer
 	partition *partition
 	ctx       context.Context
-	cancel    context.CancelCauseFunc // has the consumer replaced
+	cancel    context.CancelCauseFunc // makes the partition replace this consumer
 	reconnect chan struct{}           // signals the start of a reconnect, then its success
 	prefetch  prefetch
 	passing   sync.Mutex // held while a message moves from prefetch to the lane
 	arrivals  arrivals
-	asking    atomic.Bool // for the topic's last message, which also calls reconnecting
+	asking    atomic.Bool // lastMessageID is running; the library then calls reconnecting without a disconnect
 
 	activation activation
-	overlooked bool // at the latest measurement; see replaceIfOverlooked
+	overlooked bool // the result of the previous replaceIfOverlooked check
 
 	tally        tally
 	cursor       sync.Mutex    // keeps a cumulative ack from reaching the broker after a seek
@@ -73,8 +73,8 @@ func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 		AckWithResponse:                true,
 		AckGroupingOptions:             &lib.AckGroupingOptions{},
 		EnableBatchIndexAcknowledgment: true,
-		StartMessageIDInclusive:        true,          // or a seek acks its target
-		AutoDiscoveryPeriod:            math.MaxInt64, // the feed does this
+		StartMessageIDInclusive:        true,          // otherwise a seek would ack its target message
+		AutoDiscoveryPeriod:            math.MaxInt64, // the feed discovers partitions itself
 		ExpireTimeOfIncompleteChunk:    cmp.Or(p.feed.config.ChunkTimeout, chunkTimeout),
 		// The default action nacks an encrypted message until the consumer stalls.
 		Decryption:        &lib.MessageDecryptionInfo{ConsumerCryptoFailureAction: crypto.ConsumerCryptoFailureActionConsume},
@@ -82,7 +82,7 @@ func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 		EventListener:     c,
 		Interceptors:      lib.ConsumerInterceptors{c},
 	}
-	if p.feed.config.Intake.Profile.Counts == core.CountNative { // the others never nack
+	if p.feed.config.Intake.Profile.Counts == core.CountNative { // only the types that count deliveries use nacks
 		options.NackRedeliveryDelay, options.NackPrecisionBit = nackDelay, new(int64(nackPrecision))
 	}
 	// After startup, a durable subscription must miss nothing on a new or recreated topic.
@@ -92,8 +92,8 @@ func (p *partition) subscribe(ctx context.Context, atStartup bool) error {
 	if o.Temporary {
 		options.SubscriptionMode = lib.NonDurable
 	} else {
-		// The partition reconnects with a new consumer. The library would not report why it
-		// fails, and would send old acks on the new connection.
+		// Disable the library's reconnect, which would hide its errors and send old acks on the new connection.
+		// The partition creates a new consumer instead.
 		options.MaxReconnectToBroker = new(uint(0))
 		p.client.OnDisconnect(c.ctx, &options, c.onDisconnect)
 	}
@@ -127,7 +127,7 @@ func (c *consumer) lastMessageID() lib.MessageID {
 	return last[0]
 }
 
-// onAckFailure has c replaced after a timeout. A broker that has forgotten a consumer ignores its acks.
+// onAckFailure replaces c if an ack timed out, because a broker ignores the acks of a consumer it has dropped.
 func (c *consumer) onAckFailure(err error) {
 	if why := client.Explain("ack", err); why.Code == core.FaultTimeout {
 		c.cancel(why)
@@ -135,7 +135,7 @@ func (c *consumer) onAckFailure(err error) {
 }
 
 func (c *consumer) onDisconnect(byBroker bool) {
-	if c.ctx.Err() != nil { // its own seek disconnects it too
+	if c.ctx.Err() != nil { // c has already ended, for example because of its own seek
 		return
 	}
 	lane := c.partition.lane
@@ -148,12 +148,12 @@ func (c *consumer) onDisconnect(byBroker bool) {
 	c.cancel(errDisconnected)
 }
 
-// reconnecting is called when the library starts to reconnect. It resets the policy on success.
-// Only a temporary subscription needs that, because a new consumer would lose its position.
+// reconnecting is called when the library starts to reconnect. The library resets the returned policy on
+// success. Only a temporary subscription lets it reconnect, because a new consumer would lose the position.
 func (c *consumer) reconnecting() libbackoff.Policy {
 	if !c.partition.feed.config.Options.Temporary {
 		if !c.asking.Load() {
-			c.onDisconnect(false) // in case another version of the library has not logged it
+			c.onDisconnect(false) // a fallback, in case a different library version does not log the disconnect
 		}
 		return client.Backoff()
 	}
@@ -167,7 +167,7 @@ type reconnectPolicy struct {
 	consumer *consumer
 }
 
-// Next follows a failed attempt. After a rejection the partition takes over, to report it.
+// Next is called after a failed attempt. After a rejection it ends the consumer, so that the partition reports it.
 func (r reconnectPolicy) Next() time.Duration {
 	if why := r.consumer.partition.client.Link.Rejection(); why != nil {
 		r.consumer.cancel(why)
@@ -195,7 +195,7 @@ func (c *consumer) BeforeConsume(m lib.ConsumerMessage) {
 		c.tally.queue(m.ID())
 	}
 	err := c.prefetch.add(m.Message, f.config.Options.ReceiverBytes/max(f.count.Load(), 1))
-	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary position
+	if err != nil && !f.config.Options.Temporary { // a new consumer would lose a temporary subscription's position
 		c.cancel(err)
 	}
 }

@@ -13,28 +13,28 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/client"
 )
 
-// firstEntryTimeout is how long a partition's messages wait for the reader of checkNothingSkipped.
+// firstEntryTimeout limits how long checkNothingSkipped may delay a partition's messages.
 const firstEntryTimeout = 10 * time.Second
 
-// tally finds the messages at which a cumulative ack is safe. Corrupt entries and the chunks of
-// incomplete messages never leave the library, so their gaps look like those of compaction. The
-// tally therefore compares the number of entries that the broker has sent with those the lane has had.
+// tally finds the messages at which a cumulative ack is safe. The library never returns corrupt entries or
+// the chunks of incomplete messages, and the resulting gaps look like those of compaction. The tally
+// therefore compares the number of entries that the broker has sent with the number that reached the lane.
 type tally struct {
 	mu       sync.Mutex
 	latestID lib.MessageID
 	latest   receivedEntry
-	queued   map[lib.MessageID]receivedEntry // by message in the library's queue
+	queued   map[lib.MessageID]receivedEntry // the entry of each message in the library's queue
 	passed   int64                           // entries that have reached the lane
 
-	first   lib.MessageID // entry number 1, until it is verified
-	doubted bool          // the broker may have skipped entries before that one
+	first   lib.MessageID // the first received entry, until it is verified
+	doubted bool          // the broker may have skipped entries before the first one
 
 	chunked []lib.MessageID // chunked messages that wait for a cumulative ack; see freeChunked
 }
 
 type receivedEntry struct {
-	number int64 // from 1, since the broker last started over
-	chunks int64 // of its message; 1 if that is not chunked
+	number int64 // counts from 1, and restarts when the broker rewinds
+	chunks int64 // the number of chunks in the entry's message; 1 if it is not chunked
 }
 
 // receive counts an entry before the library reads it.
@@ -64,8 +64,8 @@ func (t *tally) queue(id lib.MessageID) {
 	t.queued[id] = t.latest
 }
 
-// take records that a message has left the queue. passes means that its whole entry now goes to the
-// lane. take reports whether the lane then has had every entry up to this one.
+// take records that a message has left the queue. passes means that its whole entry now goes to the lane.
+// take reports whether all entries up to this one have reached the lane, so that a cumulative ack is safe.
 func (t *tally) take(id lib.MessageID, passes bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,14 +98,14 @@ func (t *tally) takeChunked(id lib.MessageID) []lib.MessageID {
 	return taken
 }
 
-// unverified returns the first entry since the broker started over, or nil once that is resolved.
+// unverified returns the first entry since the broker last rewound, or nil once it has been checked.
 func (t *tally) unverified() lib.MessageID {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.first
 }
 
-// resolve ends the verification of first. It reports false if the broker has started over since.
+// resolve records the result of checking first. It reports false if the broker has rewound since.
 func (t *tally) resolve(first lib.MessageID, verified bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -116,7 +116,7 @@ func (t *tally) resolve(first lib.MessageID, verified bool) bool {
 	return true
 }
 
-// clear forgets all entries, because the broker starts over at the first unacked one.
+// clear forgets all entries, because the broker rewinds to the first unacked one.
 func (t *tally) clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -129,8 +129,8 @@ func (t *tally) reset() {
 	t.first, t.doubted = nil, false
 }
 
-// verifyFirstEntry keeps a failover consumer's acks individual, unless it has started at the oldest
-// unacked entry. verifyStart is not enough, because it trusts a rewind and a start that repeats.
+// verifyFirstEntry allows cumulative acks only if a failover consumer has started at the oldest unacked
+// entry. verifyStart is too lenient for this, because it trusts any rewind, and a start that repeats.
 func (c *consumer) verifyFirstEntry() {
 	if !c.partition.feed.config.Intake.Cumulative || !c.activation.isActive() {
 		return
@@ -147,8 +147,8 @@ func (c *consumer) verifyFirstEntry() {
 	}
 }
 
-// checkNothingSkipped returns nil if the compacted view has no unacked entry before first. A reader
-// can tell that, because it has its own cursor, which no failover moves.
+// checkNothingSkipped returns nil if the compacted view has no unacked entry before first. It checks with
+// a reader, because a reader has its own cursor, which a failover does not move.
 func (c *consumer) checkNothingSkipped(first lib.MessageID) error {
 	p := c.partition
 	acked := p.client.MarkDeletePosition(c.lastMessageID)
@@ -182,8 +182,8 @@ func (c *consumer) cumulativeAck(id lib.MessageID, complete bool) func() error {
 	return func() error { return c.ackThrough(lib.NewMessageID(id.LedgerID(), id.EntryID(), -1, 0)) }
 }
 
-// ackThrough acks an entry and all earlier ones. It fails once c has ended, because the subscription
-// may have sought since.
+// ackThrough acks an entry and all earlier ones. It fails once c has ended, because a seek may have moved
+// the subscription since.
 func (c *consumer) ackThrough(id lib.MessageID) error {
 	err := client.Do(c.ctx, func() error {
 		c.cursor.Lock()
@@ -206,8 +206,8 @@ func (c *consumer) ackThrough(id lib.MessageID) error {
 	return err
 }
 
-// freeChunked acks the chunked messages that a cumulative ack has passed. The library keeps the positions
-// of a message's chunks in memory until its own ID is acked. One request for all could exceed a frame.
+// freeChunked individually acks the chunked messages that a cumulative ack has covered, because the library
+// keeps their chunks' positions in memory until then. A single request for all could exceed the frame size.
 func (c *consumer) freeChunked(ackedThrough lib.MessageID) error {
 	for _, id := range c.tally.takeChunked(ackedThrough) {
 		if err := c.AckIDList([]lib.MessageID{id}); err != nil {

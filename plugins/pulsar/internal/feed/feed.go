@@ -32,9 +32,9 @@ const maxOpening = 16
 // Config describes a subscription.
 type Config struct {
 	Client  *client.Client
-	Options settings.SubscribeOptions // with Subscription set
-	Topics  map[topic.Name]string     // with the names that handlers see
-	Pattern *topic.Pattern            // instead of Topics
+	Options settings.SubscribeOptions // Options.Subscription must be set
+	Topics  map[topic.Name]string     // maps each topic to the name that handlers see
+	Pattern *topic.Pattern            // set instead of Topics for a pattern subscription
 	Intake  intake.Config
 
 	ChunkTimeout time.Duration // for tests; 0 is the default
@@ -49,10 +49,10 @@ type Feed struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	skipped map[string]bool // matching topics that cannot be read; owned by discovery
-	count   atomic.Int64    // of partitions
+	count   atomic.Int64    // the number of partitions
 
 	problems problems
-	stats    atomic.Pointer[pluginapi.Stats] // nil until it is measured
+	stats    atomic.Pointer[pluginapi.Stats] // nil until the first measurement
 
 	mu         sync.Mutex
 	partitions map[topic.Name]*partition
@@ -60,7 +60,7 @@ type Feed struct {
 
 // Open subscribes to all partitions that exist, and keeps looking for new ones.
 func Open(ctx context.Context, c Config) (*Feed, error) {
-	// Failover assigns partitions by consumer name, so all need the same.
+	// Failover assigns partitions by consumer name, so all of the feed's consumers need the same name.
 	c.Options.ConsumerName = cmp.Or(c.Options.ConsumerName, "longshore-"+rand.Text())
 	f := &Feed{
 		Intake: intake.New(c.Intake), config: c, log: c.Client.Log.With("subscription", c.Options.Subscription),
@@ -68,7 +68,7 @@ func Open(ctx context.Context, c Config) (*Feed, error) {
 	}
 	f.ctx, f.cancel = context.WithCancel(c.Client.Context())
 	if err := f.start(ctx); err != nil {
-		_ = f.Close(ctx) // err says more
+		_ = f.Close(ctx) // err is the more useful error
 		return nil, cmp.Or(context.Cause(c.Client.Context()), err)
 	}
 	f.running.Go(f.discover)

@@ -17,12 +17,12 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/intake"
 )
 
-// OwnershipTime is how long a confirmation of the consumers lasts. By default, a broker waits
-// 30 seconds for a silent consumer. A replica that joins can take partitions sooner, so this is
-// only long enough to outlast a busy machine's pauses.
+// OwnershipTime is how long the result of ConfirmConsumers stays valid. By default, a broker waits 30
+// seconds for a silent consumer, but a replica that joins can take partitions sooner. So this is only
+// long enough to outlast a busy machine's pauses.
 const OwnershipTime = 9 * time.Second
 
-// activationCheck is how often a consumer looks whether it is dropping messages on standby. It is
+// activationCheck is how often a standby consumer checks whether it is still dropping messages. It is
 // well above the broker's default failover delay of one second.
 const activationCheck = 5 * time.Second
 
@@ -32,8 +32,8 @@ var (
 	errOverlooked  = errors.New("the broker lists this consumer as active, but has not started to deliver")
 )
 
-// onFailover is called when the broker has chosen a partition's active consumer. Whichever that is,
-// the broker has gone back to the first unacked message, so it redelivers what is dropped here.
+// onFailover is called when the broker has chosen a partition's active consumer. The broker then rewinds
+// to the first unacked message, so it redelivers the messages that are dropped here.
 func (c *consumer) onFailover(active bool) {
 	if c.ctx.Err() == nil && !c.partition.Topic.NonPersistent {
 		c.partition.unannounced.Store(false)
@@ -49,9 +49,9 @@ func (p *partition) awaitsActivation() bool {
 	return p.feed.config.Intake.KeepOrder && p.feed.config.Intake.Failover
 }
 
-// admit reports whether to keep an arrival. It starts over if the broker has rewound.
+// admit reports whether to keep a received message. If the broker has rewound, it drops the earlier ones.
 func (c *consumer) admit(id lib.MessageID) bool {
-	// A rewind ends verifyStart, so no earlier arrival may pass until it has been dropped.
+	// A rewind skips verifyStart, so hold the lock to keep earlier messages from the lane until they are dropped.
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)
@@ -63,10 +63,10 @@ func (c *consumer) admit(id lib.MessageID) bool {
 }
 
 // verifyStart checks that the first message after a failover is the oldest unacked one. If that is in
-// doubt, it reports false and has c replaced, which makes the broker rewind again.
+// doubt, it reports false and ends c. The replacement consumer makes the broker rewind again.
 //
-// A new ledger, compaction or a chunked message also leaves a gap in the positions. Unlike a race,
-// these give the next consumer the same start, which it then accepts.
+// A new ledger, compaction or a chunked message also leaves a gap in the positions. Unlike a race, such a
+// gap gives the next consumer the same first message, so a repeated start is accepted.
 func (c *consumer) verifyStart() bool {
 	start := c.activation.unverified()
 	if start == nil {
@@ -106,8 +106,8 @@ func (c *consumer) watchActivation() {
 	}
 }
 
-// replaceIfOverlooked replaces a consumer that the admin API has listed as active twice in a row, while
-// it had neither a notice nor messages. Pulsar 4.0 sends neither if the previous consumer has left just
+// replaceIfOverlooked replaces a consumer that the admin API lists as active twice in a row, although it
+// has received neither a notice nor messages. Pulsar 4.0 sends neither if the previous consumer left just
 // as it became active. remote is nil if the admin API has not answered.
 func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	config := &c.partition.feed.config
@@ -122,8 +122,8 @@ func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	c.overlooked = overlooked
 }
 
-// unannounced returns a stall while the consumer drops messages that may be out of order.
-// That normally ends within the failover delay.
+// unannounced describes the stall while the consumer drops messages that may be out of order, or else
+// returns "". Such a stall normally ends within the failover delay.
 func (c *consumer) unannounced() string {
 	if !c.activation.isDropping() && !c.partition.unannounced.Load() {
 		return ""
@@ -131,7 +131,7 @@ func (c *consumer) unannounced() string {
 	return c.partition.Scope + " delivers messages, but the broker has not completed the failover; unload the topic, or use the type key_shared"
 }
 
-// startOver drops the prefetched messages, and calls end to deal with those that the lane has.
+// startOver drops the prefetched messages, and calls end to void those that have already reached the lane.
 func (c *consumer) startOver(end func()) {
 	c.passing.Lock()
 	defer c.passing.Unlock()
@@ -140,8 +140,8 @@ func (c *consumer) startOver(end func()) {
 	end()
 }
 
-// ConfirmConsumers returns nil if the brokers still know every consumer that has messages to
-// deliver. A broker's answer follows any notice that it has chosen another consumer.
+// ConfirmConsumers returns nil if the brokers still accept every consumer that has messages to deliver.
+// If a broker has chosen another consumer, that notice arrives before its response to this check.
 func (f *Feed) ConfirmConsumers(ctx context.Context) error {
 	partitions := f.snapshot()
 	results := make(chan error, len(partitions))

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// readAhead is how much work a slow consumer keeps. It covers a round trip to a distant broker.
+	// readAhead is how much work a slow consumer prefetches. It covers a round trip to a distant broker.
 	readAhead = 100 * time.Millisecond
-	// paceSample is how many messages within readAhead make a consumer fast.
+	// paceSample is the sample size. A consumer that takes this many messages within readAhead counts as fast.
 	paceSample = 32
-	// paceFactor is how far off the queue's size must be to justify a new consumer.
+	// paceFactor is the factor by which the queue size must be wrong to justify a new consumer.
 	paceFactor = 4
 )
 
@@ -24,16 +24,16 @@ var errPace = errors.New("changing the receiver queue to match the pace of the h
 // a slow host must not prefetch a backlog that others could work on. The library cannot
 // do this: its automatic queue size doubles whenever the queue is full.
 type pace struct {
-	limit, maxLimit int // on the receiver queue; maxLimit is receiver_queue
+	limit, maxLimit int // the receiver queue's current limit, and the receiver_queue option
 
 	taken      int
-	waited     time.Duration // for the host to take them
-	perMessage time.Duration // in the last sample
+	waited     time.Duration // time spent waiting for the host to take messages in this sample
+	perMessage time.Duration // the average wait in the last sample
 	slow       int           // consecutive slow samples
 	notBefore  time.Time
 }
 
-// next returns a better limit than the current one, or 0.
+// next returns a new queue limit if the current one does not suit the host's pace, and otherwise 0.
 func (p *pace) next(prefetched func() int) int {
 	if p.taken < paceSample && p.waited < readAhead {
 		return 0
@@ -53,28 +53,28 @@ func (p *pace) next(prefetched func() int) int {
 	return 0
 }
 
-// followPace ends c if its queue does not suit the host's pace and nothing would be
-// handled twice. It is called between entries.
+// followPace replaces c if its queue size does not suit the host's pace, provided that this causes no
+// duplicates. It is called between entries.
 func (p *partition) followPace(c *consumer) {
 	limit := p.pace.next(c.prefetch.len)
 	if limit == 0 {
 		return
 	}
 	began := time.Now()
-	// The library sends nacks a little later, and would forget them.
+	// Wait for nackDelay too. The library delays nacks by that long, and closing c would lose them.
 	if p.awaitSettled(c) && backoff.Sleep(c.ctx, nackDelay) {
-		// The broker forgets redelivery counts when a subscription's last consumer leaves.
+		// Join with a stand-in, because the broker resets redelivery counts when the last consumer leaves.
 		standIn, err := p.client.Join(c.ctx, p.Topic, p.feed.config.Options.Subscription)
 		if err == nil {
 			p.standIn, p.pace.limit, p.queueSize = standIn, limit, limit
 			c.cancel(errPace)
 		}
 	}
-	// Workers idle during an attempt, so spend at most a twentieth of the time on them.
+	// Workers are idle during a resize attempt, so spend at most a twentieth of the time on attempts.
 	p.pace.notBefore = time.Now().Add(max(20*time.Since(began), readAhead))
 }
 
-// awaitSettled waits for the lane's messages for about as long as they should take.
+// awaitSettled reports whether the lane's messages are settled within about their expected handling time.
 func (p *partition) awaitSettled(c *consumer) bool {
 	n, progress, ok := p.lane.Unfinished()
 	timeout := time.NewTimer(time.Second + 2*time.Duration(n)*p.pace.perMessage)

@@ -42,13 +42,13 @@ type partition struct {
 	cancel   context.CancelFunc
 	seeks    chan seekRequest
 	consumer atomic.Pointer[consumer] // nil between consumers
-	// unannounced is set from the replacement of a consumer by watchActivation until the broker's next notice.
+	// unannounced is true from when watchActivation replaces a consumer until the broker's next notice.
 	unannounced atomic.Bool
 
-	// Owned by run.
+	// Used only by the run goroutine.
 	queueSize    int
 	pace         pace
-	standIn      lib.Consumer // keeps the subscription in use between two consumers
+	standIn      lib.Consumer // keeps the subscription in use while the consumer is replaced
 	warnedAt     time.Time
 	ledgers      ledgerTimes
 	doubtedStart lib.MessageID // see verifyStart
@@ -81,7 +81,7 @@ func (p *partition) run() {
 		p.consumer.Store(nil)
 		why := context.Cause(c.ctx)
 		if errors.Is(why, errDisconnected) {
-			go c.Close() // the broker has forgotten it, and it ends within operation_timeout
+			go c.Close() // do not wait, because the broker has dropped the consumer and Close can take operation_timeout
 			continue
 		}
 		if p.ctx.Err() == nil && !errors.Is(why, errSeek) && !errors.Is(why, errPace) {
@@ -94,7 +94,7 @@ func (p *partition) run() {
 	}
 }
 
-// resubscribe reports false if the partition or the subscription has ended.
+// resubscribe retries until it has a new consumer. It reports false if the partition or subscription has ended.
 func (p *partition) resubscribe() bool {
 	if p.standIn != nil {
 		defer p.client.Dispose(context.Background(), p.standIn)
@@ -115,7 +115,7 @@ func (p *partition) resubscribe() bool {
 		switch {
 		case p.isProblem(why, time.Since(began)):
 			p.feed.problems.add(p, why)
-		case why.Code == core.FaultConflict: // the topic works again, for another consumer
+		case why.Code == core.FaultConflict: // the topic works again, but another consumer has the subscription
 			p.feed.problems.remove(p)
 		}
 		moving := why.Transient && why.Code != core.FaultConflict && rejection == nil && time.Since(began) < moveTime
@@ -142,8 +142,8 @@ func (p *partition) resubscribe() bool {
 	return false
 }
 
-// isProblem reports whether a failure to subscribe, after trying for so long, makes the
-// subscription down.
+// isProblem reports whether a failure to subscribe marks the subscription as down. tried is how long the
+// partition has been retrying.
 func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 	config := &p.feed.config
 	switch {
@@ -151,11 +151,11 @@ func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 		return false
 	case why.Code == core.FaultDenied:
 		return true
-	case why.Code == core.FaultNotFound && config.Pattern == nil: // discovery removes a pattern's topic
+	case why.Code == core.FaultNotFound && config.Pattern == nil: // for a pattern, discovery removes the missing topic instead
 		return true
 	case why.Code == core.FaultNotFound:
 		return tried >= moveTime+time.Duration(p.client.Settings.DiscoveryInterval)
-	case why.Code == core.FaultConflict && config.Options.Type == settings.TypeExclusive: // a standby
+	case why.Code == core.FaultConflict && config.Options.Type == settings.TypeExclusive: // this consumer is on standby
 		return false
 	default:
 		return tried >= moveTime
@@ -203,16 +203,16 @@ func (p *partition) consume(c *consumer) {
 // partialEntry collects the messages of a batch.
 type partialEntry struct {
 	messages []intake.Message
-	next     lib.MessageID // the message that continues it
+	next     lib.MessageID // the ID of the batch's next message
 }
 
-// pass adds m to its entry. It reports whether that completed the entry, which the lane then has.
+// pass adds m to entry. If that completes the entry, pass hands it to the lane and reports true.
 func (p *partition) pass(c *consumer, m lib.Message, entry *partialEntry) bool {
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	next, current := c.prefetch.take(m)
-	current = current || m.GetEncryptionContext() != nil // the library does not announce those
-	if m.ID() != entry.next || !current {                // the rest was dropped, and will be redelivered
+	current = current || m.GetEncryptionContext() != nil // the library does not call BeforeConsume for encrypted messages
+	if m.ID() != entry.next || !current {                // the rest of the batch was dropped, and will be redelivered
 		entry.messages = entry.messages[:0]
 	}
 	entry.next = next
@@ -253,7 +253,7 @@ func (p *partition) appendMessage(c *consumer, entry []intake.Message, m lib.Mes
 		}
 		return entry
 	}
-	// Compaction leaves blanks in a batch, which the library does not filter out.
+	// Compaction leaves empty placeholders in a batch, which the library does not filter out.
 	blank := o.ReadCompacted && m.ID().BatchSize() > 1 && len(m.Payload())+len(m.Key())+len(m.Properties()) == 0
 	return append(entry, intake.Message{ID: m.ID(), Redeliveries: m.RedeliveryCount(), Content: p.Decode(m), Skip: blank})
 }

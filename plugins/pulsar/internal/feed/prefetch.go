@@ -17,7 +17,7 @@ const (
 	growSample   = 10_000 // messages between checks for growth
 )
 
-// resizeError asks for a consumer with another queue size.
+// resizeError requests a new consumer whose queue has this size.
 type resizeError int
 
 func (e resizeError) Error() string {
@@ -25,19 +25,19 @@ func (e resizeError) Error() string {
 }
 
 // prefetch mirrors the library's receiver queue. It applies receiver_bytes, since the
-// library counts only messages. It records which messages arrived as one batch, and which are
-// left from before the broker last started over.
+// library counts only messages. It also records which messages arrived as one batch, and which are
+// stale because the broker has rewound since.
 type prefetch struct {
 	size, maxSize int // the queue's capacity, and its limit
 
 	mu                    sync.Mutex
-	messages, bytes       int64 // in the queue
+	messages, bytes       int64 // the totals currently in the queue
 	sampled, sampledBytes int64
 	last                  lib.MessageID
-	next                  map[lib.MessageID]lib.MessageID // for each current message, the next of its batch or nil
+	next                  map[lib.MessageID]lib.MessageID // for each queued message that is not stale, the next ID in its batch or nil
 }
 
-// add records an arrival. It returns a resizeError if the queue does not suit budget.
+// add records a received message. It returns a resizeError if the queue size does not suit budget, in bytes.
 func (p *prefetch) add(m lib.Message, budget int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// problems holds the reasons why partitions cannot be read. The oldest is the subscription's problem.
+// problems holds the reasons why partitions cannot be read. The oldest is reported for the subscription.
 type problems struct {
 	mu     sync.Mutex
 	list   []problem
@@ -47,7 +47,7 @@ func (ps *problems) remove(p *partition) {
 	ps.notify()
 }
 
-// notify runs under the lock, which keeps reports in order.
+// notify reports the oldest problem. The caller holds the lock, which keeps reports in order.
 func (ps *problems) notify() {
 	switch {
 	case ps.report == nil:

@@ -101,8 +101,8 @@ func (f *Feed) seekTarget(to pluginapi.Position) ([]*partition, func(lib.Consume
 	return nil, nil, fault.Permanent(core.FaultInvalid, "unknown position kind %d", to.Kind)
 }
 
-// move seeks with c, which must not be used again. After a seek, a library consumer acks
-// redeliveries from before its position unseen. After a failed seek, it stays paused.
+// move performs a seek with c, which must not be used again. After a seek, a library consumer silently acks
+// redeliveries that precede the target. After a failed seek, it stays paused.
 func (p *partition) move(c *consumer, r seekRequest) error {
 	c.cancel(errSeek)
 	err := client.Do(r.ctx, func() error {

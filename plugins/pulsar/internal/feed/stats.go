@@ -16,7 +16,7 @@ import (
 const (
 	// statsInterval is the pause between measurements, and the timeout of each request.
 	statsInterval = 5 * time.Second
-	// statsPerPartition lengthens that pause for many partitions, because each takes a request.
+	// statsPerPartition lengthens the pause for many partitions, because each partition needs a request.
 	statsPerPartition = 50 * time.Millisecond
 )
 
@@ -31,7 +31,7 @@ func (f *Feed) measure() {
 	for {
 		stats, err := f.measureOnce()
 		f.stats.Store(&stats)
-		// An outage of the broker or the subscription is reported by itself.
+		// Do not warn during an outage of the broker or the subscription, which is reported separately.
 		unexplained := err != nil && f.ctx.Err() == nil && f.config.Client.Link.Up()
 		if unexplained && !failing {
 			f.log.Warn("Pulsar backlog is unknown", "error", err)
@@ -43,7 +43,7 @@ func (f *Feed) measure() {
 	}
 }
 
-// measureOnce returns the statistics, and why they have no backlog despite admin_url.
+// measureOnce returns the statistics. If admin_url is set but the backlog is unknown, err gives the reason.
 func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 	stats.HasBacklog = f.config.Client.Admin.Configured()
 	stats.CountedAt = time.Now()
@@ -61,7 +61,7 @@ func (f *Feed) measureOnce() (stats pluginapi.Stats, err error) {
 			stats.BacklogUnacked += min(max(remote.Unacked, own.Retries+own.Behind+own.InFlight), remote.Backlog)
 		}
 		if c := p.consumer.Load(); c != nil {
-			stats.Stall = max(stats.Stall, c.withheld(remote), c.unannounced()) // the same partition each time
+			stats.Stall = max(stats.Stall, c.withheld(remote), c.unannounced()) // max picks the same stall each time, whatever the map order
 			c.replaceIfOverlooked(remote)
 		}
 	}

@@ -24,12 +24,12 @@ const (
 
 // arrivals tracks the new entries that a consumer receives.
 type arrivals struct {
-	unreadable atomic.Int64 // messages that were left unacked
+	unreadable atomic.Int64 // the number of unreadable messages that were left unacked
 
 	mu     sync.Mutex
 	newest lib.MessageID
-	streak int  // entries up to newest without a gap
-	moved  bool // since the last call of sample
+	streak int  // the number of consecutive entries that end at newest
+	moved  bool // a new entry has arrived since the last call of sample
 }
 
 func (a *arrivals) add(m lib.Message) {
@@ -62,13 +62,13 @@ func follows(id, earlier lib.MessageID) bool {
 	return id.LedgerID() == earlier.LedgerID() && id.EntryID() > earlier.EntryID()
 }
 
-// sameEntry reports whether id is in the entry of other, which may be nil.
+// sameEntry reports whether id and other are in the same entry. other may be nil.
 func sameEntry(id, other lib.MessageID) bool {
 	return other != nil && id.LedgerID() == other.LedgerID() && id.EntryID() == other.EntryID()
 }
 
-// withheld returns why the broker sends c no new messages, if waiting messages have reached its
-// limit of unacked ones. remote is nil if the admin API has not answered.
+// withheld describes the stall if the broker sends c no new messages because waiting messages have reached
+// its limit of unacked messages. Otherwise it returns "". remote is nil if the admin API has not answered.
 func (c *consumer) withheld(remote *client.Subscription) string {
 	p := c.partition
 	newest, streak, moved := c.arrivals.sample()
@@ -79,12 +79,12 @@ func (c *consumer) withheld(remote *client.Subscription) string {
 	unacked := p.lane.Unacked()
 	unreadable := int(c.arrivals.unreadable.Load())
 	waiting := unacked.Retries + unacked.Behind + unreadable
-	// A slow handler also reaches the limit, but it has work.
+	// A slow handler can also reach the limit, but that is not a stall, because it still has work.
 	if waiting == 0 || c.prefetch.len() > 0 || 2*waiting < unacked.InFlight {
 		return ""
 	}
-	// Without a gap in its entries, c seems to be the only consumer of a shared subscription, so any
-	// newer entries are its own.
+	// Without the admin API, guess. If c's entries have no gaps, it is probably the only consumer of the
+	// shared subscription, so any newer entries should have been sent to it.
 	limit, certainty := "", ""
 	switch {
 	case remote != nil:

@@ -10,10 +10,10 @@ import "container/list"
 // The acks of later entries wait. Otherwise the broker would redeliver a key's compacted value
 // without the newer ones. Only an entry that has no Message.AckThrough is acked individually.
 
-// cumulativeAcks finds the furthest cumulative ack that passes no unfinished entry.
+// cumulativeAcks finds the newest cumulative ack that covers no unfinished entry.
 type cumulativeAcks struct {
-	// unfinished has an element for each entry that is not fully acked, oldest first. Its value
-	// is the ack that stops before that entry.
+	// unfinished has an element for each entry that is not fully acked, oldest first. Each element's value
+	// is the cumulative ack that stops just before that entry.
 	unfinished list.List
 	newest     func() error // the latest AckThrough that was not nil
 }
@@ -28,7 +28,7 @@ func (c *cumulativeAcks) add(e *entry, ackThrough func() error) {
 	}
 }
 
-// update lets the cumulative ack pass e, if all of its messages are acked.
+// update lets the cumulative ack advance past e, if all of e's messages are acked.
 func (c *cumulativeAcks) update(e *entry) {
 	if e.unfinished != nil && e.complete() {
 		c.unfinished.Remove(e.unfinished)

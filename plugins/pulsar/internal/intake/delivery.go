@@ -16,9 +16,9 @@ type state uint8
 const (
 	finished  state = iota
 	queued          // waiting for Receive
-	delivered       // the host has it
+	delivered       // delivered to the host and not yet settled
 	held            // waiting for a delayed retry
-	released        // left by the host; the ack timeout will retry it
+	released        // released by the host without an ack; the ack timeout will retry it
 )
 
 // delivery is one attempt at a message, and the handle that the host settles.
@@ -27,14 +27,14 @@ type delivery struct {
 	id       lib.MessageID
 	content  pluginapi.Delivery // kept after Receive only for ordered retries
 	size     int
-	arrival  uint64 // orders the queue; a rewind keeps it
+	arrival  uint64 // the sort key for the queue; unchanged by a rewind
 	state    state
 	deadline time.Time
-	element  *list.Element // in Intake.inFlight
+	element  *list.Element // the delivery's element in Intake.inFlight
 	rewound  bool          // void because an earlier message was retried
 	acked    bool
 
-	reassigned bool // void because another consumer may have it
+	reassigned bool // void because another consumer may now have the message
 }
 
 func (d *delivery) outstanding() bool { return d.state == delivered || d.state == held }

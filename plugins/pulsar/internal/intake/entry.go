@@ -12,35 +12,35 @@ import (
 
 type entryID struct{ ledger, entry int64 }
 
-// entry is what the broker stores, redelivers and counts as a unit: a message or a batch.
+// entry is a single message or a batch. The broker stores, redelivers and counts it as a unit.
 type entry struct {
 	lane  *Lane
 	id    entryID
-	epoch int // of its lane, when it arrived
+	epoch int // the lane's epoch when the entry arrived
 	slots []slot
 	live  int // deliveries that are not finished
 	busy  int // deliveries that are queued or being handled
 
-	retried   bool        // it has a redelivery count
+	retried   bool        // the entry has been retried, so the broker has a redelivery count for it
 	nacked    bool        // a nack was sent, and the entry has not returned yet
 	nackTimer *time.Timer // set while a nack waits for busy deliveries
 
-	scheduled bool // it is in Lane.acks
+	scheduled bool // the entry is in Lane.acks
 	sending   bool // its acks await confirmation
 	deferred  bool // its acks wait for the rest of the batch
 	behind    bool // its acks wait for an earlier batch
 
-	// Under Config.Cumulative.
-	unfinished *list.Element // in cumulativeAcks.unfinished
-	ackAlone   bool          // a cumulative ack may never reach it
+	// Used only with Config.Cumulative.
+	unfinished *list.Element // the entry's element in cumulativeAcks.unfinished
+	ackAlone   bool          // ack the entry individually, because a cumulative ack may never cover it
 
-	remembered *list.Element // in Lane.remembered
+	remembered *list.Element // the entry's element in Lane.remembered
 	expires    time.Time
 }
 
 // slot is one message of an entry.
 type slot struct {
-	id      lib.MessageID // from the latest arrival; nil if the broker omitted it as acked
+	id      lib.MessageID // the ID in the latest delivery from the broker; nil if the broker omitted the message as acked
 	current *delivery
 	acked   bool
 }
@@ -87,14 +87,14 @@ func (e *entry) complete() bool {
 
 // appendAcks appends the ids to send for the entry's acked messages.
 func (e *entry) appendAcks(ids []lib.MessageID) []lib.MessageID {
-	// A partial ack resets the broker's count, so a failing message would get extra attempts.
-	// Under KeepOrder the host counts the attempts.
+	// Defer a partial ack, because it resets the broker's count and gives a failing message extra attempts.
+	// With KeepOrder this does not matter, because the host counts the attempts.
 	e.deferred = e.retried && !e.complete() && !e.lane.in.config.KeepOrder
 	if e.deferred {
 		return ids
 	}
 	if len(e.slots) > 1 && !slices.ContainsFunc(e.slots, func(s slot) bool { return !s.acked }) {
-		// The library does not add up acks across redeliveries, so ack the whole entry.
+		// The library does not combine a batch's acks across redeliveries, so ack the whole entry.
 		return append(ids, lib.NewMessageID(e.id.ledger, e.id.entry, -1, 0))
 	}
 	for _, s := range e.slots {

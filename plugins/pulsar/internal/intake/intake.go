@@ -25,7 +25,7 @@ import (
 // Lanes stop accepting messages at these limits.
 const (
 	maxQueued      = 256      // messages waiting for Receive
-	maxQueuedBytes = 1 << 20  // their size
+	maxQueuedBytes = 1 << 20  // total size of the messages waiting for Receive
 	maxRetained    = 64 << 20 // bytes kept for ordered retries
 	maxUnconfirmed = 1 << 16  // entries with unconfirmed acks
 )
@@ -35,11 +35,11 @@ const flushTimeout = 2 * time.Second
 
 // Config configures an [Intake].
 type Config struct {
-	Profile    core.Capabilities // MaxHold is the ack timeout
-	Prefetch   int               // lowers maxQueued
+	Profile    core.Capabilities // Profile.MaxHold is the ack timeout
+	Prefetch   int               // limits the queued messages, if it is below maxQueued
 	Shared     bool              // other consumers could take the queued messages, so queue only one window
 	Failover   bool              // the broker can make another consumer the active one
-	KeepOrder  bool              // each key must end on its newest message; see order.go
+	KeepOrder  bool              // each key's newest message must be handled last; see order.go
 	Cumulative bool              // needs KeepOrder; see cumulative.go
 	BatchWait  time.Duration     // how long a nack waits for the rest of its batch
 }
@@ -53,12 +53,12 @@ type Intake struct {
 	mu                                 sync.Mutex
 	lanes                              map[*Lane]struct{}
 	queue                              []*delivery // waiting for Receive; may include finished ones
-	unsorted                           bool        // a rewind has added to queue
-	inFlight                           list.List   // of *delivery, in order of ack deadline
-	voids                              []*delivery // not reported yet
+	unsorted                           bool        // a rewind has appended to queue, which must be sorted again
+	inFlight                           list.List   // holds *delivery values, in order of ack deadline
+	voids                              []*delivery // void deliveries that Receive has not reported yet
 	arrivals                           uint64
 	queuedBytes, retained, unconfirmed int
-	delivered, window                  int           // messages that the host has, and that it last allowed
+	delivered, window                  int           // the number of messages that the host holds, and its latest window
 	progress                           chan struct{} // if not nil, closed when the counts above fall
 	err                                error
 }
@@ -99,7 +99,7 @@ func (in *Intake) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.B
 	}
 }
 
-// poll returns what is ready, and the time until the next ack timeout.
+// poll returns the deliveries and voids that are ready, and the time until the next ack timeout.
 func (in *Intake) poll(room pluginapi.Room) (b pluginapi.Batch, idle time.Duration, err error) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -136,7 +136,7 @@ func (in *Intake) poll(room pluginapi.Room) (b pluginapi.Batch, idle time.Durati
 	return b, idle, nil
 }
 
-// expire retries the deliveries whose ack timeout has passed, and returns the time until the next.
+// expire retries the deliveries whose ack timeout has passed, and returns the time until the next timeout.
 func (in *Intake) expire(now time.Time) time.Duration {
 	for in.config.Profile.MaxHold > 0 && in.inFlight.Len() > 0 {
 		d, _ := in.inFlight.Front().Value.(*delivery)
@@ -204,7 +204,7 @@ func (in *Intake) announceProgress() {
 	}
 }
 
-// unlock releases the mutex and wakes whoever can continue.
+// unlock wakes the goroutines that wait for messages or progress, and releases the mutex.
 func (in *Intake) unlock() {
 	if len(in.queue)+len(in.voids) > 0 || in.err != nil {
 		monitor.Signal(in.wake)

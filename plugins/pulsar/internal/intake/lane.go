@@ -18,16 +18,16 @@ import (
 
 // A lane remembers acks for a while, to filter out redeliveries.
 const (
-	duplicateWindow = 10 * time.Second // for redeliveries that crossed their ack
+	duplicateWindow = 10 * time.Second // for redeliveries that were already in transit when the ack was sent
 	batchMemory     = 10 * time.Minute // for partly acked batches
-	maxRemembered   = 1 << 16          // messages
+	maxRemembered   = 1 << 16          // the limit on remembered messages
 )
 
 const (
-	// maxAckList is the most entries in one ack request.
+	// maxAckList limits the entries in one ack request.
 	maxAckList = 4096
-	// While the host has busyDeliveries of a shared subscription, acks gather for ackInterval. A
-	// request costs the broker far more than an ack does.
+	// While the host holds at least busyDeliveries messages of a shared subscription, acks are collected for
+	// ackInterval. A request costs the broker far more than an extra ack does.
 	busyDeliveries = 64
 	ackInterval    = 5 * time.Millisecond
 )
@@ -45,9 +45,9 @@ type Message struct {
 	ID           lib.MessageID
 	Redeliveries uint32
 	Content      pluginapi.Delivery
-	Skip         bool // ack it without delivering it
-	// AckThrough, on an entry's first message, acks that entry and all earlier ones, and waits for the
-	// broker. It is nil if that could pass a message that the lane has not had.
+	Skip         bool // ack the message without delivering it
+	// AckThrough is set on an entry's first message. It acks that entry and all earlier ones, and waits for the
+	// broker. It is nil if a cumulative ack could cover a message that has not reached the lane.
 	AckThrough func() error
 }
 
@@ -58,12 +58,12 @@ type Lane struct {
 	wake   chan struct{} // wakes sendAcks
 
 	entries               map[entryID]*entry
-	acks                  []*entry  // with acks to send
-	remembered            list.List // of idle entries, oldest first
+	acks                  []*entry  // entries whose acks are waiting to be sent
+	remembered            list.List // idle entries that are kept to filter out redeliveries, oldest first
 	rememberedSlots       int
 	duplicatesUntil       time.Time
 	disconnected, removed bool
-	epoch                 int // grows when the lane drops its acks
+	epoch                 int // incremented when the lane drops its acks
 	order                 ackOrder
 	cumulative            cumulativeAcks
 }
@@ -78,8 +78,8 @@ func (in *Intake) NewLane(ctx context.Context, b Broker) *Lane {
 	return l
 }
 
-// Blocked returns nil if there is room for Add. Otherwise it returns a channel that is
-// closed when it is worth asking again.
+// Blocked returns nil if there is room for Add. Otherwise it returns a channel that is closed when there
+// may be room again.
 func (l *Lane) Blocked() <-chan struct{} {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
@@ -89,9 +89,9 @@ func (l *Lane) Blocked() <-chan struct{} {
 	return l.in.nextProgress()
 }
 
-// Unfinished returns how many messages the lane has left to settle, and a channel that is
-// closed when it is worth asking again. It returns false if some wait for a delay or a
-// redelivery. A consumer with nothing unfinished can be replaced without causing duplicates.
+// Unfinished returns how many messages the lane has left to settle, and a channel that is closed when that
+// may have changed. ok is false if some wait for a delay or a redelivery. A consumer without unfinished
+// messages can be replaced without causing duplicates.
 func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
@@ -108,8 +108,8 @@ func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 
 // Unacked counts a lane's unacked messages.
 type Unacked struct {
-	Retries  int // they wait for their delay
-	Behind   int // they are finished, and their acks wait for an earlier batch
+	Retries  int // messages that wait for a delayed retry
+	Behind   int // finished messages whose acks wait for an earlier batch
 	InFlight int
 }
 
@@ -186,7 +186,7 @@ func (l *Lane) Disconnect() {
 	}
 	l.disconnected = true
 	for _, e := range l.entries {
-		// Its acks are confirmed, so it returns only if another consumer seeks.
+		// The entry's acks are confirmed, so it is redelivered only if another consumer seeks.
 		if e.remembered != nil && e.complete() {
 			l.forget(e)
 		}
@@ -215,8 +215,8 @@ func (l *Lane) Clear() {
 	l.clear()
 }
 
-// Dismiss voids all deliveries and drops their acks, after the broker has closed the consumer.
-// Another consumer may have sought, and a later ack would then keep its message from being replayed.
+// Dismiss voids all deliveries and drops their acks, after the broker has closed the consumer. The cause
+// may be another consumer's seek, and a late ack would then keep its message from being replayed.
 func (l *Lane) Dismiss() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
@@ -278,7 +278,7 @@ func (l *Lane) expectDuplicates() { l.duplicatesUntil = time.Now().Add(duplicate
 func (l *Lane) entry(id lib.MessageID) *entry {
 	key, size := entryID{id.LedgerID(), id.EntryID()}, int(max(id.BatchSize(), 1))
 	e := l.entries[key]
-	// The size can differ if a cluster was wiped and reuses ids.
+	// The batch size can differ if the cluster was wiped and now reuses IDs.
 	if e != nil && (len(e.slots) != size || e.remembered != nil && time.Now().After(e.expires)) {
 		l.forget(e)
 		e = nil
@@ -346,7 +346,7 @@ func (l *Lane) scheduleAck(e *entry) {
 	}
 }
 
-// sendAcks sends one list of acks at a time, until the broker confirms it.
+// sendAcks sends one list of acks at a time, and resends it until the broker confirms it.
 func (l *Lane) sendAcks(ctx context.Context) {
 	const retryDelay = 100 * time.Millisecond
 	for ctx.Err() == nil {
@@ -387,7 +387,7 @@ func (l *Lane) takeAcks() (entries []*entry, ids []lib.MessageID, ackThrough fun
 	return entries, ids, l.cumulative.furthest()
 }
 
-// finishAcks reports whether more acks are about to follow.
+// finishAcks records the result of an ack request. It reports whether more acks are likely to follow soon.
 func (l *Lane) finishAcks(entries []*entry, confirmed bool) (busy bool) {
 	l.in.mu.Lock()
 	defer l.in.unlock()

@@ -4,21 +4,21 @@ package intake
 
 import "slices"
 
-// A key ends on its newest message only if the broker never redelivers one of its messages without
+// A key's newest message is handled last only if the broker never redelivers one of its messages without
 // the later ones. Under KeepOrder, a lane therefore sends no ack that could take effect while an
-// earlier one does not:
+// earlier ack does not:
 //
 //   - It drops its acks when it may have lost the partition. A broker that crashes forgets the
 //     latest acks, and a new owner may already have read some of the messages.
-//   - It acks nothing behind an unfinished batch. By default, a broker forgets acks for a part of
+//   - It acks nothing that follows an unfinished batch. By default, a broker forgets acks for part of
 //     a batch.
 
-// maxBehind is how many messages can wait behind an unfinished batch. It exceeds the host's largest
-// window. It keeps one hung handler from filling the broker's default limit of 50,000 unacked messages.
+// maxBehind limits the messages whose acks wait for an unfinished batch. It exceeds the host's largest window,
+// but keeps one hung handler from reaching the broker's default limit of 50,000 unacked messages.
 const maxBehind = 20_000
 
-// Reassign voids all deliveries, because the broker starts over at the first unacked message,
-// possibly with another consumer.
+// Reassign voids all deliveries, because the broker rewinds to the first unacked message,
+// possibly for another consumer.
 func (l *Lane) Reassign() {
 	l.in.mu.Lock()
 	defer l.in.unlock()
@@ -34,15 +34,15 @@ func (l *Lane) reassign() {
 	}
 }
 
-// markReassigned has the host cancel the handlers of the deliveries that are about to be void, if
-// they must not run beside those of another consumer.
+// markReassigned marks the deliveries so that voiding them also cancels their handlers. It does so only
+// if those handlers must not run at the same time as another consumer's.
 func (l *Lane) markReassigned() {
 	if l.in.config.Failover || l.in.config.KeepOrder {
 		l.each(func(d *delivery) { d.reassigned = true })
 	}
 }
 
-// HasVoids reports whether some deliveries are void, and Receive has yet to return that.
+// HasVoids reports whether there are void deliveries that Receive has not reported yet.
 func (in *Intake) HasVoids() bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -51,8 +51,8 @@ func (in *Intake) HasVoids() bool {
 
 // ackOrder holds back the acks of entries that follow an unfinished batch.
 type ackOrder struct {
-	entries []*entry // that batch, and those behind it
-	behind  int      // messages behind it
+	entries []*entry // the unfinished batch, and the entries after it
+	behind  int      // the number of messages after the unfinished batch
 }
 
 func (o *ackOrder) add(e *entry) {
@@ -72,7 +72,7 @@ func (o *ackOrder) advance() {
 		if e.behind {
 			o.release(e)
 		}
-		// A nacked batch may be finished by another consumer.
+		// Do not wait for a nacked batch, because another consumer may finish it.
 		if len(e.slots) > 1 && !e.complete() && !e.nacked && o.behind <= maxBehind {
 			return
 		}

@@ -25,7 +25,7 @@ func (in *Intake) Settle(_ context.Context, verdicts []pluginapi.Verdict) []plug
 			status = in.ack(d)
 		case d.outstanding():
 			in.retry(d)
-		case d.rewound: // already queued again
+		case d.rewound: // a rewind has already queued the message again
 			in.voids = slices.DeleteFunc(in.voids, func(void *delivery) bool { return void == d })
 		default:
 			status = pluginapi.ResultStale
@@ -50,7 +50,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 		return pluginapi.ResultStale
 	}
 	if !d.outstanding() {
-		e = l.entry(d.id) // its own may have been forgotten
+		e = l.entry(d.id) // the lane may have forgotten d's original entry
 		l.expectDuplicates()
 	}
 	s := e.slot(d.id)
@@ -59,7 +59,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 		s.id = d.id
 	}
 	l.scheduleAck(e)
-	// A redelivery that the host already has gets its own verdict.
+	// If the host already holds a redelivery of this message, leave that delivery for the host to settle.
 	if c := s.current; c != nil && (c == d || !c.outstanding()) {
 		in.setState(c, finished)
 	}
@@ -67,7 +67,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 	return pluginapi.ResultDone
 }
 
-// retry ends d and has its message delivered again.
+// retry ends d and arranges for its message to be redelivered.
 func (in *Intake) retry(d *delivery) {
 	switch {
 	case d.slot().acked:
@@ -123,7 +123,7 @@ func (in *Intake) Hold(handles []any) {
 	for _, h := range handles {
 		if d, ok := h.(*delivery); ok && d.state == delivered {
 			in.setState(d, held)
-			d.content.Message.Payload = bytes.Clone(d.content.Message.Payload) // frees its batch's buffer
+			d.content.Message.Payload = bytes.Clone(d.content.Message.Payload) // lets the rest of the batch's buffer be freed
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/internal/topic"
 )
 
-// A carry holds what a dead letter needs from the original message. Journals store
+// A carry holds the fields that a dead letter needs from the original message. Journals store
 // it, so the layout is fixed: carryPrefix, the id, the event time as a uvarint, and
 // the length-prefixed topic, key and ordering key.
 const (
@@ -66,7 +66,7 @@ func restoreCarry(out *lib.ProducerMessage, carry []byte) {
 		out.EventTime = time.UnixMilli(int64(eventTime))
 	}
 	if strings.HasPrefix(name, "non-persistent://") {
-		return // there is no id, and retry copies need their count header
+		return // non-persistent messages have no ID, and their retry copies must keep the count header
 	}
 	maps.DeleteFunc(out.Properties, func(name, _ string) bool { return is(name, core.CountHeader) })
 	for property, value := range map[string]string{RealTopic: name, OriginMessageID: id.String()} {

@@ -28,7 +28,7 @@ type Source struct {
 	LedgerClosed func(ledger int64) (_ time.Time, known bool)
 
 	references map[writer]string
-	forgetAt   time.Time // set while a reference lacks its ledger's time
+	forgetAt   time.Time // when to clear references; set if one was built without its ledger's closing time
 }
 
 // NewSource returns the source for partition n, whose messages are delivered under name.
@@ -76,13 +76,13 @@ func (s *Source) Decode(m lib.Message) pluginapi.Delivery {
 		Scope:   s.Scope, PublishedAt: m.PublishTime(),
 		Carry: appendCarry(position[len(position):], m, s.name, id),
 	}
-	if !s.Topic.NonPersistent { // those messages have no ids
+	if !s.Topic.NonPersistent { // non-persistent messages have no IDs
 		d.Position, d.Identity = slices.Clip(position), slices.Clip(position)
 	}
 	return d
 }
 
-// hidden reports whether a property is not delivered as it is.
+// hidden reports whether a property is for the plugin's own use, and is not copied to a header.
 func hidden(name string) bool {
 	return name == emptyProperty || name == sizeProperty || name == checksumProperty || is(name, core.SchemaHeader)
 }
@@ -108,7 +108,7 @@ func chunked(id lib.MessageID) bool { return id.BatchIdx() < 0 && strings.Contai
 // MaxSize is the largest message that a host accepts, in bytes.
 const MaxSize = 64 << 20
 
-// maxHeaders is the most headers that a host accepts in a message.
+// maxHeaders is the maximum number of headers that a host accepts in a message.
 const maxHeaders = 64 << 10
 
 // framePadding is how far the library lets a frame exceed the broker's size limit.

@@ -40,7 +40,7 @@ const (
 	emptyProperty = "x-longshore-empty" // the library discards empty messages without a property
 	sizeProperty  = "x-longshore-size"  // proves that a chunked payload is complete
 
-	checksumProperty = "x-longshore-schema-crc" // of the payload that core.SchemaHeader describes
+	checksumProperty = "x-longshore-schema-crc" // a checksum of the payload that core.SchemaHeader describes
 )
 
 // Overhead is the part of the size limit that is reserved for Pulsar's metadata, in bytes.
@@ -68,7 +68,7 @@ func Encode(m *pluginapi.Outgoing, o *settings.PublishOptions, s *settings.Setti
 	}
 	switch empty := out.Payload != nil && len(out.Payload) == 0; {
 	case empty && s.Compression != settings.CompressionNone:
-		// The library would deliver the compressor's framing as the payload.
+		// Send null instead, because the library would deliver the compressor's framing as the payload.
 		out.Payload = nil
 		setProperty(out, emptyProperty, "")
 	case empty && len(out.Properties) == 0:
@@ -128,7 +128,7 @@ func badHeader(h core.Header, reason, fix string) error {
 	return f
 }
 
-// DropSchema removes the schema's reference from m, and reports whether it had one.
+// DropSchema removes the schema reference from m, and reports whether m had one.
 func DropSchema(m *lib.ProducerMessage) bool {
 	_, ok := m.Properties[core.SchemaHeader]
 	delete(m.Properties, core.SchemaHeader)
@@ -140,7 +140,7 @@ func DropSchema(m *lib.ProducerMessage) bool {
 func CheckSize(m *lib.ProducerMessage, limit int) error {
 	n := len(m.Payload) + len(m.Key) + len(m.OrderingKey)
 	for name, value := range m.Properties {
-		if name != sizeProperty { // covered by Overhead
+		if name != sizeProperty { // Overhead already allows for this property
 			n += len(name) + len(value) + propertyOverhead
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// An entry is [broker metadata] checksumMagic, checksum, metadata size, metadata, payload.
+// An entry consists of optional broker metadata, checksumMagic, a checksum, the metadata size, the metadata
+// and the payload.
 const (
 	brokerMagic   = "\x0e\x02"
 	checksumMagic = "\x0e\x01"
@@ -32,13 +33,13 @@ const (
 	fieldChunkedSize      = 28
 )
 
-// maxFraming is more than any codec writes for an empty payload.
+// maxFraming exceeds the bytes that any compression codec writes for an empty payload.
 const maxFraming = 32
 
 // Entry is a message, batch or chunk as the broker sent it, before the library reads it.
 type Entry struct {
-	head              []byte // up to the checksum
-	checked           []byte // what the checksum covers
+	head              []byte // the bytes before the checksum
+	checked           []byte // the bytes that the checksum covers
 	checksum          uint32
 	metadata, payload []byte
 
@@ -82,7 +83,7 @@ func (e *Entry) Parse(data []byte) bool {
 	return true
 }
 
-// cutSized splits b after a part that starts with its 32-bit size.
+// cutSized cuts a field with a 32-bit length prefix from the start of b.
 func cutSized(b []byte) (part, rest []byte, ok bool) {
 	if len(b) < 4 || uint64(binary.BigEndian.Uint32(b)) > uint64(len(b)-4) {
 		return nil, nil, false
@@ -97,17 +98,17 @@ func (e *Entry) has(field int) bool { return e.present&(1<<field) != 0 }
 // its first message.
 func (e *Entry) BinaryKey() bool { return e.numbers[fieldBinaryKey] != 0 }
 
-// Chunks returns the number of entries that the entry's message takes.
+// Chunks returns the number of chunks in the message that the entry belongs to, or 1 if it is not chunked.
 func (e *Entry) Chunks() int64 { return int64(max(int32(e.numbers[fieldChunks]), 1)) }
 
 // Repair returns a replacement for an entry that the library would mishandle, or nil.
 func (e *Entry) Repair() []byte {
 	switch {
 	case e.numbers[fieldChunks] > 1:
-		// A restarted producer with a fixed name reuses its uuids. If a redelivery interleaves
-		// two such messages, the library acks the chunks of one as duplicates.
+		// Make the UUID unique, because a restarted producer with a fixed name reuses its UUIDs. If a redelivery
+		// interleaved two such messages, the library would ack the chunks of one as duplicates.
 		uuid := fmt.Appendf(nil, "%s/%d", e.uuid, e.numbers[fieldChunkedSize])
-		if bytes.Contains(e.metadata, []byte(sizeProperty)) { // other clients may give each chunk its own time
+		if bytes.Contains(e.metadata, []byte(sizeProperty)) { // only for longshore's chunks; other clients may give each chunk its own time
 			uuid = fmt.Appendf(uuid, "/%d", e.numbers[fieldPublishTime])
 		}
 		return e.with(appendField(nil, fieldUUID, uuid), e.payload)

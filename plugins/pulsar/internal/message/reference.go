@@ -23,8 +23,8 @@ type SchemaVersion struct {
 // Reference is the value of [core.SchemaHeader], such as "public/default/orders@3#2026-01-02T15:04:05Z".
 // Journals store it, so the format is fixed.
 //
-// Pulsar counts versions from 0 again when a topic or its schema is deleted. So a reference also has
-// a time at which the schema was in use.
+// Pulsar restarts version numbers at 0 when a topic or its schema is deleted. A reference therefore also
+// has a time at which the schema was in use.
 type Reference struct {
 	SchemaVersion
 	InUse time.Time // optional
@@ -59,10 +59,10 @@ func ParseReference(s string) (Reference, error) {
 	return r, nil
 }
 
-// isDots reports whether a part of a name would select another path in a URL.
+// isDots reports whether part is "." or "..", which would change the meaning of a URL path.
 func isDots(part string) bool { return part == "." || part == ".." }
 
-// schemaPath omits the partition and the persistence, on which a schema does not depend.
+// schemaPath returns the topic's path for schema requests. All partitions share one schema.
 func schemaPath(n topic.Name) string { return n.NamespacePath() + "/" + url.PathEscape(n.Local) }
 
 func (r Reference) String() string {

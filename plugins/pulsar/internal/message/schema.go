@@ -15,20 +15,20 @@ import (
 )
 
 const (
-	// ClockSkew is how long after a reference's time its version may have been registered.
+	// ClockSkew is the clock tolerance: a version may be registered this long after a reference's time.
 	ClockSkew = time.Minute
-	// maxClockLag is how much slower still a producer's clock may be. It is short because an open
-	// ledger can also hold messages of a deleted schema, if the topic was not unloaded.
+	// maxClockLag is the extra tolerance for a producer with a slow clock. It is short, because an open ledger
+	// can also hold messages of a deleted schema, if the topic was not unloaded.
 	maxClockLag = 2 * time.Minute
-	// LedgerInterval is the least time between requests for a partition's ledgers. It is well below ClockSkew.
+	// LedgerInterval is the minimum time between requests for a partition's ledgers. It is well below ClockSkew.
 	LedgerInterval = 20 * time.Second
 )
 
-// maxWriters limits the writers that a Source remembers. Forgetting them only costs lookups.
+// maxWriters limits the writers that a Source caches. Evicting them only causes extra lookups.
 const maxWriters = 1024
 
-// writer identifies messages that share a schema, even if Pulsar has reused its version. Another
-// schema comes with another producer, and a recreated topic has other ledgers.
+// writer identifies messages that share a schema, even if Pulsar has reused its version number. A new schema
+// needs a new producer, and a recreated topic has new ledgers.
 type writer struct {
 	producer        string
 	version, ledger int64
@@ -64,15 +64,15 @@ func (s *Source) schemaOf(m lib.Message) string {
 	return s.references[w]
 }
 
-// inUse returns the time for m's reference. The publish time alone will not do, because a slow
-// clock makes a message look older than its schema. So it is the latest time at which the broker
-// can have stored m.
+// inUse returns the time for m's reference: the latest time at which the broker can have stored m.
+// The publish time alone is not enough, because a slow producer clock makes a message look older than
+// its schema.
 func (s *Source) inUse(m lib.Message) time.Time {
 	published, latest := m.PublishTime(), time.Now()
 	switch {
-	case m.IsReplicated(): // this cluster got the schema only with the message
+	case m.IsReplicated(): // this cluster registered the schema only when the message was replicated
 		return latest
-	case s.LedgerClosed == nil || latest.Sub(published) < ClockSkew-time.Second: // a reference has whole seconds
+	case s.LedgerClosed == nil || latest.Sub(published) < ClockSkew-time.Second: // allow a second, because a reference is truncated to whole seconds
 		return published
 	}
 	closed, known := s.LedgerClosed(m.ID().LedgerID())
@@ -86,7 +86,7 @@ func (s *Source) inUse(m lib.Message) time.Time {
 	return published.Add(min(max(latest.Sub(published), 0), maxClockLag))
 }
 
-// setSchema ties a reference to the message's payload.
+// setSchema adds a schema reference to out, with a checksum that ties it to the payload.
 func setSchema(out *lib.ProducerMessage, reference string) {
 	setProperty(out, core.SchemaHeader, reference)
 	setProperty(out, checksumProperty, checksum(out.Payload))

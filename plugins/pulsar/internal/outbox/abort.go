@@ -51,7 +51,7 @@ func (o *Outbox) hasClosingProducer() bool {
 	return false
 }
 
-// track keeps p in o.producers until it can send no more.
+// track keeps p in o.producers until p can no longer send.
 func (o *Outbox) track(p *producer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -23,14 +23,14 @@ import (
 // post is a message that awaits its receipt.
 type post struct {
 	message  *lib.ProducerMessage
-	done     func(pluginapi.Receipt)           // nil once it has a receipt
+	done     func(pluginapi.Receipt)           // nil once the post has its receipt
 	check    func(context.Context) *core.Fault // may be nil
 	addedAt  time.Time
-	producer *producer // set once the library has it
+	producer *producer // set once the message is passed to the library
 }
 
 // lane publishes to one destination, in order. It applies publish_timeout itself,
-// because the library's timeout leaves out creating a producer and can fire late.
+// because the library's timeout excludes the time to create a producer, and can fire late.
 type lane struct {
 	outbox  *Outbox
 	to      Destination
@@ -39,16 +39,16 @@ type lane struct {
 	cancel  context.CancelFunc
 	wake    chan struct{}
 
-	// Owned by run.
-	refused bool // it keeps the link down
+	// Used only by the run goroutine.
+	refused bool // this lane has called Link.Refuse, so the link is reported as down
 
 	// Guarded by Outbox.mu.
 	posts    []*post     // oldest first; the first has no receipt yet
-	sent     int         // how many of posts run has taken
+	sent     int         // the number of posts that run has taken
 	timer    *time.Timer // set while a timeout check is due
-	obstacle *core.Fault // why there is no producer
+	obstacle *core.Fault // why the lane has no producer
 	usedAt   time.Time
-	movedAt  time.Time // when the first of posts was last confirmed
+	movedAt  time.Time // when the oldest post was last confirmed
 }
 
 func newLane(o *Outbox, to Destination) *lane {
@@ -58,7 +58,7 @@ func newLane(o *Outbox, to Destination) *lane {
 	return l
 }
 
-// add is called with Outbox.mu held.
+// add queues p. The caller holds Outbox.mu.
 func (l *lane) add(p *post) {
 	l.usedAt = time.Now()
 	p.addedAt = l.usedAt
@@ -81,7 +81,7 @@ func (l *lane) run() {
 	l.setObstacle(nil)
 	link, delays := o.client.Link, client.Backoff()
 	defer link.Accept(l)
-	// The host sends nothing while the link is down, so a refused lane does not wait for messages.
+	// A refused lane reconnects without waiting for a message, because the host sends none while the link is down.
 	for l.refused && link.Await(l.ctx, true) || l.await(l.ctx, nil) {
 		p, err := newProducer(l.ctx, o.client, l.to)
 		if err != nil {
@@ -96,13 +96,14 @@ func (l *lane) run() {
 	}
 }
 
-// onOpenFailure reports whether the messages wait for another attempt. If not, they have failed.
+// onOpenFailure handles a failure to create a producer. It either fails the queued messages, or reports true
+// if they should wait for another attempt.
 func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 	switch rejection := l.outbox.client.Link.Rejection(); {
 	case l.ctx.Err() != nil:
 	case why.Transient && rejection != nil:
 		l.refuse(rejection)
-	// This quota policy asks for an error. The other one asks producers to wait.
+	// This exception comes from the backlog quota policy that rejects publishes, instead of holding them.
 	case !why.Transient || strings.Contains(why.Message, "ProducerBlockedQuotaExceededException"):
 		l.accept()
 		l.fail(blameTopic(why), func(*post) bool { return true })
@@ -113,8 +114,8 @@ func (l *lane) onOpenFailure(why *core.Fault) (waiting bool) {
 	return true
 }
 
-// blameTopic makes the host wait after a broker has refused a producer. The broker has seen no
-// message yet, so none is at fault, and the topic's policies or schemas can change.
+// blameTopic turns a broker's refusal of a producer into a transient fault, so that the host waits. No
+// message is at fault, because none was sent, and the topic's policies or schemas can change.
 func blameTopic(why *core.Fault) *core.Fault {
 	switch {
 	case why.Code == core.FaultDenied, strings.Contains(why.Message, "NotAllowedError"):
@@ -160,7 +161,7 @@ func (l *lane) publish(p *producer) {
 	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 
-// passesCheck reports whether next can be sent. The producer may fail while the check waits.
+// passesCheck runs next's check, and reports whether next can be sent. p may fail while the check runs.
 func (l *lane) passesCheck(next *post, p *producer) bool {
 	if next.check == nil {
 		return true
@@ -192,7 +193,7 @@ func (l *lane) await(ctx context.Context, p *producer) bool {
 	return false
 }
 
-// take assigns the next unsent message to p. It returns nil if that has just failed.
+// take assigns the next unsent message to p. It returns nil if all unsent messages have just failed.
 func (l *lane) take(p *producer) (*post, *lib.ProducerMessage) {
 	l.outbox.mu.Lock()
 	defer l.outbox.mu.Unlock()
@@ -244,8 +245,8 @@ func (l *lane) expire() {
 	}
 }
 
-// fail gives up on the oldest messages, as long as they match. Their producer is
-// closed: it may be stuck, and it must not send them later.
+// fail fails the oldest messages for as long as match accepts them. It closes their producer, which may be
+// stuck and must not send them later.
 func (l *lane) fail(why *core.Fault, match func(*post) bool) {
 	o := l.outbox
 	for {
@@ -280,7 +281,7 @@ func (l *lane) finish(p *post, r pluginapi.Receipt) {
 	}
 }
 
-// remove takes p's callback. It is called with Outbox.mu held.
+// remove marks p as finished and returns its callback. The caller holds Outbox.mu.
 func (l *lane) remove(p *post) func(pluginapi.Receipt) {
 	done := p.done
 	p.done, p.message = nil, nil

@@ -28,16 +28,16 @@ type Destination struct {
 	Schema lib.Schema // nil for plain bytes
 }
 
-// Outbox publishes messages and gives each one receipt. See lane.deadline for the timeout.
+// Outbox publishes messages and gives each message exactly one receipt. See lane.deadline for the timeout.
 type Outbox struct {
 	client      *client.Client
-	slots       chan struct{} // one for each open lane, up to max_producers
+	slots       chan struct{} // a semaphore that limits the open lanes to max_producers
 	unconfirmed sync.WaitGroup
 	running     sync.WaitGroup
 
 	mu        sync.Mutex // also guards lanes and their posts
 	lanes     map[Destination]*lane
-	producers map[*producer]struct{} // those that can still send
+	producers map[*producer]struct{} // the producers that can still send
 	err       error                  // why publishing has ended
 }
 
@@ -48,8 +48,8 @@ func New(c *client.Client) *Outbox {
 	return o
 }
 
-// Add queues a message. Unless it returns an error, it calls done once. If check is not nil, it
-// runs before the message is sent, and its fault refuses it. It delays only this destination.
+// Add queues a message. Unless it returns an error, it calls done once. If check is not nil, it runs just
+// before the send, and can refuse the message with a fault. A slow check delays only this destination.
 func (o *Outbox) Add(to Destination, m *lib.ProducerMessage, check func(context.Context) *core.Fault, done func(pluginapi.Receipt)) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -86,10 +86,10 @@ func (o *Outbox) evict() {
 }
 
 // onForbidden handles a message that a policy of topic n forbids. The library ignores the broker's
-// answer and all later ones, so the topic's producers are replaced.
+// error and all later responses, so the topic's producers are replaced.
 //
-// The answer cannot be traced to a message. It is blamed on one only if no other was in flight,
-// which happens when the host probes the topic.
+// The error does not identify the message. A message is blamed only if it was the only one in flight,
+// which is the case when the host probes the topic.
 func (o *Outbox) onForbidden(n topic.Name, why *core.Fault) {
 	var inFlight int
 	var suspect *post

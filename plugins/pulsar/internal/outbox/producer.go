@@ -38,14 +38,14 @@ var compressions = map[string]lib.CompressionType{
 type producer struct {
 	inner       lib.Producer
 	ctx         context.Context
-	cancel      context.CancelCauseFunc // has the producer replaced
+	cancel      context.CancelCauseFunc // makes the lane replace this producer
 	topic       topic.Name
 	base        string // the topic's full name
 	partitioned bool
 	batching    bool
 	unflushed   bool // a batch may be open
 	used        usedPartitions
-	onSilent    func() // called by Close once no message can be sent any more
+	onSilent    func() // Close calls it once the producer can no longer send
 }
 
 func newProducer(ctx context.Context, c *client.Client, to Destination) (*producer, error) {
@@ -67,14 +67,14 @@ func newProducer(ctx context.Context, c *client.Client, to Destination) (*produc
 }
 
 // reconnectPolicy ends a producer that a broker refuses, with the refusal as the cause. The
-// library would keep trying in silence.
+// library would otherwise retry forever without reporting it.
 type reconnectPolicy struct {
 	libbackoff.Policy
 	client   *client.Client
 	producer *producer
 }
 
-// Next follows a failed attempt.
+// Next is called after each failed reconnect attempt.
 func (r reconnectPolicy) Next() time.Duration {
 	if why := r.client.ProducerRefusal(r.producer.topic); why != nil {
 		r.producer.cancel(why)
@@ -86,7 +86,7 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 	s := c.Settings
 	o := lib.ProducerOptions{
 		Topic: to.Topic.String(), Schema: to.Schema, Name: s.ProducerName,
-		SendTimeout:                     -1, // the lane does this
+		SendTimeout:                     -1, // the lane applies the timeout itself
 		MaxPendingMessages:              s.PublishWindow,
 		CompressionType:                 compressions[s.Compression],
 		DisableBatching:                 !s.Batching,
@@ -99,7 +99,7 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 	o.MessageRouter = router(s.KeyHashing, &o)
 	switch {
 	case o.EnableChunking:
-		// All chunks of a message must fit in the window. Half is allowed for metadata.
+		// The window must hold all chunks of a message, even if metadata fills half of each chunk.
 		o.MaxPendingMessages = max(s.PublishWindow, 2*(int(s.MaxMessageSize)/max(c.MaxMessageSize(), 1)+1))
 	case to.Schema != nil && !s.Batching:
 		// The library records the schema version only on batches.
@@ -112,8 +112,8 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 func (p *producer) send(m *lib.ProducerMessage, done func(lib.MessageID, *lib.ProducerMessage, error)) {
 	defer p.recoverClosed()
 	if p.batching && (m.OrderingKey != "" || !m.DeliverAt.IsZero()) {
-		// The library's batches carry neither field. This message must not overtake the
-		// open batch, which a deduplicating broker would then drop.
+		// The library's batches support neither an ordering key nor a delay, so send this message alone. Flush first,
+		// because a deduplicating broker would drop the open batch if this message overtook it.
 		m.ReplicationClusters = []string{} // non-nil bypasses batching
 		p.flush()
 	} else {
@@ -130,8 +130,8 @@ func (p *producer) flush() {
 	}
 }
 
-// Close first closes the partitions that have had messages. The library would leave them open, and
-// resending, until a check for new partitions has ended. That can take operation_timeout.
+// Close first closes the producers of the partitions in use. The library would leave them open, and
+// resending, until its check for new partitions has ended. That can take operation_timeout.
 func (p *producer) Close() {
 	var closing sync.WaitGroup
 	for partition := range p.used {
@@ -146,8 +146,7 @@ func (p *producer) Close() {
 	p.inner.Close()
 }
 
-// usedPartitions collects the library's producers of single partitions, which it shows only to an
-// interceptor.
+// usedPartitions collects the library's per-partition producers, which it exposes only to an interceptor.
 type usedPartitions map[lib.Producer]struct{}
 
 // BeforeSend runs within [producer.send].

@@ -19,14 +19,14 @@ const NoBatch = -1
 type ID struct {
 	Ledger    int64
 	Entry     int64
-	Partition int32 // NoPartition where the topic has none
+	Partition int32 // NoPartition if the topic is not partitioned
 	Batch     int32 // index in a batch, NoBatch = not batched
 }
 
 // String returns "ledger:entry:partition", plus ":index" for a batched message.
 func (id ID) String() string { return string(id.AppendText(nil)) }
 
-// AppendText appends what String returns.
+// AppendText appends the ID in the format of String.
 func (id ID) AppendText(dst []byte) []byte {
 	dst = strconv.AppendInt(dst, id.Ledger, 10)
 	dst = strconv.AppendInt(append(dst, ':'), id.Entry, 10)
@@ -37,7 +37,7 @@ func (id ID) AppendText(dst []byte) []byte {
 	return dst
 }
 
-// ParseID reads what String returns.
+// ParseID parses an ID in the format of String.
 func ParseID(s string) (ID, error) {
 	parts := strings.Split(s, ":")
 	if len(parts) < 3 || len(parts) > 4 {
@@ -58,7 +58,7 @@ func ParseID(s string) (ID, error) {
 	return id, nil
 }
 
-// makeID makes an id of ledger, entry, partition and index, where they are in range.
+// makeID builds an ID from ledger, entry, partition and batch index. It reports false if one is out of range.
 func makeID(n [4]int64) (ID, bool) {
 	ok := n[0] >= 0 && n[1] >= 0 &&
 		n[2] >= NoPartition && n[2] <= math.MaxInt32 && n[3] >= NoBatch && n[3] <= math.MaxInt32
@@ -71,7 +71,7 @@ func noID(s string) *core.Fault {
 	return f
 }
 
-// positionVersion begins a position; another layout has another number.
+// positionVersion is the first byte of a position. It must change if the layout changes.
 const positionVersion = 1
 
 // OriginFormat shows a position as ledger:entry:partition:index.
@@ -108,7 +108,7 @@ func DecodePosition(position []byte) (Name, ID, error) {
 	return n.At(int(id.Partition)), id, nil
 }
 
-// AppendID appends an id, which CutID takes off.
+// AppendID appends the binary form of id, which CutID decodes.
 func AppendID(dst []byte, id ID) []byte {
 	for _, n := range [...]int64{id.Ledger, id.Entry, int64(id.Partition), int64(id.Batch)} {
 		dst = binary.AppendVarint(dst, n)
@@ -116,7 +116,7 @@ func AppendID(dst []byte, id ID) []byte {
 	return dst
 }
 
-// CutID takes an id off the front of b.
+// CutID decodes an ID from the start of b, and returns the remaining bytes.
 func CutID(b []byte) (id ID, rest []byte, ok bool) {
 	var numbers [4]int64
 	for i := range numbers {

@@ -32,7 +32,7 @@ func ParsePattern(s string) (Pattern, error) {
 	if text == "" {
 		return refuse("it has no expression")
 	}
-	if _, err := regexp.Compile(text); err != nil { // alone, so that it cannot close the group below
+	if _, err := regexp.Compile(text); err != nil { // check it unwrapped, so that a stray ")" cannot close the group below
 		return refuse(err.Error())
 	}
 	whole, err := regexp.Compile(`\A(?:` + text + `)\z`)

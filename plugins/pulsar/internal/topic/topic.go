@@ -37,7 +37,7 @@ type Name struct {
 	Tenant    string
 	Namespace string
 	Local     string
-	Partition int // from 0, NoPartition = the topic itself
+	Partition int // counts from 0; NoPartition means the whole topic
 
 	NonPersistent bool
 }
@@ -62,7 +62,7 @@ func parse(s string, check func(string) string) (Name, error) {
 	if !strings.Contains(local, partitionSuffix) {
 		return n, nil
 	}
-	// Pulsar's clients expect such a name to end in a number.
+	// Pulsar's clients expect a name with "-partition-" to end in a number.
 	base, digits, _ := strings.Cut(local, partitionSuffix)
 	n.Local = base
 	if n.Partition, err = strconv.Atoi(digits); err != nil || base == "" || n.Partition < 0 || strconv.Itoa(n.Partition) != digits {
@@ -118,7 +118,7 @@ func plain(part string) string {
 	return ""
 }
 
-// listed is like plain, with the broker's rules.
+// listed is like plain, but allows every character that a broker does.
 func listed(part string) string {
 	switch {
 	case part == "":
@@ -150,7 +150,7 @@ func (n Name) LocalName() string {
 // Base returns the topic that a partition belongs to.
 func (n Name) Base() Name { return n.At(NoPartition) }
 
-// At returns the partition of n's topic.
+// At returns the name of the given partition of n's topic.
 func (n Name) At(partition int) Name {
 	n.Partition = max(partition, NoPartition)
 	return n
