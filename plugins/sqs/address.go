@@ -15,7 +15,7 @@ const (
 
 var (
 	queueName = regexp.MustCompile(`^` + queuePattern + `$`)
-	// These capture the region, the account and the name.
+	// These patterns capture the region, the account and the name.
 	queueURL = regexp.MustCompile(`^https?://(?:(?:[\w-]+\.)*` + regionPattern + `\.)?[^/@]+/(\d{12})/` + queuePattern + `$`)
 	queueARN = regexp.MustCompile(`^arn:aws[a-z-]*:sqs:` + regionPattern + `:(\d{12}):` + queuePattern + `$`)
 	topicARN = regexp.MustCompile(`^arn:aws[a-z-]*:sns:` + regionPattern + `:(\d{12}):` + topicPattern + `$`)
@@ -23,9 +23,9 @@ var (
 
 // address identifies a queue or a topic. It omits a URL's host, so a name cannot redirect signed requests.
 type address struct {
-	region  string // empty for the endpoint's
-	account string // empty for the caller's
-	name    string // of a queue, or the whole ARN of a topic
+	region  string // empty for the endpoint's region
+	account string // empty for the caller's account
+	name    string // a queue's name, or a topic's whole ARN
 	isTopic bool
 }
 

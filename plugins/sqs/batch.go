@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The limits of the batches that run at once for one queue or topic.
+// Limits on the concurrent batch requests for one queue or topic.
 const (
 	maxConcurrent      = 16
 	maxConcurrentBytes = 4 << 20
@@ -28,8 +28,8 @@ type entry interface {
 	orderKey() string
 }
 
-// sendRound passes the first entries to concurrent calls of send, in batches of at most batchBytes.
-// It returns one error for each entry that it took, which is nil for a success.
+// sendRound sends as many leading entries as one round allows, in concurrent batches of at most batchBytes.
+// It returns one error for each entry that it sent, which is nil for a success.
 func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []error {
 	batches := nextRound(entries, batchBytes)
 	errs := make([][]error, len(batches))
@@ -41,7 +41,7 @@ func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []e
 	return slices.Concat(errs...)
 }
 
-// nextRound splits the first entries into batches.
+// nextRound splits the leading entries into batches, up to the limits on concurrent requests.
 func nextRound[E entry](entries []E, batchBytes int) (batches [][]E) {
 	for total := 0; len(entries) > 0 && len(batches) < maxConcurrent && total < maxConcurrentBytes; {
 		n, bytes := 1, entries[0].size()
@@ -55,8 +55,8 @@ func nextRound[E entry](entries []E, batchBytes int) (batches [][]E) {
 	return batches
 }
 
-// turns returns the indexes of entries, in lists that have each order key at most once. A list must
-// wait for the one before, because AWS can refuse one entry of a request and accept the next.
+// turns groups the indexes of entries into lists in which each order key appears at most once. The lists must
+// be sent one after another, because AWS can refuse one entry of a request and accept the next.
 func turns[E entry](entries []E) (lists [][]int) {
 	seen := make(map[string]int)
 	for i, e := range entries {
@@ -73,14 +73,15 @@ func turns[E entry](entries []E) (lists [][]int) {
 	return lists
 }
 
-// results holds the error of each entry of a batch, whose ID is its index.
+// results holds the error of each entry in a batch. An entry's ID is its index.
 type results []error
 
 func entryID(index int) *string { return new(strconv.Itoa(index)) }
 
 func allFailed(n int, err error) results { return slices.Repeat(results{err}, n) }
 
-// results returns the failures among n entries. The others have failed too, until their success is set.
+// results returns the errors of n entries. Entries that are not in failures get errNoResult, until the
+// caller marks them as successful.
 func (r request) results(n int, failures []types.BatchResultErrorEntry) results {
 	errs := allFailed(n, errNoResult)
 	for _, f := range failures {

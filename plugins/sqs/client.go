@@ -33,10 +33,10 @@ type client struct {
 // request holds the options of one SDK call, and converts its errors.
 type request struct {
 	client   *client
-	action   string // as an IAM policy names it
+	action   string // the action's name in an IAM policy
 	to       address
 	attempts *attempts
-	// hasEntries means that an invalid parameter is a message or a receipt handle, not the queue.
+	// hasEntries means that an invalid-parameter error concerns a message or a receipt handle, not the queue.
 	hasEntries bool
 }
 
@@ -68,7 +68,7 @@ func (r request) snsOptions(o *sns.Options) {
 	o.HTTPClient = r.attempts
 }
 
-// cachedURL is like findURL, but asks only once. A recreated queue has the same URL.
+// cachedURL is like findURL, but uses the cache. That is safe, because a recreated queue has the same URL.
 func (c *client) cachedURL(ctx context.Context, queue address) (string, error) {
 	c.mu.Lock()
 	url, ok := c.urls[queue]

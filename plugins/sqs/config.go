@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// maxBackoff keeps the SDK's retries well within a lease.
+	// maxBackoff keeps the SDK's retries well within a visibility timeout.
 	maxBackoff = 250 * time.Millisecond
-	// credentialTimeout limits a renewal, which has no timeout of its own.
+	// credentialTimeout limits a renewal of the credentials, for which the SDK has no timeout.
 	credentialTimeout = 30 * time.Second
 
 	envAdvice = `the plugin sees the environment only if Plugin.Env, the endpoint's env or --env has "AWS_*"`
@@ -51,7 +51,7 @@ func loadConfig(ctx context.Context, s *settings.Settings) (aws.Config, error) {
 	return cfg, nil
 }
 
-// newRetryer does not repeat a request that timed out, which would hide an outage for minutes.
+// newRetryer returns a retryer that never repeats a request that timed out. That would hide an outage for minutes.
 func newRetryer() aws.Retryer {
 	notTimeouts := retry.IsErrorRetryableFunc(func(err error) aws.Ternary {
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -66,7 +66,7 @@ func newRetryer() aws.Retryer {
 	})
 }
 
-// credentialError does not wrap its cause, so that an error code of STS is not taken for one of SQS.
+// credentialError does not wrap its cause, so that an STS error code is not mistaken for an SQS one.
 type credentialError string
 
 func (e credentialError) Error() string { return "get AWS credentials: " + string(e) }
@@ -79,7 +79,7 @@ func (c credentialChain) Retrieve(ctx context.Context) (aws.Credentials, error) 
 	defer cancel()
 	found, err := c.provider.Retrieve(ctx)
 	switch {
-	case errors.As(err, new(*processcreds.ProviderError)): // it quotes the command's output, which may hold the secret
+	case errors.As(err, new(*processcreds.ProviderError)): // omit this error, which quotes the command's output and may contain the secret
 		return found, credentialError("the profile's credential_process failed or printed no valid credentials; run it to see why")
 	case err != nil:
 		return found, credentialError(err.Error() + "; give the service an IAM role or a profile; " + envAdvice)

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// The headers of an unwrapped SNS notification. The host's inbox recognizes a duplicate by the first.
+// The headers of an unwrapped SNS notification. The host's inbox detects duplicates by notificationHeader.
 const (
 	notificationHeader = "sns-message-id"
 	topicHeader        = "sns-topic-arn"
@@ -27,7 +27,7 @@ func (m *message) decode(from address) (core.Message, *core.Fault) {
 		decoded.Headers = append(decoded.Headers, core.Header{Name: name, Value: []byte(m.attributes[name].Value)})
 	}
 	fault := m.unpack(&decoded)
-	// A FIFO queue orders by group, so that overrides a key which another producer has set.
+	// A FIFO queue orders by group, so the group overrides a different key header from another producer.
 	key := decoded.Headers.Value(keyHeader)
 	hasGroup := m.group != "" && !strings.HasPrefix(m.group, unkeyedPrefix)
 	if hasGroup && (key == "" || from.isFIFO() && toID(key) != m.group) {
@@ -64,7 +64,7 @@ func undecodable(name string, err error) *core.Fault {
 	return &core.Fault{Code: core.FaultInvalid, Message: fmt.Sprintf("apply the attribute %s: %v; correct or remove it in the producer", name, err)}
 }
 
-// unwrapSNS returns the message inside an SNS notification, or m if it is none.
+// unwrapSNS returns the message inside an SNS notification, or m if it is not a notification.
 func unwrapSNS(m message) message {
 	var envelope struct {
 		Type, MessageID, TopicARN, Subject string
@@ -89,7 +89,7 @@ func unwrapSNS(m message) message {
 		}
 		inner.attributes[name] = a
 	}
-	// These replace any that the publisher has passed on from an earlier notification.
+	// Overwrite any SNS headers that the publisher has passed on from an earlier notification.
 	inner.attributes[topicHeader] = attributeOf(envelope.TopicARN)
 	if envelope.MessageID != "" {
 		inner.attributes[notificationHeader] = attributeOf(envelope.MessageID)

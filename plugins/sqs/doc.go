@@ -8,8 +8,8 @@
 // AWS bills each request, and a request holds at most ten messages. The transport therefore batches
 // acks, and prefetches as many messages as the host has finished in the last second, up to one request.
 //
-// AWS can hand messages to a long poll that its client has closed. They then stay invisible, and use
-// up a receive. The transport closes a poll only after a failure, or to shut down an idle subscription.
+// AWS can hand messages to a long poll that its client has closed. Those messages then stay invisible, and
+// use up a receive. The transport closes a poll only after a failure, or to shut down an idle subscription.
 // With KeepOrder on a FIFO queue, a poll lasts at most two thirds of the visibility timeout.
 //
 // There is no connection to watch. Dial makes one request, and the session fails when SQS stops

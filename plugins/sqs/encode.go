@@ -17,14 +17,14 @@ import (
 
 const (
 	keyHeader = "partition-key"
-	// unkeyedPrefix starts the group that a message without a key has to itself on a FIFO queue.
+	// unkeyedPrefix starts the ID of the separate group that each message without a key gets on a FIFO queue.
 	unkeyedPrefix = "longshore-unkeyed-"
 
 	// headersAttribute holds the headers that cannot be attributes; see core.Headers.Encode.
 	headersAttribute = "longshore.headers"
-	// encodingAttribute says how to read a body that is not the payload itself.
+	// encodingAttribute names the body's encoding, if the body is not the payload itself.
 	encodingAttribute = "longshore.encoding"
-	// groupCarry stands for the group of a fair queue in a carry. No attribute can have this name.
+	// groupCarry is the key under which a carry stores a fair queue's group. No attribute can have this name.
 	groupCarry     = "AWS.MessageGroupId"
 	base64Encoding = "base64"
 	emptyEncoding  = "empty"
@@ -41,7 +41,8 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 		m.body = base64.StdEncoding.EncodeToString(out.Message.Payload)
 		m.attributes[encodingAttribute] = attribute{stringType, base64Encoding}
 	}
-	// A filter policy cannot see a packed header, so SNS would drop the message without an error.
+	// Refuse instead of packing headers. A filter policy cannot see a packed header, so SNS would silently drop
+	// the message.
 	if n, room := len(out.Message.Headers), maxAttributes-len(m.attributes); to.isTopic && n > room {
 		return m, &core.Fault{Code: core.FaultTooLarge, Message: fmt.Sprintf(
 			"publish to %s: the message has %d headers, and a topic has room for %d with this payload; send fewer", to.name, n, room)}
@@ -60,8 +61,8 @@ func encode(out *pluginapi.Outgoing, to address) (message, error) {
 	return m, nil
 }
 
-// shorterForms returns the ways to send a dead letter with less of its cause, longest first. The host
-// does the same for the limits that it knows, but a queue's owner can lower them.
+// shorterForms returns versions of a dead letter with fewer headers about its failure, longest first. The
+// host also shortens dead letters to the limits that it knows, but a queue's owner can set a lower limit.
 func shorterForms(out pluginapi.Outgoing, to address) (forms []*message) {
 	for _, names := range [][]string{
 		{core.StackHeader, core.ReasonHeader},
@@ -75,7 +76,7 @@ func shorterForms(out pluginapi.Outgoing, to address) (forms []*message) {
 	return forms
 }
 
-// addHeaders makes attributes of the first headers that AWS accepts, and packs the others into one.
+// addHeaders adds headers as attributes while AWS's limits allow, and packs the rest into headersAttribute.
 func (m *message) addHeaders(headers core.Headers) {
 	uses := map[string]int{headersAttribute: 1, encodingAttribute: 1}
 	for _, h := range headers {
@@ -85,7 +86,7 @@ func (m *message) addHeaders(headers core.Headers) {
 	for i, h := range headers {
 		free := maxAttributes - len(m.attributes)
 		if len(packed) > 0 || i < len(headers)-1 {
-			free-- // for headersAttribute
+			free-- // reserve one attribute for headersAttribute
 		}
 		switch value := string(h.Value); {
 		case free == 0, value == "", uses[strings.ToLower(h.Name)] > 1, !isAttributeName(h.Name):
@@ -106,8 +107,8 @@ func attributeOf(value string) attribute {
 	return attribute{binaryType, value}
 }
 
-// carry records the types that attributeOf would not choose, such as Number, on which SNS filters
-// depend. Each comes with the hash of its value. It also records the group of a fair queue.
+// carry records the attribute types that attributeOf would not choose, such as Number, because SNS filters
+// depend on them. It stores each type with a hash of its value, and also the group of a fair queue.
 func (m *message) carry(from address) []byte {
 	typed := make(map[string]attribute)
 	if m.group != "" && !from.isFIFO() {
@@ -121,7 +122,7 @@ func (m *message) carry(from address) []byte {
 	if len(typed) == 0 {
 		return nil
 	}
-	carry, _ := json.Marshal(typed) // strings always encode
+	carry, _ := json.Marshal(typed) // marshaling strings cannot fail
 	return carry
 }
 

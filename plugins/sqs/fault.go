@@ -20,11 +20,11 @@ import (
 
 var errNotSQS = errors.New("the server does not speak the SQS protocol")
 
-// exceedsQueueLimit matches the errors of SQS and SNS for a message above its destination's own limit.
-// Their code is that of any invalid parameter.
+// exceedsQueueLimit matches the error text for a message above its queue's or topic's own size limit.
+// The error code does not help, because it is the same as for any invalid parameter.
 var exceedsQueueLimit = regexp.MustCompile(`(?i)message (must be shorter|too long)`)
 
-// loginError means that AWS refused the credentials. It is a plain error, so the driver dials again.
+// loginError means that AWS refused the credentials. It is not a Fault, so the driver reconnects.
 type loginError string
 
 func (e loginError) Error() string { return string(e) }
@@ -70,7 +70,7 @@ func (r request) convert(err error) error {
 	if cause, ok := errors.AsType[credentialError](err); ok {
 		return cause
 	}
-	if r.attempts.lastStatus == http.StatusRequestEntityTooLarge { // its body has no error code
+	if r.attempts.lastStatus == http.StatusRequestEntityTooLarge { // this response has no error code in its body
 		return r.fault("RequestEntityTooLarge", "the HTTP request is too long", true)
 	}
 	inOwnRegion := r.to.region == r.client.region
@@ -83,7 +83,7 @@ func (r request) convert(err error) error {
 		return r.fault(e.ErrorCode(), e.ErrorMessage(), !r.attempts.lastUnsure)
 	}
 	if !errors.Is(err, context.Canceled) {
-		r.client.transport.CloseIdleConnections() // they may be dead too
+		r.client.transport.CloseIdleConnections() // the idle connections may be dead too
 	}
 	fix := "check the network, the region and the endpoint"
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
@@ -97,7 +97,7 @@ func (r request) convert(err error) error {
 }
 
 // fault describes an error that AWS returned for the request or one of its entries. senderFault
-// means that AWS refused it, instead of failing halfway.
+// means that AWS definitely refused it, and did not fail partway through.
 func (r request) fault(code, message string, senderFault bool) error {
 	f := classify(code)
 	if f.Code == core.FaultInvalid && exceedsQueueLimit.MatchString(message) {
@@ -114,13 +114,13 @@ func (r request) fault(code, message string, senderFault bool) error {
 	return &f
 }
 
-// firstLine omits the rest of a message, where a signature error quotes the session token.
+// firstLine returns the first line of message. In a signature error, later lines quote the session token.
 func firstLine(message string) string {
 	line, _, _ := strings.Cut(message, "\n")
 	return strings.TrimSuffix(line, ".")
 }
 
-// networkCause removes the SDK's long prefixes.
+// networkCause returns the underlying network error, without the SDK's long prefixes.
 func networkCause(err error) error {
 	if cause, ok := errors.AsType[*url.Error](err); ok {
 		return cause

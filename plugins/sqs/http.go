@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// shortTimeout leaves time to repeat a lost extension of the default lease.
+	// shortTimeout leaves time to repeat a lost extension before the default visibility timeout ends.
 	shortTimeout = 10 * time.Second
-	// longTimeout is for requests that wait for messages or carry them.
+	// longTimeout applies to long polls and publishes.
 	longTimeout = maxPoll + shortTimeout
 	// maxIdleConnections covers the concurrent requests of several busy queues.
 	maxIdleConnections = 128
@@ -25,7 +25,7 @@ const (
 // newTransport returns a transport on which canceling a request discards its unsent data. After an
 // ordinary close, the kernel would keep sending it, and an old publish could arrive after newer ones.
 func newTransport(cfg *aws.Config) *http.Transport {
-	configured, ok := cfg.HTTPClient.(*awshttp.BuildableClient) // it has the CA bundle
+	configured, ok := cfg.HTTPClient.(*awshttp.BuildableClient) // this client has the configured CA bundle
 	if !ok {
 		configured = awshttp.NewBuildableClient()
 	}
@@ -39,15 +39,15 @@ func newTransport(cfg *aws.Config) *http.Transport {
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dialer.DialContext(ctx, network, address)
 		if tcp, ok := conn.(*net.TCPConn); ok {
-			_ = tcp.SetLinger(0) // the connection works without it
+			_ = tcp.SetLinger(0) // best effort; the connection works without this option
 		}
 		return conn, err
 	}
 	return t
 }
 
-// attempts is the HTTP client of one SDK call. The SDK reports only the last attempt, but a refusal
-// proves nothing if an earlier one may have succeeded.
+// attempts is the HTTP client of one SDK call, and records the outcome of each try. The SDK reports only
+// the last try, but its refusal proves nothing if an earlier try may have succeeded.
 type attempts struct {
 	client        http.Client
 	lastStatus    int // 0 without a response

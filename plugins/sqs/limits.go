@@ -12,17 +12,17 @@ import (
 // These limits come from the API references of SQS and SNS.
 const (
 	maxEntries    = 10        // messages in one request
-	maxAttributes = 10        // of one message
-	maxBytes      = 1 << 20   // of one message with its attributes, and of one request to SQS
-	maxTopicBytes = 256 << 10 // the same for a topic, unless its owner has raised it
-	maxNameBytes  = 256       // of an attribute's name
+	maxAttributes = 10        // attributes in one message
+	maxBytes      = 1 << 20   // bytes in one message with its attributes, and in one SQS request
+	maxTopicBytes = 256 << 10 // maxBytes for an SNS topic, unless its owner has raised the limit
+	maxNameBytes  = 256       // bytes in an attribute's name
 	maxDelay      = 15 * time.Minute
-	maxInvisible  = 12 * time.Hour // from a receive until the message is visible again
+	maxInvisible  = 12 * time.Hour // time from a receive until the message is visible again
 	maxPoll       = 20 * time.Second
 )
 
 var (
-	validID      = regexp.MustCompile(`^[!-~]{1,128}$`) // of a group, or for deduplication
+	validID      = regexp.MustCompile(`^[!-~]{1,128}$`) // a group ID or deduplication ID
 	validName    = regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`)
 	reservedName = regexp.MustCompile(`(?i)^(aws|amazon)\.`)
 )
@@ -39,5 +39,5 @@ func isAttributeName(name string) bool {
 	return len(name) <= maxNameBytes && validName.MatchString(name) && !reservedName.MatchString(name)
 }
 
-// seconds rounds up, so that no delay or lease ends early.
+// seconds converts d to whole seconds. It rounds up, so that no delay or lease ends early.
 func seconds(d time.Duration) int32 { return int32((d + time.Second - 1) / time.Second) }

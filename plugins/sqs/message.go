@@ -18,17 +18,17 @@ const (
 	binaryType = "Binary"
 )
 
-// message is a message as SQS and SNS hold it.
+// message is a message in the form that SQS and SNS store.
 type message struct {
 	body       string
 	attributes map[string]attribute
 	group      string
 	dedupID    string
 	delay      int32               // in seconds
-	deadLetter *pluginapi.Outgoing // what it was encoded from, if that is a dead letter; see shorterForms
+	deadLetter *pluginapi.Outgoing // the original, if this message is a dead letter; see shorterForms
 }
 
-// attribute is a message attribute. Its fields have the names that they have in SNS's envelope.
+// attribute is a message attribute. Its field names match the JSON in an SNS envelope.
 type attribute struct{ Type, Value string }
 
 func (a attribute) isBinary() bool { return strings.HasPrefix(a.Type, binaryType) }

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// pace measures how fast a subscription finishes messages. A fast one fills each poll. A slow one
-// takes only what it can start, and leaves the rest to other replicas.
+// pace measures how fast a subscription finishes messages. A fast subscription fills each poll. A slow one
+// fetches only the messages that it can start, and leaves the rest to other replicas.
 type pace struct {
 	mu       sync.Mutex
-	finished [maxEntries]time.Time // a ring of the latest messages
+	finished [maxEntries]time.Time // a ring buffer of the times at which the latest messages finished
 	next     int
 }
 

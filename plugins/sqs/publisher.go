@@ -16,14 +16,14 @@ var errAborted = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: 
 // publisher queues the messages of each destination.
 type publisher struct {
 	client *client
-	open   context.Context //nolint:containedctx // of the session
+	open   context.Context //nolint:containedctx // ends when the session closes
 	queue  *driver.SendQueue[lane, outgoing]
 
 	mu    sync.Mutex
 	epoch *epoch
 }
 
-// An epoch is the publishes that one call of AbortPublishes ends.
+// An epoch groups the publishes between two calls of AbortPublishes, so that they can be canceled together.
 type epoch struct {
 	ctx     context.Context //nolint:containedctx // ends at the abort
 	abort   context.CancelFunc
@@ -62,7 +62,7 @@ func (p *publisher) Send(_ context.Context, msgs []pluginapi.Outgoing, done func
 	p.mu.Unlock()
 	byAddress := make(map[address][]outgoing)
 	for i := range msgs {
-		to, _ := parseAddress(msgs[i].Message.Name) // checkDestination has accepted it
+		to, _ := parseAddress(msgs[i].Message.Name) // checkDestination has already validated the name
 		m, err := encode(&msgs[i], to)
 		if err != nil {
 			done(i, driver.Receipt(err))
@@ -78,7 +78,7 @@ func (p *publisher) Send(_ context.Context, msgs []pluginapi.Outgoing, done func
 	}
 }
 
-// AbortPublishes waits only for the running requests to reset their connections; see newTransport.
+// AbortPublishes cancels the running requests, and waits until their connections are reset; see newTransport.
 func (p *publisher) AbortPublishes(context.Context) error {
 	aborted := p.startEpoch()
 	aborted.abort()

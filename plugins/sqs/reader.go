@@ -23,13 +23,13 @@ import (
 const (
 	// stateLifetime is how long the backlog and the redrive policy are cached.
 	stateLifetime = time.Minute
-	// countLag is how long AWS may take to count a new message. A count is dated back by this much, so
-	// that a move does not take a queue for drained too early.
+	// countLag is how long AWS may take to count a new message. A count is backdated by this much, so that
+	// a move between brokers does not consider the queue drained too early.
 	countLag = time.Minute
-	// busyPoll is how long a poll waits while the subscription has work. A shutdown lets such a poll
-	// end by itself, because a closed one would take the messages that are handed back.
+	// busyPoll is how long a poll waits while the subscription has work. Shutdown lets such a poll finish,
+	// because a canceled poll could still receive the messages that shutdown hands back, and hide them.
 	busyPoll = time.Second
-	// assumedSize is that of a message before the first has arrived. A default window holds a full poll of them.
+	// assumedSize is the estimated message size until one arrives. A full poll of them fits the default window.
 	assumedSize = maxBytes / 2
 
 	countAttribute = types.MessageSystemAttributeNameApproximateReceiveCount
@@ -49,9 +49,9 @@ type reader struct {
 	redrive redrivePolicy
 	unwraps bool
 	pace    pace
-	size    atomic.Int64 // the average of the latest poll's messages; 0 before the first
+	size    atomic.Int64 // the average message size in the latest poll; 0 before the first message
 
-	state queueState // only backlog uses it
+	state queueState // used only by the backlog method
 }
 
 // handle identifies one delivery. It stays valid through a reconnect.
@@ -60,7 +60,7 @@ type handle struct {
 	id       string
 	receipt  string
 	polledAt time.Time
-	message  message // for the dead-letter queue
+	message  message // kept so that a reject can copy it to the dead-letter queue
 }
 
 func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
@@ -88,12 +88,12 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	sub.OnBacklogStats(r.backlog)
 	sub.OnHandBack(func(ctx context.Context, handles []any) error { return r.hide(ctx, handles, 0) })
 	return sub.Poll(func(_ context.Context, room pluginapi.Room) error {
-		return r.fetch(ctx, r.limitFor(room)) // only Read's context may close a poll
+		return r.fetch(ctx, r.limitFor(room)) // use Read's context, so that a pause does not cancel the poll
 	})
 }
 
-// limitFor returns how many messages to ask for. SQS cannot limit a poll by bytes, so it estimates how
-// many fit. Others would wait in the plugin, and a shutdown would cost each of them a receive.
+// limitFor returns how many messages to ask for. SQS cannot limit a poll by bytes, so this estimates how many
+// fit. Extra messages would wait in the plugin, and a shutdown would waste one of their receives.
 func (r *reader) limitFor(room pluginapi.Room) int {
 	fit := room.Bytes/cmp.Or(r.size.Load(), assumedSize) + 1
 	return int(min(int64(max(room.Messages, r.pace.lastSecond())), fit))
@@ -114,7 +114,7 @@ func (r *reader) fetch(ctx context.Context, limit int) error {
 		size += deliveries[i].Message.Size()
 	}
 	r.size.Store(int64(max(size/len(received), 1)))
-	// Key order relies on fresh leases, and a long wait looks the same as a response that was held up.
+	// Key order needs fresh leases. Renew them after a slow poll, because its response may have been delayed.
 	if r.keepsOrder() && time.Since(began) > r.sub.Capabilities.MaxHold/10 {
 		switch err := r.renew(ctx, handles, began); {
 		case errors.Is(err, driver.ErrStale):
@@ -210,7 +210,8 @@ func (r *reader) hide(ctx context.Context, handles []any, timeout time.Duration)
 	return first
 }
 
-// backlog also starts Read again if the redrive policy has changed. The host then checks its attempt limit.
+// backlog returns the queue's statistics. If the redrive policy has changed, it also restarts Read, so that
+// the host checks its attempt limit again.
 func (r *reader) backlog(ctx context.Context) (pluginapi.Stats, error) {
 	if time.Since(r.state.readAt) >= stateLifetime {
 		state, err := r.session.client.queueState(ctx, r.queue)

@@ -12,10 +12,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// safeReceives lets a prefetched message pass through several replicas in each of several deploys.
+// safeReceives is the lowest maxReceiveCount without a warning. Each deploy can cost a prefetched message
+// several receives.
 const safeReceives = 10
 
-// redrivePolicy is zero if the queue has none.
+// redrivePolicy is a queue's dead-letter configuration. The zero value means that it has none.
 type redrivePolicy struct {
 	target      address
 	maxReceives uint32
@@ -38,7 +39,7 @@ func parseRedrivePolicy(text string) (redrivePolicy, error) {
 	return redrivePolicy{target: target, maxReceives: uint32(count)}, nil
 }
 
-// check returns the policy's problem for a subscription, if it has one.
+// check returns a finding if the policy does not suit the subscription, and otherwise nil.
 func (p redrivePolicy) check(source pluginapi.Registration) *pluginapi.Finding {
 	switch {
 	case p.maxReceives == 0 && !source.KeepsDeadLetters:
@@ -55,7 +56,7 @@ func (p redrivePolicy) check(source pluginapi.Registration) *pluginapi.Finding {
 	return p.checkCount()
 }
 
-// checkCount reports a low maxReceiveCount. It is a risk if a single restart uses it up.
+// checkCount reports a low maxReceiveCount. A count of 1 is a risk, because a single restart uses it up.
 func (p redrivePolicy) checkCount() *pluginapi.Finding {
 	if p.maxReceives == 0 || p.maxReceives >= safeReceives {
 		return nil

@@ -4,15 +4,15 @@ package sqs
 
 import "sync"
 
-// minRedriven is at least how many messages redrivenCounts remembers.
+// minRedriven is the minimum number of messages that redrivenCounts remembers.
 const minRedriven = 1 << 16
 
-// redrivenCounts corrects the receive count of messages that SQS has moved to a dead-letter queue. It
-// includes their receives in the first queue, whose number SQS does not tell. Their attempts therefore
-// start when this session first sees them.
+// redrivenCounts corrects the receive count of messages that SQS has moved to a dead-letter queue. That
+// count includes an unknown number of receives in the original queue. Attempts are therefore counted from
+// when this session first sees a message.
 type redrivenCounts struct {
 	mu            sync.Mutex
-	recent, older map[string]uint32 // the receives before that, by message ID
+	recent, older map[string]uint32 // by message ID: the receives before this session first saw the message
 }
 
 func (c *redrivenCounts) attempt(id string, receives uint32) uint32 {

@@ -14,14 +14,14 @@ import (
 )
 
 func (m *message) orderKey() string {
-	if m.dedupID == "" { // only FIFO messages have one
+	if m.dedupID == "" { // only FIFO messages have a deduplication ID
 		return ""
 	}
 	return m.group
 }
 
-// sendAll publishes messages and reports the result of each. Once the destination has failed, it
-// refuses the rest, so that they neither overtake nor wait for one timeout after another.
+// sendAll publishes messages and reports the result of each. Once the destination has failed, it refuses
+// the rest, so that they neither overtake the failed messages nor time out one after another.
 func (c *client) sendAll(ctx context.Context, to address, messages []*message, report func(i int, err error)) {
 	send := func(batch []*message) []error { return c.sendOrShorten(ctx, to, batch) }
 	lists := turns(messages)
@@ -42,7 +42,7 @@ func (c *client) sendAll(ctx context.Context, to address, messages []*message, r
 	}
 }
 
-// refuseRest fills errs with refusals up to length n, if one of them blames the destination.
+// refuseRest pads errs with refusals up to length n, if one of the errors blames the destination.
 func refuseRest(errs []error, n int) []error {
 	i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !blamesMessage(err) })
 	if i < 0 {
@@ -83,7 +83,7 @@ func (c *client) sendBatch(ctx context.Context, to address, batch []*message) []
 	if len(batch) == 1 || !blamesMessage(err) {
 		return allFailed(len(batch), err)
 	}
-	// AWS can refuse a whole request for one message, so find out which.
+	// AWS can refuse a whole request because of one message. Send each alone to find out which.
 	for len(errs) < len(batch) {
 		i := len(errs)
 		errs = append(errs, refuseRest(c.sendBatch(ctx, to, batch[i:i+1]), len(batch)-i)...)

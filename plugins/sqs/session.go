@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/sqs/settings"
 )
 
-// probeName is the queue or receipt handle in a request that only tests access.
+// probeName is a dummy queue name and receipt handle, for requests that only test access.
 const probeName = "longshore-connection-test"
 
 // session implements driver.Session.
@@ -56,8 +56,8 @@ func (s *session) probe(ctx context.Context) error {
 	return err
 }
 
-// Ping makes no request. It has the credentials reloaded after any refusal, even one of a verdict,
-// whose error does not end the session.
+// Ping makes no request. It returns any earlier refusal of the credentials, so that the driver reloads them.
+// A refused verdict would not otherwise end the session.
 func (s *session) Ping(context.Context) error {
 	if refusal := s.client.refusal.Load(); refusal != nil {
 		return *refusal
@@ -85,7 +85,7 @@ func (s *session) FindDestination(ctx context.Context, target pluginapi.Target) 
 	return nil
 }
 
-// FindSource also checks for the redrive policy that Inspect has to assume.
+// FindSource checks the queue, the permissions and the redrive policy, which Inspect can only assume.
 func (s *session) FindSource(ctx context.Context, source pluginapi.Registration) error {
 	queue, _, err := parseSource(source)
 	if err != nil {
@@ -109,7 +109,7 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	return nil
 }
 
-// riskIfDenied turns a refusal into a risk. Use it for an action that the service cannot do without.
+// riskIfDenied turns a denied permission into a Risk finding. Use it for an action that the service needs.
 func riskIfDenied(err error) error {
 	if f, ok := errors.AsType[*core.Fault](err); ok && f.Code == core.FaultDenied {
 		message, fix, _ := strings.Cut(f.Message, "; ")

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// redriveTimeout is short, because lease extensions wait meanwhile.
+// redriveTimeout limits copying to the dead-letter queue. It is short, because lease extensions wait for it.
 const redriveTimeout = 5 * time.Second
 
 var errBehindFailure = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "an earlier message of its group was not deleted"}
@@ -30,7 +30,7 @@ type change struct {
 
 func (change) size() int { return 0 }
 
-// orderKey keeps a crash or a failure from leaving only the older messages of a group in the queue.
+// orderKey makes a FIFO group's deletes run in order, so that a failure never leaves only its older messages.
 func (c change) orderKey() string {
 	if !c.reader.queue.isFIFO() {
 		return ""
@@ -42,7 +42,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.open, cancel)()
-	last := make(map[any]int) // a verdict replaces an earlier extension of its delivery
+	last := make(map[any]int) // by handle: only a delivery's last verdict counts, as it replaces any extension
 	for i, v := range verdicts {
 		last[v.Handle] = i
 	}
@@ -64,12 +64,12 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 			timeouts = append(timeouts, c)
 		}
 	}
-	apply(ctx, timeouts, s.client.hideBatch) // first, because a long group takes many requests
+	apply(ctx, timeouts, s.client.hideBatch) // do this first, because deleting a long group takes many requests
 	s.remove(ctx, removals)
 }
 
-// remove deletes messages, those of a group one after another. After a failure, it keeps the rest of
-// that group.
+// remove deletes messages. It deletes a group's messages one after another, and after a failure it keeps
+// the rest of that group.
 func (s *session) remove(ctx context.Context, removals []change) {
 	failed := make(map[string]bool) // by order key
 	for _, turn := range turns(removals) {
@@ -94,7 +94,7 @@ func (s *session) remove(ctx context.Context, removals []change) {
 	}
 }
 
-// possibleDelay shortens a delay that SQS would refuse, which would bring the message back much sooner.
+// possibleDelay shortens a delay to the longest that SQS accepts. A refused delay would end much sooner.
 func (s *session) possibleDelay(h *handle, delay time.Duration) time.Duration {
 	left := max(maxInvisible-time.Since(h.polledAt)-shortTimeout, 0)
 	if delay > left {
@@ -104,8 +104,8 @@ func (s *session) possibleDelay(h *handle, delay time.Duration) time.Duration {
 	return min(delay, left)
 }
 
-// redrive copies messages to the dead-letter queue, because SQS has no reject. It returns those that
-// arrived. SQS moves the others itself, once they have used up their receives.
+// redrive copies messages to the dead-letter queue, because SQS has no reject. It returns those that it
+// copied. SQS moves the others itself, once they reach maxReceiveCount.
 func (s *session) redrive(ctx context.Context, rejects []change) (copied []change) {
 	if len(rejects) == 0 {
 		return nil
@@ -139,7 +139,7 @@ func apply(ctx context.Context, changes []change, send func(context.Context, []c
 			if blamesMessage(err) { // the receipt handle has expired
 				err = fmt.Errorf("%w: %w", driver.ErrStale, err)
 			}
-			if hasCode(err, core.FaultDenied) { // receiving more would only use up receives
+			if hasCode(err, core.FaultDenied) { // stop the subscription, because polling would only use up the messages' receives
 				changes[i].reader.sub.Fail(err)
 			}
 			changes[i].fail(err)
@@ -148,8 +148,8 @@ func apply(ctx context.Context, changes []change, send func(context.Context, []c
 	}
 }
 
-// checkPermissions fails if the IAM policy does not allow settling. SQS checks that before it
-// refuses the invalid receipt handle.
+// checkPermissions fails if the IAM policy does not allow settling. It uses an invalid receipt handle, which
+// works because SQS checks permissions first.
 func (c *client) checkPermissions(ctx context.Context, queue address, url string) error {
 	probe := []change{{handle: &handle{reader: &reader{queue: queue, url: url}, receipt: probeName}}}
 	for _, err := range append(c.deleteBatch(ctx, probe), c.hideBatch(ctx, probe)...) {

@@ -39,7 +39,7 @@ func New() pluginapi.Transport {
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Dedups: true,
 			Headers: core.HeadersNativeBytes, Repeats: true, ForwardsCarry: true,
-			MaxBytes: binaryCapacity(maxBytes), Compresses: true, // longer text fits too
+			MaxBytes: binaryCapacity(maxBytes), Compresses: true, // text is not base64-encoded, so more of it fits
 			MaxDelay: maxDelay + 1, // the capability's limit is exclusive
 		},
 		OriginFormat:        "message {text}",
@@ -54,7 +54,7 @@ func New() pluginapi.Transport {
 	}.Transport()
 }
 
-// binaryCapacity returns how many arbitrary bytes fit in a message of the given size.
+// binaryCapacity returns how many bytes of binary data fit in a message of the given size, after base64.
 func binaryCapacity(size int) int64 {
 	return int64(base64.StdEncoding.DecodedLen(size) - encodingOverhead)
 }
