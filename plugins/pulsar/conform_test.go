@@ -50,7 +50,7 @@ func TestConformance(t *testing.T) {
 				},
 				// After an unload, the broker reads the topic and its cursor from storage.
 				Restart: func(_ context.Context, at plugintest.Place) error {
-					s.b.AwaitBacklog(at.Name, sub, 6) // the case acks 3 of 9 messages; wait until the broker has those acks
+					s.b.AwaitBacklog(at.Name, sub, 6) // wait until the broker has the test's acks for 3 of the 9 messages
 					s.b.Unload(at.Name)
 					p.Cut()
 					return nil

@@ -92,7 +92,7 @@ func (r *ackRecorder) AckIDList(ids []lib.MessageID) error {
 	return nil
 }
 
-// The library keeps a chunked message's positions in memory until its own ID is acked.
+// The library keeps a chunked message's chunk IDs in memory until that message is acked individually.
 func TestCumulativeAckFreesTheChunkedMessagesThatItPasses(t *testing.T) {
 	library := &ackRecorder{}
 	c := &consumer{Consumer: library, ctx: t.Context(), partition: &partition{feed: &Feed{}}}

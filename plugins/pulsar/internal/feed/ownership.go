@@ -51,7 +51,7 @@ func (p *partition) awaitsActivation() bool {
 
 // admit reports whether to keep a received message. If the broker has rewound, it drops the earlier ones.
 func (c *consumer) admit(id lib.MessageID) bool {
-	// A rewind skips verifyStart, so hold the lock to keep earlier messages from the lane until they are dropped.
+	// After a rewind, verifyStart is skipped, so only this lock keeps stale messages out of the lane.
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)

@@ -67,8 +67,8 @@ func sameEntry(id, other lib.MessageID) bool {
 	return other != nil && id.LedgerID() == other.LedgerID() && id.EntryID() == other.EntryID()
 }
 
-// withheld describes the stall if the broker sends c no new messages because waiting messages have reached
-// its limit of unacked messages. Otherwise it returns "". remote is nil if the admin API has not answered.
+// withheld describes a stall in which c has reached the broker's limit of unacked messages, so the broker
+// sends no more. It returns "" if there is none. remote is nil if the admin API has not answered.
 func (c *consumer) withheld(remote *client.Subscription) string {
 	p := c.partition
 	newest, streak, moved := c.arrivals.sample()

@@ -141,9 +141,8 @@ func (p *Push) publish(m *core.Message, t sendqueue.Ticket) *core.Fault {
 	return nil
 }
 
-// dispatch queues one message for the next peer that has room, and returns that peer or
-// nil. The message is unsent if that argument is set, and m otherwise. p.mu must be
-// held.
+// dispatch queues a message for the next peer that has room, and returns that peer or nil.
+// It queues m, unless the unsent argument is not nil. p.mu must be held.
 func (p *Push) dispatch(m *core.Message, unsent *sendqueue.Unsent, t sendqueue.Ticket) *peering.Peer {
 	for range p.members {
 		if p.next >= len(p.members) {
