@@ -25,7 +25,7 @@ type Exchange struct {
 // Held waits until the broker is withholding the receipts of n messages to a queue.
 func (x *Exchange) Held(t *testing.T, queue string, n int) {
 	t.Helper()
-	if err := x.Wait(x.Ctx, "receipts kept back", func(v memory.View) bool { return v.HeldReceipts(queue) == n }); err != nil {
+	if err := x.Wait(x.Ctx, "the broker withholds the receipts", func(v memory.View) bool { return v.HeldReceipts(queue) == n }); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -39,7 +39,7 @@ func (x *Exchange) Texts(queue string) []string {
 	return out
 }
 
-// Settlements waits until all of a queue is settled.
+// Settlements waits until a queue has received messages and every one of them is settled.
 func (x *Exchange) Settlements(t *testing.T, queue string) {
 	t.Helper()
 	if err := x.Wait(x.Ctx, "all of "+queue+" is settled", func(v memory.View) bool {

@@ -25,7 +25,7 @@ func (t *HookLog) Add(format string, args ...any) {
 	t.Lines = append(t.Lines, fmt.Sprintf(format, args...))
 }
 
-// All returns it sorted: settlements end in any order.
+// All returns the lines sorted, because settlements finish in any order.
 func (t *HookLog) All() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -55,7 +55,7 @@ type (
 	orderCancelled struct{ Reason string }
 )
 
-// Twice answers questions.
+// Twice is a reply handler that doubles a number. It drops requests with a negative number.
 func Twice(_ context.Context, m *host.Message[Question]) (answer, error) {
 	if m.Value.N < 0 {
 		return answer{}, host.Drop(errors.New("negative"))
@@ -63,9 +63,10 @@ func Twice(_ context.Context, m *host.Message[Question]) (answer, error) {
 	return answer{2 * m.Value.N}, nil
 }
 
-// Summary writes what a host is at in a few words, with the times since began.
+// Summary returns one line of state each for the host, its endpoints and their subscriptions.
+// Times are relative to began.
 func Summary(h host.Health, began time.Time) []string {
-	say := func(what string, state any, since time.Time, reason string) string {
+	describe := func(what string, state any, since time.Time, reason string) string {
 		out := fmt.Sprintf("%s %v since %v", what, state, since.Sub(began))
 		if reason != "" {
 			out += ": " + reason
@@ -76,11 +77,11 @@ func Summary(h host.Health, began time.Time) []string {
 	if h.Ready {
 		ready = "ready host"
 	}
-	out := []string{say(ready, h.State, h.Since, h.Reason)}
+	out := []string{describe(ready, h.State, h.Since, h.Reason)}
 	for _, e := range h.Endpoints {
-		out = append(out, say(fmt.Sprintf("%s(%d,%d)", e.Name, e.Generation, e.Restarts), e.State, e.Since, e.Reason))
+		out = append(out, describe(fmt.Sprintf("%s(%d,%d)", e.Name, e.Generation, e.Restarts), e.State, e.Since, e.Reason))
 		for _, s := range e.Subscriptions {
-			out = append(out, say(e.Name+"/"+s.Name, s.State, s.Since, s.Reason))
+			out = append(out, describe(e.Name+"/"+s.Name, s.State, s.Since, s.Reason))
 		}
 	}
 	return out

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// LetterStore is a journal with an operator's view of it.
+// LetterStore is a SQLite journal with an Admin for inspecting its dead letters.
 type LetterStore struct {
 	*journal.Admin
 	T *testing.T
@@ -65,7 +65,7 @@ func (s *LetterStore) Serve(q *Queues, h host.Handler[[]byte], rules ...host.Rul
 
 type RawMessage = host.Message[[]byte]
 
-// BreakableJournal fails its writes while broken is set.
+// BreakableJournal fails its writes while Broken is set.
 type BreakableJournal struct {
 	host.BatchJournal
 	Broken atomic.Bool
@@ -78,7 +78,7 @@ func (j *BreakableJournal) Write(ctx context.Context, b host.JournalBatch) ([]st
 	return j.BatchJournal.Write(ctx, b)
 }
 
-// NewLetterStore returns a store with n letters of the subscription orders.
+// NewLetterStore returns a journal with n dead letters from the subscription "orders".
 func NewLetterStore(t *testing.T, n int) *LetterStore {
 	s, path := &LetterStore{T: t}, filepath.Join(t.TempDir(), "journal.db")
 	var err error
@@ -141,8 +141,8 @@ func NewBreakableJournal(t *testing.T) *BreakableJournal {
 	return &BreakableJournal{BatchJournal: j}
 }
 
-// ServeDelaying starts a host with a publisher to "later". Its handler passes each order
-// on to that with the given options.
+// ServeDelaying starts a host whose handler republishes each message from "orders" to "later",
+// with the options in send.
 func ServeDelaying(t *testing.T, q *Queues, send []host.SendOption, opts ...host.Option) (*Service, *host.Publisher[[]byte]) {
 	t.Helper()
 	s := NewService(opts...)

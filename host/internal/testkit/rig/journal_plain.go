@@ -15,23 +15,23 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// JournalDisk is what a journal keeps over the end of a process.
+// JournalDisk simulates a journal's storage, which survives restarts of the host.
 type JournalDisk struct {
 	mu     sync.Mutex
 	Next   int
 	stored map[string]journalRow
 	parked map[string]host.Copy
 	calls  []string
-	Broken bool // Store fails
+	Broken bool // makes Store fail
 }
 
 type journalRow struct {
 	copy host.Copy
 	due  time.Time
-	run  int // which opening stored it, or has returned it
+	run  int // the run that stored the row, or last got it from Due
 }
 
-// Open returns the journal of one more process.
+// Open returns a journal for a new run of the host.
 func (d *JournalDisk) Open() host.Journal {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,7 +69,7 @@ func (d *JournalDisk) Log() []string {
 	return slices.Clone(d.calls)
 }
 
-// openJournal is a journalDisk in use by one process.
+// openJournal is a JournalDisk as opened by one run of the host.
 type openJournal struct {
 	*JournalDisk
 	run int

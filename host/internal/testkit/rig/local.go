@@ -36,7 +36,7 @@ type Local struct {
 	Runs []string
 }
 
-// Declare makes the next host without starting it.
+// Declare creates the next host and its "orders" subscription, but does not start it.
 func (r *Local) Declare() *host.Subscription {
 	opts := slices.Clone(r.Opts)
 	if r.Wrap != nil {
@@ -70,7 +70,7 @@ func (r *Local) Send(payloads ...string) {
 	synctest.Wait()
 }
 
-// After lets time pass and returns the calls since it was last called.
+// After sleeps for d, and returns the handler calls recorded since the previous After.
 func (r *Local) After(d time.Duration) []string {
 	time.Sleep(d)
 	synctest.Wait()
@@ -154,7 +154,7 @@ func WithAndWithoutJournal(t *testing.T, source core.Capabilities, test func(*te
 	}
 }
 
-// FailsAsNamed fails a message "x!2" on its first two attempts.
+// FailsAsNamed fails as many attempts as the payload specifies: "x!2" fails its first two.
 func FailsAsNamed(_ context.Context, m *RawMessage) error {
 	_, times, _ := strings.Cut(string(m.Value), "!")
 	if n, _ := strconv.ParseUint(times, 10, 64); m.Attempt() <= n {

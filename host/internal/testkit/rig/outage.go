@@ -41,7 +41,7 @@ type Outage struct {
 	Runs   atomic.Int32
 }
 
-// Gate decides what the restarts of a transport come to.
+// Gate controls a transport's restarts. Shut makes Connect block, and Broken makes Configure fail.
 type Gate struct {
 	pluginapi.Transport
 	Shut, Broken atomic.Bool

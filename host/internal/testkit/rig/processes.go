@@ -17,28 +17,28 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Processes is a memory broker whose plugins run as real processes, with a folder
-// of their own for what they might leave behind.
+// Processes is a memory broker whose plugins run as real processes. Dir holds their sockets,
+// so that tests can check for leftover files.
 type Processes struct {
 	*memtest.Fixture
 	Ctx context.Context
 	Dir string
 }
 
-// Service is NewService with limits of a plugin's life for a busy machine.
+// Service is like NewService, with start and connect timeouts long enough for a busy machine.
 func (b *Processes) Service(opts ...host.Option) *Service {
 	return NewService(append([]host.Option{
 		host.WithStartLimit(waittest.Timeout), host.WithConnectLimit(waittest.Timeout),
 	}, opts...)...)
 }
 
-// Attach attaches a memory plugin.
+// Attach adds an endpoint that runs the memory plugin.
 func (b *Processes) Attach(h *host.Host, name string, s settings.Settings) *host.Endpoint {
 	s.Control = true
 	return h.Endpoint(name, host.Plugin{Name: "memory", Path: b.Path, Env: []string{memory.EnvAddress}}, s)
 }
 
-// NothingLeft checks that no process and no file of a host that ended is there.
+// NothingLeft checks that the given plugin processes have exited and left no files.
 func (b *Processes) NothingLeft(t *testing.T, pids ...int) {
 	t.Helper()
 	for _, pid := range pids {
@@ -49,7 +49,7 @@ func (b *Processes) NothingLeft(t *testing.T, pids ...int) {
 	}
 }
 
-// files lists what plugins have in the folder of their sockets.
+// files lists the files in the plugins' socket directory.
 func (b *Processes) files(t *testing.T) []string {
 	t.Helper()
 	var out []string
@@ -83,7 +83,7 @@ func NewProcesses(t *testing.T) *Processes {
 	return b
 }
 
-// RuntimeFolder makes the folder of this process' sockets for a test.
+// RuntimeFolder creates a temporary directory for plugin sockets, and sets XDG_RUNTIME_DIR to it.
 func RuntimeFolder(t *testing.T) string {
 	t.Helper()
 	dir := tempdir.Short(t)
@@ -91,8 +91,8 @@ func RuntimeFolder(t *testing.T) string {
 	return dir
 }
 
-// OpenProcesses is NewProcesses for tests that run side by side: its plugins hear of
-// their broker when they are configured, so no test can stop them before.
+// OpenProcesses is NewProcesses for parallel tests. Its plugins learn the broker's address only in
+// Configure, so a test cannot inject a fault before that step.
 func OpenProcesses(t *testing.T, dir string) *Processes {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)

@@ -25,52 +25,51 @@ func (q NamedQueues) Describe() pluginapi.Spec {
 	return spec
 }
 
-// Queues is a transport of named queues that live in the test, so that they
-// outlive generations. A subscription that ends in "#" reads every name that
-// begins like it.
+// Queues is an in-process transport whose messages survive plugin restarts.
+// A subscription name that ends in "#" matches every name with that prefix.
 type Queues struct {
 	Mu    sync.Mutex
 	named map[string]*Queue
-	conns int // connections that are open
+	conns int // open connections
 
-	// What the transport says and does; set before the host runs.
+	// These fields control the transport's behaviour. Set them before the host runs.
 	Source       core.Capabilities
-	ceilings     []core.Capabilities                   // beside source
-	Profiles     func(name string) []core.Capabilities // nil = source, with the name as address
+	ceilings     []core.Capabilities                   // declared in addition to Source
+	Profiles     func(name string) []core.Capabilities // if nil, the profile is Source, with the name as its address
 	Publishing   core.Publishing
-	Targets      func(t pluginapi.Target) *pluginapi.TargetReport // nil = computed
+	Targets      func(t pluginapi.Target) *pluginapi.TargetReport // a nil function or result selects the default report
 	Settings     pluginapi.Schema
 	Options      pluginapi.Schema
 	Messages     pluginapi.Schema
 	Configured   func(s pluginapi.Settings) error
 	inspected    func(u pluginapi.Usage) []pluginapi.Finding
-	Refuses      func(r pluginapi.Registration) bool // at Inspect, without profiles
+	Refuses      func(r pluginapi.Registration) bool // makes Inspect reject a registration
 	Connected    func(ctx context.Context, resume []byte) error
 	Subscribed   func(ctx context.Context, r pluginapi.Registration) error
 	Narrowed     func(name string) []core.Capabilities
-	Published    func(m pluginapi.Outgoing) *pluginapi.Receipt // nil = accepted
-	Delivered    func(m core.Message)                          // sees each delivery
-	Settled      func(m core.Message, v pluginapi.Verdict)     // sees each verdict
-	SilentUntil  map[string]time.Time                          // when a destination begins to confirm
+	Published    func(m pluginapi.Outgoing) *pluginapi.Receipt // a nil function or result accepts the message
+	Delivered    func(m core.Message)                          // called for each delivery
+	Settled      func(m core.Message, v pluginapi.Verdict)     // called for each verdict
+	SilentUntil  map[string]time.Time                          // withholds a destination's receipts until this time
 	NeverRestart bool
-	Latency      time.Duration   // of receipts
-	Reports      []byte          // resume bytes, reported while connected
-	Listens      func() []string // where each connection says that it listens; nil = nowhere
+	Latency      time.Duration   // delays each receipt
+	Reports      []byte          // resume data that each connection reports
+	Listens      func() []string // returns the connection's listen addresses; may be nil
 }
 
 // Queue is one queue.
 type Queue struct {
 	Ready    []*Item
-	out      map[*Item]bool // delivered, without a verdict
-	verdicts []string       // what became of deliveries, "ack one"
-	took     []core.Message // all that was published here
-	ended    bool           // nothing comes any more
-	fault    error          // ends the next Receive
+	out      map[*Item]bool // delivered but not yet settled
+	verdicts []string       // verdict and payload, such as "ack one"
+	took     []core.Message // every message published to this name
+	ended    bool           // Receive returns io.EOF once the queue is empty
+	fault    error          // returned by the next Receive
 	Strange  []pluginapi.Report
-	received int         // deliveries
-	readers  int         // subscriptions so far
-	replays  bool        // an empty queue is caught up
-	Subs     []*QueueSub // that are open
+	received int         // number of deliveries
+	readers  int         // number of Subscribe calls
+	replays  bool        // report CaughtUp when the queue is empty
+	Subs     []*QueueSub // open subscriptions
 	wake     chan struct{}
 }
 
@@ -81,13 +80,13 @@ type Item struct {
 	Count uint32
 }
 
-// KindA settles one by one and does not count, the commonest kind of source.
+// KindA describes the most common kind of source, with individual acks and no delivery count.
 var KindA = core.Capabilities{
 	Ack: core.AckSingle, Requeue: core.RequeueNow, Reject: core.RejectDrops,
 	Unsettled: core.UnsettledOnDisconnect, Address: "own",
 }
 
-// Queue returns a queue; q.mu is held.
+// Queue returns the named queue, creating it if needed. The caller must hold q.Mu.
 func (q *Queues) Queue(name string) *Queue {
 	x := q.named[name]
 	if x == nil {
@@ -97,13 +96,13 @@ func (q *Queues) Queue(name string) *Queue {
 	return x
 }
 
-// bell wakes what waits on the queue; q.mu is held.
-func (x *Queue) bell() {
+// wakeReaders wakes the Receive calls that wait on the queue. The caller must hold Queues.Mu.
+func (x *Queue) wakeReaders() {
 	close(x.wake)
 	x.wake = make(chan struct{})
 }
 
-// Put publishes texts to a name.
+// Put publishes one message for each payload.
 func (q *Queues) Put(name string, payloads ...string) {
 	for _, p := range payloads {
 		q.Take(core.Message{Name: name, Payload: []byte(p)}, nil)
@@ -117,7 +116,7 @@ func (q *Queues) Take(m core.Message, carry []byte) {
 	q.add(m, carry)
 }
 
-// add is take; q.mu is held.
+// add implements Take. The caller must hold q.Mu.
 func (q *Queues) add(m core.Message, carry []byte) {
 	m = core.Message{
 		Name: strings.Clone(m.Name), Payload: slices.Clone(m.Payload),
@@ -131,17 +130,17 @@ func (q *Queues) add(m core.Message, carry []byte) {
 	for name, x := range q.named {
 		if matches(name, m.Name) {
 			x.Ready = append(x.Ready, &Item{M: m, carry: slices.Clone(carry)})
-			x.bell()
+			x.wakeReaders()
 		}
 	}
 }
 
-// End says that nothing comes any more.
+// End makes a queue's subscription end once the queue is empty.
 func (q *Queues) End(name string) {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	q.Queue(name).ended = true
-	q.Queue(name).bell()
+	q.Queue(name).wakeReaders()
 }
 
 // Fail ends the queue's subscription with an error.
@@ -149,7 +148,7 @@ func (q *Queues) Fail(name string, err error) {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	q.Queue(name).fault = err
-	q.Queue(name).bell()
+	q.Queue(name).wakeReaders()
 }
 
 // Subscriptions returns how often a queue was subscribed to.
@@ -164,10 +163,10 @@ func (q *Queues) Replay(name string) {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	q.Queue(name).replays = true
-	q.Queue(name).bell()
+	q.Queue(name).wakeReaders()
 }
 
-// Verdicts returns what became of a queue's deliveries so far, sorted.
+// Verdicts returns the verdicts on a queue's deliveries so far, such as "ack one", sorted.
 func (q *Queues) Verdicts(name string) []string {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
@@ -176,14 +175,14 @@ func (q *Queues) Verdicts(name string) []string {
 	return vs
 }
 
-// Took returns what was published to a name so far.
+// Took returns the messages published to a name so far.
 func (q *Queues) Took(name string) []core.Message {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	return slices.Clone(q.Queue(name).took)
 }
 
-// Left returns the payloads that a queue still has, delivered or not, sorted.
+// Left returns the payloads of a queue's undelivered and unsettled messages, sorted.
 func (q *Queues) Left(name string) []string {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
@@ -335,7 +334,7 @@ func (c *QueueConn) Publish(_ context.Context, msgs []pluginapi.Outgoing, done f
 	}
 }
 
-// Close gives back what has no verdict.
+// Close requeues the connection's unsettled messages.
 func (c *QueueConn) Close(context.Context) ([]byte, error) {
 	c.close.Do(func() {
 		c.Q.Mu.Lock()
@@ -349,14 +348,14 @@ func (c *QueueConn) Close(context.Context) ([]byte, error) {
 				s.x.Ready = append([]*Item{i}, s.x.Ready...)
 			}
 			clear(s.Mine)
-			s.x.bell()
+			s.x.wakeReaders()
 		}
 		c.Q.conns--
 	})
 	return nil, nil
 }
 
-// ReportResume reports what the test set, once.
+// ReportResume reports Queues.Reports once, if it is set.
 func (c *QueueConn) ReportResume(keep func([]byte)) {
 	if c.Q.Reports != nil {
 		keep(c.Q.Reports)
@@ -372,7 +371,7 @@ func NewQueues() *Queues {
 	}
 }
 
-// matches reports whether a subscription reads a name.
+// matches reports whether a subscription receives the messages published to name.
 func matches(subscription, name string) bool {
 	if prefix, ok := strings.CutSuffix(subscription, "#"); ok {
 		return strings.HasPrefix(name, prefix)
@@ -380,7 +379,7 @@ func matches(subscription, name string) bool {
 	return subscription == name
 }
 
-// Counting is a source that counts deliveries.
+// Counting returns queues that count deliveries.
 func Counting() *Queues {
 	q := NewQueues()
 	q.Source.Counts = core.CountNative

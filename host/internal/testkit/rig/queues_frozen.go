@@ -21,14 +21,14 @@ type Blocker struct{ atomic.Bool }
 
 func (b *Blocker) Heal() { b.Store(false) }
 
-// wait ignores the deadline of ctx, as a call that hangs does.
+// wait blocks until Heal is called or ctx is cancelled. Like a hung call, it ignores ctx's deadline.
 func (b *Blocker) wait(ctx context.Context) {
 	for b.Load() && !errors.Is(ctx.Err(), context.Canceled) {
 		time.Sleep(time.Second)
 	}
 }
 
-// Failing returns a link on which one kind of call fails with err, or hangs if err is nil.
+// Failing returns a journal link that fails one kind of call with err while b is on. A nil err makes it hang.
 func (b *Blocker) Failing(only memjournal.Call, err error) memjournal.Link {
 	return func(ctx context.Context, call memjournal.Call, transact func()) error {
 		if call == only && b.Load() {

@@ -4,19 +4,18 @@ package rig
 
 import "github.com/longshore-go/longshore/core"
 
-// receipts are those of what a subscription that has caught up gets from its own
-// host: each leaves once its delivery was passed on. Otherwise a host that has
-// all receipts, and was told that there is nothing more, would rightly stop.
-// They are under the queues' lock.
+// receipts delays the receipt of a message that the host publishes to its own caught-up subscription,
+// until the host has received that message. Otherwise the host could stop early, since all its publishes
+// are confirmed and the source is caught up. Queues.Mu guards the fields.
 type receipts struct {
-	early []func() // their deliveries are not taken yet
-	taken []func() // Receive returns their deliveries, or has
-	takes bool     // a Receive with room waits, or one follows
-	shut  bool     // none follows
+	early []func() // for messages that Receive has not yet picked up
+	taken []func() // for messages that Receive has picked up
+	takes bool     // the latest Receive call had room for messages
+	shut  bool     // Receive will not be called again
 }
 
-// publish takes a message. It reports whether it calls done itself, once the
-// message is with the host.
+// publish adds a message. If it returns true, done is called after the host has received the message.
+// Otherwise the caller must call done.
 func (q *Queues) publish(m core.Message, carry []byte, done func()) bool {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()

@@ -32,7 +32,7 @@ func (s *QueueSub) Profiles() []core.Capabilities {
 }
 
 func (s *QueueSub) Receive(ctx context.Context, room pluginapi.Room) (pluginapi.Batch, error) {
-	s.passedOn(room)
+	s.sendReceipts(room)
 	for {
 		s.q.Mu.Lock()
 		n := min(room.Messages, len(s.x.Ready))
@@ -119,7 +119,7 @@ func (s *QueueSub) settle(v pluginapi.Verdict) pluginapi.Result {
 		delete(s.Mine, i)
 		delete(s.x.out, i)
 		s.x.Ready = append(s.x.Ready, i)
-		s.x.bell()
+		s.x.wakeReaders()
 	}
 	return pluginapi.Result{Status: pluginapi.ResultDone}
 }
@@ -129,12 +129,12 @@ func (s *QueueSub) Close(context.Context) error {
 	return nil
 }
 
-// ErrBroken is what a broken fake says.
+// ErrBroken is the error that fakes return for an injected failure.
 var ErrBroken = errors.New("broken on purpose")
 
-// passedOn says that all that Receive has returned is with the host, and that it
-// is called again.
-func (s *QueueSub) passedOn(room pluginapi.Room) {
+// sendReceipts runs at the start of Receive, when the host has the previous batch. It sends that batch's
+// receipts. If the host has no room for more messages, it also sends the remaining receipts.
+func (s *QueueSub) sendReceipts(room pluginapi.Room) {
 	s.q.Mu.Lock()
 	due := s.taken
 	s.taken, s.takes = nil, room.Messages > 0
@@ -148,13 +148,13 @@ func (s *QueueSub) passedOn(room pluginapi.Room) {
 	}
 }
 
-// takeReceipts says that Receive takes what is ready.
+// takeReceipts assigns the waiting receipts to the batch that Receive is about to return.
 func (s *QueueSub) takeReceipts() {
 	s.taken = append(s.taken, s.early...)
 	s.early = nil
 }
 
-// StopIntake is the end of Receive.
+// StopIntake sends all delayed receipts, because Receive will not be called again.
 func (s *QueueSub) StopIntake() {
 	s.q.Mu.Lock()
 	due := append(s.taken, s.early...)
@@ -165,7 +165,7 @@ func (s *QueueSub) StopIntake() {
 	}
 }
 
-// RefuseFor refuses every publish to a name for a reason that may pass.
+// RefuseFor returns a Published hook that refuses every publish to name with a transient fault.
 func RefuseFor(name string) func(pluginapi.Outgoing) *pluginapi.Receipt {
 	return func(m pluginapi.Outgoing) *pluginapi.Receipt {
 		if m.Message.Name != name {
@@ -178,7 +178,7 @@ func RefuseFor(name string) func(pluginapi.Outgoing) *pluginapi.Receipt {
 	}
 }
 
-// Unavailable is a passing fault.
+// Unavailable returns a transient fault.
 func Unavailable(text string) error {
 	return &core.Fault{Code: core.FaultUnavailable, Message: text, Transient: true, RetryAfter: time.Millisecond}
 }

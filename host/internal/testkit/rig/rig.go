@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package rig has the fixtures that the tests in host/test share. A [Service] is a host with its log,
-// and [Queues] is a transport whose every answer a test can choose. [Local], [Exchange], [Outage] and
-// [Processes] are services that are set up for one kind of test.
+// and [Queues] is a transport whose responses a test can control. [Local], [Exchange], [Outage] and
+// [Processes] each set up a service for one kind of test.
 package rig
 
 import (

@@ -106,7 +106,7 @@ func (s *Service) ShutDown(t *testing.T) {
 // CloseGrace is how long after the drain limit the host waits for unfinished work to close.
 const CloseGrace = 100 * time.Millisecond
 
-// Headlines returns the problems, with a ! before each critical one.
+// Headlines returns the headlines of the host's problems, with a ! before each critical one.
 func (s *Service) Headlines() string {
 	var all []string
 	for _, p := range s.Health().Problems {
@@ -151,7 +151,7 @@ func (s *Service) ExpectStall(t *testing.T, want string, heal func()) {
 	}
 }
 
-// ExpectNoStall lets five minutes pass.
+// ExpectNoStall checks that no stall is logged within five minutes.
 func (s *Service) ExpectNoStall(t *testing.T) {
 	t.Helper()
 	s.StallsAfter(5 * time.Minute)
@@ -170,7 +170,7 @@ func (s *Service) StallsAfter(d time.Duration) string {
 	return strings.Join(all, "\n")
 }
 
-// Is compares what the host is at with what is wanted.
+// Is checks that the Summary of the host's health equals want.
 func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string) {
 	t.Helper()
 	synctest.Wait()
@@ -197,7 +197,7 @@ func Acks(context.Context, *host.Message[[]byte]) error { return nil }
 // Retries is a handler that asks for a retry.
 func Retries(context.Context, *host.Message[[]byte]) error { return host.Retry(nil) }
 
-// StartError runs the host, which must not start, and returns its findings.
+// StartError runs the host, checks that startup fails, and returns the error.
 func StartError(t *testing.T, s *Service) *host.StartError {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
