@@ -126,7 +126,7 @@ func TestForwardKeepsAnEventsModeAndUsesTheDestinationsNames(t *testing.T) {
 	})
 }
 
-func TestMessagesBuiltFromOneEventsHeadersAreNoDuplicates(t *testing.T) {
+func TestMessagesBuiltFromOneEventsHeadersGetDistinctIDs(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
 		sub := r.Declare()
 		lines := host.To[core.Message](r.Host, rig.Dest("in", "lines"))
@@ -159,7 +159,7 @@ func TestHandlersPublishKeepsTheIncomingKeyOrItsAbsence(t *testing.T) {
 	})
 }
 
-func TestMessagesBuiltFromAStructuredEventsValueAreNoDuplicates(t *testing.T) {
+func TestMessagesBuiltFromAStructuredEventsValueGetDistinctIDs(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
 		sub := r.Declare()
 		lines := host.To[core.Message](r.Host, rig.Dest("in", "lines"))

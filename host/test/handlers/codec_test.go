@@ -26,7 +26,7 @@ import (
 // line is one line of CSV with two fields.
 type line struct{ A, B string }
 
-// lines is a codec of two content types.
+// lines is a CSV codec for the given content types.
 type lines struct{ types []string }
 
 func (c lines) ContentTypes() []string { return c.types }
@@ -39,7 +39,7 @@ func (c lines) Marshal(v any) ([]byte, error) {
 		}
 	}
 	if !ok {
-		return nil, fmt.Errorf("%T is no line", v)
+		return nil, fmt.Errorf("%T is not a line", v)
 	}
 	return []byte(l.A + "," + l.B), nil
 }
@@ -62,7 +62,7 @@ func (c lines) Unmarshal(data []byte, v any) error {
 
 var csvLines = lines{[]string{"text/csv", "Text/X-CSV"}}
 
-// put is a message with a content type, "" = none.
+// put publishes a message with a content-type header, or without one if contentType is empty.
 func put(q *rig.Queues, name, contentType, payload string) {
 	m := core.Message{Name: name, Payload: []byte(payload)}
 	if contentType != "" {
@@ -71,21 +71,21 @@ func put(q *rig.Queues, name, contentType, payload string) {
 	q.Take(m, nil)
 }
 
-func TestCodecs(t *testing.T) {
+func TestCodecIsChosenByContentType(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService(host.WithCodec(csvLines))
 	e := rig.Attach(s.Host, "in", in)
-	var told rig.HookLog
+	var handled rig.HookLog
 	host.Handle(e.Subscription("values"), func(_ context.Context, m *host.Message[line]) error {
-		told.Add("value %v", m.Value)
+		handled.Add("value %v", m.Value)
 		return nil
 	})
 	host.Handle(e.Subscription("pointers"), func(_ context.Context, m *host.Message[*line]) error {
-		told.Add("pointer %v", *m.Value)
+		handled.Add("pointer %v", *m.Value)
 		return nil
 	}, host.DefaultContentType("text/csv"))
 	host.Handle(e.Subscription("raw"), func(_ context.Context, m *host.Message[[]byte]) error {
-		told.Add("raw %s", m.Value)
+		handled.Add("raw %s", m.Value)
 		return nil
 	}, host.DefaultContentType("text/csv"))
 	host.HandleReply(e.Subscription("asked"), func(_ context.Context, m *host.Message[line]) (*line, error) {
@@ -96,9 +96,9 @@ func TestCodecs(t *testing.T) {
 	put(in, "values", "TEXT/CSV; header=absent", "1,2")
 	put(in, "values", "text/x-csv", "3,4")
 	put(in, "values", "", `{"A":"5","B":"6"}`)
-	put(in, "values", "text/csv", "7")     // wrong
+	put(in, "values", "text/csv", "7")     // too few fields
 	put(in, "values", "text/other", "8,9") // no codec
-	put(in, "pointers", "", "1,2")         // assumed
+	put(in, "pointers", "", "1,2")         // uses the default content type
 	put(in, "pointers", "application/json", `{"A":"3"}`)
 	put(in, "raw", "", "1,2")
 	put(in, "asked", "", "1,2")
@@ -106,8 +106,8 @@ func TestCodecs(t *testing.T) {
 		t.Error(err)
 	}
 	want := []string{"pointer {1 2}", "pointer {3 }", "raw 1,2", "value {1 2}", "value {3 4}", "value {5 6}"}
-	waittest.Until(t, "all are handled", func() bool { return len(told.All()) == len(want) && len(in.Took("answers")) == 1 })
-	if diff := cmp.Diff(want, told.All()); diff != "" {
+	waittest.Until(t, "all are handled", func() bool { return len(handled.All()) == len(want) && len(in.Took("answers")) == 1 })
+	if diff := cmp.Diff(want, handled.All()); diff != "" {
 		t.Errorf("handled (-want +got):\n%s", diff)
 	}
 	header := func(v string) core.Headers { return core.Headers{{Name: "content-type", Value: []byte(v)}} }
@@ -117,11 +117,10 @@ func TestCodecs(t *testing.T) {
 	if diff := cmp.Diff([]core.Message{{Name: "out", Payload: []byte("7,8"), Headers: header("text/csv")}}, in.Took("out")); diff != "" {
 		t.Errorf("published (-want +got):\n%s", diff)
 	}
-	waittest.Until(t, "the undecodable are told", func() bool { return len(s.Log.Lines("code=L-DEC")) == 2 })
+	waittest.Until(t, "both undecodable messages are logged", func() bool { return len(s.Log.Lines("code=L-DEC")) == 2 })
 }
 
-// A codec takes the place of a built-in one, of protobuf messages as well.
-func TestCodecsInPlaceOfBuiltInOnes(t *testing.T) {
+func TestCodecReplacesTheBuiltInJSONAndProtobufCodecs(t *testing.T) {
 	var seen []string
 	s := rig.NewService(host.WithCodec(spy{"application/json", &seen}), host.WithCodec(spy{"application/protobuf", &seen}))
 	in := rig.NewQueues()
@@ -130,11 +129,11 @@ func TestCodecsInPlaceOfBuiltInOnes(t *testing.T) {
 	host.Handle(e.Subscription("protos"), func(context.Context, *host.Message[*wrapperspb.StringValue]) error { return nil })
 	s.Serve(t)
 	put(in, "structs", "application/json", "x")
-	waittest.Until(t, "the first is read", func() bool { return len(in.Verdicts("structs")) == 1 })
+	waittest.Until(t, "the JSON message is settled", func() bool { return len(in.Verdicts("structs")) == 1 })
 	put(in, "protos", "application/protobuf", "x")
-	waittest.Until(t, "the second is read", func() bool { return len(in.Verdicts("protos")) == 1 })
+	waittest.Until(t, "the protobuf message is settled", func() bool { return len(in.Verdicts("protos")) == 1 })
 	if diff := cmp.Diff([]string{"*handlers_test.line", "*wrapperspb.StringValue"}, seen); diff != "" {
-		t.Errorf("read (-want +got):\n%s", diff)
+		t.Errorf("decoded types (-want +got):\n%s", diff)
 	}
 }
 
@@ -164,7 +163,7 @@ func TestJSONCodecAppliesWithoutAContentType(t *testing.T) {
 	}
 }
 
-// spy is a codec that notes what it is given.
+// spy is a codec that records the types that it decodes into.
 type spy struct {
 	contentType string
 	seen        *[]string
@@ -177,8 +176,7 @@ func (c spy) Unmarshal(_ []byte, v any) error {
 	return nil
 }
 
-// A codec that panics is a handler that does.
-func TestCodecsThatPanic(t *testing.T) {
+func TestCodecPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService(host.WithCodec(csvLines))
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("values"),
@@ -187,14 +185,14 @@ func TestCodecsThatPanic(t *testing.T) {
 	put(in, "values", "text/csv", "panic,1")
 	waittest.Until(t, "it is acked", func() bool { return len(in.Verdicts("values")) == 1 })
 	if got := in.Verdicts("values"); got[0] != "ack panic,1" {
-		t.Errorf("got %v, want what OnPanic says", got)
+		t.Errorf("got %v, want the ack that OnPanic selects", got)
 	}
 	if len(s.Log.Lines("code=L-PAN", "no such line")) != 1 {
 		t.Error("the panic is not logged")
 	}
 }
 
-func TestCodecsThatAreRefused(t *testing.T) {
+func TestInvalidCodecsAndContentTypesFailStartup(t *testing.T) {
 	s := rig.NewService(host.WithCodec(nil), host.WithCodec(lines{}), host.WithCodec(lines{[]string{"text/csv; x=y"}}),
 		host.WithCodec(lines{[]string{" "}}), host.WithCodec(lines{[]string{"text/csv"}}), host.WithCodec(lines{[]string{"text/plain", "TEXT/CSV"}}))
 	e := rig.Attach(s.Host, "in", rig.NewQueues())

@@ -46,7 +46,7 @@ func TestTextIsDecodedIntoAString(t *testing.T) {
 	}
 }
 
-func TestTombstoneIsNotAnEmptyText(t *testing.T) {
+func TestTombstoneIsNotAnEmptyString(t *testing.T) {
 	withJournal(t, func(r *rig.Local) {
 		handlerOf[string](host.DefaultContentType("text/plain"), host.StoreDeadLetters(), host.OnUndecodable(host.AsDeadLetter))(r)
 		r.Expect(`1`, len(r.HandleAll(hosttest.Text(""), hosttest.Text("").With(core.NullHeader, "true"))))

@@ -18,7 +18,7 @@ const (
 	noMatch   = "no member of the JSON object matches"
 )
 
-// ownDecoder reads a member that is not among its fields.
+// ownDecoder decodes the JSON member "name", which matches none of its fields.
 type ownDecoder struct{ Item string }
 
 func (d *ownDecoder) UnmarshalJSON(data []byte) error {
@@ -61,7 +61,7 @@ func TestUnmatchedJSONIsLoggedForEachRoutedType(t *testing.T) {
 	})
 }
 
-func TestEmptyValueThatIsMeantIsNotLogged(t *testing.T) {
+func TestIntentionallyEmptyValueIsNotLogged(t *testing.T) {
 	type embedding struct{ rig.OrderPlaced }
 	type tagged struct {
 		Count int `json:"n"`

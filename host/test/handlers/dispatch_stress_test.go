@@ -25,44 +25,44 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// hostStorm is one host under random rules, failures and stops.
+// hostStorm runs one host with random rules, random failures and a random kind of shutdown.
 type hostStorm struct {
-	t      *testing.T
-	b      *hosttest.Broker
-	h      *host.Host
-	orders *host.Subscription
-	said   string // what it is made of
+	t       *testing.T
+	b       *hosttest.Broker
+	h       *host.Host
+	orders  *host.Subscription
+	choices string // the random choices, for failure messages
 
-	mu      sync.Mutex
-	dice    *rand.Rand
-	busy    map[string]int
-	tries   map[string]int
-	done    map[string]bool
-	settled int
-	wrong   []string
+	mu       sync.Mutex
+	rng      *rand.Rand
+	busy     map[string]int
+	tries    map[string]int
+	done     map[string]bool
+	settled  int
+	failures []string
 }
 
 func (s *hostStorm) n(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.dice.IntN(n)
+	return s.rng.IntN(n)
 }
 
 func (s *hostStorm) fault(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.wrong = append(s.wrong, fmt.Sprintf(format, args...))
+	s.failures = append(s.failures, fmt.Sprintf(format, args...))
 }
 
-func (s *hostStorm) note(format string, args ...any) { s.said += fmt.Sprintf(format, args...) + " " }
+func (s *hostStorm) note(format string, args ...any) { s.choices += fmt.Sprintf(format, args...) + " " }
 
-// one of several.
-func one[T any](s *hostStorm, vs ...T) T { return vs[s.n(len(vs))] }
+// pick returns a random element of vs.
+func pick[T any](s *hostStorm, vs ...T) T { return vs[s.n(len(vs))] }
 
-// stormKey is a message's key.
+// stormKey returns a message's key, which is the last byte of its payload.
 func stormKey(payload []byte) string { return string(payload[len(payload)-1:]) }
 
-// begin notes that messages are handled; what it returns ends that.
+// begin marks the keys of ms as busy, and returns a function that releases them.
 func (s *hostStorm) begin(keyed bool, ms ...*host.Message[[]byte]) func() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *hostStorm) begin(keyed bool, ms ...*host.Message[[]byte]) func() {
 	for k := range keys {
 		s.busy[k]++
 		if s.busy[k] > 1 && keyed {
-			s.wrong = append(s.wrong, "key "+k+" is handled twice at once")
+			s.failures = append(s.failures, "key "+k+" is handled twice at once")
 		}
 	}
 	return func() {
@@ -85,8 +85,8 @@ func (s *hostStorm) begin(keyed bool, ms ...*host.Message[[]byte]) func() {
 	}
 }
 
-// judge is what a handler says of a message: in the end an ack.
-func (s *hostStorm) judge(m *host.Message[[]byte]) error {
+// randomOutcome returns a random handler result. It always acks from a message's fifth call on.
+func (s *hostStorm) randomOutcome(m *host.Message[[]byte]) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := string(m.Value)
@@ -95,13 +95,13 @@ func (s *hostStorm) judge(m *host.Message[[]byte]) error {
 		s.done[p] = true
 		return nil
 	}
-	switch s.dice.IntN(12) {
+	switch s.rng.IntN(12) {
 	case 0:
 		return errors.New("no")
 	case 1:
-		return host.RetryAfter(time.Duration(s.dice.IntN(3))*time.Second, nil)
+		return host.RetryAfter(time.Duration(s.rng.IntN(3))*time.Second, nil)
 	case 2, 3:
-		return host.Snooze(time.Duration(s.dice.IntN(3))*time.Second, nil)
+		return host.Snooze(time.Duration(s.rng.IntN(3))*time.Second, nil)
 	case 4:
 		s.done[p] = true
 		return host.Drop(nil)
@@ -114,12 +114,12 @@ func (s *hostStorm) register(kind string, source core.Capabilities) {
 	in := s.h.Endpoint("in", host.Plugin{Name: "memory"}, nil)
 	s.b.Source("orders", source)
 	var options []host.SubscriptionOption
-	if w := one(s, 0, 1, 3, 50); w > 0 {
-		options = append(options, host.Window(w, one(s, int64(0), 10, 1000)))
+	if w := pick(s, 0, 1, 3, 50); w > 0 {
+		options = append(options, host.Window(w, pick(s, int64(0), 10, 1000)))
 		s.note("window %d", w)
 	}
 	s.orders = in.Subscription("orders", options...)
-	workers, keyed := one(s, 1, 2, 8), s.n(2) == 0
+	workers, keyed := pick(s, 1, 2, 8), s.n(2) == 0
 	s.note("workers %d keyed %v", workers, keyed)
 	rules := []host.Rule{
 		host.Workers(workers), host.MaxAttempts(1000), host.DeadLetterTo(in.To("dead")), host.SnoozeLimit(3, 10*time.Second),
@@ -141,14 +141,14 @@ func (s *hostStorm) register(kind string, source core.Capabilities) {
 		rules = append(rules, host.ByKeyFunc(func(m core.Message) string { return stormKey(m.Payload) }))
 	}
 	if s.n(3) == 0 {
-		rules = append(rules, host.RateLimit(100, one(s, 1, 10)))
+		rules = append(rules, host.RateLimit(100, pick(s, 1, 10)))
 		s.note("rate")
 	}
 	if s.n(3) == 0 {
 		rules = append(rules, host.CircuitBreaker(host.Circuit{Of: 5, Pause: time.Second, Longest: 5 * time.Second, Probes: 2}))
 		s.note("circuit")
 	}
-	if most := one(s, 0, 0, 1, 4, 100); most > 0 {
+	if most := pick(s, 0, 0, 1, 4, 100); most > 0 {
 		s.note("batch %d", most)
 		host.HandleBatch(s.orders, most, time.Duration(1+s.n(2000))*time.Millisecond, func(_ context.Context, ms []*host.Message[[]byte]) []error {
 			defer s.begin(keyed, ms...)()
@@ -161,7 +161,7 @@ func (s *hostStorm) register(kind string, source core.Capabilities) {
 			}
 			var errs []error
 			for _, m := range ms {
-				errs = append(errs, s.judge(m))
+				errs = append(errs, s.randomOutcome(m))
 			}
 			return errs
 		}, rules...)
@@ -176,12 +176,12 @@ func (s *hostStorm) register(kind string, source core.Capabilities) {
 		case 1:
 			panic("ouch")
 		}
-		return s.judge(m)
+		return s.randomOutcome(m)
 	}, rules...)
 }
 
-// sample looks at the counters.
-func (s *hostStorm) sample() {
+// checkCounters checks that each subscription's counters add up.
+func (s *hostStorm) checkCounters() {
 	for _, e := range s.h.Health().Endpoints {
 		for _, sub := range e.Subscriptions {
 			c := sub.Counters
@@ -192,7 +192,7 @@ func (s *hostStorm) sample() {
 	}
 }
 
-func (s *hostStorm) weather(kind string, service *hosttest.Service) {
+func (s *hostStorm) deliverWithFaults(kind string, service *hosttest.Service) {
 	total := 0
 	for range 25 {
 		var ms []hosttest.Message
@@ -216,7 +216,7 @@ func (s *hostStorm) weather(kind string, service *hosttest.Service) {
 		case 4, 5, 6:
 			s.orders.Resume()
 		case 7:
-			if kind != "K" { // the next ack covers it all the same
+			if kind != "K" { // on a log, the next cumulative ack would cover the failed one
 				s.b.FailVerdicts("orders", 1)
 			}
 		case 8:
@@ -230,12 +230,12 @@ func (s *hostStorm) weather(kind string, service *hosttest.Service) {
 			}
 		}
 		time.Sleep(time.Duration(s.n(1000)) * time.Millisecond)
-		s.sample()
+		s.checkCounters()
 	}
 }
 
 func (s *hostStorm) run(kind string, source core.Capabilities) {
-	limit := one(s, 0, 100*time.Millisecond, 10*time.Second)
+	limit := pick(s, 0, 100*time.Millisecond, 10*time.Second)
 	s.note("kind %s limit %v", kind, limit)
 	s.b = hosttest.NewBroker()
 	s.h = host.New(windowtest.Automatic(s.b), host.WithLogger(slog.New(slog.DiscardHandler)), host.WithDrainLimit(limit), host.WithBreaker(1000, time.Second))
@@ -244,8 +244,8 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 		s.orders.Pause()
 	}
 	service := hosttest.Start(s.t, s.h, s.b)
-	s.weather(kind, service)
-	end := one(s, "itself", "itself", "stop", "abort")
+	s.deliverWithFaults(kind, service)
+	end := pick(s, "itself", "itself", "stop", "abort")
 	s.note("end %s", end)
 	began := time.Now()
 	var err error
@@ -253,14 +253,14 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 	case "itself":
 		s.orders.Resume()
 		s.b.Heal("orders")
-		s.b.Disconnect(s.t, "in") // what failed verdicts left unsettled comes back
+		s.b.Disconnect(s.t, "in") // redelivers the messages whose verdicts failed
 		service.Ready()
 		s.b.CatchUp()
 		err = service.Ended()
 	case "stop":
 		err = service.Stop()
 		if took := time.Since(began); limit > 0 && took > limit+time.Second {
-			s.fault("a stop within %v took %v", limit, took)
+			s.fault("shutdown with a drain limit of %v took %v", limit, took)
 		}
 	case "abort":
 		s.h.Abort()
@@ -269,34 +269,34 @@ func (s *hostStorm) run(kind string, source core.Capabilities) {
 			s.fault("an abort took %v", took)
 		}
 	}
-	s.sample()
-	defer time.Sleep(time.Minute) // until handlers that were left behind have returned
+	s.checkCounters()
+	defer time.Sleep(time.Minute) // lets abandoned handlers return
 	var cut *host.AbandonedError
 	if err != nil && (!errors.As(err, &cut) || end == "itself" || end == "stop" && limit == 0) {
 		s.fault("Run: %v", err)
 	}
 	c := s.h.Health().Endpoints[0].Subscriptions[0].Counters
 	if c.InWork > 0 && cut == nil {
-		s.fault("in work at the end, and nothing is abandoned: %+v", c)
+		s.fault("messages are still in flight, but Run reported none as abandoned: %+v", c)
 	}
 	if end == "itself" {
 		s.mu.Lock()
 		if done := c.Acked + c.Retried + c.Dropped + c.DeadLettered; uint64(s.settled) < done {
-			s.wrong = append(s.wrong, fmt.Sprintf("%d of %d settlements were told", s.settled, done))
+			s.failures = append(s.failures, fmt.Sprintf("AfterSettle ran for %d of %d settlements", s.settled, done))
 		}
 		for p := range s.tries {
 			if !s.done[p] && kind != "U" {
-				s.wrong = append(s.wrong, p+" did not come to its end")
+				s.failures = append(s.failures, p+" never reached a final outcome")
 			}
 		}
 		s.mu.Unlock()
 	}
 }
 
-// Whatever rules dispatch a subscription, what its endpoint does, and how the
-// host ends: keys are kept, counters add up, nothing is left over, a stop keeps
-// its limit, and a host that ends by itself has handled all there was.
-func TestDispatchInAStorm(t *testing.T) {
+// With any dispatch rules, broker faults and kind of shutdown, a key is never handled concurrently, the
+// counters add up, and shutdown respects the drain limit. A host that exits by itself has finished
+// every message.
+func TestDispatchUnderRandomRulesAndFaults(t *testing.T) {
 	kinds := map[string]core.Capabilities{
 		"A": hosttest.Queue(), "B": hosttest.CountingTopic(), "C": hosttest.CountingQueue(), "D": hosttest.DelayQueue(),
 		"K": hosttest.Log(), "M": hosttest.Session(), "T": hosttest.Lease(), "U": hosttest.Stream(),
@@ -307,17 +307,17 @@ func TestDispatchInAStorm(t *testing.T) {
 		var s *hostStorm
 		synctest.Test(t, func(t *testing.T) {
 			s = &hostStorm{
-				t: t, dice: rand.New(rand.NewPCG(seed, 1)), busy: map[string]int{}, tries: map[string]int{}, done: map[string]bool{},
+				t: t, rng: rand.New(rand.NewPCG(seed, 1)), busy: map[string]int{}, tries: map[string]int{}, done: map[string]bool{},
 			}
 			defer func() {
 				if t.Failed() {
-					t.Log(s.said)
+					t.Log(s.choices)
 				}
 			}()
 			s.run(kind, kinds[kind])
 		})
-		if len(s.wrong) > 0 {
-			rt.Fatalf("%s\n%s", s.said, strings.Join(s.wrong, "\n"))
+		if len(s.failures) > 0 {
+			rt.Fatalf("%s\n%s", s.choices, strings.Join(s.failures, "\n"))
 		}
 	})
 }

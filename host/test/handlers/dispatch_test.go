@@ -39,7 +39,7 @@ func testPause(t *testing.T) {
 	orders.Pause()
 	s.Serve(t)
 	if !orders.Paused() {
-		t.Error("a pause before Run is forgotten")
+		t.Error("Pause before Run had no effect")
 	}
 	in.Put("orders", "one", "two")
 	synctest.Wait()
@@ -51,13 +51,13 @@ func testPause(t *testing.T) {
 	if got := waittest.Receive(t, began); got != "one" || orders.Paused() {
 		t.Errorf("got %s, paused %v", got, orders.Paused())
 	}
-	orders.Pause() // while one is handled and the other has arrived
+	orders.Pause() // "one" is in its handler, and "two" is prefetched
 	close(release)
-	waittest.Until(t, "the one that was handled is acked", func() bool { return len(in.Verdicts("orders")) == 1 })
+	waittest.Until(t, "the first message is acked", func() bool { return len(in.Verdicts("orders")) == 1 })
 	in.Put("orders", "three")
 	synctest.Wait()
 	if len(began) > 0 {
-		t.Errorf("%s was begun while paused", <-began)
+		t.Errorf("%s was handled while paused", <-began)
 	}
 	orders.Resume()
 	waittest.Until(t, "all are acked", func() bool { return len(in.Verdicts("orders")) == 3 })
@@ -66,20 +66,20 @@ func testPause(t *testing.T) {
 	if err := s.Result(t); err != nil {
 		t.Errorf("a paused host stops with %v", err)
 	}
-	orders.Resume() // after the run it is nothing
+	orders.Resume() // has no effect after Run has returned
 }
 
-// Of a paused subscription a stop handles what would be lost.
-func TestPauseLosesNothing(t *testing.T) {
+// On a source that cannot redeliver, shutdown handles the prefetched messages even while paused.
+func TestShutdownWhilePausedLosesNoMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		in.Source = core.Capabilities{Unsettled: core.UnsettledLost, Address: "own"}
 		s := rig.NewService()
 		began, release := make(chan struct{}, 10), make(chan struct{})
-		var told rig.HookLog
+		var handled rig.HookLog
 		orders := rig.Attach(s.Host, "in", in).Subscription("orders", host.Window(1024, 0))
 		host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
-			told.Add("%s", m.Value)
+			handled.Add("%s", m.Value)
 			began <- struct{}{}
 			<-release
 			return nil
@@ -90,13 +90,13 @@ func TestPauseLosesNothing(t *testing.T) {
 		orders.Pause()
 		close(release)
 		s.ShutDown(t)
-		if diff := cmp.Diff([]string{"one", "three", "two"}, told.All()); diff != "" {
+		if diff := cmp.Diff([]string{"one", "three", "two"}, handled.All()); diff != "" {
 			t.Errorf("handled (-want +got):\n%s", diff)
 		}
 	})
 }
 
-func TestWorkers(t *testing.T) {
+func TestWorkersLimitsConcurrency(t *testing.T) {
 	const workers = 4
 	in := rig.NewQueues()
 	s := rig.NewService()
@@ -124,8 +124,8 @@ func TestWorkers(t *testing.T) {
 	}
 }
 
-// keyed are messages whose payload begins with their key.
-func keyed(q *rig.Queues, name string, payloads ...string) {
+// putKeyed publishes messages whose key is the first byte of their payload.
+func putKeyed(q *rig.Queues, name string, payloads ...string) {
 	for _, p := range payloads {
 		q.Take(core.Message{
 			Name: name, Payload: []byte(p), Headers: core.Headers{{Name: "Partition-Key", Value: []byte(p[:1])}},
@@ -133,8 +133,8 @@ func keyed(q *rig.Queues, name string, payloads ...string) {
 	}
 }
 
-// Within a key deliveries are begun in order and one at a time, others meanwhile.
-func TestKeys(t *testing.T) {
+// Messages with the same key run one at a time and in order. Different keys run concurrently.
+func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 	byPayload := func(m core.Message) string { return string(m.Payload[:1]) }
 	for name, rule := range map[string]host.Rule{"header": host.ByKey(), "function": host.ByKeyFunc(byPayload)} {
 		t.Run(name, func(t *testing.T) {
@@ -159,9 +159,9 @@ func TestKeys(t *testing.T) {
 					mu.Unlock()
 					return nil
 				}, host.Workers(3), rule)
-				keyed(in, "orders", "a1", "b1", "a2", "c1", "a3", "b2", "c2", "a4")
+				putKeyed(in, "orders", "a1", "b1", "a2", "c1", "a3", "b2", "c2", "a4")
 				s.Launch(t)
-				time.Sleep(6 * time.Second) // what the slowest key takes
+				time.Sleep(6 * time.Second) // the time that the slowest key needs
 				synctest.Wait()
 				if got := in.Verdicts("orders"); len(got) != 8 {
 					t.Errorf("settled %v, want all 8: other keys must not wait for the slowest", got)
@@ -179,14 +179,14 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-// What a key function throws is a panic of the handler, which does not run; and the
-// subscription goes on.
-func TestKeyFunctionsThatThrow(t *testing.T) {
+// If the key function panics or calls Goexit, the handler is skipped and OnPanic applies.
+// Later messages are still handled.
+func TestKeyFunctionPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
-	var told rig.HookLog
+	var handled rig.HookLog
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
-		told.Add("%s", m.Value)
+		handled.Add("%s", m.Value)
 		return nil
 	}, host.Workers(2), host.OnPanic(host.AsDrop), host.ByKeyFunc(func(m core.Message) string {
 		switch string(m.Payload) {
@@ -203,7 +203,7 @@ func TestKeyFunctionsThatThrow(t *testing.T) {
 	if diff := cmp.Diff([]string{"ack one", "ack two", "reject exit", "reject panic"}, in.Verdicts("orders")); diff != "" {
 		t.Errorf("verdicts (-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{"one", "two"}, told.All()); diff != "" {
+	if diff := cmp.Diff([]string{"one", "two"}, handled.All()); diff != "" {
 		t.Errorf("handled (-want +got):\n%s", diff)
 	}
 	lines := s.Log.Lines("code=L-PAN")
@@ -213,8 +213,7 @@ func TestKeyFunctionsThatThrow(t *testing.T) {
 	}
 }
 
-// At most so many are begun a second, and a burst at once.
-func TestRateLimit(t *testing.T) {
+func TestRateLimitAllowsABurstAndThenSpacesCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		s := rig.NewService()
@@ -233,21 +232,21 @@ func TestRateLimit(t *testing.T) {
 			t.Error(err)
 		}
 		if diff := cmp.Diff([]time.Duration{0, 0, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond}, got); diff != "" {
-			t.Errorf("begun (-want +got):\n%s", diff)
+			t.Errorf("start times (-want +got):\n%s", diff)
 		}
 	})
 }
 
-// While too many fail nothing is begun; one probe is, and with it all go on.
+// An open circuit lets only a probe through after each pause. A successful probe closes it.
 func TestCircuitBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		s := rig.NewService()
 		var began time.Time
-		var told rig.HookLog
+		var handled rig.HookLog
 		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			at := time.Since(began)
-			told.Add("%v %s", at, m.Value)
+			handled.Add("%v %s", at, m.Value)
 			if at < 30*time.Second {
 				return host.RetryAfter(time.Hour, nil)
 			}
@@ -258,16 +257,15 @@ func TestCircuitBreaker(t *testing.T) {
 		s.Launch(t)
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		// Four fail and open it; the probes after 10 s and after 15 s more fail; the
-		// one after another 15 s does not.
+		// Four failures open the circuit. The probes at 10s and 25s fail, and the probe at 40s succeeds.
 		want := []string{"0s 1", "0s 2", "0s 3", "0s 4", "10s 5", "25s 6", "40s 7"}
-		if diff := cmp.Diff(want, told.Lines); diff != "" {
-			t.Errorf("begun (-want +got):\n%s", diff)
+		if diff := cmp.Diff(want, handled.Lines); diff != "" {
+			t.Errorf("handler calls (-want +got):\n%s", diff)
 		}
 		in.Put("orders", "8")
 		synctest.Wait()
-		if n := len(told.All()); n != 8 {
-			t.Errorf("%d were begun, want 8: the circuit is closed again", n)
+		if n := len(handled.All()); n != 8 {
+			t.Errorf("got %d handler calls, want 8: the circuit is closed again", n)
 		}
 		s.Abort()
 		<-s.Done

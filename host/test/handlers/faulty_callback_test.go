@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// brittle is an error that cannot be read where it is nil, or says so.
+// brittle is an error whose Error method panics if the pointer is nil or the text is empty.
 type brittle struct{ text string }
 
 func (e *brittle) Error() string {
@@ -29,8 +29,7 @@ func (e *brittle) Error() string {
 	return e.text
 }
 
-// onBroker runs a service with the endpoint "in" on a broker of its own, in a
-// bubble.
+// onBroker runs test in a synctest bubble, against a host whose endpoint "in" uses a new test broker.
 func onBroker(t *testing.T, register func(h *host.Host, in *host.Endpoint), test func(b *hosttest.Broker, s *hosttest.Service), opts ...host.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -41,9 +40,9 @@ func onBroker(t *testing.T, register func(h *host.Host, in *host.Endpoint), test
 	})
 }
 
-// An error of the user's that cannot be read, as a nil pointer that was returned as
-// an error, is read by the engine for dead letters, rejects and lines all the same.
-func TestErrorsThatCannotBeRead(t *testing.T) {
+// A handler's error may panic in its Error method, as a typed nil pointer does. The host must still
+// dead-letter or reject the message.
+func TestErrorWhoseErrorMethodPanics(t *testing.T) {
 	var none *brittle
 	for name, err := range map[string]error{"nil pointer": none, "panics": &brittle{}} {
 		t.Run(name, func(t *testing.T) {
@@ -76,16 +75,16 @@ func TestErrorsThatCannotBeRead(t *testing.T) {
 					}
 				}
 				if got := fmt.Sprint(b.Verdicts("dropped")); !strings.Contains(got, "reject") {
-					t.Errorf("got %s for what was dropped", got)
+					t.Errorf("got %s for the dropped message, want a reject", got)
 				}
 			})
 		})
 	}
 }
 
-// What a journal throws is an error of it, and ends nothing.
-func TestJournalsThatThrow(t *testing.T) {
-	for name, throw := range map[string]func() error{
+// A panic or Goexit in the journal counts as a journal error, and does not stop the host.
+func TestJournalPanicIsTreatedAsAnError(t *testing.T) {
+	for name, fail := range map[string]func() error{
 		"panic": func() error { panic("disk") },
 		"exit":  func() error { runtime.Goexit(); return nil },
 		"error": func() error { return (*brittle)(nil) },
@@ -98,26 +97,26 @@ func TestJournalsThatThrow(t *testing.T) {
 				b.Deliver("orders", hosttest.Text("x"))
 				s.Wait()
 				if got := len(b.Published("dead")); got != 1 {
-					t.Errorf("%d dead letters, want the end of the attempts", got)
+					t.Errorf("%d dead letters, want 1 after the last attempt", got)
 				}
-			}, host.WithJournal(throwing{throw}))
+			}, host.WithJournal(faultyJournal{fail}))
 		})
 	}
 }
 
-// throwing is a journal that can only say what was there before.
-type throwing struct{ throw func() error }
+// faultyJournal calls fail on every write.
+type faultyJournal struct{ fail func() error }
 
-func (j throwing) Store(context.Context, host.Copy, time.Duration) (string, error) {
-	return "", j.throw()
+func (j faultyJournal) Store(context.Context, host.Copy, time.Duration) (string, error) {
+	return "", j.fail()
 }
-func (j throwing) Forget(context.Context, string) error                  { return j.throw() }
-func (j throwing) Park(context.Context, host.Copy, string, string) error { return j.throw() }
-func (j throwing) Due(context.Context, int) ([]host.Row, error)          { return nil, nil }
+func (j faultyJournal) Forget(context.Context, string) error                  { return j.fail() }
+func (j faultyJournal) Park(context.Context, host.Copy, string, string) error { return j.fail() }
+func (j faultyJournal) Due(context.Context, int) ([]host.Row, error)          { return nil, nil }
 
-// A function of OnNotAcked that panics is logged, and one that ends its goroutine
-// ends nothing else; the delivery is settled as ever, wherever they are called.
-func TestUndoThatPanics(t *testing.T) {
+// A panic or Goexit in an OnNotAcked callback does not change the verdict, whether the handler or
+// the forward failed.
+func TestOnNotAckedPanicDoesNotAffectSettlement(t *testing.T) {
 	for name, tt := range map[string]struct {
 		err   error
 		rules []host.Rule
@@ -145,8 +144,8 @@ func TestUndoThatPanics(t *testing.T) {
 	}
 }
 
-// What the handler of a batch does to its slice does not mix up whose error is
-// whose: its list is about the messages as the slice is when it returns.
+// A batch handler may reorder or change its slice. Its errors are matched to the messages by their
+// positions at the time it returns.
 func TestBatchesThatAreReordered(t *testing.T) {
 	type messages = []*host.Message[[]byte]
 	bad := func(ms messages) []error {
@@ -161,18 +160,18 @@ func TestBatchesThatAreReordered(t *testing.T) {
 	byValue := func(x, y *host.Message[[]byte]) int { return strings.Compare(string(x.Value), string(y.Value)) }
 	for name, tt := range map[string]struct {
 		f    func(ms messages) []error
-		want string // of c, b, a, d, in any order
+		want string // the verdicts; 1 to 4 are the messages c, b, a and d
 	}{
 		"sorted":             {func(ms messages) []error { slices.SortFunc(ms, byValue); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 ack"},
 		"sorted, all acked":  {func(ms messages) []error { slices.SortFunc(ms, byValue); return nil }, "1 ack, 2 ack, 3 ack, 4 ack"},
 		"emptied, all acked": {func(ms messages) []error { clear(ms); return nil }, "1 ack, 2 ack, 3 ack, 4 ack"},
 		"one taken out": {func(ms messages) []error {
 			return bad(slices.DeleteFunc(ms, func(m *host.Message[[]byte]) bool { return string(m.Value) == "b" }))
-		}, "1 ack, 2 reject, 3 reject, 4 ack"}, // the second is retried, over its cap
-		"one twice":   {func(ms messages) []error { ms[0] = ms[2]; return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
-		"a clone":     {func(ms messages) []error { ms[0] = ms[0].Clone(); return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
-		"a foreigner": {func(ms messages) []error { ms[3] = new(host.Message[[]byte]); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 reject"},
-		"panic after": {func(ms messages) []error { clear(ms); panic("no") }, "1 reject, 2 reject, 3 reject, 4 reject"},
+		}, "1 ack, 2 reject, 3 reject, 4 ack"}, // "b" has no result, so its only attempt fails
+		"one twice":             {func(ms messages) []error { ms[0] = ms[2]; return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
+		"a clone":               {func(ms messages) []error { ms[0] = ms[0].Clone(); return bad(ms) }, "1 reject, 2 ack, 3 reject, 4 ack"},
+		"an unknown message":    {func(ms messages) []error { ms[3] = new(host.Message[[]byte]); return bad(ms) }, "1 ack, 2 ack, 3 reject, 4 reject"},
+		"emptied, then a panic": {func(ms messages) []error { clear(ms); panic("no") }, "1 reject, 2 reject, 3 reject, 4 reject"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBroker(t, func(_ *host.Host, in *host.Endpoint) {

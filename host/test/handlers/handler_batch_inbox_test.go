@@ -21,13 +21,13 @@ import (
 
 type letterBatch = []*host.Message[string]
 
-// inboxBatchRig handles batches of single letters, with one attempt each. A letter's ID is its
-// lower case. The handler writes and publishes every letter, and then fails if it has got an X.
+// inboxBatchRig handles batches of one-letter messages, with one attempt each. A message's ID is its letter
+// in lower case. The handler writes and publishes every letter, and then fails if the batch contains an X.
 type inboxBatchRig struct {
 	*rig.Local
-	down      atomic.Bool // commits fail
+	down      atomic.Bool // makes commits fail
 	undone    atomic.Int32
-	committed string // guarded by mu
+	committed string // guarded by Mu
 }
 
 func startInboxBatches(t *testing.T, fail func(ctx context.Context, ms letterBatch, x int) []error) *inboxBatchRig {
@@ -110,19 +110,19 @@ func TestInboxBatchLeavesOutDuplicates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := startInboxBatches(t, failOnlyX)
 		r.Expect("[ab] [c] []", r.handle("aAb"), r.handle("Bc"), r.handle("AC"))
-		r.Expect("[X x]", r.handle("Xx")) // the twin of a failed message is not a duplicate
+		r.Expect("[X x]", r.handle("Xx")) // x has the same ID as X, but X failed, so x is not a duplicate
 		r.Expect("9 4", r.Acked(), r.Counts().Duplicates)
 		r.expectEffects("abcx", "X")
 	})
 }
 
 func TestInboxBatchChargesOnlyTheMessageAtFault(t *testing.T) {
-	const known, searched = "[abXcd ab cd] 5", "[abXcd ab Xcd X cd] 9" // the calls, and those of OnNotAcked
+	const known, searched = "[abXcd ab cd] 5", "[abXcd ab Xcd X cd] 9" // the handler's calls, and the number of OnNotAcked calls
 	for name, tt := range map[string]struct {
 		fail      func(context.Context, letterBatch, int) []error
 		want, log string
 	}{
-		"its own error": {failOnlyX, known, rig.ErrBroken.Error()},
+		"an error for one message": {failOnlyX, known, rig.ErrBroken.Error()},
 		"no result in a reordered batch": {func(_ context.Context, ms letterBatch, x int) []error {
 			return make([]error, len(slices.Delete(ms, x, x+1)))
 		}, known, "L-LEN"},

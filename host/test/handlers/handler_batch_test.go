@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// joined are the values of a batch.
+// joined joins a batch's payloads with "+".
 func joined(ms []*host.Message[[]byte]) string {
 	var out []string
 	for _, m := range ms {
@@ -30,17 +30,16 @@ func joined(ms []*host.Message[[]byte]) string {
 	return strings.Join(out, "+")
 }
 
-// A batch runs when it is full, when its time is over, and when the window lets
-// nothing more in.
+// A batch runs when it is full, when its wait has expired, or when the window is full.
 func TestBatches(t *testing.T) {
 	for name, c := range map[string]struct {
 		max, window int
 		put         []string
-		want        []string // when and what
+		want        []string // each batch's start time and payloads
 	}{
-		"full":                  {max: 2, put: []string{"a", "b", "c", "d"}, want: []string{"0s a+b", "0s c+d"}},
-		"its time is over":      {max: 3, put: []string{"a", "b", "c", "d"}, want: []string{"0s a+b+c", "5s d"}},
-		"nothing more can come": {max: 10, window: 2, put: []string{"a", "b", "c"}, want: []string{"0s a+b", "5s c"}},
+		"full":           {max: 2, put: []string{"a", "b", "c", "d"}, want: []string{"0s a+b", "0s c+d"}},
+		"wait expires":   {max: 3, put: []string{"a", "b", "c", "d"}, want: []string{"0s a+b+c", "5s d"}},
+		"window is full": {max: 10, window: 2, put: []string{"a", "b", "c"}, want: []string{"0s a+b", "5s c"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -72,8 +71,8 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// What user code does with a batch counts for every element of it.
-func TestBatchesThatThrow(t *testing.T) {
+// A panic, a timeout or an empty result fails every message of the batch.
+func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 	for name, c := range map[string]struct {
 		handle func(ctx context.Context) []error
 		rules  []host.Rule
@@ -82,12 +81,12 @@ func TestBatchesThatThrow(t *testing.T) {
 		"panic":             {handle: func(context.Context) []error { panic("ouch") }, log: "panic=ouch"},
 		"Goexit":            {handle: func(context.Context) []error { runtime.Goexit(); return nil }, log: "runtime.Goexit"},
 		"a panic as errors": {handle: func(context.Context) []error { e := &host.PanicError{Value: "ouch"}; return []error{e, e} }, log: "panic=ouch"},
-		"its time is over": {handle: func(ctx context.Context) []error {
+		"timeout": {handle: func(ctx context.Context) []error {
 			<-ctx.Done()
 			return []error{host.Drop(ctx.Err()), host.Drop(ctx.Err())}
 		},
 			rules: []host.Rule{host.Timeout(time.Second)}, log: "deadline exceeded"},
-		"no entry at all": {handle: func(context.Context) []error { return []error{} }, rules: []host.Rule{host.MaxAttempts(1)}, log: "expected=2 returned=0"},
+		"empty result": {handle: func(context.Context) []error { return []error{} }, rules: []host.Rule{host.MaxAttempts(1)}, log: "expected=2 returned=0"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -113,16 +112,15 @@ func TestBatchesThatThrow(t *testing.T) {
 					t.Errorf("verdicts (-want +got):\n%s", diff)
 				}
 				if len(s.Log.Lines(c.log)) == 0 {
-					t.Errorf("nothing tells of %q", c.log)
+					t.Errorf("no log line contains %q", c.log)
 				}
 			})
 		})
 	}
 }
 
-// Codecs that throw are beside the batch, and so is a message whose key cannot be
-// told.
-func TestBatchesOfMessagesThatCannotBeOpened(t *testing.T) {
+// If decoding or the key function fails for a message, it is settled separately and the batch runs without it.
+func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		s := rig.NewService(host.WithCodec(csvLines))
@@ -156,13 +154,12 @@ func TestBatchesOfMessagesThatCannotBeOpened(t *testing.T) {
 	})
 }
 
-// Each acked element is forwarded, and held back until it is; hooks and
-// OnNotAcked are per element.
-func TestBatchesForward(t *testing.T) {
+// Only the acked messages of a batch are forwarded. AfterSettle and OnNotAcked run for each message.
+func TestBatchForwardsEachAckedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		s := rig.NewService()
-		var told, undone rig.HookLog
+		var hooks, undone rig.HookLog
 		host.HandleBatch(rig.Attach(s.Host, "in", in).Subscription("orders"), 3, time.Second,
 			func(_ context.Context, ms []*host.Message[[]byte]) []error {
 				errs := make([]error, len(ms))
@@ -174,7 +171,7 @@ func TestBatchesForward(t *testing.T) {
 					}
 				}
 				return errs
-			}, host.Forward(rig.Dest("", "out")), host.AfterSettle(told.OnSettled))
+			}, host.Forward(rig.Dest("", "out")), host.AfterSettle(hooks.OnSettled))
 		in.Put("orders", "a", "b", "c")
 		s.Launch(t)
 		time.Sleep(time.Minute)
@@ -193,13 +190,13 @@ func TestBatchesForward(t *testing.T) {
 			t.Errorf("not acked (-want +got):\n%s", diff)
 		}
 		want := []string{"settled a 1 ack acked <nil>", "settled b 1 drop dropped bad", "settled c 1 ack acked <nil>"}
-		if diff := cmp.Diff(want, told.All()); diff != "" {
-			t.Errorf("told (-want +got):\n%s", diff)
+		if diff := cmp.Diff(want, hooks.All()); diff != "" {
+			t.Errorf("hook calls (-want +got):\n%s", diff)
 		}
 	})
 }
 
-func TestBatchesThatAreRefused(t *testing.T) {
+func TestInvalidBatchHandlersFailStartup(t *testing.T) {
 	handle := func(context.Context, []*host.Message[[]byte]) []error { return nil }
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
@@ -227,7 +224,7 @@ func TestBatchKeepsGatheringUnderARateLimit(t *testing.T) {
 		rules  []host.Rule
 		window int
 		wait   time.Duration
-		size   int // of every batch
+		size   int // the expected size of every batch
 	}{
 		"automatic window": {rules: []host.Rule{limit}, wait: 5 * time.Second, size: 50},
 		"shared limit":     {rules: []host.Rule{host.SharedRateLimit("mail", 10, 1)}, wait: 5 * time.Second, size: 50},

@@ -61,7 +61,7 @@ func TestReplaceHeaders(t *testing.T) {
 	}
 }
 
-func TestForwardHasTheCarryOnlyIfTheSameTransportAsks(t *testing.T) {
+func TestForwardKeepsCarryOnlyWithinATransportThatSetsForwardsCarry(t *testing.T) {
 	for name, c := range map[string]struct {
 		transport string
 		asks      bool

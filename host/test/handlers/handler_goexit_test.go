@@ -16,9 +16,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// A handler that ends its goroutine, as t.FailNow does, is one that panicked:
-// the rule OnPanic says what becomes of its message, and the next one is
-// handled.
+// A handler that calls runtime.Goexit, as t.FailNow does, is treated as if it had panicked.
+// OnPanic decides the outcome, and the next message is still handled.
 func TestHandlerEndsItsGoroutine(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "exit", "2")
@@ -64,10 +63,10 @@ func TestHandlerEndsItsGoroutineFailingFast(t *testing.T) {
 	}
 }
 
-// fuse is a payload whose decoding panics, or ends its goroutine.
-type fuse struct{}
+// faultyPayload panics when it decodes "1", and calls Goexit for any other payload.
+type faultyPayload struct{}
 
-func (*fuse) UnmarshalJSON(b []byte) error {
+func (*faultyPayload) UnmarshalJSON(b []byte) error {
 	if string(b) == "1" {
 		panic("short circuit")
 	}
@@ -75,15 +74,14 @@ func (*fuse) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// What a payload's own decoding throws is a panic as well, and the message
-// cannot end the process.
+// A panic or Goexit in UnmarshalJSON counts as a handler panic, so a bad message cannot crash the process.
 func TestDecodingThatPanics(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "2")
 	q.End("orders")
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", q)
-	host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[fuse]) error { return nil },
+	host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[faultyPayload]) error { return nil },
 		host.OnPanic(host.AsDrop))
 	s.Launch(t)
 	if err := s.Result(t); err != nil {
@@ -97,7 +95,7 @@ func TestDecodingThatPanics(t *testing.T) {
 	}
 }
 
-// A RetryToFunc that ends its goroutine has named no destination.
+// If a RetryToFunc calls Goexit, the host logs the failure and continues.
 func TestRetryToFuncEndsItsGoroutine(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1", "2")

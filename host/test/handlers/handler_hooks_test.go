@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// does is a handler that does what the payload says.
-func does(_ context.Context, m *host.Message[[]byte]) error {
+// outcomeFromPayload is a handler that returns the outcome named by the payload.
+func outcomeFromPayload(_ context.Context, m *host.Message[[]byte]) error {
 	switch string(m.Value) {
 	case "retry":
 		return errors.New("no")
@@ -36,14 +36,13 @@ func does(_ context.Context, m *host.Message[[]byte]) error {
 	}
 }
 
-// Each hook runs once, after the settle, and not for what was
-// left unsettled.
+// Hooks run once after each settlement. They do not run for a message that the handler leaves unsettled.
 func TestHooks(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
-	var told rig.HookLog
-	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "q")),
-		host.AfterSettle(told.OnSettled), host.OnFinalFailure(told.OnFailed))
+	var calls rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload, host.MaxAttempts(2), host.DeadLetterTo(rig.Dest("in", "q")),
+		host.AfterSettle(calls.OnSettled), host.OnFinalFailure(calls.OnFailed))
 	s.Serve(t)
 	in.Put("orders", "fine", "retry", "drop", "dead", "leave", "panic")
 	want := []string{
@@ -59,20 +58,20 @@ func TestHooks(t *testing.T) {
 		"settled retry 1 retry retried no",
 		"settled retry 2 retry dead-lettered no",
 	}
-	waittest.Until(t, "all is told", func() bool { return len(told.All()) >= len(want) })
-	if diff := cmp.Diff(want, told.All()); diff != "" {
-		t.Errorf("told (-want +got):\n%s", diff)
+	waittest.Until(t, "all hooks have run", func() bool { return len(calls.All()) >= len(want) })
+	if diff := cmp.Diff(want, calls.All()); diff != "" {
+		t.Errorf("hook calls (-want +got):\n%s", diff)
 	}
 }
 
-// A message that is refused for its attempts without a run is given up as well,
-// and so is one that its source rejects.
+// OnFinalFailure also runs when a message is rejected instead of dead-lettered. That includes a message
+// that arrives above its attempt limit and never reaches the handler.
 func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 	in := rig.NewQueues()
 	in.Source.Counts = core.CountNative
 	s := rig.NewService()
-	var told rig.HookLog
-	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does, host.MaxAttempts(2), host.OnFinalFailure(told.OnFailed))
+	var calls rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload, host.MaxAttempts(2), host.OnFinalFailure(calls.OnFailed))
 	in.Mu.Lock()
 	x := in.Queue("orders")
 	x.Ready = append(x.Ready, &rig.Item{M: core.Message{Name: "orders", Payload: []byte("late")}, Count: 7})
@@ -80,20 +79,20 @@ func TestFinalFailuresWithoutDeadLetter(t *testing.T) {
 	s.Serve(t)
 	in.Put("orders", "retry")
 	want := []string{"failed late 8 dropped <nil> ", "failed retry 2 dropped no "}
-	waittest.Until(t, "both are told", func() bool { return len(told.All()) >= len(want) })
-	if diff := cmp.Diff(want, told.All()); diff != "" {
-		t.Errorf("told (-want +got):\n%s", diff)
+	waittest.Until(t, "the hook has run for both messages", func() bool { return len(calls.All()) >= len(want) })
+	if diff := cmp.Diff(want, calls.All()); diff != "" {
+		t.Errorf("hook calls (-want +got):\n%s", diff)
 	}
 }
 
-// What a hook throws is logged and does not keep it from the next message.
-func TestHooksThatThrow(t *testing.T) {
+// A panic or Goexit in a hook is logged, and the hook still runs for later messages.
+func TestHookPanicIsLogged(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
-	var told rig.HookLog
-	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+	var calls rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
 		host.AfterSettle(func(ctx context.Context, x host.Settled) {
-			told.OnSettled(ctx, x)
+			calls.OnSettled(ctx, x)
 			switch string(x.Message.Payload) {
 			case "one":
 				panic("ouch")
@@ -103,7 +102,7 @@ func TestHooksThatThrow(t *testing.T) {
 		}))
 	s.Serve(t)
 	in.Put("orders", "one", "two", "three")
-	waittest.Until(t, "all are told", func() bool { return len(told.All()) == 3 })
+	waittest.Until(t, "the hook has run for every message", func() bool { return len(calls.All()) == 3 })
 	waittest.Until(t, "both are logged", func() bool {
 		return len(s.Log.Lines("level=ERROR", "hook panicked", "panic=ouch", "rule=AfterSettle", "subscription=orders")) == 1 &&
 			len(s.Log.Lines("level=ERROR", "runtime.Goexit")) == 1
@@ -111,14 +110,13 @@ func TestHooksThatThrow(t *testing.T) {
 	s.ShutDown(t)
 }
 
-// A stop waits for hooks.
-func TestStopWaitsForHooks(t *testing.T) {
+func TestShutdownWaitsForHooks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		in := rig.NewQueues()
 		s := rig.NewService()
 		began, release := make(chan struct{}), make(chan struct{})
-		var told rig.HookLog
-		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+		var calls rig.HookLog
+		host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
 			host.AfterSettle(func(ctx context.Context, x host.Settled) {
 				if string(x.Message.Payload) == "one" {
 					close(began)
@@ -127,7 +125,7 @@ func TestStopWaitsForHooks(t *testing.T) {
 				if ctx.Err() != nil {
 					t.Error("the hook's context has ended")
 				}
-				told.OnSettled(ctx, x)
+				calls.OnSettled(ctx, x)
 			}))
 		s.Serve(t)
 		in.Put("orders", "one", "two")
@@ -139,24 +137,23 @@ func TestStopWaitsForHooks(t *testing.T) {
 		if err := s.Result(t); err != nil {
 			t.Errorf("the host stops with %v", err)
 		}
-		if got := len(told.All()); got != 2 {
-			t.Errorf("%d were told, want 2", got)
+		if got := len(calls.All()); got != 2 {
+			t.Errorf("got %d hook calls, want 2", got)
 		}
 	})
 }
 
-// A hook that does not return cannot hold up a stop beyond its limit, and is
-// named.
-func TestStopLeavesHooksBehind(t *testing.T) {
-	synctest.Test(t, testStopLeavesHooksBehind)
+// A hung hook cannot delay shutdown beyond the drain limit. The AbandonedError counts the unfinished calls.
+func TestShutdownAbandonsHungHooks(t *testing.T) {
+	synctest.Test(t, testShutdownAbandonsHungHooks)
 }
 
-func testStopLeavesHooksBehind(t *testing.T) {
+func testShutdownAbandonsHungHooks(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService(host.WithDrainLimit(50 * time.Millisecond))
 	began, release := make(chan context.Context, 1), make(chan struct{})
 	t.Cleanup(func() { close(release) })
-	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), does,
+	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), outcomeFromPayload,
 		host.AfterSettle(func(ctx context.Context, _ host.Settled) {
 			began <- ctx
 			<-release
@@ -173,13 +170,13 @@ func testStopLeavesHooksBehind(t *testing.T) {
 	waittest.Receive(t, ctx.Done())
 }
 
-// A hook given twice is refused, with both places.
+// Passing a hook twice fails startup, and the finding names both source locations.
 func TestHooksGivenTwice(t *testing.T) {
 	s := rig.NewService()
-	var told rig.HookLog
-	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), does,
-		host.AfterSettle(told.OnSettled), host.AfterSettle(told.OnSettled),
-		host.OnFinalFailure(told.OnFailed), host.OnFinalFailure(nil))
+	var calls rig.HookLog
+	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), outcomeFromPayload,
+		host.AfterSettle(calls.OnSettled), host.AfterSettle(calls.OnSettled),
+		host.OnFinalFailure(calls.OnFailed), host.OnFinalFailure(nil))
 	e := rig.StartError(t, s)
 	if diff := cmp.Diff([]string{"orders: AfterSettle", "orders: OnFinalFailure"}, rig.FindingOptions(e)); diff != "" {
 		t.Errorf("findings (-want +got):\n%s", diff)

@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// ask is a request.
+// ask builds a request for the queue "ask". headers alternates names and values.
 func ask(payload string, headers ...string) core.Message {
 	m := core.Message{Name: "ask", Payload: []byte(payload)}
 	for i := 0; i < len(headers); i += 2 {
@@ -44,15 +44,15 @@ func TestReplies(t *testing.T) {
 		Headers: core.Headers{{Name: "correlation-id", Value: []byte("c-1")}},
 	}}
 	if diff := cmp.Diff(want, in.Took("mine")); diff != "" {
-		t.Errorf("replies to where the request says (-want +got):\n%s", diff)
+		t.Errorf("replies sent to the reply-to header's address (-want +got):\n%s", diff)
 	}
 	want = []core.Message{{Name: "answers", Payload: []byte(`{"twice":4}`)}}
 	if diff := cmp.Diff(want, out.Took("answers")); diff != "" {
-		t.Errorf("replies to where the rule says (-want +got):\n%s", diff)
+		t.Errorf("replies sent to the ReplyTo destination (-want +got):\n%s", diff)
 	}
 }
 
-// The transport's own carry goes back with a reply, and to no other endpoint.
+// A reply includes the request's carry only if it is published on the request's endpoint.
 func TestRepliesCarry(t *testing.T) {
 	in, out := rig.NewQueues(), rig.NewQueues()
 	var sent, strayed pluginapi.Outgoing
@@ -81,31 +81,31 @@ func TestRepliesWithoutDestination(t *testing.T) {
 	in.Take(ask(`{"n":1}`), nil)
 	waittest.Until(t, "it is acked", func() bool { return len(in.Verdicts("ask")) == 1 })
 	if got := s.Log.Lines("level=DEBUG", "reply discarded"); len(got) != 1 {
-		t.Errorf("%d lines tell of it, want one: %v", len(got), got)
+		t.Errorf("got %d log lines, want one: %v", len(got), got)
 	}
 }
 
-// A reply that cannot be written, carried or confirmed is a retry.
+// If a reply cannot be encoded or published, the request is retried.
 func TestRepliesThatFail(t *testing.T) {
 	for name, c := range map[string]struct {
 		prepare func(q *rig.Queues)
 		handle  func(context.Context, *host.Message[rig.Question]) (any, error)
-		say     string
+		wantLog string
 	}{
 		"publish fails": {
 			prepare: func(q *rig.Queues) { q.Published = rig.RefuseFor("mine") },
 			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return 1, nil },
-			say:     "no peer",
+			wantLog: "no peer",
 		},
-		"it cannot be written": {
-			handle: func(context.Context, *host.Message[rig.Question]) (any, error) { return func() {}, nil },
-			say:    "encode",
+		"encoding fails": {
+			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return func() {}, nil },
+			wantLog: "encode",
 		},
-		"writing it panics": {
-			handle: func(context.Context, *host.Message[rig.Question]) (any, error) { return explosive{}, nil },
-			say:    "boom",
+		"encoding panics": {
+			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return explosive{}, nil },
+			wantLog: "boom",
 		},
-		"nothing can carry it": {
+		"invalid destination": {
 			prepare: func(q *rig.Queues) {
 				q.Targets = func(t pluginapi.Target) *pluginapi.TargetReport {
 					if t.Name != "mine" || t.Purpose != pluginapi.PurposeReply {
@@ -114,8 +114,8 @@ func TestRepliesThatFail(t *testing.T) {
 					return &pluginapi.TargetReport{Findings: []pluginapi.Finding{{Message: "no such queue", Fix: "make it"}}}
 				}
 			},
-			handle: func(context.Context, *host.Message[rig.Question]) (any, error) { return 1, nil },
-			say:    "no such queue",
+			handle:  func(context.Context, *host.Message[rig.Question]) (any, error) { return 1, nil },
+			wantLog: "no such queue",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,25 +129,23 @@ func TestRepliesThatFail(t *testing.T) {
 			s.Serve(t)
 			in.Take(ask(`{"n":1}`, "reply-to", "mine"), nil)
 			waittest.Until(t, "it is a dead letter", func() bool { return len(in.Took("dead")) == 1 })
-			lines := s.Log.Lines("level=WARN", "code=L-REPLY", c.say, "subscription=ask", "reply=mine")
+			lines := s.Log.Lines("level=WARN", "code=L-REPLY", c.wantLog, "subscription=ask", "reply=mine")
 			if len(lines) != 2 {
-				t.Errorf("got %d lines L-REPLY with %q, want 2", len(lines), c.say)
+				t.Errorf("got %d lines L-REPLY with %q, want 2", len(lines), c.wantLog)
 			}
 			if got := len(in.Took("ask")); got != 2 {
-				t.Errorf("it was sent to its own queue %d times, want the request and one copy", got)
+				t.Errorf("the request's queue got %d messages, want the request and one copy", got)
 			}
 		})
 	}
 }
 
-// explosive panics when it is written.
+// explosive panics when it is encoded.
 type explosive struct{}
 
 func (explosive) MarshalJSON() ([]byte, error) { panic("boom") }
 
-// A reply and Forward leave together: all or nothing as far as can be told
-// before, and the delivery is acked after both.
-func TestRepliesBesideForward(t *testing.T) {
+func TestReplyAndForwardAreBothPublished(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
 	host.HandleReply(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Twice, host.Forward(rig.Dest("", "archive")))
@@ -159,8 +157,7 @@ func TestRepliesBesideForward(t *testing.T) {
 	}
 }
 
-// Replies to requests that came over another endpoint at first go there.
-func TestReplyOn(t *testing.T) {
+func TestReplyOnSendsRepliesOverAnotherEndpoint(t *testing.T) {
 	rpc, again := rig.NewQueues(), rig.NewQueues()
 	s := rig.NewService()
 	host.HandleReply(rig.Attach(s.Host, "again", again).Subscription("ask"), rig.Twice, host.ReplyOn(rig.Attach(s.Host, "rpc", rpc)))
@@ -168,11 +165,11 @@ func TestReplyOn(t *testing.T) {
 	again.Take(ask(`{"n":1}`, "reply-to", "mine", "correlation-id", "c-1"), nil)
 	waittest.Until(t, "it is acked", func() bool { return len(again.Verdicts("ask")) == 1 })
 	if len(rpc.Took("mine")) != 1 || len(again.Took("mine")) != 0 {
-		t.Errorf("got %v over the requests' endpoint and %v over its own", rpc.Took("mine"), again.Took("mine"))
+		t.Errorf("got %v on the ReplyOn endpoint and %v on the subscription's, want one and none", rpc.Took("mine"), again.Took("mine"))
 	}
 }
 
-func TestReplyOnNothing(t *testing.T) {
+func TestInvalidReplyOnFailsStartup(t *testing.T) {
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.HandleReply(in.Subscription("nil"), rig.Twice, host.ReplyOn(nil))
@@ -189,7 +186,7 @@ func TestReplyOnNothing(t *testing.T) {
 	}
 }
 
-func TestReplyToWithoutReplies(t *testing.T) {
+func TestReplyToOnAHandlerWithoutRepliesFailsStartup(t *testing.T) {
 	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("ask"), rig.Acks, host.ReplyTo(rig.Dest("", "answers")))
 	e := rig.StartError(t, s)

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// givesUp is middleware that does not wait for what it has passed on.
+// givesUp returns middleware that drops the message after a timeout, without waiting for next to return.
 func givesUp(after time.Duration) func(host.Next) host.Next {
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
@@ -34,18 +34,18 @@ func givesUp(after time.Duration) func(host.Next) host.Next {
 	}
 }
 
-// A handler that its middleware has given up keeps its message until it returns:
-// nothing else is handled on its worker meanwhile, and nothing is settled.
+// If middleware returns while the handler is still running, the handler's message stays valid. The worker
+// waits for the handler before it settles that message or starts another.
 func TestMiddlewareThatGivesUp(t *testing.T) {
 	var mu sync.Mutex
-	var told []string
+	var results []string
 	onBroker(t, func(_ *host.Host, in *host.Endpoint) {
 		host.Handle(in.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			before := string(m.Value) + m.Header("n")
 			time.Sleep(time.Minute)
 			mu.Lock()
 			defer mu.Unlock()
-			told = append(told, before+" "+string(m.Value)+m.Header("n"))
+			results = append(results, before+" "+string(m.Value)+m.Header("n"))
 			return nil
 		}, host.Middleware(givesUp(time.Second)))
 	}, func(b *hosttest.Broker, s *hosttest.Service) {
@@ -53,17 +53,17 @@ func TestMiddlewareThatGivesUp(t *testing.T) {
 			b.Deliver("orders", hosttest.Text(fmt.Sprint("message ", i)).With("n", fmt.Sprint("!", i)))
 		}
 		s.Wait()
-		if got, want := strings.Join(told, ", "), "message 0!0 message 0!0, message 1!1 message 1!1, message 2!2 message 2!2"; got != want {
+		if got, want := strings.Join(results, ", "), "message 0!0 message 0!0, message 1!1 message 1!1, message 2!2 message 2!2"; got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 		if got := fmt.Sprint(b.Verdicts("orders")); got != "[1 reject 2 reject 3 reject]" {
-			t.Errorf("got %s, want what the middleware said", got)
+			t.Errorf("got %s, want the middleware's outcome, a reject", got)
 		}
 	})
 }
 
-// Middleware cannot run the handler when it has returned, nor twice at a time.
-func TestMiddlewareOutOfTurn(t *testing.T) {
+// Calling next fails after the middleware has returned, or while another call of next is running.
+func TestLateOrConcurrentCallOfNextFails(t *testing.T) {
 	late, busy := make(chan error, 9), make(chan error, 9)
 	begun := make(chan struct{}, 9)
 	var runs int
@@ -107,8 +107,7 @@ func TestMiddlewareOutOfTurn(t *testing.T) {
 	})
 }
 
-// What a handler has left running cannot hold anything back with a message that is
-// somebody else's by now.
+// PublishWith fails for a message whose handler has already returned.
 func TestPublishWithTooLate(t *testing.T) {
 	type message = host.Message[[]byte]
 	for name, register := range map[string]func(s *host.Subscription, f func(m *message), rules ...host.Rule){
@@ -146,37 +145,37 @@ func TestPublishWithTooLate(t *testing.T) {
 	}
 }
 
-// Middleware for publishing that has returned does not publish any more: the
-// message is its caller's again. What it has left under way ends.
+// Once publish middleware has returned, the caller may reuse its payload. A call of next that is still
+// in flight, or that starts later, fails.
 func TestPublishMiddlewareThatGivesUp(t *testing.T) {
-	for name, pass := range map[string]func(next host.PublishNext, ctx context.Context, o *host.Outgoing, told chan<- error) error{
-		"under way": func(next host.PublishNext, ctx context.Context, o *host.Outgoing, told chan<- error) error {
+	for name, pass := range map[string]func(next host.PublishNext, ctx context.Context, o *host.Outgoing, results chan<- error) error{
+		"in flight": func(next host.PublishNext, ctx context.Context, o *host.Outgoing, results chan<- error) error {
 			go func() {
 				_, err := next(context.WithoutCancel(ctx), o)
-				told <- err
+				results <- err
 			}()
 			time.Sleep(time.Second)
 			return errors.New("given up")
 		},
-		"not begun": func(next host.PublishNext, ctx context.Context, o *host.Outgoing, told chan<- error) error {
+		"starts later": func(next host.PublishNext, ctx context.Context, o *host.Outgoing, results chan<- error) error {
 			go func() {
 				time.Sleep(time.Minute)
 				_, err := next(ctx, o)
-				told <- err
+				results <- err
 			}()
 			return errors.New("given up")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				told := make(chan error, 1)
+				results := make(chan error, 1)
 				b := hosttest.NewBroker()
 				h := host.New(windowtest.Automatic(b), hosttest.Logger(t))
 				in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 				host.Handle(in.Subscription("orders"), rig.Acks)
 				p := host.To[[]byte](h, in.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {
 					return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
-						return host.Receipt{}, pass(next, ctx, o, told)
+						return host.Receipt{}, pass(next, ctx, o, results)
 					}
 				}))
 				q := host.To[string](h, in.To("next"))
@@ -186,9 +185,9 @@ func TestPublishMiddlewareThatGivesUp(t *testing.T) {
 				if _, err := p.Publish(t.Context(), payload); err == nil {
 					t.Error("no error")
 				}
-				copy(payload, "PAYLOAD") // it is the caller's again
-				if err := <-told; err == nil {
-					t.Error("it was published after all")
+				copy(payload, "PAYLOAD") // the caller may reuse its buffer
+				if err := <-results; err == nil {
+					t.Error("next succeeded after the middleware had returned")
 				}
 				if _, err := q.Publish(t.Context(), "x"); err != nil {
 					t.Error(err)

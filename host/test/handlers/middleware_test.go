@@ -19,13 +19,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// named is middleware that tells when it is entered and left.
-func named(told *rig.HookLog, name string) func(host.Next) host.Next {
+// logCalls returns middleware that logs its entry and exit, and adds its name to the context.
+func logCalls(calls *rig.HookLog, name string) func(host.Next) host.Next {
 	return func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
-			told.Add("%s in", name)
+			calls.Add("%s in", name)
 			err := next(context.WithValue(ctx, ctxKey(name), name), m)
-			told.Add("%s out %v", name, err)
+			calls.Add("%s out %v", name, err)
 			return err
 		}
 	}
@@ -33,26 +33,26 @@ func named(told *rig.HookLog, name string) func(host.Next) host.Next {
 
 type ctxKey string
 
-// The first is outermost, all of them see the message without its type, and what
-// they put into the context reaches the handler.
+// The first middleware is the outermost. Middleware sees the raw message, and the context values that it
+// adds reach the handler.
 func TestMiddleware(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
-	var told rig.HookLog
+	var calls rig.HookLog
 	look := func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) error {
 			if _, limited := ctx.Deadline(); !limited {
 				t.Error("middleware runs outside of the rule Timeout")
 			}
-			told.Add("%s %s %s/%s %s attempt %d last %v snoozes %d published %v", m.Name(), m.Header("X-A"), m.Endpoint(), m.Subscription(),
+			calls.Add("%s %s %s/%s %s attempt %d last %v snoozes %d published %v", m.Name(), m.Header("X-A"), m.Endpoint(), m.Subscription(),
 				m.Payload(), m.Attempt(), m.Last(), m.Snoozes(), !m.Published().IsZero())
 			return next(ctx, m)
 		}
 	}
 	host.Handle(rig.Attach(s.Host, "in", in).Subscription("orders"), func(ctx context.Context, m *host.Message[order]) error {
-		told.Add("handler %d %v %v", m.Value.ID, ctx.Value(ctxKey("one")), ctx.Value(ctxKey("two")))
+		calls.Add("handler %d %v %v", m.Value.ID, ctx.Value(ctxKey("one")), ctx.Value(ctxKey("two")))
 		return host.Drop(nil)
-	}, host.MaxAttempts(2), host.Timeout(time.Minute), host.Middleware(named(&told, "one"), look, named(&told, "two")))
+	}, host.MaxAttempts(2), host.Timeout(time.Minute), host.Middleware(logCalls(&calls, "one"), look, logCalls(&calls, "two")))
 	s.Serve(t)
 	in.Take(core.Message{Name: "orders", Payload: []byte(`{"id":7}`), Headers: core.Headers{{Name: "x-a", Value: []byte("1")}}}, nil)
 	put(in, "orders", "", "{") // undecodable: middleware does not run
@@ -61,8 +61,8 @@ func TestMiddleware(t *testing.T) {
 		"one in", `orders 1 in/orders {"id":7} attempt 1 last false snoozes 0 published false`, "two in",
 		"handler 7 one two", "two out drop", "one out drop",
 	}
-	if diff := cmp.Diff(want, told.Lines); diff != "" {
-		t.Errorf("told (-want +got):\n%s", diff)
+	if diff := cmp.Diff(want, calls.Lines); diff != "" {
+		t.Errorf("calls (-want +got):\n%s", diff)
 	}
 }
 
@@ -70,13 +70,13 @@ type order struct {
 	ID int `json:"id"`
 }
 
-// What middleware returns is the outcome, whatever the handler said.
+// The middleware's result is the outcome, whatever the handler returned.
 func TestMiddlewareDecides(t *testing.T) {
-	stranger := make(chan host.Incoming, 1)
+	foreign := make(chan host.Incoming, 1)
 	for name, c := range map[string]struct {
 		wrap func(next host.Next, ctx context.Context, m host.Incoming) error
 		want string
-		log  string // a part of a line; "" = none is asked for
+		log  string // expected in exactly one log line, unless empty
 	}{
 		"nil without the handler acks": {
 			func(host.Next, context.Context, host.Incoming) error { return nil }, "ack x", "",
@@ -86,7 +86,7 @@ func TestMiddlewareDecides(t *testing.T) {
 				return errors.Join(next(ctx, m), host.DeadLetter(errors.New("why")))
 			}, "ack x", "code=L-ERR",
 		},
-		"an embedded message stands for itself": {
+		"a wrapped message is accepted": {
 			func(next host.Next, ctx context.Context, m host.Incoming) error {
 				return next(ctx, struct{ host.Incoming }{m})
 			}, "ack x", "",
@@ -97,29 +97,29 @@ func TestMiddlewareDecides(t *testing.T) {
 		},
 		"a message of another subscription": {
 			func(next host.Next, ctx context.Context, _ host.Incoming) error {
-				return next(ctx, <-stranger)
+				return next(ctx, <-foreign)
 			}, "ack x", "middleware called next with a different message",
 		},
-		"twice is twice": {
+		"next is called twice": {
 			func(next host.Next, ctx context.Context, m host.Incoming) error {
 				return errors.Join(next(ctx, m), next(ctx, m))
 			}, "ack x", "",
 		},
-		"a context of its own": {
+		"an unrelated context": {
 			func(next host.Next, _ context.Context, m host.Incoming) error { return next(context.Background(), m) }, "ack x", "",
 		},
-		"a panic is the handler's": {
+		"a panic counts as a handler panic": {
 			func(host.Next, context.Context, host.Incoming) error { panic("ouch") }, "ack x", "panic=ouch",
 		},
-		"Goexit is the handler's": {
+		"Goexit counts as a handler panic": {
 			func(host.Next, context.Context, host.Incoming) error { runtime.Goexit(); return nil }, "ack x", "runtime.Goexit",
 		},
-		"a panic that was recovered is one": {
+		"a returned PanicError counts as a panic": {
 			func(host.Next, context.Context, host.Incoming) error {
 				return errors.Join(errors.New("more"), &host.PanicError{Value: "ouch", Stack: "here"})
 			}, "ack x", "panic=ouch stack=here",
 		},
-		"an outcome around a panic holds": {
+		"an outcome that wraps a PanicError applies": {
 			func(host.Next, context.Context, host.Incoming) error {
 				return host.Drop(&host.PanicError{Value: "ouch"})
 			}, "reject x", "code=L-ERR",
@@ -134,10 +134,10 @@ func TestMiddlewareDecides(t *testing.T) {
 					return func(ctx context.Context, m host.Incoming) error { return c.wrap(next, ctx, m) }
 				}))
 			select {
-			case <-stranger:
+			case <-foreign:
 			default:
 			}
-			stranger <- &host.Message[[]byte]{}
+			foreign <- &host.Message[[]byte]{}
 			s.Serve(t)
 			in.Put("orders", "x")
 			waittest.Until(t, "it is settled", func() bool { return len(in.Verdicts("orders")) == 1 })
@@ -151,25 +151,25 @@ func TestMiddlewareDecides(t *testing.T) {
 	}
 }
 
-// With Forward and no handler there is middleware all the same.
+// Middleware also runs on a subscription that only forwards.
 func TestMiddlewareWithoutHandler(t *testing.T) {
 	in := rig.NewQueues()
 	s := rig.NewService()
-	var told rig.HookLog
-	host.Handle[[]byte](rig.Attach(s.Host, "in", in).Subscription("orders"), nil, host.Forward(rig.Dest("", "out")), host.Middleware(named(&told, "one")))
+	var calls rig.HookLog
+	host.Handle[[]byte](rig.Attach(s.Host, "in", in).Subscription("orders"), nil, host.Forward(rig.Dest("", "out")), host.Middleware(logCalls(&calls, "one")))
 	s.Serve(t)
 	in.Put("orders", "x")
 	waittest.Until(t, "it is forwarded", func() bool { return len(in.Took("out")) == 1 })
-	if diff := cmp.Diff([]string{"one in", "one out <nil>"}, told.Lines); diff != "" {
-		t.Errorf("told (-want +got):\n%s", diff)
+	if diff := cmp.Diff([]string{"one in", "one out <nil>"}, calls.Lines); diff != "" {
+		t.Errorf("calls (-want +got):\n%s", diff)
 	}
 }
 
-func TestMiddlewareThatIsRefused(t *testing.T) {
+func TestInvalidMiddlewareFailsStartup(t *testing.T) {
 	same := func(next host.Next) host.Next { return next }
 	for name, c := range map[string]struct {
-		rules []host.Rule
-		say   string
+		rules   []host.Rule
+		message string
 	}{
 		"nil":               {[]host.Rule{host.Middleware(same, nil)}, "argument 2 is nil"},
 		"returns nil":       {[]host.Rule{host.Middleware(same, func(host.Next) host.Next { return nil }, same)}, "argument 2 returned nil"},
@@ -180,8 +180,8 @@ func TestMiddlewareThatIsRefused(t *testing.T) {
 			s := rig.NewService()
 			host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, c.rules...)
 			e := rig.StartError(t, s)
-			if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Message, c.say) || len(e.Findings[0].Places) == 0 {
-				t.Errorf("got %v, want one finding with %q", e, c.say)
+			if len(e.Findings) != 1 || !strings.Contains(e.Findings[0].Message, c.message) || len(e.Findings[0].Places) == 0 {
+				t.Errorf("got %v, want one finding with %q", e, c.message)
 			}
 		})
 	}

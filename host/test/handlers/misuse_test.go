@@ -24,8 +24,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// What was not made by its function says so where it is used, and not as a nil
-// pointer somewhere within.
+// Using a zero or nil Host, Endpoint, Subscription or Publisher panics with a clear message,
+// instead of a nil pointer dereference.
 func TestZeroValuesThatPanic(t *testing.T) {
 	h, e, p := new(host.Host), new(host.Endpoint), new(host.Publisher[string])
 	ctx := t.Context()
@@ -57,7 +57,7 @@ func TestZeroValuesThatPanic(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			defer func() {
 				if got := fmt.Sprint(recover()); !strings.HasPrefix(got, "longshore: "+name) {
-					t.Errorf("thrown: %s", got)
+					t.Errorf("got the panic %s", got)
 				}
 			}()
 			f()
@@ -65,7 +65,7 @@ func TestZeroValuesThatPanic(t *testing.T) {
 	}
 }
 
-// Nonsense within options and rules is a finding, or means nothing.
+// A nil or zero value in an option or rule is either ignored or reported as a finding.
 func TestNilsWithinOptionsAndRules(t *testing.T) {
 	var codec *nothing
 	var target *host.Publisher[string]
@@ -96,7 +96,7 @@ func TestNilsWithinOptionsAndRules(t *testing.T) {
 		if !slices.ContainsFunc(se.Findings, func(f host.Finding) bool {
 			return strings.HasPrefix(f.String(), want) && len(f.Places) > 0 && f.Fix != ""
 		}) {
-			t.Errorf("no finding with its place: %s\n%v", want, err)
+			t.Errorf("no finding with a source location and a fix starts with: %s\n%v", want, err)
 		}
 	}
 	if len(se.Findings) != 6 {
@@ -104,15 +104,14 @@ func TestNilsWithinOptionsAndRules(t *testing.T) {
 	}
 }
 
-// nothing is a codec that has fields to say its content types with.
+// nothing is a codec whose ContentTypes method panics on a nil receiver.
 type nothing struct{ types []string }
 
 func (c *nothing) ContentTypes() []string      { return c.types }
 func (c *nothing) Marshal(any) ([]byte, error) { return nil, nil }
 func (c *nothing) Unmarshal([]byte, any) error { return nil }
 
-// A nil signal is none, so that the others hold, or the default.
-func TestRunUntilNoSignal(t *testing.T) {
+func TestRunUntilSignalIgnoresANilSignal(t *testing.T) {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), hosttest.Logger(t))
 	host.Handle(h.Endpoint("in", host.Plugin{Name: "queues"}, nil).Subscription("orders"), rig.Acks)
@@ -122,8 +121,7 @@ func TestRunUntilNoSignal(t *testing.T) {
 	}
 }
 
-// Types that a handler could never be given a message of, all of which would be
-// dropped, are refused.
+// Startup fails for a handler type that no payload can be decoded into, since every message would be dropped.
 func TestTypesThatCannotBeRead(t *testing.T) {
 	h := host.New(hosttest.NewBroker().Replace(), hosttest.Logger(t))
 	in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
@@ -133,7 +131,7 @@ func TestTypesThatCannotBeRead(t *testing.T) {
 	host.HandleReply(in.Subscription("s3"), func(context.Context, *host.Message[error]) (proto.Message, error) { return nil, nil })
 	host.Handle(in.Subscription("s4"), func(context.Context, *host.Message[wrapperspb.StringValue]) error { return nil })
 	host.Handle(in.Subscription("fine"), func(context.Context, *host.Message[any]) error { return nil })
-	host.To[proto.Message](h, in.To("out")) // it can be written
+	host.To[proto.Message](h, in.To("out")) // an interface type is fine for publishing
 	err := h.Run(t.Context())
 	var se *host.StartError
 	if !errors.As(err, &se) || len(se.Findings) != 5 {
@@ -146,15 +144,13 @@ func TestTypesThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// A message that no handler has cannot hold anything back, and is nobody's to pass
-// on.
-func TestMessagesOfNobody(t *testing.T) {
+func TestPublishWithAndNextRejectAMessageThatIsNotBeingHandled(t *testing.T) {
 	type embeds struct{ host.Incoming }
-	nobody := map[string]host.Incoming{
+	foreign := map[string]host.Incoming{
 		"nil": nil, "nil pointer": (*host.Message[[]byte])(nil), "embeds nothing": embeds{}, "zero": new(host.Message[[]byte]),
 		"another type": new(host.Message[int]),
 	}
-	for name, other := range nobody {
+	for name, other := range foreign {
 		t.Run(name, func(t *testing.T) {
 			var errs [2]error
 			onBroker(t, func(h *host.Host, in *host.Endpoint) {
@@ -185,7 +181,7 @@ func TestMessagesOfNobody(t *testing.T) {
 	}
 }
 
-// No context and no function of a tracer stand for no span.
+// A tracer may return a nil context and a nil end function.
 func TestTracerWithoutSpans(t *testing.T) {
 	onBroker(t, func(h *host.Host, in *host.Endpoint) {
 		p := host.To[string](h, in.To("out"))
@@ -205,7 +201,7 @@ func TestTracerWithoutSpans(t *testing.T) {
 	}, host.WithTracer(spanless{}))
 }
 
-// spanless makes no spans.
+// spanless is a tracer that returns only nils.
 type spanless struct{}
 
 func (spanless) StartHandling(context.Context, host.Incoming) (context.Context, func(error)) {
@@ -216,8 +212,8 @@ func (spanless) StartPublishing(context.Context, *host.Outgoing) (context.Contex
 	return nil, nil
 }
 
-// An outcome that was thrown is a panic, whether or not middleware recovers it; a
-// panic that is the cause of an outcome is that outcome.
+// Panicking with an outcome counts as a panic, even if middleware recovers it. Returning an outcome that
+// wraps a PanicError counts as that outcome.
 func TestPanicsAndOutcomes(t *testing.T) {
 	recovers := host.Middleware(func(next host.Next) host.Next {
 		return func(ctx context.Context, m host.Incoming) (err error) {
@@ -229,10 +225,10 @@ func TestPanicsAndOutcomes(t *testing.T) {
 			return next(ctx, m)
 		}
 	})
-	throws := func(context.Context, *host.Message[[]byte]) error { panic(host.Drop(errors.New("x"))) }
+	panics := func(context.Context, *host.Message[[]byte]) error { panic(host.Drop(errors.New("x"))) }
 	onBroker(t, func(_ *host.Host, in *host.Endpoint) {
-		host.Handle(in.Subscription("a"), throws, host.OnPanic(host.AsAck))
-		host.Handle(in.Subscription("b"), throws, host.OnPanic(host.AsAck), recovers)
+		host.Handle(in.Subscription("a"), panics, host.OnPanic(host.AsAck))
+		host.Handle(in.Subscription("b"), panics, host.OnPanic(host.AsAck), recovers)
 		host.Handle(in.Subscription("c"), func(context.Context, *host.Message[[]byte]) error {
 			return host.Drop(&host.PanicError{Value: "x"})
 		}, host.OnPanic(host.AsAck))
@@ -252,8 +248,8 @@ func TestPanicsAndOutcomes(t *testing.T) {
 	})
 }
 
-// All wrong numbers of one rule or option are told, with one fix each.
-func TestAllWrongNumbersAreTold(t *testing.T) {
+// Startup reports every invalid number in a rule or option, not only the first.
+func TestAllInvalidNumbersAreReported(t *testing.T) {
 	h := host.New(hosttest.NewBroker().Replace(), hosttest.Logger(t), host.WithWaitingLimits(0, -1), host.WithRestartBackoff(0, -time.Second))
 	in := h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
 	host.Handle(in.Subscription("orders"), rig.Acks, host.RateLimit(0, 0), host.SnoozeLimit(2, 0),
@@ -269,12 +265,12 @@ func TestAllWrongNumbersAreTold(t *testing.T) {
 		"SnoozeLimit: invalid duration 0s (",
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q does not stand in %v", want, err)
+			t.Errorf("%q is missing from %v", want, err)
 		}
 	}
 }
 
-// What names nothing is said to name nothing.
+// The error for an incomplete destination says whether its name or its endpoint is missing.
 func TestEmptyDestinations(t *testing.T) {
 	h := host.New(hosttest.NewBroker().Replace(), hosttest.Logger(t))
 	h.Endpoint("in", host.Plugin{Name: "queues"}, nil)
@@ -283,7 +279,7 @@ func TestEmptyDestinations(t *testing.T) {
 	err := h.Run(t.Context())
 	for _, want := range []string{"a publisher names no destination", "x names no endpoint"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%q does not stand in %v", want, err)
+			t.Errorf("%q is missing from %v", want, err)
 		}
 	}
 	onBroker(t, func(h *host.Host, in *host.Endpoint) {
@@ -301,8 +297,8 @@ func TestEmptyDestinations(t *testing.T) {
 	})
 }
 
-// A loop by a default tells how to leave the default out.
-func TestLoopsOfDefaultsNameNoDefaults(t *testing.T) {
+// If a default DeadLetterTo makes a subscription publish to itself, the error suggests NoDefaults.
+func TestLoopCausedByADefaultSuggestsNoDefaults(t *testing.T) {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), hosttest.Logger(t), host.WithDefaults(host.DeadLetterTo(core.Destination{Name: "dead"}), host.MaxAttempts(2)))
 	host.Handle(h.Endpoint("in", host.Plugin{Name: "queues"}, nil).Subscription("dead"), rig.Acks)
@@ -311,8 +307,7 @@ func TestLoopsOfDefaultsNameNoDefaults(t *testing.T) {
 	}
 }
 
-// What is never retried is logged as that.
-func TestNeverRetryIsLoggedAsThat(t *testing.T) {
+func TestNeverRetryOutcomeIsLoggedByName(t *testing.T) {
 	s := rig.NewService()
 	q := rig.NewQueues()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {

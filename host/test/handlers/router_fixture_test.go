@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// withJournal runs a test in a bubble, on a rig that can store dead letters.
+// withJournal runs a test in a synctest bubble, with a journal that can store dead letters.
 func withJournal(t *testing.T, test func(r *rig.Local)) {
 	synctest.Test(t, func(t *testing.T) { test(rig.NewLocal(t, rig.AcksOnly(), true)) })
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// A host does not end while one of its subscriptions is paused that had caught up
-// before: what has come to its source since is handled after Resume.
+// A host does not exit while a subscription is paused, even if that subscription had caught up.
+// Messages that arrive during the pause are handled after Resume.
 func TestPausedHostDoesNotEnd(t *testing.T) {
 	for name, before := range map[string]bool{"before Run": true, "after it had caught up": false} {
-		for comes, more := range map[string]bool{"more comes": true, "nothing comes": false} {
+		for comes, more := range map[string]bool{"a message arrives": true, "no message arrives": false} {
 			t.Run(name+", "+comes, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
@@ -66,8 +66,7 @@ func TestPausedHostDoesNotEnd(t *testing.T) {
 	}
 }
 
-// The same holds for one whose circuit breaker is open: it has credit for nothing
-// that comes meanwhile.
+// A host does not exit while a circuit breaker is open, because messages may be waiting at the broker.
 func TestTrippedHostDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -97,8 +96,8 @@ func TestTrippedHostDoesNotEnd(t *testing.T) {
 	})
 }
 
-// One whose source has ended is waited for as long as it has something: what it
-// has read is handled after Resume.
+// The host waits for a paused subscription whose source has ended, and handles its prefetched messages
+// after Resume.
 func TestPausedHostWhoseSourceHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()

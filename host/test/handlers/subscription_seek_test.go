@@ -25,7 +25,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// tally counts by payload.
+// tally records the handled payloads in order, and counts each.
 type tally struct {
 	mu   sync.Mutex
 	runs map[string]int
@@ -42,8 +42,8 @@ func (c *tally) add(m *host.Message[[]byte]) {
 	c.list = append(c.list, string(m.Value))
 }
 
-// now returns a copy of the counts and how many there are in all.
-func (c *tally) now() (map[string]int, int) {
+// counts returns a copy of the counts, and their total.
+func (c *tally) counts() (map[string]int, int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make(map[string]int, len(c.runs))
@@ -59,8 +59,8 @@ func (c *tally) order() []string {
 	return slices.Clone(c.list)
 }
 
-// A seek to the earliest message under load, through a real process: every message
-// is handled once more, whatever the handlers of before say of it.
+// After a seek to the earliest message under load, every message is handled again, even if a handler
+// that started before the seek acks it.
 func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	const n = 1000
 	b := rig.NewProcesses(t)
@@ -72,7 +72,7 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	half := make(chan struct{})
 	host.Handle(orders, func(_ context.Context, m *host.Message[[]byte]) error {
 		handled.add(m)
-		if _, n := handled.now(); n >= 500 { // two workers may pass it at a time
+		if _, n := handled.counts(); n >= 500 { // concurrent workers can skip past exactly 500
 			once.Do(func() { close(half) })
 		}
 		return nil
@@ -84,28 +84,27 @@ func TestSeekUnderLoadThroughARealProcess(t *testing.T) {
 	b.Publish("orders", ms...)
 	s.Serve(t)
 	waittest.Receive(t, half)
-	before, _ := handled.now()
+	before, _ := handled.counts()
 	if err := orders.Seek(b.Ctx, host.Earliest()); err != nil {
 		t.Fatal(err)
 	}
 	b.WaitIdle(t, s.Host)
-	after, _ := handled.now()
+	after, _ := handled.counts()
 	for i := range n {
 		if p := fmt.Sprint(i); after[p] <= before[p] {
-			t.Errorf("message %s was not handled behind the seek", p)
+			t.Errorf("message %s was not handled after the seek", p)
 		}
 	}
 	if a := b.Totals("orders"); a.Acked != n || a.Lost != 0 {
-		t.Errorf("account: %v", a)
+		t.Errorf("broker totals: %v", a)
 	}
 	s.ShutDown(t)
 	if n := len(s.Log.Lines("subscription was moved", "endpoint=mem", "subscription=orders", "the earliest message")); n != 1 {
-		t.Errorf("%d lines tell of it", n)
+		t.Errorf("got %d log lines about the seek, want 1", n)
 	}
 }
 
-// Seek goes where it is told to, by a delivery's own position as well, and while
-// the subscription is paused.
+// Seek accepts every kind of position, including a delivery's, and works while the subscription is paused.
 func TestSeekToEachKindOfPosition(t *testing.T) {
 	for name, tt := range map[string]struct {
 		to   func(third []byte) host.Position
@@ -141,7 +140,7 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 				time.Sleep(time.Hour)
 				s.Wait()
 				orders.Pause()
-				_, before := handled.now()
+				_, before := handled.counts()
 				if err := orders.Seek(t.Context(), tt.to(third)); err != nil {
 					t.Fatal(err)
 				}
@@ -149,14 +148,14 @@ func TestSeekToEachKindOfPosition(t *testing.T) {
 				orders.Resume()
 				s.Wait()
 				if d := cmp.Diff(tt.want, handled.order()[before:]); d != "" {
-					t.Errorf("behind the seek (-want +got):\n%s", d)
+					t.Errorf("handled after the seek (-want +got):\n%s", d)
 				}
 			})
 		})
 	}
 }
 
-// A handler may move its own subscription; its ack takes nothing away.
+// A handler may call Seek on its own subscription. Its ack does not stop its message from being replayed.
 func TestSeekFromAHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -165,7 +164,7 @@ func TestSeekFromAHandler(t *testing.T) {
 		var handled tally
 		host.Handle(orders, func(ctx context.Context, m *host.Message[[]byte]) error {
 			handled.add(m)
-			if _, n := handled.now(); n == 2 {
+			if _, n := handled.counts(); n == 2 {
 				return orders.Seek(ctx, host.Earliest())
 			}
 			return nil
@@ -179,8 +178,7 @@ func TestSeekFromAHandler(t *testing.T) {
 	})
 }
 
-// A batch that gathers holds nothing of before the seek, and a copy that waits
-// leaves when it is due.
+// A seek discards the messages of an incomplete batch. A delayed retry copy is still published when it is due.
 func TestSeekWhileOthersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -221,7 +219,7 @@ func TestSeekWhileOthersWait(t *testing.T) {
 	})
 }
 
-// What cannot be sought is an error that says why and what to do.
+// A failed Seek returns a SeekError that gives the cause and the fix.
 func TestSeekErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
@@ -258,20 +256,20 @@ func TestSeekErrors(t *testing.T) {
 		invalid("long position", host.AtPosition(make([]byte, 1<<20)), "the limit is 524288")
 		invalid("year 1", host.PublishedAfter(time.Time{}), "1970")
 		invalid("year 2300", host.PublishedAfter(time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC)), "2262")
-		invalid("what the transport refuses", host.AtPosition([]byte("x")), "to position x: ")
+		invalid("a position that the transport refuses", host.AtPosition([]byte("x")), "to position x: ")
 		b.Crash(t, "shop")
 		synctest.Wait()
 		fails("while its plugin is down", host.Latest(), t.Context(), host.ErrEndpointDown, "the latest message")
 		time.Sleep(11 * time.Second)
 		synctest.Wait()
 		if err := orders.Seek(t.Context(), host.Latest()); err != nil {
-			t.Errorf("with its second plugin: %v", err)
+			t.Errorf("after the plugin restarted: %v", err)
 		}
 		b.End("orders")
 		synctest.Wait()
-		fails("behind the end", host.Latest(), t.Context(), host.ErrSubscriptionEnded, "start a new host")
+		fails("after the source has ended", host.Latest(), t.Context(), host.ErrSubscriptionEnded, "start a new host")
 		s.ShutDown(t)
-		fails("behind the stop", host.Latest(), t.Context(), host.ErrEndpointDown, "")
+		fails("after shutdown", host.Latest(), t.Context(), host.ErrEndpointDown, "")
 	})
 	synctest.Test(t, func(t *testing.T) {
 		s := rig.NewService()
