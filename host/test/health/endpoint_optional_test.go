@@ -18,9 +18,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// optional is a host with an endpoint main, which works, and an optional one,
-// side. It is restarted every second; two crashes open its breaker.
-func optional(t *testing.T, side *rig.Queues) (s *rig.Service, main *rig.Queues) {
+// startWithOptional starts a host with a working endpoint "main" and an optional endpoint "side".
+// Plugins restart after a second, and two crashes open the breaker.
+func startWithOptional(t *testing.T, side *rig.Queues) (s *rig.Service, main *rig.Queues) {
 	t.Helper()
 	main = rig.NewQueues()
 	s = rig.NewService(host.WithBreaker(2, time.Minute), host.WithRestartBackoff(time.Second, time.Second))
@@ -31,8 +31,8 @@ func optional(t *testing.T, side *rig.Queues) (s *rig.Service, main *rig.Queues)
 	return s, main
 }
 
-// works checks that the rest of the host works, and stops it.
-func works(t *testing.T, s *rig.Service, main *rig.Queues) {
+// expectAckAndStop checks that the host still handles a message from main, and shuts it down.
+func expectAckAndStop(t *testing.T, s *rig.Service, main *rig.Queues) {
 	t.Helper()
 	main.Put("orders", "one")
 	synctest.Wait()
@@ -51,10 +51,10 @@ func TestOptionalEndpointWaitsForItsBrokerWithoutCrashing(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var there atomic.Bool
+			var reachable atomic.Bool
 			q := rig.NewQueues()
 			q.Connected = func(ctx context.Context, _ []byte) error {
-				if there.Load() {
+				if reachable.Load() {
 					return nil
 				}
 				return connect(ctx)
@@ -70,9 +70,9 @@ func TestOptionalEndpointWaitsForItsBrokerWithoutCrashing(t *testing.T) {
 			if n := len(s.Log.Lines("broker is unreachable")); n != 3 || len(s.Log.Lines("crash")) > 0 {
 				t.Errorf("%s: got %d warnings, want one a minute and no crash", name, n)
 			}
-			there.Store(true)
+			reachable.Store(true)
 			time.Sleep(6 * time.Second)
-			works(t, s, q)
+			expectAckAndStop(t, s, q)
 		})
 	}
 }
@@ -116,7 +116,7 @@ func TestOptionalEndpointWhoseBrokerComesLateWaitsForItsQueue(t *testing.T) {
 			}
 			return nil
 		}
-		s, main := optional(t, side)
+		s, main := startWithOptional(t, side)
 		time.Sleep(3 * time.Second)
 		s.Is(t, "without the queue", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 			"side(3,0) up since 2s", "side/extras down since 2s: open subscription extras: no such queue")
@@ -126,16 +126,16 @@ func TestOptionalEndpointWhoseBrokerComesLateWaitsForItsQueue(t *testing.T) {
 		if d := cmp.Diff([]string{"ack one"}, side.Verdicts("extras")); d != "" || !s.Ready() {
 			t.Errorf("ready: %v; verdicts (-want +got):\n%s", s.Ready(), d)
 		}
-		works(t, s, main)
+		expectAckAndStop(t, s, main)
 	})
 }
 
-func TestOptionalEndpointCrashesForGood(t *testing.T) {
+func TestOptionalEndpointCrashesPermanently(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		side := rig.NewQueues()
 		side.NeverRestart = true
-		s, main := optional(t, side)
+		s, main := startWithOptional(t, side)
 		time.Sleep(time.Second)
 		s.Crash("side")
 		synctest.Wait()
@@ -143,9 +143,9 @@ func TestOptionalEndpointCrashesForGood(t *testing.T) {
 		lost := "plugin crashed and restarts are disabled: " + crashed(1)
 		s.Is(t, "after the crash", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 			"side(1,0) lost since 1s: "+lost, "side/extras down since 1s: "+lost)
-		works(t, s, main)
+		expectAckAndStop(t, s, main)
 		if got := s.Health().Endpoints[1]; got.State != host.EndpointLost || got.Reason != lost {
-			t.Errorf("after the stop it is %+v, want what it was lost for", got)
+			t.Errorf("after shutdown got %+v, want it lost for the same reason", got)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func TestOptionalEndpointComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		side := rig.NewQueues()
-		s, main := optional(t, side)
+		s, main := startWithOptional(t, side)
 		for range 2 {
 			time.Sleep(2 * time.Second)
 			s.Crash("side")
@@ -170,13 +170,13 @@ func TestOptionalEndpointComesBack(t *testing.T) {
 		if d := cmp.Diff([]string{"ack kept"}, side.Verdicts("extras")); d != "" {
 			t.Errorf("verdicts (-want +got):\n%s", d)
 		}
-		works(t, s, main)
+		expectAckAndStop(t, s, main)
 	})
 }
 
-// A subscription of an optional endpoint that ends for good stays down until the
-// plugin's next life, and is lost once.
-func TestOptionalSubscriptionEndsForGood(t *testing.T) {
+// After a permanent error, an optional endpoint's subscription stays down until the plugin restarts.
+// The loss is logged once.
+func TestOptionalSubscriptionFailsPermanently(t *testing.T) {
 	for name, c := range map[string]struct {
 		ends, reopens *core.Fault
 		reason        string
@@ -199,7 +199,7 @@ func TestOptionalSubscriptionEndsForGood(t *testing.T) {
 					}
 					return nil
 				}
-				s, main := optional(t, side)
+				s, main := startWithOptional(t, side)
 				time.Sleep(time.Second)
 				refusal.Store(c.reopens)
 				side.Fail("extras", c.ends)
@@ -207,15 +207,15 @@ func TestOptionalSubscriptionEndsForGood(t *testing.T) {
 				s.Is(t, "after the end", began, "host serving since 0s", "main(1,0) up since 0s", "main/orders open since 0s",
 					"side(1,0) up since 0s", "side/extras down since 1s: "+c.reason)
 				if lines := s.Log.Lines("level=ERROR", "subscription of an optional endpoint is lost"); len(lines) != 1 {
-					t.Errorf("%d lines say so, want 1: %v", len(lines), lines)
+					t.Errorf("got %d log lines about the loss, want 1: %v", len(lines), lines)
 				}
 				refusal.Store(nil)
 				s.Crash("side")
 				time.Sleep(2 * time.Second)
 				if !s.Ready() {
-					t.Errorf("not ready with its next plugin: %v", rig.Summary(s.Health(), began))
+					t.Errorf("not ready after the plugin restarted: %v", rig.Summary(s.Health(), began))
 				}
-				works(t, s, main)
+				expectAckAndStop(t, s, main)
 			})
 		})
 	}

@@ -95,7 +95,7 @@ func TestProblemIsLoggedWithoutItsErrorAndShutdownDoesNotEndIt(t *testing.T) {
 	})
 }
 
-func TestOccasionalFailuresAndSnoozesAreNoProblem(t *testing.T) {
+func TestOccasionalFailuresAndSnoozesAreNotAProblem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.NATS(), true)
 		r.Start(func(_ context.Context, m *rig.RawMessage) error {
@@ -278,7 +278,7 @@ func TestOneFailingMessageIsNamedAndNotBlamedOnTheHandler(t *testing.T) {
 	})
 }
 
-func TestRestartsOfAPluginHideNoStoppedDestination(t *testing.T) {
+func TestPluginRestartsDoNotHideAFailingDestination(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := rig.NewOutage(t, false)
 		o.Forward()

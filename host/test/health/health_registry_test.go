@@ -15,9 +15,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// flakyRegistry is a registry's codec that has only the schema of the payload "cached" while it is down.
+// flakyRegistry is a schema registry codec. While it is down, it can decode only the payload "cached".
 type flakyRegistry struct {
-	host.Codec // the host must call Decode and Encode instead
+	host.Codec // nil, because the host must call only Decode and Encode
 	down       rig.Blocker
 }
 

@@ -183,7 +183,7 @@ func TestDeadLetterThatCannotBePublishedIsAStall(t *testing.T) {
 		host.Handle(o.Orders, rig.Retries, host.MaxAttempts(1), host.DeadLetterTo(o.To))
 		o.Serve(t)
 		o.In.Put("orders", "large")
-		go func() { // other dead letters do not hide it
+		go func() { // successful dead letters must not hide the stall
 			for range 200 {
 				o.In.Put("orders", "small")
 				time.Sleep(time.Second)
@@ -286,42 +286,42 @@ func TestJournalCallThatFailsOrHangsIsAStall(t *testing.T) {
 	}
 }
 
-// balkingJournal fails to start replays, or quietly claims no retries.
-type balkingJournal struct {
+// faultyJournal can fail to list replays, or claim no retries without returning an error.
+type faultyJournal struct {
 	durable.Single
 	replays, claims rig.Blocker
 }
 
-func (j *balkingJournal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
+func (j *faultyJournal) RunningReplays(ctx context.Context) ([]dlq.Replay, error) {
 	if j.replays.Load() {
 		return nil, errors.New("table holds has no replica identity")
 	}
 	return j.Single.RunningReplays(ctx)
 }
 
-func (j *balkingJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
+func (j *faultyJournal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localretry.Entry, error) {
 	if j.claims.Load() {
 		return nil, nil
 	}
 	return j.Single.ClaimLocal(ctx, c)
 }
 
-func (j *balkingJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
+func (j *faultyJournal) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	if j.claims.Load() {
 		return nil, nil
 	}
 	return j.Single.Claim(ctx, c)
 }
 
-func newBalkingRig(t *testing.T) (*rig.Local, *balkingJournal) {
-	r, j := rig.NewLocal(t, hosttest.Queue(), false), &balkingJournal{Single: memjournal.New().Open("a", nil).Alone()}
+func newFaultyJournalRig(t *testing.T) (*rig.Local, *faultyJournal) {
+	r, j := rig.NewLocal(t, hosttest.Queue(), false), &faultyJournal{Single: memjournal.New().Open("a", nil).Alone()}
 	r.Wrap = j
 	return r, j
 }
 
 func TestReplayerThatKeepsFailingIsAStallOfAReadyHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, j := newBalkingRig(t)
+		r, j := newFaultyJournalRig(t)
 		r.Start(rig.Acks)
 		j.replays.Store(true)
 		r.ExpectStall(t, "journal //: cannot start or continue replays: table holds has no replica identity", func() {
@@ -338,7 +338,7 @@ func TestDueRetriesThatAreNotClaimedAreAStall(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, j := newBalkingRig(t)
+				r, j := newFaultyJournalRig(t)
 				r.Start(rig.FailsAsNamed, append(rules, host.MaxAttempts(2), rig.Every(time.Second))...)
 				j.claims.Store(true)
 				r.Send("a!1")
@@ -353,7 +353,7 @@ func TestOutboxThatDoesNotMoveIsAStall(t *testing.T) {
 		var hidden rig.Blocker
 		r, db := rig.NewLocal(t, rig.AcksOnly(), false), memjournal.New()
 		r.Wrap = db.Open("a", func(_ context.Context, call memjournal.Call, transact func()) error {
-			if call != memjournal.CallReadOutbox || !hidden.Load() { // otherwise it finds nothing
+			if call != memjournal.CallReadOutbox || !hidden.Load() { // while hidden, reads of the outbox return no rows
 				transact()
 			}
 			return nil

@@ -26,12 +26,12 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// crashed is the reason of an endpoint whose plugin was killed.
+// crashed returns the reason that Health reports for an endpoint whose plugin was killed.
 func crashed(generation int) string {
 	return fmt.Sprintf("plugin lost: plugin process %d (generation %d) terminated by signal: killed", os.Getpid(), generation)
 }
 
-func TestHealthFromStartToStop(t *testing.T) {
+func TestHealthFromStartupToShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		q := rig.NewQueues()
@@ -60,12 +60,12 @@ func TestHealthFromStartToStop(t *testing.T) {
 		s.Is(t, "while it connects again", began,
 			"host serving since 2s", "in(1,1) restarting since 10.5s: "+crashed(1), "in/orders down since 10.5s: "+crashed(1))
 		time.Sleep(9*time.Second + 500*time.Millisecond)
-		s.Is(t, "with its second plugin", began, "ready host serving since 2s", "in(2,1) up since 21.5s", "in/orders open since 21.5s")
+		s.Is(t, "after the plugin restarted", began, "ready host serving since 2s", "in(2,1) up since 21.5s", "in/orders open since 21.5s")
 		q.Put("orders", "one")
 		synctest.Wait()
 		s.Stop()
 		time.Sleep(time.Second)
-		s.Is(t, "during the stop", began, "host stopping since 30.5s", "in(2,1) up since 21.5s", "in/orders stopped since 30.5s")
+		s.Is(t, "during shutdown", began, "host stopping since 30.5s", "in(2,1) up since 21.5s", "in/orders stopped since 30.5s")
 		close(release)
 		if err := s.Result(t); err != nil {
 			t.Error(err)
@@ -78,7 +78,7 @@ func TestHealthFromStartToStop(t *testing.T) {
 	})
 }
 
-func TestHealthOfAStartThatFails(t *testing.T) {
+func TestHealthAfterAFailedStartup(t *testing.T) {
 	s := rig.NewService()
 	q := rig.NewQueues()
 	q.Connected = func(context.Context, []byte) error { return rig.Unavailable("no broker") }
@@ -87,7 +87,7 @@ func TestHealthOfAStartThatFails(t *testing.T) {
 	rig.StartError(t, s)
 	h := s.Health()
 	if h.State != host.StateStopped || h.Ready || !strings.Contains(h.Reason, "no broker") {
-		t.Errorf("got %+v, want a stop for the broker", h)
+		t.Errorf("got %+v, want a stopped host that names the broker's error", h)
 	}
 	refused := rig.NewService()
 	host.Handle(rig.Attach(refused.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.MaxAttempts(0))
@@ -95,12 +95,11 @@ func TestHealthOfAStartThatFails(t *testing.T) {
 	h = refused.Health()
 	if h.State != host.StateStopped || !strings.Contains(h.Reason, "MaxAttempts") ||
 		len(h.Endpoints) != 1 || h.Endpoints[0].State != host.EndpointStopped {
-		t.Errorf("got %+v, want a stop for the rule", h)
+		t.Errorf("got %+v, want a stopped host that names the invalid rule", h)
 	}
 }
 
-// A subscription that ended with an error is down, and the host not ready, until
-// it is open again.
+// After a subscription fails, it is reported as down and the host as not ready until it reopens.
 func TestHealthOfSubscriptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -118,20 +117,19 @@ func TestHealthOfSubscriptions(t *testing.T) {
 		q.Fail("c", &core.Fault{
 			Code: core.FaultUnavailable, Message: "rebalanced", Transient: true, RetryAfter: 5 * time.Second,
 		})
-		s.Is(t, "with ends", began, "host serving since 0s", "in(1,0) up since 0s",
+		s.Is(t, "after the sources end, catch up and fail", began, "host serving since 0s", "in(1,0) up since 0s",
 			"in/a ended since 1s", "in/b caught up since 1s", "in/c down since 1s: rebalanced")
 		time.Sleep(6 * time.Second)
 		s.Is(t, "later", began, "ready host serving since 0s", "in(1,0) up since 0s",
 			"in/a ended since 1s", "in/b caught up since 1s", "in/c open since 6s")
 		q.Put("b", "more")
-		s.Is(t, "with more", began, "ready host serving since 0s", "in(1,0) up since 0s",
+		s.Is(t, "after another message", began, "ready host serving since 0s", "in(1,0) up since 0s",
 			"in/a ended since 1s", "in/b caught up since 7s", "in/c open since 6s")
 		s.ShutDown(t)
 	})
 }
 
-// A pause is a state of the subscription and leaves the host ready; one that was
-// declared before Run begins with it.
+// Health reports a paused subscription, including one paused before Run, and the host stays ready.
 func TestHealthOfPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -157,7 +155,7 @@ func TestHealthOfPauses(t *testing.T) {
 	})
 }
 
-// A circuit breaker that has opened is a state as well, until its probe is fine.
+// Health reports a subscription as tripped from when its circuit opens until a probe succeeds.
 func TestHealthOfACircuitBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
@@ -250,16 +248,16 @@ func TestHealthIsJSON(t *testing.T) {
 	})
 }
 
-// Of a real process: its pid and last words stand in Health, its connection that
-// is lost makes it unready, and Health may be asked at any time meanwhile.
+// Health reports a real plugin's lost connection, exit status and stderr. A goroutine calls Health
+// throughout, to check that this is safe at any time.
 func TestHealthOfARealProcess(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(200*time.Millisecond, 200*time.Millisecond))
 	host.Handle(b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue())).Subscription("orders"), rig.Acks)
 	over, pace := make(chan struct{}), time.NewTicker(time.Millisecond)
 	defer pace.Stop()
-	var asking sync.WaitGroup
-	asking.Go(func() {
+	var poller sync.WaitGroup
+	poller.Go(func() {
 		for {
 			select {
 			case <-over:
@@ -271,7 +269,7 @@ func TestHealthOfARealProcess(t *testing.T) {
 			}
 		}
 	})
-	defer asking.Wait()
+	defer poller.Wait()
 	defer close(over)
 	s.Serve(t)
 	mem := func() host.EndpointHealth { return s.Health().Endpoints[0] }
@@ -291,14 +289,14 @@ func TestHealthOfARealProcess(t *testing.T) {
 
 	c, err := b.Client(b.Ctx, "mem")
 	b.Must(t, err)
-	pause := b.PauseAt("", memory.AtExec) // until all is seen
+	pause := b.PauseAt("", memory.AtExec) // holds up the restart until the checks below are done
 	b.Must(t, c.Panic(b.Ctx, memory.PanicGoroutine))
 	waittest.Until(t, "restarting", func() bool { return mem().State == host.EndpointRestarting })
 	down := mem()
 	if !strings.Contains(down.Reason, "exited with status 2") {
 		t.Errorf("reason %q, want how the process ended", down.Reason)
 	}
-	waittest.Until(t, "its last words", func() bool {
+	waittest.Until(t, "Health has the plugin's panic output", func() bool {
 		return strings.Contains(strings.Join(mem().Stderr, "\n"), "panic: ")
 	})
 	if got := mem().Panic; !strings.HasPrefix(got, "panic: ") {
@@ -312,7 +310,7 @@ func TestHealthOfARealProcess(t *testing.T) {
 	s.ShutDown(t)
 }
 
-// Lists without entries are lists in JSON as well.
+// Empty lists are encoded in JSON as [], not null.
 func TestHealthWithoutEntries(t *testing.T) {
 	h := host.New()
 	text, err := json.Marshal(h.Health())

@@ -18,43 +18,43 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// gauge is a meter that writes down what it is told.
-type gauge struct {
+// recordingMeter is a Meter that records every event.
+type recordingMeter struct {
 	rig.HookLog
-	began time.Time
-	bad   bool // it panics once it has written
+	began  time.Time
+	panics bool // panic after recording each event
 }
 
-func (g *gauge) told(format string, args ...any) {
+func (g *recordingMeter) record(format string, args ...any) {
 	g.Add(format, args...)
-	if g.bad {
+	if g.panics {
 		panic("out of range")
 	}
 }
 
-func (g *gauge) Handled(e host.HandledEvent) {
-	g.told("handled %s/%s attempt %d: %v %v: waited %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Outcome.Kind, e.Err, e.Waited, e.Took)
+func (g *recordingMeter) Handled(e host.HandledEvent) {
+	g.record("handled %s/%s attempt %d: %v %v: waited %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Outcome.Kind, e.Err, e.Waited, e.Took)
 }
 
-func (g *gauge) Settled(e host.SettledEvent) {
+func (g *recordingMeter) Settled(e host.SettledEvent) {
 	if e.OverCap {
-		g.told("settled %s/%s attempt %d: over its cap: %v, lost %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Result, e.Lost, e.Took)
+		g.record("settled %s/%s attempt %d: over its cap: %v, lost %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Result, e.Lost, e.Took)
 		return
 	}
-	g.told("settled %s/%s attempt %d: %v %v: %v, lost %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Outcome.Kind, e.Err, e.Result, e.Lost, e.Took)
+	g.record("settled %s/%s attempt %d: %v %v: %v, lost %v, took %v", e.Endpoint, e.Subscription, e.Attempt, e.Outcome.Kind, e.Err, e.Result, e.Lost, e.Took)
 }
 
-func (g *gauge) Published(e host.PublishedEvent) {
-	g.told("published %v for %s: %s %v, %d bytes, took %v", e.To, e.Purpose, e.Receipt, e.Err, min(e.Bytes, 10), e.Took)
+func (g *recordingMeter) Published(e host.PublishedEvent) {
+	g.record("published %v for %s: %s %v, %d bytes, took %v", e.To, e.Purpose, e.Receipt, e.Err, min(e.Bytes, 10), e.Took)
 }
 
-func (g *gauge) EndpointChanged(e host.EndpointEvent) {
-	g.told("%s(%d) %s since %v %s", e.Endpoint, e.Generation, e.State, e.Since.Sub(g.began), e.Reason)
+func (g *recordingMeter) EndpointChanged(e host.EndpointEvent) {
+	g.record("%s(%d) %s since %v %s", e.Endpoint, e.Generation, e.State, e.Since.Sub(g.began), e.Reason)
 }
 
 func TestMeter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gauge{began: time.Now()}
+		g := &recordingMeter{began: time.Now()}
 		q := rig.NewQueues()
 		s := rig.NewService(host.WithMeter(g), host.WithRestartBackoff(time.Second, time.Second))
 		in := rig.Attach(s.Host, "in", q)
@@ -96,16 +96,16 @@ func TestMeter(t *testing.T) {
 			"settled in/orders attempt 2: retry no stock: dead-lettered, lost false, took 2s",
 		}
 		if d := cmp.Diff(want, g.All()); d != "" {
-			t.Errorf("told (-want +got):\n%s", d)
+			t.Errorf("events (-want +got):\n%s", d)
 		}
 	})
 }
 
-// What never comes to a handler is told as well: a delivery over its cap, a
-// message that cannot be read, and a publish to an endpoint that is down.
-func TestMeterWithoutARun(t *testing.T) {
+// The meter also gets events that involve no handler call: a delivery above its attempt limit,
+// an undecodable message, and a publish to an endpoint that is down.
+func TestMeterReportsEventsWithoutAHandlerCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gauge{began: time.Now()}
+		g := &recordingMeter{began: time.Now()}
 		q, far := rig.Counting(), rig.NewQueues()
 		s := rig.NewService(host.WithMeter(g), host.WithRestartBackoff(time.Hour, time.Hour))
 		in := rig.Attach(s.Host, "in", q)
@@ -137,15 +137,15 @@ func TestMeterWithoutARun(t *testing.T) {
 			"settled in/orders attempt 8: over its cap: dropped, lost false, took 0s",
 		}
 		if d := cmp.Diff(want, got); d != "" {
-			t.Errorf("told (-want +got):\n%s", d)
+			t.Errorf("events (-want +got):\n%s", d)
 		}
 	})
 }
 
-// A meter that panics is told of once a minute, and stops nothing.
+// A meter's panics are logged at most once a minute, and messages are still handled.
 func TestMeterThatPanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &gauge{began: time.Now(), bad: true}
+		g := &recordingMeter{began: time.Now(), panics: true}
 		q := rig.NewQueues()
 		s := rig.NewService(host.WithMeter(g))
 		in := rig.Attach(s.Host, "in", q)
@@ -159,7 +159,7 @@ func TestMeterThatPanics(t *testing.T) {
 		if d := cmp.Diff([]string{"ack 0", "ack 1", "ack 2"}, q.Verdicts("orders")); d != "" {
 			t.Errorf("verdicts (-want +got):\n%s", d)
 		}
-		if lines := s.Log.Lines("level=ERROR", "meter panicked", `panic="out of range"`, "stack="); len(lines) != 2 || !strings.Contains(lines[1], "count=7") { // at 0 and 80 s
+		if lines := s.Log.Lines("level=ERROR", "meter panicked", `panic="out of range"`, "stack="); len(lines) != 2 || !strings.Contains(lines[1], "count=7") { // logged at 0s and 80s
 			t.Errorf("%d lines: %v", len(lines), lines)
 		}
 	})

@@ -15,8 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// spans is a tracer whose spans have a name, carried from message to message by
-// a header.
+// spans is a tracer that records its spans. The header "trace" passes each span's name on to the next.
 type spans struct{ rig.HookLog }
 
 type spanKey struct{}
@@ -35,16 +34,16 @@ func (s *spans) StartPublishing(ctx context.Context, o *host.Outgoing) (context.
 	return context.WithValue(ctx, spanKey{}, name), func(err error) { s.Add("published %s: %v", name, err) }
 }
 
-// A trace goes from a publisher through a handler to what that publishes, with
-// middleware of the user's inside its spans.
+// A trace continues from a publisher to the handler, and on to the handler's own publishes.
+// Middleware runs inside the spans.
 func TestTracer(t *testing.T) {
-	var told spans
+	var tracer spans
 	inside := func(ctx context.Context, what string) {
 		name, _ := ctx.Value(spanKey{}).(string)
-		told.Add("inside %s %s", what, name)
+		tracer.Add("inside %s %s", what, name)
 	}
 	q := rig.NewQueues()
-	s := rig.NewService(host.WithTracer(&told), host.WithPublishMiddleware(func(next host.PublishNext) host.PublishNext {
+	s := rig.NewService(host.WithTracer(&tracer), host.WithPublishMiddleware(func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) {
 			inside(ctx, "publishing")
 			return next(ctx, o)
@@ -91,16 +90,15 @@ func TestTracer(t *testing.T) {
 		"published >orders: <nil>",
 		"published >orders: <nil>",
 	}
-	waittest.Until(t, "all is told", func() bool { return len(told.All()) >= len(want) })
+	waittest.Until(t, "all spans have ended", func() bool { return len(tracer.All()) >= len(want) })
 	s.ShutDown(t)
 	slices.Sort(want)
-	if d := cmp.Diff(want, told.All()); d != "" {
-		t.Errorf("told (-want +got):\n%s", d)
+	if d := cmp.Diff(want, tracer.All()); d != "" {
+		t.Errorf("spans (-want +got):\n%s", d)
 	}
 }
 
-// A tracer that panics is a handler that does.
-func TestTracerThatPanics(t *testing.T) {
+func TestTracerPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "one")
 	q.End("orders")
