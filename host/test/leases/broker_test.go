@@ -18,7 +18,7 @@ const lease = leasetest.Lease
 var (
 	refunding = leasetest.Refunding()
 	limited   = leasetest.Limited(5)
-	// unordered is the refunding source of a subscription without KeepOrder.
+	// unordered is a source that refunds deliveries but does not order keys, as without KeepOrder.
 	unordered = func() core.Capabilities {
 		c := refunding
 		c.OrdersKeys = false
@@ -58,7 +58,7 @@ const (
 
 var errCutOff = errors.New("connection timed out")
 
-// link is one replica's way to the broker. It outlasts restarts.
+// link is one replica's connection to the broker. Its faults persist across restarts of the replica.
 type link struct {
 	mu    sync.Mutex
 	until map[leasetest.Fault]time.Time

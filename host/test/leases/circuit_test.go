@@ -16,7 +16,7 @@ var errDown = errors.New("the dependency is down")
 
 var serviceBackoff = host.Backoff(host.Exponential(time.Second, 5*time.Minute).Jitter(0.15))
 
-func TestOpenCircuitGivesUpNoMessageWhileOthersHaveNotBeenProbes(t *testing.T) {
+func TestOpenCircuitRotatesProbesSoThatNoMessageExhaustsItsAttempts(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		attempts int

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
-// frozenHost speaks the protocol by hand, because a real host cannot be frozen apart from its plugin.
+// frozenHost sends protocol frames directly, because a real host cannot be frozen without its in-process plugin.
 type frozenHost struct {
 	beat  func(d time.Duration) // sends heartbeats for d
 	grant func(messages uint64)
@@ -37,7 +37,7 @@ func (w *world) startFrozenHost() frozenHost {
 	check(g.Link().Connect(ctx, &transportpb.ConnectRequest{}))
 	stream, err := g.Link().Subscribe(ctx)
 	check(nil, err)
-	go func() { // it only drains the stream, as does the next
+	go func() { // this goroutine and the next only drain the streams
 		var err error
 		for err == nil {
 			_, err = supervision.Recv()
@@ -92,11 +92,11 @@ func TestPluginKeepsLeasesOnlyWhileItsHostSendsHeartbeats(t *testing.T) {
 	})
 }
 
-func TestPluginRefundsWhatItsHostHasNoRoomFor(t *testing.T) {
+func TestPluginRefundsMessagesThatExceedTheHostsCredit(t *testing.T) {
 	simulate(t, refunding, func(w *world) {
 		w.startFrozenHost().beat(lease / 4)
 		if n := w.count(func(m *message) bool { return isLeased(m) || m.Deliveries > 0 }); n != 1 {
-			t.Errorf("%d messages are leased or have used an attempt, want only that of the host", n)
+			t.Errorf("%d messages are leased or have used an attempt, want only the one that the host has", n)
 		}
 	})
 }

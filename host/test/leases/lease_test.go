@@ -72,7 +72,7 @@ func TestAckWhoseReplyIsLostRepeatsNoLaterMessage(t *testing.T) {
 				return takes(5*time.Second)(ctx, r, m)
 			}
 			r.inject(delayed, lease)
-			r.inject(leasetest.LosesReplies, 1500*time.Millisecond) // it ends before the ack's second try
+			r.inject(leasetest.LosesReplies, 1500*time.Millisecond) // this fault ends before the ack is retried
 			return nil
 		}
 		w.publish("k", 2)
@@ -125,7 +125,7 @@ func TestRestartsCostUnstartedAndSnoozedMessagesNoAttempt(t *testing.T) {
 	})
 }
 
-// restartFiveTimes has a busy key meet as many restarts as the source allows deliveries.
+// restartFiveTimes restarts a replica with a backlog on one key five times, which is the source's delivery limit.
 func (w *world) restartFiveTimes() {
 	w.workers, w.work = 16, takes(3*time.Second)
 	w.publish("k", 14)
@@ -160,7 +160,7 @@ func (w *world) useUpDeliveries() {
 	w.queue.Each(func(m *message) { m.Deliveries = 3 })
 }
 
-func TestShutdownStoresMessagesThatWereOnTheirWayFromThePlugin(t *testing.T) {
+func TestShutdownStoresMessagesInTransitFromThePlugin(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		w.journal = memjournal.New()
 		w.order[0] = host.ByKeyFunc(func(core.Message) string {
@@ -290,7 +290,7 @@ func TestSlowReplicaReturnsItsUnstartedMessagesAndFetchesNoMoreThanItCanStart(t 
 	})
 }
 
-func TestPausedReplicaKeepsMessagesThatAReturnWouldCostADelivery(t *testing.T) {
+func TestPausedReplicaKeepsMessagesIfReturningThemCostsADelivery(t *testing.T) {
 	simulate(t, limited, func(w *world) {
 		r := w.prefetchMany(2 * time.Second)
 		r.sub.Pause()

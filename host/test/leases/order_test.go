@@ -14,7 +14,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// eachOrder runs test for each order that only the host keeps, with a backlog of 16 keys.
+// eachOrder runs test for each kind of ordering that the host enforces without the broker's help.
+// The backlog has 16 keys.
 func eachOrder(t *testing.T, test func(*world)) {
 	byTenant := host.ByKeyFunc(func(m core.Message) string { return m.Headers.Value("tenant") })
 	for _, c := range []struct {
@@ -51,7 +52,7 @@ func (w *world) interruptBacklog(interrupt func(r *replica, call int32)) {
 	}
 }
 
-// pauseInBacklog returns a replica that pauses at once, with many prefetched messages.
+// pauseInBacklog returns a replica that pauses itself at its 300th call, with many prefetched messages.
 func (w *world) pauseInBacklog() *replica {
 	w.interruptBacklog(func(r *replica, call int32) {
 		if call == 300 {

@@ -28,7 +28,7 @@ type world struct {
 	t        *testing.T
 	broker   *memory.Broker
 	queue    *leasetest.Queue
-	versions map[string]int       // the newest of each key
+	versions map[string]int       // the newest version of each key
 	journal  *memjournal.Database // nil for none
 	log      servicetest.Log
 
@@ -178,7 +178,7 @@ func (w *world) allRuns() []run {
 	return slices.Clone(w.runs)
 }
 
-// versionsRun returns the runs of a key.
+// versionsRun returns the versions of a key that were handled successfully, in order.
 func (w *world) versionsRun(key string) (versions []int) {
 	for _, r := range w.allRuns() {
 		if r.key == key {
@@ -195,8 +195,8 @@ func (w *world) wantRuns(key, want string) {
 	}
 }
 
-// wantKeyOrder checks that each key has skipped no version, even after a repeat, and has ended on its
-// last.
+// wantKeyOrder checks that no key skipped a version, even after a redelivery, and that each key's
+// final run was its newest version.
 func (w *world) wantKeyOrder() {
 	w.t.Helper()
 	for key, last := range w.versions {
