@@ -20,16 +20,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The handler keeps running, its verdict is stale, and the redelivered message is not
-// also copied.
+// A plugin crash does not cancel a running handler. If the handler then asks for a retry, the host publishes
+// a copy only if the broker will not redeliver the message.
 func TestPluginDiesWhileAHandlerRuns(t *testing.T) {
 	for name, c := range map[string]struct {
 		unsettled core.Unsettled
 		copies    int
 		left      []string
 	}{
-		"and its deliveries return": {core.UnsettledOnDisconnect, 0, nil},
-		"and they do not":           {core.UnsettledLost, 1, nil},
+		"the broker redelivers":         {core.UnsettledOnDisconnect, 0, nil},
+		"the broker does not redeliver": {core.UnsettledLost, 1, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -118,16 +118,16 @@ func TestOptionalEndpointOnlyTurnsReadinessOff(t *testing.T) {
 		other.Put("orders", "one")
 		synctest.Wait()
 		if diff := cmp.Diff([]string{"ack one"}, other.Verdicts("orders")); diff != "" {
-			t.Errorf("the other endpoint works on (-want +got):\n%s", diff)
+			t.Errorf("verdicts on the other endpoint (-want +got):\n%s", diff)
 		}
-		time.Sleep(2 * time.Minute) // one try a minute
+		time.Sleep(2 * time.Minute) // an open breaker allows one restart a minute
 		if !s.Ready() {
 			t.Error("not ready again")
 		}
 		q.Put("orders", "two")
 		synctest.Wait()
 		if diff := cmp.Diff([]string{"ack two"}, q.Verdicts("orders")); diff != "" {
-			t.Errorf("it reads again (-want +got):\n%s", diff)
+			t.Errorf("verdicts after the restart (-want +got):\n%s", diff)
 		}
 		s.ShutDown(t)
 	})
@@ -167,8 +167,8 @@ func TestSubscriptionThatEndsWithAFault(t *testing.T) {
 		fault   *core.Fault
 		reopens bool
 	}{
-		"for good":    {&core.Fault{Code: core.FaultClosed, Message: "the next stage is gone"}, false},
-		"for a while": {&core.Fault{Code: core.FaultUnavailable, Message: "rebalanced", Transient: true}, true},
+		"permanent": {&core.Fault{Code: core.FaultClosed, Message: "the next stage is gone"}, false},
+		"transient": {&core.Fault{Code: core.FaultUnavailable, Message: "rebalanced", Transient: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -226,8 +226,7 @@ func TestResumeBytesReachTheNextGeneration(t *testing.T) {
 	})
 }
 
-// TestSourcesThatEndedAreNotReadAgain makes sure that a replay does not run
-// twice because its plugin died after it.
+// A source that has ended is not read a second time when its plugin restarts.
 func TestSourcesThatEndedAreNotReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
@@ -249,8 +248,7 @@ func TestSourcesThatEndedAreNotReadAgain(t *testing.T) {
 	})
 }
 
-// TestSourcesThatEndedWithWorkLeftAreReadAgain is the other half: what was in
-// work when the plugin died returns, and somebody must be there to read it.
+// If a message was in flight when the plugin crashed, the host reopens the ended source to get its redelivery.
 func TestSourcesThatEndedWithWorkLeftAreReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
@@ -297,8 +295,7 @@ func TestLostConnectionTurnsReadinessOff(t *testing.T) {
 	s.ShutDown(t)
 }
 
-// TestWaitingCopiesOutliveThePlugin makes a copy due while its endpoint is
-// down: it leaves with the next generation.
+// A retry copy that falls due while its endpoint is down is published after the plugin restarts.
 func TestWaitingCopiesOutliveThePlugin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()

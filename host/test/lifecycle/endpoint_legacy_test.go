@@ -41,7 +41,7 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 				var copies atomic.Int64
 				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
 					if copies.Add(1) == 1 {
-						return new(pluginapi.Confirmed()) // and dropped
+						return new(pluginapi.Confirmed()) // confirms the first copy, but drops it
 					}
 					return nil
 				}
@@ -62,7 +62,7 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 	for name, c := range map[string]struct {
 		transport         string
-		described, target bool // whether the description and the destination declare Drops
+		described, target bool // whether Drops is set in the transport's Spec, and in the destination's report
 		want              bool
 	}{
 		"every destination": {transport: "other", described: true, want: true},

@@ -20,10 +20,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// topicBroker is a driver.Session whose subscriptions fail as the test says.
+// topicBroker is a driver.Session with faults that a test can inject.
 type topicBroker struct {
 	faults sync.Map      // by topic or destination
-	ticks  chan struct{} // each makes a message for the topic "ticks"
+	ticks  chan struct{} // each value sent here delivers a message on the topic "ticks"
 	sent   atomic.Int64
 	counts core.CountMode
 	limit  atomic.Uint32 // the delivery limit of the topic "ticks"

@@ -19,13 +19,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// A destination that the start did not know is asked of the plugin, which may take
-// its time: a Request waits no longer than it may.
+// The host asks the plugin about a destination that was not declared at startup.
+// The request's timeout also applies to that lookup.
 func TestRequestTimeoutCoversDestinationLookup(t *testing.T) {
-	synctest.Test(t, testRequestWaitsNoLongerForThePluginsWord)
+	synctest.Test(t, testRequestTimeoutCoversDestinationLookup)
 }
 
-func testRequestWaitsNoLongerForThePluginsWord(t *testing.T) {
+func testRequestTimeoutCoversDestinationLookup(t *testing.T) {
 	q, s := rig.NewQueues(), rig.NewService(host.StayUp())
 	release := make(chan struct{})
 	defer close(release)
@@ -45,7 +45,7 @@ func testRequestWaitsNoLongerForThePluginsWord(t *testing.T) {
 	}
 }
 
-// The names of destinations that messages bring are remembered within bounds.
+// Huge reply-to names must not stay in the host's cache of destinations.
 func TestHugeReplyTo(t *testing.T) {
 	if rig.RaceEnabled() {
 		t.Skip("measures memory")
@@ -67,13 +67,13 @@ func TestHugeReplyTo(t *testing.T) {
 	waittest.Until(t, "all are settled", func() bool { return len(q.Verdicts("orders")) == n })
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	// The queues of the test keep what was read, and each reply under its name.
+	// The fake queues themselves keep each name twice: in the request, and as the name of the reply's queue.
 	if grew := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) >> 20; grew > 2*n*size>>20+25 {
-		t.Errorf("%d MiB more are held than before", grew)
+		t.Errorf("the heap grew by %d MiB", grew)
 	}
 }
 
-// answering are queues that answer requests.
+// answering is a transport that supports requests.
 type answering struct{ *rig.Queues }
 
 func (a answering) Describe() pluginapi.Spec {

@@ -61,7 +61,7 @@ func (s riskSetup) host() *host.Host {
 	return h
 }
 
-// follow returns the setup after doing what fix says.
+// follow returns the setup with the risk's suggested fix applied.
 func (s riskSetup) follow(t *testing.T, risk host.Finding) riskSetup {
 	switch fix, _, _ := strings.Cut(risk.Fix, ", or "); fix {
 	case "use a source that redelivers unacked messages":
@@ -95,9 +95,8 @@ func (s riskSetup) risks(t *testing.T) ([]host.Finding, error) {
 	return slices.DeleteFunc(found, func(f host.Finding) bool { return !f.Risk || f.Subscription != "orders" }), err
 }
 
-// explainedLosses returns, for each loss that explain shows its reader, the options of the
-// risks that may account for it. A source that does not redeliver, whose risk has no option, can
-// lose a message at any stage.
+// explainedLosses maps each way to lose a message that explain shows to the options whose risks could cover it.
+// The empty option is the risk of a source that does not redeliver, which can lose a message at any stage.
 func explainedLosses(s riskSetup, table core.Table) map[string][]string {
 	o, losses := table.Profiles[0].Overview, map[string][]string{}
 	note := func(shown bool, loss string, options ...string) {

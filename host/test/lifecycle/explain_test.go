@@ -26,7 +26,7 @@ func TestExplainConnectsNothing(t *testing.T) {
 	in := rig.Attach(s.Host, "in", q)
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 	host.Handle(in.Subscription("plain"), rig.Acks)
-	for range 2 { // it may be asked again
+	for range 2 { // Explain can be called repeatedly
 		tables, err := s.Explain(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -58,13 +58,12 @@ func TestExplainOfAnEndedContext(t *testing.T) {
 	_, err := s.Explain(ctx)
 	var e *host.StartError
 	if !errors.As(err, &e) || !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want a *StartError that says it was cut short", err)
+		t.Errorf("got %v, want a *StartError that wraps context.Canceled", err)
 	}
 }
 
-// What leaves before the ack and what orders deliveries is explained as well, also
-// while the host runs.
-func TestExplainTellsOfRepliesAndDispatch(t *testing.T) {
+// Explain shows replies, workers and batches, and works while the host is running.
+func TestExplainShowsRepliesAndDispatch(t *testing.T) {
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.HandleReply(in.Subscription("asked"), rig.Twice)

@@ -24,9 +24,8 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A plugin that breaks the protocol on a subscription's stream ends its
-// endpoint, and the error says with what.
-func TestBreachesOfASubscription(t *testing.T) {
+// A protocol violation on a subscription's stream fails the endpoint, with an error that names the violation.
+func TestProtocolViolationsOnASubscription(t *testing.T) {
 	settled := func(first, count uint64) *pb.Settled {
 		return &pb.Settled{Results: []*pb.SettleResult{{First: first, Count: count, Status: pb.SettleStatus_SETTLE_STATUS_FAILED}}}
 	}
@@ -35,9 +34,9 @@ func TestBreachesOfASubscription(t *testing.T) {
 		many[i] = uint64(i + 1)
 	}
 	tests := []struct {
-		name   string
-		breach func(s *hostileStream, credit uint64)
-		want   string
+		name    string
+		violate func(s *hostileStream, credit uint64)
+		want    string
 	}{
 		{"over its credit", func(s *hostileStream, credit uint64) {
 			for id := uint64(1); id <= credit+1 && s.deliver(id); id++ {
@@ -52,7 +51,7 @@ func TestBreachesOfASubscription(t *testing.T) {
 		{"an attempt of 0 of a source that counts", func(s *hostileStream, _ uint64) {
 			s.send(&pb.Deliveries{Items: []*pb.Delivery{{Id: 1, Profile: 1, Attempt: 1}, {Id: 2, Profile: 1}}})
 		}, "sent delivery 2 with attempt 0"},
-		{"a result for nothing", func(s *hostileStream, _ uint64) { s.send(settled(7, 1)) }, "answered verdicts for deliveries 7 to 7 of 0"},
+		{"a result for an unknown delivery", func(s *hostileStream, _ uint64) { s.send(settled(7, 1)) }, "answered verdicts for deliveries 7 to 7 of 0"},
 		{"absurdly many results", func(s *hostileStream, _ uint64) {
 			s.deliver(1)
 			s.send(settled(1, math.MaxUint64))
@@ -76,12 +75,12 @@ func TestBreachesOfASubscription(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			// Nothing is settled before the host has seen the breach.
+			// Handlers block until the host has detected the violation, so that nothing is settled before then.
 			held := make(chan struct{})
 			release := sync.OnceFunc(func() { close(held) })
 			h := &hostile{subscribe: func(s *hostileStream) {
 				s.send(&pb.Started{Profiles: hostileProfile()})
-				tt.breach(s, s.credit())
+				tt.violate(s, s.credit())
 				<-s.Context().Done()
 				release()
 			}}
@@ -103,9 +102,8 @@ func TestBreachesOfASubscription(t *testing.T) {
 	}
 }
 
-// A plugin that breaks the protocol at the start keeps the host from starting,
-// and takes neither its memory nor its time.
-func TestBreachesOfAStart(t *testing.T) {
+// A protocol violation during startup fails it, without hanging the host or exhausting its memory.
+func TestProtocolViolationsAtStartup(t *testing.T) {
 	describes := func(settings, subscription string) *hostile {
 		return &hostile{describe: func() any {
 			return &pb.DescribeResponse{Name: "hostile", SettingsSchema: []byte(settings), SubscriptionSchema: []byte(subscription)}
@@ -129,16 +127,16 @@ func TestBreachesOfAStart(t *testing.T) {
 	silent := starts(nil)
 	silent.connectLimit = 200 * time.Millisecond
 	publishes := func(f func(grpc.ServerStream) error) *hostile { return &hostile{publish: f} }
-	empty := bytes.Repeat([]byte{0x42, 0}, 30<<20) // capability sets of Describe
+	empty := bytes.Repeat([]byte{0x42, 0}, 30<<20) // 60 MiB of empty capability sets, encoded as a DescribeResponse
 	tests := []struct {
 		name string
 		h    *hostile
 		want string
 	}{
-		{"says nothing", silent, "timed out waiting for the plugin"},
+		{"no response", silent, "timed out waiting for the plugin"},
 		{"deliveries before Started", starts(&pb.Deliveries{Items: []*pb.Delivery{{Id: 1}}}), "not Started"},
 		{"Ended before Started", starts(&pb.Ended{}), "not Started"},
-		{"wider than it said", starts(&pb.Started{Profiles: []*pb.Capabilities{
+		{"more capabilities than declared", starts(&pb.Started{Profiles: []*pb.Capabilities{
 			{Ack: pb.AckMode_ACK_MODE_SINGLE, Requeue: pb.RequeueMode_REQUEUE_MODE_DELAYED, Address: "q"},
 		}}), "wider"},
 		{"no protobuf in Describe", &hostile{describe: func() any { return []byte{0xff} }}, "cannot parse"},
@@ -148,12 +146,12 @@ func TestBreachesOfAStart(t *testing.T) {
 			s.send(append([]byte{0x0a, 0x80, 0x80, 0x80, 0x08}, empty[:16<<20]...))
 			<-s.Context().Done()
 		}}, "limit of 2097152"},
-		{"schemas that are none", describes("{", `{"$ref":"file:///etc/passwd"}`), "bug in the transport"},
+		{"invalid schemas", describes("{", `{"$ref":"file:///etc/passwd"}`), "bug in the transport"},
 		{"no registrations", inspects(func(r *pb.InspectResponse) { r.Registrations = nil }), "0 registrations of 1"},
 		{"no profiles", inspects(func(r *pb.InspectResponse) { r.Registrations[0].Profiles = nil }), "reported no capabilities"},
 		{"unknown registrations", inspects(func(r *pb.InspectResponse) { r.Destinations[0].ReturnsTo = []uint32{math.MaxUint32} }), "names registration"},
 		{"no publish stream", publishes(func(grpc.ServerStream) error { return status.Error(codes.Unimplemented, "no such call") }), "no such call"},
-		{"a receipt for nothing", publishes(func(s grpc.ServerStream) error {
+		{"a receipt for an unknown publish", publishes(func(s grpc.ServerStream) error {
 			_ = s.SendMsg(&pb.PublishResponse{Receipts: []*pb.Receipt{{Id: 1}}})
 			<-s.Context().Done()
 			return nil
@@ -161,7 +159,7 @@ func TestBreachesOfAStart(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if tt.h.publish != nil { // nothing else is said before the breach
+			if tt.h.publish != nil { // withhold Started, so that startup cannot finish before the violation
 				tt.h.subscribe = func(s *hostileStream) { <-s.Context().Done() }
 			}
 			s, e := tt.h.attach(t)
@@ -175,11 +173,11 @@ func TestBreachesOfAStart(t *testing.T) {
 	}
 }
 
-// Voids name what they please; what is there is void and nothing else.
+// A Void with an absurd range or an unknown scope affects only the existing deliveries that it matches.
 func TestAbsurdVoids(t *testing.T) {
 	for _, tt := range []struct {
 		void *pb.Void
-		ran  int // of four deliveries
+		ran  int // expected handler calls, out of four deliveries
 	}{
 		{&pb.Void{First: 1, Count: 1 << 63, Returns: true}, 2},
 		{&pb.Void{First: 2, Count: math.MaxUint64 - 1, Returns: true}, 2},
@@ -224,7 +222,7 @@ func TestAbsurdVoids(t *testing.T) {
 	}
 }
 
-// Every publish comes back, whatever the receipts are.
+// Publish always returns, however invalid or late the plugin's receipts are.
 func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 	answer := func(rs func(id uint64) []*pb.Receipt) func(grpc.ServerStream) error {
 		return func(s grpc.ServerStream) error {
@@ -232,7 +230,7 @@ func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 			if s.RecvMsg(r) == nil {
 				_ = s.SendMsg(&pb.PublishResponse{Receipts: rs(r.GetItems()[0].GetId())})
 			}
-			return untilItsEnd(s)
+			return discardUntilEOF(s)
 		}
 	}
 	reached := make(chan struct{}, 1)
@@ -241,36 +239,36 @@ func TestReceiptsThatBreakTheProtocol(t *testing.T) {
 		publish func(grpc.ServerStream) error
 		ok      bool
 		maybe   bool
-		lost    string // what Run's error says, "" = the endpoint stays
+		lost    string // expected in Run's error; empty if the endpoint stays up
 	}{
-		{"for nothing", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id + 5, Status: 1}} }), false, true, "receipt for publish 6"},
+		{"an unknown id", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id + 5, Status: 1}} }), false, true, "receipt for publish 6"},
 		{"twice", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id, Status: 1}, {Id: id, Status: 1}} }), true, false, "receipt for publish 1"},
 		{"an unknown status", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id, Status: 99}} }), false, true, ""},
 		{"no status", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id}} }), false, true, ""},
-		{"refused without a word", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id, Status: 2}} }), false, false, ""},
+		{"refused without a fault", answer(func(id uint64) []*pb.Receipt { return []*pb.Receipt{{Id: id, Status: 2}} }), false, false, ""},
 		{"never", func(s grpc.ServerStream) error {
 			_ = s.RecvMsg(&pb.PublishRequest{})
 			reached <- struct{}{}
-			return untilItsEnd(s)
+			return discardUntilEOF(s)
 		}, false, true, ""},
 		{"nobody reads", func(s grpc.ServerStream) error { <-s.Context().Done(); return nil }, false, true, ""},
 		{"no protobuf", func(s grpc.ServerStream) error {
 			_ = s.RecvMsg(&pb.PublishRequest{})
 			_ = s.SendMsg([]byte{0xff, 0xff, 0xff})
-			return untilItsEnd(s)
+			return discardUntilEOF(s)
 		}, false, true, "truncated"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			h := &hostile{publish: tt.publish}
 			if silent := tt.name == "never" || tt.name == "nobody reads"; silent {
-				h.drainLimit = 100 * time.Millisecond // the stop waits for a receipt
+				h.drainLimit = 100 * time.Millisecond // shutdown would otherwise wait for the missing receipt
 			}
 			s, e := h.attach(t)
 			host.Handle(e.Subscription("q"), rig.Acks)
 			out := host.To[[]byte](s.Host, e.To("out"))
 			s.Serve(t)
 			limit := waittest.Timeout
-			if tt.name == "nobody reads" { // nor says when it is on its way
+			if tt.name == "nobody reads" { // no signal shows that the publish was sent, so let it time out
 				limit = time.Second
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), limit)

@@ -23,22 +23,22 @@ import (
 	pb "github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// hostile is a plugin that breaks the rules of the protocol: without the SDK,
-// reached as one that was started by hand. Functions that are nil keep to them.
+// hostile is a plugin that violates the protocol. It uses gRPC directly instead of the SDK, and the host
+// attaches to it as to a plugin started by hand. Calls whose function is nil behave correctly.
 type hostile struct {
 	describe  func() any
 	inspect   func(*pb.InspectRequest) any
-	subscribe func(*hostileStream) // after Start
+	subscribe func(*hostileStream) // runs after the host's Start frame
 	publish   func(grpc.ServerStream) error
-	addresses []string // where it says that it listens
+	addresses []string // the listen addresses that Connect reports
 
-	connectLimit, drainLimit time.Duration // of the host; 0 = waittest.Timeout
+	connectLimit, drainLimit time.Duration // the host's timeouts; zero selects waittest.Timeout
 }
 
 // hostileStream is one subscription's stream.
 type hostileStream struct{ grpc.ServerStream }
 
-// send sends a part, or bytes as they are.
+// send wraps m in a SubscribeResponse and sends it. A []byte is sent unchanged.
 func (s *hostileStream) send(m any) bool {
 	if _, raw := m.([]byte); !raw {
 		m = part(m)
@@ -76,7 +76,7 @@ func (s *hostileStream) deliver(ids ...uint64) bool {
 	return s.send(d)
 }
 
-// next waits for what the host says; nil is the end.
+// next returns the host's next request, or nil once the stream has ended.
 func (s *hostileStream) next() *pb.SubscribeRequest {
 	r := &pb.SubscribeRequest{}
 	if s.RecvMsg(r) != nil {
@@ -85,7 +85,7 @@ func (s *hostileStream) next() *pb.SubscribeRequest {
 	return r
 }
 
-// credit waits for the first credit.
+// credit waits for the host's first grant of credit, and returns its number of messages.
 func (s *hostileStream) credit() uint64 {
 	for r := s.next(); r != nil; r = s.next() {
 		if c := r.GetCredit(); c != nil {
@@ -95,7 +95,7 @@ func (s *hostileStream) credit() uint64 {
 	return 0
 }
 
-// serve answers verdicts and ends with Stop, as it should.
+// serve follows the protocol: it answers verdicts, and sends Ended after Stop.
 func (s *hostileStream) serve() {
 	for r := s.next(); r != nil; r = s.next() {
 		if r.GetStop() != nil {
@@ -117,7 +117,7 @@ func (s *hostileStream) serve() {
 	}
 }
 
-// rawCodec sends []byte as it is.
+// rawCodec sends a []byte without encoding it.
 type rawCodec struct{ encoding.CodecV2 }
 
 func (c rawCodec) Marshal(v any) (mem.BufferSlice, error) {
@@ -127,7 +127,7 @@ func (c rawCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// unary adds a call.
+// unary adds a unary method to the service.
 func unary[In any](d *grpc.ServiceDesc, name string, f func(*In) any) {
 	d.Methods = append(d.Methods, grpc.MethodDesc{
 		MethodName: name,
@@ -141,7 +141,7 @@ func unary[In any](d *grpc.ServiceDesc, name string, f func(*In) any) {
 	})
 }
 
-// hostileProfile is what its deliveries can do; the second one counts them.
+// hostileProfile returns the plugin's two capability profiles. Only the second counts deliveries.
 func hostileProfile() []*pb.Capabilities {
 	profile := func(counts pb.CountMode) *pb.Capabilities {
 		return &pb.Capabilities{
@@ -152,7 +152,7 @@ func hostileProfile() []*pb.Capabilities {
 	return []*pb.Capabilities{profile(pb.CountMode_COUNT_MODE_UNSPECIFIED), profile(pb.CountMode_COUNT_MODE_NATIVE)}
 }
 
-// inspected is an answer to Inspect that keeps to the protocol.
+// inspected returns a valid response to Inspect.
 func inspected(r *pb.InspectRequest) *pb.InspectResponse {
 	out := &pb.InspectResponse{}
 	for range r.GetRegistrations() {
@@ -171,7 +171,7 @@ func hostilePublishing() *pb.Publishing {
 	}
 }
 
-// service is the plugin's service.
+// service returns the plugin's gRPC service.
 func (h *hostile) service() *grpc.ServiceDesc {
 	d := &grpc.ServiceDesc{ServiceName: "longshore.transport.v1.TransportService", HandlerType: (*any)(nil)}
 	unary(d, "Describe", func(*pb.DescribeRequest) any {
@@ -210,20 +210,20 @@ func (h *hostile) service() *grpc.ServiceDesc {
 		if h.publish != nil {
 			return h.publish(s)
 		}
-		return untilItsEnd(s)
+		return discardUntilEOF(s)
 	})
-	stream("Supervise", untilItsEnd)
+	stream("Supervise", discardUntilEOF)
 	return d
 }
 
-// untilItsEnd takes what the host says and answers nothing.
-func untilItsEnd(s grpc.ServerStream) error {
+// discardUntilEOF reads the host's frames until the stream ends, and never responds.
+func discardUntilEOF(s grpc.ServerStream) error {
 	for s.RecvMsg(&pb.SuperviseRequest{}) == nil {
 	}
 	return nil
 }
 
-// serve lets endpoints of the transport hostile attach to h.
+// serve starts the plugin's server, and points the transport name "hostile" at its socket.
 func (h *hostile) serve(t *testing.T) {
 	t.Helper()
 	dir := tempdir.Short(t)
@@ -232,7 +232,7 @@ func (h *hostile) serve(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const limit = 80 << 20 // the host's own is lower
+	const limit = 80 << 20 // above the host's frame limit
 	g := grpc.NewServer(grpc.MaxSendMsgSize(limit), grpc.ForceServerCodecV2(rawCodec{encoding.GetCodecV2("proto")}))
 	g.RegisterService(h.service(), h)
 	done := make(chan struct{})
@@ -247,8 +247,7 @@ func (h *hostile) serve(t *testing.T) {
 	t.Setenv(handshake.EnvReattach, "hostile="+path)
 }
 
-// attach returns a host with an endpoint on h, which gives it up at its first
-// crash.
+// attach returns a host with an endpoint that uses h. The plugin's first crash fails the endpoint.
 func (h *hostile) attach(t *testing.T) (*rig.Service, *host.Endpoint) {
 	t.Helper()
 	h.serve(t)

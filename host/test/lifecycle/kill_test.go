@@ -24,30 +24,29 @@ import (
 const (
 	killMessages = 1_500
 	kills        = 8
-	window       = 64 // of a source without acks
+	window       = 64 // applies only to the source without acks
 )
 
-// TestKillsUnderLoad kills the plugin with signal 9 again and again while it
-// carries a load of every outcome, and accounts for each message afterwards:
-// what Unsettled says survives a plugin, survives.
+// TestKillsUnderLoad repeatedly sends SIGKILL to the plugin while handlers return every kind of outcome.
+// No message may be lost if the source declares that it redelivers unacked messages.
 func TestKillsUnderLoad(t *testing.T) {
-	dir := rig.RuntimeFolder(t) // of all of them
+	dir := rig.RuntimeFolder(t) // shared by all subtests
 	t.Cleanup(func() { (&rig.Processes{Dir: dir}).NothingLeft(t) })
 	for name, source := range map[string]core.Capabilities{
-		"A settles":              settings.Queue(),
-		"C counts":               settings.CountingQueue(),
-		"D delays":               settings.DelayQueue(),
-		"M resumes a session":    settings.Session(),
-		"U has no acks at all":   settings.Stream(),
-		"A, with no dead letter": settings.Queue(),
-		"A, by workers and keys": settings.Queue(),
-		"C, in batches":          settings.CountingQueue(),
-		"U, in batches by keys":  settings.Stream(),
+		"queue":                       settings.Queue(),
+		"counting queue":              settings.CountingQueue(),
+		"delay queue":                 settings.DelayQueue(),
+		"persistent session":          settings.Session(),
+		"stream without acks":         settings.Stream(),
+		"queue with no dead letter":   settings.Queue(),
+		"queue with workers and keys": settings.Queue(),
+		"counting queue in batches":   settings.CountingQueue(),
+		"stream in batches by keys":   settings.Stream(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l := &killLoad{Processes: rig.OpenProcesses(t, dir), source: source, runs: make(map[string]int), done: make(map[string]string)}
-			l.dead = name != "A, with no dead letter"
+			l.dead = name != "queue with no dead letter"
 			l.keys = strings.Contains(name, "keys")
 			l.batches = strings.Contains(name, "batches")
 			l.run(t)
@@ -61,21 +60,21 @@ type killLoad struct {
 	source core.Capabilities
 	dead   bool
 
-	keys, batches bool // by several workers
+	keys, batches bool // keys also selects four workers
 
 	mu   sync.Mutex
 	runs map[string]int    // handler runs by payload
-	done map[string]string // the last outcome that ends a message, by payload
+	done map[string]string // each message's final outcome, by payload
 }
 
-// handle gives every outcome its share.
+// handle chooses the outcome by the payload's last digit.
 func (l *killLoad) handle(_ context.Context, m *host.Message[[]byte]) error {
 	p := string(m.Value)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.runs[p]++
 	switch kind := p[len(p)-1]; {
-	case kind == '0' && m.Attempt() < 3: // fails until it is spent
+	case kind == '0' && m.Attempt() < 3: // fails on every attempt
 		return errors.New("always")
 	case kind == '0':
 		l.done[p] = "spent"
@@ -93,7 +92,7 @@ func (l *killLoad) handle(_ context.Context, m *host.Message[[]byte]) error {
 	}
 }
 
-// handleAll is handle of batches.
+// handleAll is the batch version of handle.
 func (l *killLoad) handleAll(ctx context.Context, ms []*host.Message[[]byte]) []error {
 	out := make([]error, len(ms))
 	for i, m := range ms {
@@ -119,7 +118,7 @@ func (l *killLoad) run(t *testing.T) {
 		options = append(options, host.Window(window, 0))
 	}
 	orders := in.Subscription("orders", options...)
-	if l.batches { // four workers with two batches each are no more than the window
+	if l.batches { // four workers with two batches each fit in the window
 		host.HandleBatch(orders, window/8, 2*time.Millisecond, l.handleAll, rules...)
 	} else {
 		host.Handle(orders, l.handle, rules...)
@@ -129,7 +128,7 @@ func (l *killLoad) run(t *testing.T) {
 	}
 	s.Serve(t)
 	for n := range kills {
-		// Evenly over the load, so that the last one still hits it.
+		// Spread the kills over the load, so that the last one happens before the load ends.
 		l.Must(t, l.Wait(ctx, "progress", func(v memory.View) bool {
 			a := v.Totals("orders")
 			return a.Settled()+a.Sent >= (n+1)*killMessages/(kills+5)
@@ -143,11 +142,10 @@ func (l *killLoad) run(t *testing.T) {
 	l.account(t, s)
 }
 
-// missing lists the messages that did not come to the end that they should.
-// A source that counts counts crashes as well, so what was delivered too often is
-// a dead letter without another run.
+// missing lists the messages that did not reach their expected outcome. A source that counts deliveries
+// also counts those lost to a crash, so any of its messages may be dead-lettered without a final handler call.
 func (l *killLoad) missing() []string {
-	buried := l.buried()
+	deadLetters := l.deadLetters()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var out []string
@@ -160,29 +158,28 @@ func (l *killLoad) missing() []string {
 		case '3':
 			want = "dropped"
 		}
-		ended := l.done[p] == want || l.source.Counts == core.CountNative && buried[p]
+		ended := l.done[p] == want || l.source.Counts == core.CountNative && deadLetters[p]
 		if !ended {
-			out = append(out, fmt.Sprintf("%s came to %q after %d runs, not to %q", p, l.done[p], l.runs[p], want))
+			out = append(out, fmt.Sprintf("%s ended as %q after %d runs, want %q", p, l.done[p], l.runs[p], want))
 		}
 	}
 	return out
 }
 
-// buried is the set of dead letters.
-func (l *killLoad) buried() map[string]bool {
-	buried := make(map[string]bool)
+// deadLetters returns the set of dead-lettered payloads.
+func (l *killLoad) deadLetters() map[string]bool {
+	deadLetters := make(map[string]bool)
 	for _, m := range l.Published("graves") {
-		buried[string(m.Payload)] = true
+		deadLetters[string(m.Payload)] = true
 	}
-	return buried
+	return deadLetters
 }
 
-// account compares what every message came to with what it should, at the
-// handler and at the broker.
+// account checks each message's outcome, both at the handler and at the broker.
 func (l *killLoad) account(t *testing.T, s *rig.Service) {
 	t.Helper()
 	missing := l.missing()
-	graves, buried := l.Published("graves"), l.buried()
+	graves, deadLetters := l.Published("graves"), l.deadLetters()
 	l.mu.Lock()
 	runs := 0
 	for _, n := range l.runs {
@@ -191,11 +188,10 @@ func (l *killLoad) account(t *testing.T, s *rig.Service) {
 	l.mu.Unlock()
 	a := l.Totals("orders")
 	t.Logf("%d messages, %d kills: %d missing, %d handler runs, %d dead letters of %d messages; broker: %v",
-		killMessages, kills, len(missing), runs, len(graves), len(buried), a)
+		killMessages, kills, len(missing), runs, len(graves), len(deadLetters), a)
 	if l.source.Unsettled == core.UnsettledLost {
-		// A plugin of this transport reads nothing beyond its window of 64, so a
-		// life loses at most that many deliveries on their way, and as many
-		// copies whose receipts were missing.
+		// This transport never reads beyond its window. So each kill loses at most one window of deliveries in
+		// transit, and one window of unconfirmed retry copies.
 		if lost := a.Sent - runs; lost > kills*window {
 			t.Errorf("%d deliveries did not reach a handler, more than %d", lost, kills*window)
 		}
@@ -207,19 +203,19 @@ func (l *killLoad) account(t *testing.T, s *rig.Service) {
 	if len(missing) > 0 {
 		t.Errorf("%d are missing, such as %v", len(missing), missing[:min(3, len(missing))])
 	}
-	if want := killMessages / 10; l.dead && (len(buried) < want || len(buried) > want && l.source.Counts == core.CountNone) {
-		t.Errorf("%d messages have a dead letter, want %d", len(buried), want)
+	if want := killMessages / 10; l.dead && (len(deadLetters) < want || len(deadLetters) > want && l.source.Counts == core.CountNone) {
+		t.Errorf("%d messages have a dead letter, want %d", len(deadLetters), want)
 	}
 	if a.Lost > 0 {
 		t.Errorf("the broker lost %d", a.Lost)
 	}
 	if lines := s.Log.Lines("code=L-LOST"); len(lines) > 0 {
-		t.Errorf("the host says that it lost: %v", lines[:min(3, len(lines))])
+		t.Errorf("the host logged lost messages: %v", lines[:min(3, len(lines))])
 	}
 }
 
-// TestPublishesOverKills publishes without pause while the plugin is killed
-// again and again: all that is confirmed arrived, once.
+// While the plugin is killed repeatedly, every confirmed publish arrives exactly once,
+// and a publish reported as unsent never arrives.
 func TestPublishesOverKills(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
@@ -289,10 +285,9 @@ func TestPublishesOverKills(t *testing.T) {
 	t.Logf("%d confirmed, %d unsent, %d arrived", sure.Load(), unsent.Load(), len(arrived))
 }
 
-// TestHeldBackOverKills kills both plugins again and again while deliveries hold
-// two publishes back: in the end each delivery is acked and each of its two
-// messages arrived, some of them twice.
-func TestHeldBackOverKills(t *testing.T) {
+// Each handler publishes to two endpoints with PublishWith, while both plugins are killed repeatedly.
+// Every delivery is acked in the end, and both of its messages arrive at least once.
+func TestPublishWithSurvivesKills(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(100, time.Minute))
 	in := b.Attach(s.Host, "in", b.Settings.With("orders", settings.Queue()))
@@ -331,7 +326,7 @@ func TestHeldBackOverKills(t *testing.T) {
 		return a.Queued == 0 && a.Outstanding == 0
 	}))
 	if a := b.Totals("orders"); a.Lost != 0 || a.Rejected != 0 {
-		t.Errorf("account: %v", a)
+		t.Errorf("broker totals: %v", a)
 	}
 	for _, queue := range []string{"here", "there"} {
 		came := make(map[string]bool)
@@ -340,7 +335,7 @@ func TestHeldBackOverKills(t *testing.T) {
 		}
 		want.Range(func(text, _ any) bool {
 			if !came[text.(string)] {
-				t.Errorf("%v did not come to %s", text, queue)
+				t.Errorf("%v did not arrive at %s", text, queue)
 			}
 			return true
 		})

@@ -22,23 +22,23 @@ const (
 	moreHeap        = 400 << 10
 )
 
-// held is what a process holds.
-type held struct {
+// usage is the resources that this process holds.
+type usage struct {
 	goroutines, descriptors int
 	heap                    uint64
 }
 
-func holding(t *testing.T) held {
+func measureUsage(t *testing.T) usage {
 	t.Helper()
 	runtime.GC()
-	runtime.GC() // what finalizers and pools let go of
+	runtime.GC() // a second collection frees what finalizers and pools released
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return held{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
+	return usage{runtime.NumGoroutine(), leaktest.Descriptors(t), m.HeapAlloc}
 }
 
-// upAgain waits until the plugin was started again n times and is up: a host
-// that has not seen the last kill yet is ready as well.
+// upAgain waits until the plugin is up after n restarts. Checking Ready is not enough, because the host may
+// not have noticed the last kill yet.
 func upAgain(t *testing.T, s *rig.Service, n uint64) {
 	t.Helper()
 	waittest.Until(t, "the host is up again", func() bool {
@@ -47,15 +47,14 @@ func upAgain(t *testing.T, s *rig.Service, n uint64) {
 	})
 }
 
-// TestRestartsLeakNothing checks that after 50 restarts it
-// holds what it held after 10.
+// The host uses about as many goroutines, descriptors and bytes after 50 plugin restarts as after 10.
 func TestRestartsLeakNothing(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond), host.WithBreaker(1000, time.Hour))
 	in := b.Attach(s.Host, "mem", b.Settings.With("orders", settings.Queue()))
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("graves")))
 	s.Serve(t)
-	var before held
+	var before usage
 	for n := 1; n <= 50; n++ {
 		b.Publish("orders", memory.Text("one"))
 		b.Must(t, b.WaitSettled(t.Context(), "orders", n))
@@ -64,11 +63,11 @@ func TestRestartsLeakNothing(t *testing.T) {
 		b.Must(t, c.Kill())
 		if n == 10 {
 			upAgain(t, s, uint64(n))
-			before = holding(t)
+			before = measureUsage(t)
 		}
 	}
 	upAgain(t, s, 50)
-	var after held
+	var after usage
 	t.Cleanup(func() {
 		if t.Failed() {
 			stacks := make([]byte, 1<<20)
@@ -77,11 +76,11 @@ func TestRestartsLeakNothing(t *testing.T) {
 	})
 	// Goroutines of the last restart may take a moment to end.
 	waittest.Until(t, "goroutines and descriptors are as before", func() bool {
-		after = holding(t)
+		after = measureUsage(t)
 		return after.goroutines <= before.goroutines+moreGoroutines && after.descriptors <= before.descriptors+moreDescriptors
 	})
 	t.Logf("after 10 restarts: %+v; after 50: %+v", before, after)
-	// The log that the test itself keeps grows as well.
+	// Allow for the growth of the test's own log buffer.
 	if kept := uint64(len(s.Log.String())); after.heap > before.heap+moreHeap+2*kept {
 		t.Errorf("the heap grew from %d to %d", before.heap, after.heap)
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// A service's own wiring, with a transport and settings that are not there, runs
-// on what the test gives in their place.
+// WithPlugins replaces an endpoint's plugin and settings, so the real transport need not be installed.
 func TestPluginsAreReplaced(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "1")

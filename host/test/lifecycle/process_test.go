@@ -20,9 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestSettlementsThroughARealProcess runs the outcomes through a plugin
-// process, as in TestHandlersSettle. What is dropped leaves no copy, and
-// what is dead-lettered at once has one attempt and a reason.
+// This is TestHandlersSettle with a real plugin process. A dropped message leaves no dead letter.
+// Each dead letter has its reason, its attempt count, and the original's headers and carry.
 func TestSettlementsThroughARealProcess(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service()
@@ -60,7 +59,7 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 	}
 	a := b.Totals("orders")
 	if a.Acked != 8 || a.Rejected != 1 || a.Lost != 0 {
-		t.Errorf("account: %v", a)
+		t.Errorf("broker totals: %v", a)
 	}
 	reasons := map[string]string{}
 	for _, m := range b.Published("graves") {
@@ -80,15 +79,15 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 	b.NothingLeft(t, c.PID())
 }
 
-// TestPluginKilledDuringTheStart kills, stops or cuts short at each step: the
-// host does not start, says so, and leaves nothing.
-func TestPluginKilledDuringTheStart(t *testing.T) {
+// At every step of startup, a killed plugin, a cancelled context or Abort makes Run return a StartError.
+// No process or file is left behind.
+func TestStartupIsInterruptedAtEachStep(t *testing.T) {
 	for _, at := range []memory.Point{
 		memory.AtExec, memory.AtDescribe, memory.AtConfigure, memory.AtInspect, memory.AtConnect, memory.AtSubscribe,
 	} {
 		for how, do := range map[string]func(s *rig.Service, pid int){
 			"kill -9":   func(_ *rig.Service, pid int) { _ = syscall.Kill(pid, syscall.SIGKILL) },
-			"cut short": func(s *rig.Service, _ int) { s.Stop() },
+			"cancelled": func(s *rig.Service, _ int) { s.Stop() },
 			"aborted":   func(s *rig.Service, _ int) { s.Abort() },
 		} {
 			t.Run(string(at)+" "+how, func(t *testing.T) {
@@ -114,11 +113,11 @@ func TestPluginKilledDuringTheStart(t *testing.T) {
 					t.Errorf("got %v, want one finding about the endpoint", err)
 				}
 				if how != "kill -9" && !errors.Is(err, context.Canceled) {
-					t.Errorf("got %v, want it to say that it was cut short", err)
+					t.Errorf("got %v, want context.Canceled", err)
 				}
 				b.NothingLeft(t, stopped.PID)
 				if a := b.Totals("orders"); a.Queued != 1 {
-					t.Errorf("account: %v", a)
+					t.Errorf("broker totals: %v", a)
 				}
 				pause.Release()
 			})
@@ -126,9 +125,8 @@ func TestPluginKilledDuringTheStart(t *testing.T) {
 	}
 }
 
-// A start that one endpoint refuses ends the plugins of the others in order,
-// though their streams have only just been opened.
-func TestRefusedStartEndsTheOthersInOrder(t *testing.T) {
+// If one endpoint fails startup, the other plugins shut down cleanly, even with newly opened streams.
+func TestFailedStartupShutsDownTheOtherPluginsCleanly(t *testing.T) {
 	for range 4 {
 		b := rig.NewProcesses(t)
 		b.Deny("one", memory.AtConnect, 0, &core.Fault{Code: core.FaultDenied, Message: "refused"})
@@ -144,8 +142,8 @@ func TestRefusedStartEndsTheOthersInOrder(t *testing.T) {
 	}
 }
 
-// TestPluginThatRefuses checks that what a plugin refuses at each step is told
-// with its field, and leaves nothing.
+// At every step of startup, a plugin's refusal becomes a finding that does not show the password.
+// No file is left behind.
 func TestPluginThatRefuses(t *testing.T) {
 	refusal := &core.Fault{Code: core.FaultDenied, Message: "refused", Diagnostics: []core.Diagnostic{
 		{Path: "password", Message: "is wrong", Fix: "set the right one"},
@@ -173,9 +171,8 @@ func TestPluginThatRefuses(t *testing.T) {
 	}
 }
 
-// TestStopOfARealPlugin checks that the plugin ignores the
-// signals that a group gets, and all handlers end with their acks at the broker.
-func TestStopOfARealPlugin(t *testing.T) {
+// A plugin ignores the SIGTERM or SIGINT sent to its process group, so running handlers can still ack.
+func TestPluginIgnoresSignalsDuringShutdown(t *testing.T) {
 	for name, sig := range map[string]syscall.Signal{"SIGTERM": syscall.SIGTERM, "SIGINT": syscall.SIGINT} {
 		t.Run(name, func(t *testing.T) {
 			b := rig.NewProcesses(t)
@@ -207,14 +204,14 @@ func TestStopOfARealPlugin(t *testing.T) {
 			b.Must(t, err)
 			b.Must(t, c.Signal(sig))
 			s.Stop()
-			// Until a subscription's intake has stopped its lane may begin another.
+			// A released worker could start its second message until its subscription has stopped receiving.
 			waittest.Until(t, "all intake has stopped", func() bool { return len(s.Log.Lines("code=L-END")) == n })
 			close(release)
 			if err := s.Result(t); err != nil {
 				t.Error(err)
 			}
 			if a := b.Totals(); a.Acked != n || a.Queued != n || a.Lost != 0 || a.Outstanding != 0 {
-				t.Errorf("account: %v, want %d acked and %d back in their queues", a, n, n)
+				t.Errorf("broker totals: %v, want %d acked and %d back in their queues", a, n, n)
 			}
 			b.NothingLeft(t, c.PID())
 		})
@@ -223,8 +220,8 @@ func TestStopOfARealPlugin(t *testing.T) {
 
 func queueName(i int) string { return "q" + string(rune('a'+i)) }
 
-// TestHungPluginIsReplaced makes the plugin stop answering: heartbeats find it.
-// On a busy machine they may take one that is well for it, and it is replaced.
+// Heartbeats detect a suspended plugin, and the host replaces it. On a busy machine they may also
+// time out on a healthy plugin, so the test tolerates extra restarts.
 func TestHungPluginIsReplaced(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithHeartbeat(100*time.Millisecond, 10), host.WithBreaker(1000, time.Hour),

@@ -57,13 +57,13 @@ func TestRegisteringWithoutItsOwnerPanics(t *testing.T) {
 	}
 }
 
-// pending is a message type of a service that JSON cannot carry.
+// pending is a message type that cannot be encoded as JSON.
 type pending struct {
 	Job struct{ Done chan struct{} }
 }
 
-// A start names the field, where it lies and what to do.
-func TestTypesThatCannotBeCarried(t *testing.T) {
+// The startup error names the field that cannot be encoded, and the fix.
+func TestTypesThatCannotBeEncodedFailStartup(t *testing.T) {
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("jobs"), func(context.Context, *host.Message[pending]) error { return nil })

@@ -110,7 +110,7 @@ func TestMessagesAreSeenAsReceived(t *testing.T) {
 	}
 	var own host.Message[parcel]
 	if own.Name() != "" || own.Header("x") != "" || own.Payload() != nil || own.Attempt() != 0 || own.Last() {
-		t.Error("a message that a test makes by itself is not empty")
+		t.Error("the zero Message is not empty")
 	}
 }
 
@@ -244,9 +244,9 @@ func TestFailFastStopsTheService(t *testing.T) {
 		payload string
 		rules   []host.Rule
 	}{
-		"a panic":             {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
-		"undecodable":         {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
-		"a panic under a cap": {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
+		"a panic":                       {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast)}},
+		"undecodable":                   {`{`, []host.Rule{host.OnUndecodable(host.FailFast)}},
+		"a panic with an attempt limit": {`{"id":7}`, []host.Rule{host.OnPanic(host.FailFast), host.MaxAttempts(1)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
@@ -262,7 +262,7 @@ func TestFailFastStopsTheService(t *testing.T) {
 				t.Fatalf("got %v, want a *HandlerError", err)
 			}
 			if name != "undecodable" && !errors.Is(err, rig.ErrBroken) {
-				t.Errorf("what was thrown is not behind %v", err)
+				t.Errorf("%v does not wrap the panic value", err)
 			}
 			if left := q.Left("orders"); len(left) != 1 {
 				t.Errorf("the queue has %v left, want the delivery unsettled", left)
@@ -307,7 +307,7 @@ func TestTimeoutEndsTheContext(t *testing.T) {
 		if err := s.Result(t); err != nil {
 			t.Fatal(err)
 		}
-		// The outcome counts: this is no stop.
+		// Unlike a cancellation at shutdown, a timeout does not discard the handler's outcome.
 		if diff := cmp.Diff([]string{"reject one"}, q.Verdicts("orders")); diff != "" {
 			t.Errorf("verdicts (-want +got):\n%s", diff)
 		}
@@ -320,9 +320,9 @@ func TestHostEndsWithItsSources(t *testing.T) {
 		opts  []host.Option
 		stays bool
 	}{
-		"that end":                 {(*rig.Queues).End, nil, false},
-		"that catch up":            {(*rig.Queues).Replay, nil, false},
-		"but not if it is to stay": {(*rig.Queues).End, []host.Option{host.StayUp()}, true},
+		"that end":            {(*rig.Queues).End, nil, false},
+		"that catch up":       {(*rig.Queues).Replay, nil, false},
+		"but not with StayUp": {(*rig.Queues).End, []host.Option{host.StayUp()}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -336,7 +336,7 @@ func TestHostEndsWithItsSources(t *testing.T) {
 				var runs atomic.Int32
 				host.Handle(in.Subscription("a"), func(_ context.Context, m *host.Message[[]byte]) error {
 					if runs.Add(1) == 1 {
-						return host.RetryAfter(time.Minute, nil) // the copy is waited for, and handled
+						return host.RetryAfter(time.Minute, nil) // the host must wait for this copy and handle it
 					}
 					return nil
 				})
@@ -368,7 +368,7 @@ func TestHostEndsWithItsSources(t *testing.T) {
 	}
 }
 
-func TestHostWithoutSubscriptionsStays(t *testing.T) {
+func TestHostWithoutSubscriptionsKeepsRunning(t *testing.T) {
 	q := rig.NewQueues()
 	s := rig.NewService()
 	p := host.To[parcel](s.Host, rig.Attach(s.Host, "out", q).To("orders"))
@@ -431,7 +431,7 @@ func testPublishErrors(t *testing.T) {
 	}
 	_, err := p.Publish(t.Context(), []byte("x"), host.WithDelay(time.Second))
 	if err == nil || !strings.Contains(err.Error(), "cannot delay messages; remove WithDelay") {
-		t.Errorf("a delay at a destination that has none: got %v", err)
+		t.Errorf("WithDelay on a destination that cannot delay: got %v", err)
 	}
 	s.Crash("out")
 	synctest.Wait()

@@ -20,8 +20,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// What a stop cuts off is listed whole: handlers, waiting copies, settlements
-// and hooks by subscription, and publishes by endpoint.
+// An AbandonedError lists all unfinished work: handlers, waiting copies, settlements and hooks for each
+// subscription, and publishes for each endpoint.
 func TestAbandonedListIsComplete(t *testing.T) {
 	synctest.Test(t, testAbandonedListIsComplete)
 }
@@ -76,7 +76,7 @@ func testAbandonedListIsComplete(t *testing.T) {
 	}
 	synctest.Wait()
 	waittest.Until(t, "the copy waits", func() bool { return s.Health().Waiting == 1 })
-	waittest.Until(t, "the publishes are under way", func() bool { return s.Health().Endpoints[1].Published.Missing == 4 })
+	waittest.Until(t, "the publishes are in flight", func() bool { return s.Health().Endpoints[1].Published.Missing == 4 })
 	s.Stop()
 	err := s.Result(t)
 	var e *host.AbandonedError
@@ -89,7 +89,7 @@ func testAbandonedListIsComplete(t *testing.T) {
 		{Endpoint: "in", Subscription: "deaf", Handlers: 1, Messages: []string{"deaf at 1"}},
 		{Endpoint: "in", Subscription: "hooked", Hooks: 1},
 		{Endpoint: "in", Subscription: "waiting", Copies: 1},
-		{Endpoint: "out", Publishes: 3, Unresponsive: true}, // its Publish never returns
+		{Endpoint: "out", Publishes: 3, Unresponsive: true}, // the transport's Publish never returns
 	}
 	if d := cmp.Diff(want, e.Subscriptions); d != "" {
 		t.Errorf("listed (-want +got):\n%s", d)
@@ -103,8 +103,7 @@ func testAbandonedListIsComplete(t *testing.T) {
 	}
 }
 
-// A hook that publishes during a stop is not refused.
-func TestHooksPublishDuringAStop(t *testing.T) {
+func TestHooksCanPublishDuringShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Put("orders", "one", "two")
@@ -139,13 +138,12 @@ func TestHooksPublishDuringAStop(t *testing.T) {
 	})
 }
 
-// The advice fits what was cut off.
-func TestAbandonedErrorsAdvise(t *testing.T) {
+func TestAbandonedErrorSuggestsAFixForEachKindOfWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		left host.Abandoned
 		want string
 	}{
-		"deaf":      {host.Abandoned{Handlers: 1}, "; make handlers return when their context is cancelled"},
+		"hung":      {host.Abandoned{Handlers: 1}, "; make handlers return when their context is cancelled"},
 		"cancelled": {host.Abandoned{Cancelled: 1}, "; raise the drain limit"},
 		"both":      {host.Abandoned{Handlers: 1, Hooks: 1}, "; make handlers return when their context is cancelled; raise the drain limit"},
 		"copies":    {host.Abandoned{Copies: 1}, "lost; raise the drain limit above the longest delay of copies that other processes consume, or add a journal (journal.Open and WithJournal, or journal: {path: FILE})"},
@@ -153,7 +151,7 @@ func TestAbandonedErrorsAdvise(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.left.Endpoint = "in"
 			if got := (&host.AbandonedError{Subscriptions: []host.Abandoned{c.left}}).Error(); !strings.HasSuffix(got, c.want) || strings.Count(got, ";") != strings.Count(c.want, ";") {
-				t.Errorf("got %q, want an end of %q", got, c.want)
+				t.Errorf("got %q, want the suffix %q", got, c.want)
 			}
 		})
 	}

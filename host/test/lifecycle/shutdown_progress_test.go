@@ -13,14 +13,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// A stop that waits long says what for, once in ten seconds, and one that does
-// not says nothing.
-func TestStopSaysWhatItWaitsFor(t *testing.T) {
+// A slow shutdown logs every ten seconds what it is waiting for. A quick one logs nothing.
+func TestSlowShutdownLogsWhatItWaitsFor(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		takes time.Duration
 		lines int
-	}{{"at once", 0, 0}, {"for long", 25 * time.Second, 2}} {
+	}{{"at once", 0, 0}, {"slow", 25 * time.Second, 2}} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
@@ -45,15 +44,15 @@ func TestStopSaysWhatItWaitsFor(t *testing.T) {
 				if err := s.Result(t); err != nil {
 					t.Fatal(err)
 				}
-				said := s.Log.Lines("level=INFO", "shutdown is waiting")
-				if len(said) != tt.lines {
-					t.Fatalf("got %q, want %d lines", said, tt.lines)
+				logged := s.Log.Lines("level=INFO", "shutdown is waiting")
+				if len(logged) != tt.lines {
+					t.Fatalf("got %q, want %d lines", logged, tt.lines)
 				}
 				for i, want := range []string{
 					`for="1 in-flight deliveries of orders@in, 1 waiting copies of later@in"`, `for="1 in-flight deliveries of orders@in"`,
 				}[:tt.lines] {
-					if !strings.Contains(said[i], want) {
-						t.Errorf("got %q, want it to say %s", said[i], want)
+					if !strings.Contains(logged[i], want) {
+						t.Errorf("got %q, want it to contain %s", logged[i], want)
 					}
 				}
 			})

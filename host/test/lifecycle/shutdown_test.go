@@ -20,9 +20,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// TestStopWithHandlersInWork runs handlers of 1 s, 4 s and one that never
-// returns and is deaf to its context.
-func TestStopWithHandlersInWork(t *testing.T) {
+// Shutdown waits up to the drain limit for three handlers. They take 1s, 4s and forever,
+// and all ignore their context.
+func TestShutdownWithHandlersInFlight(t *testing.T) {
 	for grace, want := range map[time.Duration]struct{ acked, left []string }{
 		2 * time.Second: {[]string{"ack one"}, []string{"endless", "four"}},
 		5 * time.Second: {[]string{"ack four", "ack one"}, []string{"endless"}},
@@ -51,7 +51,7 @@ func TestStopWithHandlersInWork(t *testing.T) {
 				s.Stop()
 				err := s.Result(t)
 				if took := time.Since(began); took != grace+rig.CloseGrace {
-					t.Errorf("the stop took %v", took)
+					t.Errorf("shutdown took %v", took)
 				}
 				close(release)
 				var e *host.AbandonedError
@@ -66,7 +66,7 @@ func TestStopWithHandlersInWork(t *testing.T) {
 					}
 				}
 				if diff := cmp.Diff(want.left, left); diff != "" {
-					t.Errorf("given up (-want +got):\n%s", diff)
+					t.Errorf("abandoned (-want +got):\n%s", diff)
 				}
 				var acked []string
 				for name := range names {
@@ -81,14 +81,14 @@ func TestStopWithHandlersInWork(t *testing.T) {
 						t.Errorf("%s has %v left, want its message", name, got)
 					}
 				}
-				time.Sleep(10 * time.Second) // the handlers that were left behind end
+				time.Sleep(10 * time.Second) // lets the abandoned handlers return
 			})
 		})
 	}
 }
 
-// TestStopIsNotAFailure checks that what a cancelled handler returns is no outcome.
-func TestStopIsNotAFailure(t *testing.T) {
+// If shutdown cancels a handler, its result is ignored and the message stays with the broker.
+func TestCancellationAtShutdownIsNotAFailure(t *testing.T) {
 	for name, returns := range map[string]func(ctx context.Context) error{
 		"its context's error": func(ctx context.Context) error { return ctx.Err() },
 		"a retry of it":       func(ctx context.Context) error { return host.Retry(ctx.Err()) },
@@ -124,9 +124,9 @@ func TestStopIsNotAFailure(t *testing.T) {
 				} else if a := e.Subscriptions[7]; a.Cancelled != 1 || a.Handlers != 0 || len(a.Messages) != 1 {
 					t.Errorf("listed %+v", a)
 				}
-				// The last tenth of the limit, at most a second.
+				// Handlers are cancelled a tenth of the drain limit before it expires, or a second if that is less.
 				if after := time.Duration(cancelled.Load() - stopped.Load()); after != grace-grace/10 {
-					t.Errorf("handlers were cancelled %v after the stop began", after)
+					t.Errorf("handlers were cancelled %v after shutdown began", after)
 				}
 				if got := q.Took("dead"); len(got) != 0 {
 					t.Errorf("dead letters: %v", got)
@@ -159,7 +159,7 @@ func TestHandlersAreNotCancelledWithoutALimit(t *testing.T) {
 		s.Stop()
 		synctest.Wait()
 		if s.Ready() {
-			t.Error("ready during a stop")
+			t.Error("ready during shutdown")
 		}
 		time.Sleep(25 * time.Hour)
 		if err := <-s.Done; err != nil {
@@ -171,12 +171,12 @@ func TestHandlersAreNotCancelledWithoutALimit(t *testing.T) {
 	})
 }
 
-func TestStopWithWaitingCopies(t *testing.T) {
+func TestShutdownWithWaitingCopies(t *testing.T) {
 	const delay = 10 * time.Minute
 	for name, c := range map[string]struct {
 		opts     []host.Option
 		retains  core.Retention
-		took     time.Duration // of the stop
+		took     time.Duration // the expected duration of shutdown
 		copied   bool
 		journal  bool
 		abandons int
@@ -230,13 +230,13 @@ func TestStopWithWaitingCopies(t *testing.T) {
 					}
 				}
 				if took := s.StopTook(began); took != c.took {
-					t.Errorf("the stop took %v, want %v", took, c.took)
+					t.Errorf("shutdown took %v, want %v", took, c.took)
 				}
 				if lines, early := s.Log.Lines("level=WARN", "code=L-EARLY", "count=1"), c.copied && c.took < delay; (len(lines) == 1) != early {
 					t.Errorf("got %v, want a warning only for an early copy", lines)
 				}
 				if copies := len(q.Took("orders")) - 1; copies > 0 != c.copied {
-					t.Errorf("%d copies left", copies)
+					t.Errorf("%d copies were published", copies)
 				}
 				if rows := j.Rows(); (len(rows) == 1) != c.journal {
 					t.Errorf("the journal holds %v", rows)
@@ -258,10 +258,10 @@ func TestAbortEndsAtOnce(t *testing.T) {
 		s.Launch(t)
 		synctest.Wait()
 		began := time.Now()
-		s.Stop() // waits: there is no limit
+		s.Stop() // without a drain limit, shutdown waits for the handler
 		synctest.Wait()
 		s.Abort()
-		s.Abort() // once more is harmless
+		s.Abort() // a second call is harmless
 		s.Result(t)
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the abort took %v", took)
@@ -296,15 +296,14 @@ func TestPublishersWorkUntilHandlersAreDone(t *testing.T) {
 	})
 }
 
-// TestStopTellsOfDeliveriesWithoutAHandlerRun shuts down with a source that
-// loses what it has delivered: nothing goes without a word.
-func TestStopTellsOfDeliveriesWithoutAHandlerRun(t *testing.T) {
+// Shutdown reports the prefetched messages that it did not handle, unless the source will redeliver them.
+func TestShutdownReportsUnhandledMessagesThatAreLost(t *testing.T) {
 	for name, c := range map[string]struct {
 		unsettled core.Unsettled
 		unhandled int
 	}{
-		"that are lost":   {core.UnsettledLost, 7},
-		"that come again": {core.UnsettledOnDisconnect, 0},
+		"that are lost":        {core.UnsettledLost, 7},
+		"that are redelivered": {core.UnsettledOnDisconnect, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -330,7 +329,7 @@ func TestStopTellsOfDeliveriesWithoutAHandlerRun(t *testing.T) {
 				var e *host.AbandonedError
 				if c.unhandled == 0 {
 					if err != nil {
-						t.Errorf("got %v: one handler had the time, the rest comes again", err)
+						t.Errorf("got %v, want no error because unhandled messages are redelivered", err)
 					}
 					return
 				}

@@ -15,35 +15,35 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// What a source takes back before it could be handled is found at the start,
-// where its holds cannot be prolonged.
-func TestHoldsThatAreTooShort(t *testing.T) {
+// If a source cannot extend its ack deadline, startup checks that a batch's wait or a rate limit will not
+// exceed it.
+func TestStartupChecksWaitsAgainstTheAckDeadline(t *testing.T) {
 	lease := hosttest.Lease()
-	prolonged := lease
-	prolonged.Extend = true
+	extending := lease
+	extending.Extend = true
 	for name, c := range map[string]struct {
 		source core.Capabilities
 		wait   time.Duration
 		window int
 		rules  []host.Rule
-		want   string // "" = nothing
+		want   string // the expected error or warning, if any
 		warns  bool
 	}{
-		"batch":            {lease, 30 * time.Second, 0, nil, "HandleBatch: a partial batch is handled after 30s, but the transport's ack deadline is 30s", false},
-		"short batch":      {lease, 29 * time.Second, 0, nil, "", false},
-		"prolonged batch":  {prolonged, time.Hour, 0, nil, "", false},
-		"batch of a queue": {hosttest.Queue(), time.Hour, 0, nil, "", false},
+		"batch":                 {lease, 30 * time.Second, 0, nil, "HandleBatch: a partial batch is handled after 30s, but the transport's ack deadline is 30s", false},
+		"short batch":           {lease, 29 * time.Second, 0, nil, "", false},
+		"batch with extensions": {extending, time.Hour, 0, nil, "", false},
+		"batch of a queue":      {hosttest.Queue(), time.Hour, 0, nil, "", false},
 		"rate": {lease, 0, 1024, []host.Rule{host.RateLimit(2, 1)},
 			"at 2 per second the last message in a full window of 1024 starts after 8m32s, but the transport's ack deadline is 30s", true},
-		"automatic window": {lease, 0, 0, []host.Rule{host.RateLimit(2, 1)}, "", true},
-		"high rate":        {lease, 0, 1024, []host.Rule{host.RateLimit(1000, 1)}, "", true},
-		"small window":     {lease, 0, 30, []host.Rule{host.RateLimit(2, 1)}, "", true},
-		"prolonged rate":   {prolonged, 0, 1024, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"automatic window":     {lease, 0, 0, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"high rate":            {lease, 0, 1024, []host.Rule{host.RateLimit(1000, 1)}, "", true},
+		"small window":         {lease, 0, 30, []host.Rule{host.RateLimit(2, 1)}, "", true},
+		"rate with extensions": {extending, 0, 1024, []host.Rule{host.RateLimit(2, 1)}, "", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
-			book := &servicetest.Log{}
-			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(book, nil))))
+			log := &servicetest.Log{}
+			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
 			var options []host.SubscriptionOption
 			if c.window > 0 {
 				options = append(options, host.Window(c.window, 0))
@@ -63,7 +63,7 @@ func TestHoldsThatAreTooShort(t *testing.T) {
 			case !refused && err != nil:
 				t.Error(err)
 			}
-			warned := book.Lines("level=WARN", "option=RateLimit")
+			warned := log.Lines("level=WARN", "option=RateLimit")
 			if want := c.warns && c.want != ""; want != (len(warned) == 1) || want && !strings.Contains(warned[0], c.want) {
 				t.Errorf("warned %v, want %q", warned, c.want)
 			}

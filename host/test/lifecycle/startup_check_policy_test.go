@@ -17,31 +17,31 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// warned starts the service and returns its L-CHECK lines, and what Explain has of
-// them: both tell the same, each with its place.
+// warned starts the service and returns the warnings from Explain. It checks that startup logs as many,
+// each with a source location.
 func warned(t *testing.T, s *rig.Service) []string {
 	t.Helper()
 	tables, err := s.Explain(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told []string
+	var explained []string
 	for _, table := range tables {
 		for _, f := range table.Findings {
-			told = append(told, f.Option+" "+f.Message+" FIX "+f.Fix)
+			explained = append(explained, f.Option+" "+f.Message+" FIX "+f.Fix)
 		}
 	}
 	s.Serve(t)
 	lines := s.Log.Lines("code=L-CHECK")
 	for _, l := range lines {
 		if !strings.Contains(l, "place=lifecycle/") {
-			t.Errorf("no place: %s", l)
+			t.Errorf("no source location: %s", l)
 		}
 	}
-	if len(lines) != len(told) {
-		t.Errorf("logged %v, explained %v", lines, told)
+	if len(lines) != len(explained) {
+		t.Errorf("logged %v, explained %v", lines, explained)
 	}
-	return told
+	return explained
 }
 
 func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
@@ -52,7 +52,7 @@ func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 		change func(*rig.Queues)
 		opts   []host.Option
 		rules  []host.Rule
-		want   string // "" = nothing
+		want   string // the expected warning, if any
 	}{
 		"by default":  {want: crash},
 		"short drain": {opts: short, want: crash},
@@ -85,17 +85,17 @@ func TestRetriesInMemoryWarnWhateverTheDrainLimit(t *testing.T) {
 	}
 }
 
-func TestCapsThatDeadLettersUseUp(t *testing.T) {
+func TestWarningWhenDeadLettersArriveWithNoAttemptsLeft(t *testing.T) {
 	for name, c := range map[string]struct {
 		limit  int
 		native bool
 		want   []string
 	}{
-		"not above": {limit: 3, want: []string{"MaxAttempts dead letters from orders keep their attempt count of 3, " +
+		"the same limit": {limit: 3, want: []string{"MaxAttempts dead letters from orders keep their attempt count of 3, " +
 			"so a limit of 3 allows no retry FIX use the sum, MaxAttempts(6), or MaxElapsed"}},
-		"above":     {limit: 6},
-		"one alone": {limit: 1},
-		"counted":   {limit: 3, native: true},
+		"a higher limit":    {limit: 6},
+		"a single attempt":  {limit: 1},
+		"the broker counts": {limit: 3, native: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
@@ -124,10 +124,10 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 		dead   bool
 		want   string
 	}{
-		"it drops": {reject: core.RejectDrops, want: "[DeadLetterTo there is no dead-letter destination, so these failures discard a message: " +
+		"the source discards rejects": {reject: core.RejectDrops, want: "[DeadLetterTo there is no dead-letter destination, so these failures discard a message: " +
 			"error Is(unsupported operation), a panic, an undecodable message FIX add DeadLetterTo and MaxAttempts, or give these failures the outcome AsDrop]"},
-		"the source has one":    {reject: core.RejectDeadLetters, want: "[]"},
-		"the subscription does": {reject: core.RejectDrops, dead: true, want: "[]"},
+		"the source dead-letters rejects":   {reject: core.RejectDeadLetters, want: "[]"},
+		"the subscription has DeadLetterTo": {reject: core.RejectDrops, dead: true, want: "[]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
@@ -146,8 +146,7 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 	}
 }
 
-// Keys without workers stand in the table too.
-func TestIdleKeysAreExplained(t *testing.T) {
+func TestExplainWarnsOfByKeyWithoutWorkers(t *testing.T) {
 	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", rig.NewQueues()).Subscription("orders"), rig.Acks, host.ByKey())
 	if got := warned(t, s); len(got) != 1 || !strings.HasPrefix(got[0], "ByKey has no effect") {
@@ -174,7 +173,7 @@ func TestDroppedUndecodableMessageNamesTheOptionThatKeepsIt(t *testing.T) {
 }
 
 func TestExplainDescribesAJournalWithoutCallingIt(t *testing.T) {
-	for want, j := range map[string]host.Journal{ // every method panics
+	for want, j := range map[string]host.Journal{ // both embed a nil interface, so any call would panic
 		"Retries wait on disk":        struct{ host.BatchJournal }{},
 		"Retries also wait in memory": struct{ host.Journal }{},
 	} {

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// failingUplink returns a broker that fails for five minutes. Until then, it answers each Connect, or
-// else each Subscribe, with fault after delay.
+// failingUplink returns a broker that recovers after five minutes. Until then, each Connect returns fault
+// after delay. If atSubscribe is set, Subscribe fails instead.
 func failingUplink(atSubscribe bool, delay time.Duration, fault error) *rig.Queues {
 	recovery := time.Now().Add(5 * time.Minute)
 	answer := func(ctx context.Context) error {

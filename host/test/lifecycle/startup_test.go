@@ -20,29 +20,29 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// unaddressed is a source without an address of its own.
+// unaddressed returns a source that has no address for the host to send retry copies to.
 func unaddressed() *rig.Queues {
 	q := rig.NewQueues()
 	q.Source.Address = ""
 	return q
 }
 
-func TestStartRefuses(t *testing.T) {
+func TestStartupRejectsInvalidRetryPolicies(t *testing.T) {
 	fn := func(core.Message, uint64) (core.Destination, error) { return core.Destination{Name: "t"}, nil }
 	q := rig.Dest("in", "q")
 	for name, c := range map[string]struct {
 		source *rig.Queues
 		rules  []host.Rule
-		want   []string // options
-		words  []string // that stand in the error
+		want   []string // the Option of each finding
+		words  []string // expected in the error
 	}{
-		"no way back": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
-		"with a cap": {
+		"no retry destination": {unaddressed(), nil, []string{"RetryTo"}, []string{"subscription orders", "RetryTo"}},
+		"no retry destination, with an attempt limit": {
 			unaddressed(), []host.Rule{host.MaxAttempts(3)}, []string{"RetryTo"}, []string{"subscription orders"},
 		},
-		"RetryTo is a way":     {unaddressed(), []host.Rule{host.RetryTo(rig.Dest("", "t"))}, nil, nil},
-		"RetryToFunc is a way": {unaddressed(), []host.Rule{host.RetryToFunc(fn)}, nil, nil},
-		"a cap of 0":           {rig.NewQueues(), []host.Rule{host.MaxAttempts(0)}, []string{"MaxAttempts"}, []string{"subscription orders", "startup_test.go:"}},
+		"RetryTo supplies a destination":     {unaddressed(), []host.Rule{host.RetryTo(rig.Dest("", "t"))}, nil, nil},
+		"RetryToFunc supplies a destination": {unaddressed(), []host.Rule{host.RetryToFunc(fn)}, nil, nil},
+		"an attempt limit of 0":              {rig.NewQueues(), []host.Rule{host.MaxAttempts(0)}, []string{"MaxAttempts"}, []string{"subscription orders", "startup_test.go:"}},
 		"twice": {
 			rig.NewQueues(), []host.Rule{host.MaxAttempts(3), host.MaxAttempts(3)}, []string{"MaxAttempts"},
 			[]string{"given twice", "startup_test.go:", " and "},
@@ -51,7 +51,7 @@ func TestStartRefuses(t *testing.T) {
 			rig.Counting(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q), host.RetryTo(rig.Dest("in", "t"))},
 			[]string{"RetryTo"}, []string{"subscription orders", "MaxAttempts", "DeadLetterTo"},
 		},
-		"the own dead letter": {
+		"dead letters to the same queue": {
 			rig.NewQueues(), []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("", "orders"))}, []string{"DeadLetterTo"},
 			[]string{"orders@in", "come back to this subscription"},
 		},
@@ -59,7 +59,7 @@ func TestStartRefuses(t *testing.T) {
 			rig.NewQueues(), []host.Rule{host.DeadLetterTo(rig.Dest("elsewhere", "q"))}, []string{"DeadLetterTo"},
 			[]string{"q@elsewhere", "attach an endpoint"},
 		},
-		"all right": {rig.NewQueues(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q)}, nil, nil},
+		"valid": {rig.NewQueues(), []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(q)}, nil, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := rig.NewService()
@@ -85,11 +85,11 @@ func TestStartRefuses(t *testing.T) {
 			}
 			for _, w := range c.words {
 				if !strings.Contains(e.Error(), w) {
-					t.Errorf("%q does not stand in %q", w, e)
+					t.Errorf("%q is missing from %q", w, e)
 				}
 			}
 			if err == nil || err.Error() != e.Error() {
-				t.Errorf("Explain says %v, Run says %v", err, e)
+				t.Errorf("Explain returned %v, Run returned %v", err, e)
 			}
 			if n := c.source.Open(); n != 0 {
 				t.Errorf("%d connections were opened", n)
@@ -98,7 +98,7 @@ func TestStartRefuses(t *testing.T) {
 	}
 }
 
-func TestStartReportsEverythingTogether(t *testing.T) {
+func TestStartupReportsAllErrorsTogether(t *testing.T) {
 	s := rig.NewService(host.WithDrainLimit(-time.Second))
 	bad := rig.NewQueues()
 	bad.Configured = func(pluginapi.Settings) error {
@@ -117,12 +117,12 @@ func TestStartReportsEverythingTogether(t *testing.T) {
 	host.To[[]byte](s.Host, rig.Dest("nowhere", "x"))
 	e := rig.StartError(t, s)
 	want := []string{
-		": Endpoint",             // in twice
-		": Plugin",               // gone
-		": To",                   // nowhere
-		": WithDrainLimit",       // the host's own
-		": settings.tls.ca_file", // bad
-		": settings.topics[2]",   // bad
+		": Endpoint",             // "in" is declared twice
+		": Plugin",               // "gone" has an unknown transport
+		": To",                   // "nowhere" is not an endpoint
+		": WithDrainLimit",       // the limit is negative
+		": settings.tls.ca_file", // from endpoint "bad"
+		": settings.topics[2]",   // from endpoint "bad"
 		"a: RetryTo",
 		"b: MaxAttempts",
 		"b: Timeout",
@@ -133,7 +133,7 @@ func TestStartReportsEverythingTogether(t *testing.T) {
 	}
 }
 
-func TestStartChecksSettingsBySchema(t *testing.T) {
+func TestStartupChecksSettingsBySchema(t *testing.T) {
 	type settings struct {
 		Address string      `json:"address" required:"true"`
 		Secret  core.Secret `json:"secret"`
@@ -153,15 +153,15 @@ func TestStartChecksSettingsBySchema(t *testing.T) {
 		settings, options any
 		want              []string
 	}{
-		"a struct":           {settings{Address: "x", Secret: core.NewSecret("hunter2")}, options{"g"}, nil},
-		"a map":              {map[string]any{"address": "x", "secret": "hunter2"}, map[string]any{"group": "g"}, nil},
-		"nothing is given":   {nil, nil, []string{": settings.address", "orders: options.group"}},
-		"an unknown field":   {map[string]any{"address": "x", "adddress": "y"}, options{"g"}, []string{": settings.adddress"}},
-		"out of range":       {settings{Address: "x", QoS: 3}, options{"g"}, []string{": settings.qos"}},
-		"of another type":    {map[string]any{"address": "x", "qos": "hunter2"}, options{"g"}, []string{": settings.qos"}},
-		"no settings at all": {func() {}, options{"g"}, []string{": settings"}},
-		"an unknown option":  {settings{Address: "x"}, map[string]any{"group": "g", "gruop": 1}, []string{"orders: options.gruop"}},
-		"no options at all":  {settings{Address: "x"}, func() {}, []string{"orders: options"}},
+		"a struct":                        {settings{Address: "x", Secret: core.NewSecret("hunter2")}, options{"g"}, nil},
+		"a map":                           {map[string]any{"address": "x", "secret": "hunter2"}, map[string]any{"group": "g"}, nil},
+		"nothing is given":                {nil, nil, []string{": settings.address", "orders: options.group"}},
+		"an unknown field":                {map[string]any{"address": "x", "adddress": "y"}, options{"g"}, []string{": settings.adddress"}},
+		"out of range":                    {settings{Address: "x", QoS: 3}, options{"g"}, []string{": settings.qos"}},
+		"of another type":                 {map[string]any{"address": "x", "qos": "hunter2"}, options{"g"}, []string{": settings.qos"}},
+		"settings that cannot be encoded": {func() {}, options{"g"}, []string{": settings"}},
+		"an unknown option":               {settings{Address: "x"}, map[string]any{"group": "g", "gruop": 1}, []string{"orders: options.gruop"}},
+		"options that cannot be encoded":  {settings{Address: "x"}, func() {}, []string{"orders: options"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bound = settings{}
@@ -197,7 +197,7 @@ func TestStartChecksSettingsBySchema(t *testing.T) {
 	}
 }
 
-func TestStartDeclares(t *testing.T) {
+func TestStartupLogsEachRetryPolicy(t *testing.T) {
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("plain"), rig.Acks)
@@ -214,7 +214,7 @@ func TestStartDeclares(t *testing.T) {
 	}
 }
 
-func TestStartWarnsOfRetriesThatCannotBe(t *testing.T) {
+func TestStartupWarnsIfTheSourceCannotRetry(t *testing.T) {
 	q := rig.NewQueues() // a source such as MQTT QoS 1
 	q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledLost, Address: "own"}
 	s := rig.NewService()
@@ -263,7 +263,7 @@ func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
 		}
 		var f *core.Fault
 		if !errors.As(err, &f) || f.Code != core.FaultDenied {
-			t.Errorf("the fault is not behind %v", err)
+			t.Errorf("%v does not wrap the fault", err)
 		}
 		if q.Open() != 0 {
 			t.Error("a connection was left open")
@@ -274,11 +274,11 @@ func TestNothingIsDeliveredBeforeAllSubscriptionsAreOpen(t *testing.T) {
 	})
 }
 
-func TestWhatIsNarrowedIsCheckedAgain(t *testing.T) {
+func TestStartupRechecksCapabilitiesThatSubscribeNarrows(t *testing.T) {
 	q := rig.NewQueues()
 	q.Source.Requeue, q.Source.Counts = core.RequeueNow, core.CountNative
 	q.Narrowed = func(name string) []core.Capabilities {
-		return []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledLost}} // counts no more, no way back
+		return []core.Capabilities{{Ack: core.AckSingle, Unsettled: core.UnsettledLost}} // no delivery count, no requeue and no address
 	}
 	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.MaxAttempts(3))
@@ -291,7 +291,7 @@ func TestWhatIsNarrowedIsCheckedAgain(t *testing.T) {
 	}
 }
 
-func TestStartIsCutShort(t *testing.T) {
+func TestStartupCanBeCancelled(t *testing.T) {
 	for name, block := range map[string]func(q *rig.Queues, until func(ctx context.Context) error){
 		"while connecting": func(q *rig.Queues, until func(ctx context.Context) error) {
 			q.Connected = func(ctx context.Context, _ []byte) error { return until(ctx) }
@@ -320,7 +320,7 @@ func TestStartIsCutShort(t *testing.T) {
 				err := s.Result(t)
 				var e *host.StartError
 				if !errors.As(err, &e) || !errors.Is(err, context.Canceled) || len(e.Findings) > 0 {
-					t.Errorf("got %v, want a *StartError that says it was cut short", err)
+					t.Errorf("got %v, want a *StartError that wraps context.Canceled", err)
 				}
 				if q.Open() != 0 {
 					t.Error("a connection was left open")
@@ -330,7 +330,7 @@ func TestStartIsCutShort(t *testing.T) {
 	}
 }
 
-func TestStartThatTakesTooLong(t *testing.T) {
+func TestStartupTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
 		q.Connected = func(ctx context.Context, _ []byte) error {
@@ -350,7 +350,7 @@ func TestStartThatTakesTooLong(t *testing.T) {
 	})
 }
 
-// What a diagnostic leaves out its fault says.
+// A diagnostic without a message gets the message of its fault.
 func TestFaultsOfConnectNameTheirField(t *testing.T) {
 	for name, d := range map[string]core.Diagnostic{
 		"its own reason":     {Path: "password", Message: "is wrong", Fix: "set the right one"},
@@ -366,7 +366,7 @@ func TestFaultsOfConnectNameTheirField(t *testing.T) {
 			e := rig.StartError(t, s)
 			for _, want := range []string{"password", "is wrong", "set the right one"} {
 				if !strings.Contains(e.Error(), want) {
-					t.Errorf("%q does not say %q", e, want)
+					t.Errorf("%q does not contain %q", e, want)
 				}
 			}
 		})
