@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-func TestPublishAsyncHandsOverInOrder(t *testing.T) {
+func TestPublishAsyncKeepsOrder(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{})
 	p := host.To[[]byte](x.Host, x.Mem.To("out"))
 	x.Serve(t)
@@ -46,10 +46,10 @@ func TestPublishAsyncHandsOverInOrder(t *testing.T) {
 	}
 }
 
-func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
+func TestPublishAsyncBlocksOnlyWhileTheWindowIsFull(t *testing.T) {
 	for name, opt := range map[string]host.PublisherOption{
 		"messages": host.InFlight(2, 1<<20),
-		"bytes":    host.InFlight(100, 6), // of two messages of five bytes the second one exceeds it
+		"bytes":    host.InFlight(100, 6), // the second five-byte message exceeds this limit
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 				}
 				cancel()
 				if e := failure(t, waittest.Receive(t, full)); e.MaybeSent || !errors.Is(e, context.Canceled) {
-					t.Errorf("got %v, want it unsent for its context", e)
+					t.Errorf("got %v, want context.Canceled without MaybeSent", e)
 				}
 				if isDone(first) || isDone(second) {
 					t.Error("a publish without a receipt is done")
@@ -82,7 +82,7 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 				defer cancel()
 				var e *host.PublishError
 				if _, err := first.Receipt(short); !errors.Is(err, context.DeadlineExceeded) || errors.As(err, &e) {
-					t.Errorf("got %v, want the wait's own error", err)
+					t.Errorf("got %v, want the context's error and no PublishError", err)
 				}
 				go func() {
 					_, err := p.PublishAsync(t.Context(), []byte("three"))
@@ -102,9 +102,8 @@ func TestPublishAsyncWaitsForRoomOnly(t *testing.T) {
 	}
 }
 
-// TestPublishWaitsForRoomInOrder floods a publisher with room for one from many
-// goroutines: all get through, those that gave up leave no hole.
-func TestPublishWaitsForRoomInOrder(t *testing.T) {
+// Many goroutines share a window of one message. Publishes that time out must not block the others.
+func TestPublishesThatTimeOutDoNotLeakTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{})
 		p := host.To[[]byte](x.Host, x.Mem.To("out"), host.InFlight(1, 1))
@@ -131,7 +130,7 @@ func TestPublishWaitsForRoomInOrder(t *testing.T) {
 	})
 }
 
-func TestAMessageBeyondTheWindowGoesAlone(t *testing.T) {
+func TestMessageLargerThanTheWindowIsPublished(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{})
 	p := host.To[[]byte](x.Host, x.Mem.To("out"), host.InFlight(10, 8))
 	x.Serve(t)
@@ -143,8 +142,8 @@ func TestAMessageBeyondTheWindowGoesAlone(t *testing.T) {
 	}
 }
 
-// TestPublishTimeouts: a deadline that passes while there is no room leaves the
-// message unsent, one that passes later does not know.
+// A publish that times out while it waits for the window is reported as unsent.
+// One that times out while it waits for its receipt has MaybeSent set.
 func TestPublishTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{})
@@ -165,7 +164,7 @@ func TestPublishTimeouts(t *testing.T) {
 		late("no room", err, false, time.Second)
 		_, err = p.PublishAsync(t.Context(), []byte("full"))
 		late("no room, not waiting", err, false, 3*time.Second)
-		release() // and the room is back, although nobody waits for that receipt any more
+		release() // the late receipt frees the window, although its caller has gone
 		synctest.Wait()
 		release = x.HoldReceipts("out")
 		pending := rig.Async(t, p, "pending", host.WithTimeout(2*time.Second))
@@ -173,8 +172,8 @@ func TestPublishTimeouts(t *testing.T) {
 		late("pending", err, true, 2*time.Second)
 		release()
 		synctest.Wait()
-		if _, again := pending.Receipt(t.Context()); again != err { //nolint:errorlint // what was told stays told
-			t.Errorf("told %v, then %v", err, again)
+		if _, again := pending.Receipt(t.Context()); again != err { //nolint:errorlint // a repeated call must return the identical error
+			t.Errorf("got %v, then %v", err, again)
 		}
 		if _, err := p.Publish(t.Context(), []byte("after")); err != nil {
 			t.Error(err)
@@ -190,9 +189,8 @@ func TestPublishTimeouts(t *testing.T) {
 	})
 }
 
-// TestPublishIsGivenUpInFlight: the caller's context ends between the hand-over
-// and the receipt.
-func TestPublishIsGivenUpInFlight(t *testing.T) {
+// Cancelling a publish that waits for its receipt returns context.Canceled, and does not leak the window.
+func TestPublishIsCancelledInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{})
 		p := host.To[[]byte](x.Host, x.Mem.To("out"), host.InFlight(3, 1<<20))
@@ -200,14 +198,14 @@ func TestPublishIsGivenUpInFlight(t *testing.T) {
 		release := x.HoldReceipts("out")
 		for range 3 {
 			ctx, cancel := context.WithCancel(t.Context())
-			told := make(chan error)
+			result := make(chan error)
 			go func() {
 				_, err := p.Publish(ctx, []byte("m"))
-				told <- err
+				result <- err
 			}()
 			synctest.Wait()
 			cancel()
-			if e := failure(t, waittest.Receive(t, told)); !errors.Is(e, context.Canceled) {
+			if e := failure(t, waittest.Receive(t, result)); !errors.Is(e, context.Canceled) {
 				t.Errorf("got %v", e)
 			}
 		}
@@ -231,7 +229,7 @@ func TestOrderedReceipts(t *testing.T) {
 		hold[0] = x.HoldReceipts("out")
 		first := rig.Async(t, p, "first")
 		x.Held(t, "out", 1)
-		hold[1] = x.HoldReceipts("out") // of what comes from now on
+		hold[1] = x.HoldReceipts("out") // applies to later publishes only
 		second := rig.Async(t, p, "second")
 		x.Held(t, "out", 1)
 		refused := rig.Async(t, p, "refused")
@@ -260,8 +258,8 @@ func TestOrderedReceipts(t *testing.T) {
 	})
 }
 
-// TestOrderedReceiptsOfManyGoroutines loses and delays receipts, and gives up
-// some publishes, and finds no turn skipped and no room lost.
+// With delayed receipts and publishes that time out, publishes still complete in order, and the window is
+// not leaked.
 func TestOrderedReceiptsOfManyGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{})
@@ -305,7 +303,7 @@ func TestOrderedReceiptsOfManyGoroutines(t *testing.T) {
 		all.Wait()
 		close(stop)
 		faults.Wait()
-		for range 20 { // all the room is there again
+		for range 20 { // more than the window holds, so leaked slots would block
 			if _, err := p.Publish(x.Ctx, []byte("m"), host.WithTimeout(waittest.Timeout)); err != nil {
 				t.Fatal(err)
 			}

@@ -70,7 +70,7 @@ func (r *twoTopics) stored() []journal.Entry {
 	return entries
 }
 
-// numbered returns n payloads, of which every nth needs the deleted topic.
+// numbered returns n payloads. Every nth ends in "!", so that it goes to the deleted topic.
 func numbered(n, nth int) (all, failing []string) {
 	for i, text := range numerals(0, n) {
 		if i%nth == 0 {
@@ -240,7 +240,7 @@ func TestStoredPublishKeepsItsTimeThroughAPause(t *testing.T) {
 		source := hosttest.Queue()
 		source.MaxHold = 2 * time.Minute
 		r, at := newTwoTopics(t, source), time.Now().Add(time.Hour)
-		// Under an ack timeout, a message that arrives during an outage moves with all its publishes.
+		// With an ack timeout, a message that arrives during an outage is stored in the journal with all its publishes.
 		r.publishEach(map[string]host.SendOption{"later": host.WithSendAt(at)}, "first", "later")
 		r.After(30 * time.Minute)
 		r.Broker.Heal("deleted")
@@ -259,7 +259,7 @@ func TestParkedPublishLetsTheOthersPass(t *testing.T) {
 	})
 }
 
-// Without rules for order, the small messages may pass by chance before the large one is parked.
+// If order is empty, small messages may overtake the large one even before it is parked.
 func parkLargePublish(t *testing.T, order ...host.Rule) {
 	synctest.Test(t, func(t *testing.T) {
 		store, o := rig.NewLetterStore(t, 0), rig.NewOutage(t, false)
@@ -298,7 +298,7 @@ func parkLargePublish(t *testing.T, order ...host.Rule) {
 	})
 }
 
-// ungrouped is a journal that ignores what its entries await.
+// ungrouped is a journal that ignores Entry.Awaits, the destination that a stored publish waits for.
 type ungrouped struct{ *journal.Journal }
 
 func (j ungrouped) WriteLocal(ctx context.Context, b localretry.Batch) error {
@@ -324,7 +324,7 @@ func TestJournalThatIgnoresAwaitsRetriesEvery30Seconds(t *testing.T) {
 	})
 }
 
-// newChosenTopics starts a service that publishes each message to the topic that is its payload.
+// newChosenTopics starts a service that publishes each message to the topic named by its payload.
 func newChosenTopics(t *testing.T, rules ...host.Rule) (*rig.Local, *memory.Broker) {
 	r, out := rig.NewLocal(t, withAckTimeout(), true), memtest.Broker(t)
 	sub := r.Declare()

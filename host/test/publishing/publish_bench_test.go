@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// BenchmarkPublishToAProcess compares waiting for each receipt with not waiting,
-// through a plugin process and a broker behind it: 512 bytes a message.
+// BenchmarkPublishToAProcess compares Publish with PublishAsync, for 512-byte messages sent through a plugin
+// process to a broker.
 func BenchmarkPublishToAProcess(b *testing.B) {
 	for name, publish := range map[string]func(b *testing.B, p *host.Publisher[[]byte], payload []byte){
 		"waiting": func(b *testing.B, p *host.Publisher[[]byte], payload []byte) {

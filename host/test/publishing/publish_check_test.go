@@ -18,15 +18,15 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// TestPublishIsCheckedBeforeItLeaves: what the destination cannot carry is
-// refused by the host, in words that say what to do; nothing reaches the plugin.
-func TestPublishIsCheckedBeforeItLeaves(t *testing.T) {
+// The host refuses a message that its destination cannot carry, without sending it to the plugin.
+// The error suggests a fix.
+func TestPublishIsValidatedBeforeItIsSent(t *testing.T) {
 	header := host.WithHeader
 	for name, c := range map[string]struct {
-		to   settings.Destination
-		send []host.SendOption
-		code core.FaultCode
-		says string
+		to      settings.Destination
+		send    []host.SendOption
+		code    core.FaultCode
+		wantErr string
 	}{
 		"too large":               {settings.Destination{MaxBytes: 10}, []host.SendOption{header("abc", "de")}, core.FaultTooLarge, "11 bytes"},
 		"headers count as bytes":  {settings.Destination{MaxBytes: 11}, []host.SendOption{header("abc", "def")}, core.FaultTooLarge, "limit of 11"},
@@ -36,9 +36,9 @@ func TestPublishIsCheckedBeforeItLeaves(t *testing.T) {
 		"repeated header":         {settings.Destination{NoRepeats: true}, []host.SendOption{header("a", "1"), header("A", "2")}, core.FaultInvalid, "send one"},
 		"bytes in a text header":  {settings.Destination{Headers: "native-text"}, []host.SendOption{header("a", "\xff")}, core.FaultInvalid, "encode it"},
 		"cannot delay":            {settings.Destination{}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "remove WithDelay"},
-		"not that long":           {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "use a shorter delay"},
+		"delay too long":          {settings.Destination{MaxDelay: core.Duration(time.Second)}, []host.SendOption{host.WithDelay(time.Second)}, core.FaultUnsupported, "use a shorter delay"},
 		"a negative delay":        {settings.Destination{}, []host.SendOption{host.WithDelay(-time.Second)}, core.FaultInvalid, "invalid delay -1s"},
-		"options without any":     {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is not a known field; remove it"},
+		"unknown option":          {settings.Destination{}, []host.SendOption{host.WithOptions(map[string]any{"qos": 1})}, core.FaultInvalid, "qos: is not a known field; remove it"},
 		"a header name not UTF-8": {settings.Destination{}, []host.SendOption{header("\xff", "1")}, core.FaultInvalid, "UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,14 +47,14 @@ func TestPublishIsCheckedBeforeItLeaves(t *testing.T) {
 			x.Serve(t)
 			_, err := p.Publish(x.Ctx, []byte("123456"), c.send...)
 			e := failure(t, err)
-			if e.MaybeSent || e.To != x.Mem.To("out") || faultCode(t, err) != c.code || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("got %v, want %q", err, c.says)
+			if e.MaybeSent || e.To != x.Mem.To("out") || faultCode(t, err) != c.code || !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("got %v, want %q", err, c.wantErr)
 			}
 			if _, err := p.PublishAsync(x.Ctx, []byte("123456"), c.send...); err == nil || err.Error() != e.Error() {
-				t.Errorf("not waiting: got %v, want %v", err, e)
+				t.Errorf("PublishAsync: got %v, want %v", err, e)
 			}
 			if n := len(x.Published("out")); n != 0 {
-				t.Errorf("%d messages came", n)
+				t.Errorf("%d messages were published", n)
 			}
 		})
 	}
@@ -71,7 +71,7 @@ func TestPublishWithinTheLimits(t *testing.T) {
 	}
 }
 
-// messageOptions are options of a message.
+// messageOptions is the schema of a transport's per-message options.
 type messageOptions struct {
 	QoS    int           `json:"qos,omitempty" min:"0" max:"2"`
 	Key    string        `json:"key,omitempty"`
@@ -82,9 +82,9 @@ type messageOptions struct {
 func TestOptionsOfMessagesAreCheckedByTheSchema(t *testing.T) {
 	q := rig.NewQueues()
 	q.Messages = pluginapi.SchemaOf[messageOptions]()
-	var came []string
+	var sent []string
 	q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
-		came = append(came, string(m.Options.JSON()))
+		sent = append(sent, string(m.Options.JSON()))
 		return nil
 	}
 	s := rig.NewService()
@@ -93,7 +93,7 @@ func TestOptionsOfMessagesAreCheckedByTheSchema(t *testing.T) {
 	s.Serve(t)
 	for _, c := range []struct {
 		options any
-		says    string // "" = they are right
+		wantErr string // expected in the error; empty for valid options
 	}{
 		{messageOptions{QoS: 1, Key: "k"}, ""},
 		{&messageOptions{QoS: 1}, ""},
@@ -105,29 +105,29 @@ func TestOptionsOfMessagesAreCheckedByTheSchema(t *testing.T) {
 		{[]int{1}, "options"},
 		{make(chan int), "encode options"},
 	} {
-		before := len(came)
+		before := len(sent)
 		_, err := p.Publish(t.Context(), []byte("m"), host.WithOptions(c.options))
-		if c.says == "" {
-			if err != nil || len(came) != before+1 {
+		if c.wantErr == "" {
+			if err != nil || len(sent) != before+1 {
 				t.Errorf("%v: got %v", c.options, err)
 			}
 			continue
 		}
-		if e := failure(t, err); e.MaybeSent || !strings.Contains(err.Error(), c.says) || len(came) != before {
-			t.Errorf("%v: got %v, want %q", c.options, err, c.says)
+		if e := failure(t, err); e.MaybeSent || !strings.Contains(err.Error(), c.wantErr) || len(sent) != before {
+			t.Errorf("%v: got %v, want %q", c.options, err, c.wantErr)
 		}
 		var f *core.Fault
-		if errors.As(err, &f) && len(f.Diagnostics) == 1 && f.Diagnostics[0].Path != strings.SplitN(c.says, ":", 2)[0] && c.says != "options" {
+		if errors.As(err, &f) && len(f.Diagnostics) == 1 && f.Diagnostics[0].Path != strings.SplitN(c.wantErr, ":", 2)[0] && c.wantErr != "options" {
 			t.Errorf("%v: diagnostics %+v", c.options, f.Diagnostics)
 		}
 	}
-	if diff := cmp.Diff([]string{`{"key":"k","qos":1}`, `{"qos":1}`, `{"expiry":"3s","qos":2}`, `{}`}, came); diff != "" {
+	if diff := cmp.Diff([]string{`{"key":"k","qos":1}`, `{"qos":1}`, `{"expiry":"3s","qos":2}`, `{}`}, sent); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// TestContentTypesOfPublishers: who says more precisely what a message is wins,
-// and nothing is added that the destination cannot carry.
+// WithContentType overrides the message's header, which overrides the publisher's default.
+// A destination without headers gets no content type.
 func TestContentTypesOfPublishers(t *testing.T) {
 	const typ = "content-type"
 	set := settings.Settings{}.WithDestination("plain", settings.Destination{Headers: "none"})
@@ -175,7 +175,7 @@ func TestContentTypesOfPublishers(t *testing.T) {
 	}
 }
 
-func TestMisuseOfPublishersIsFoundAtStart(t *testing.T) {
+func TestInvalidPublisherOptionsFailStartup(t *testing.T) {
 	s := rig.NewService(host.WithPublishMiddleware(nil))
 	out := rig.Attach(s.Host, "out", rig.NewQueues())
 	host.To[[]byte](s.Host, out.To("a"), host.InFlight(0, 1))

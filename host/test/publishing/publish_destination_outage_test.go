@@ -141,7 +141,7 @@ func TestShutdownEndsTheWaitForAFailingDestinationWithoutAVerdict(t *testing.T) 
 	})
 }
 
-// withAckTimeout cannot keep a message unacked through a long outage.
+// withAckTimeout returns a source that cannot keep a message unacked through a long outage.
 func withAckTimeout() core.Capabilities {
 	source := hosttest.CountingQueue()
 	source.MaxHold = 4 * time.Second
@@ -181,7 +181,7 @@ func TestStoredPublishMayHaveADelayThatItsDestinationCannotProvide(t *testing.T)
 		r.Broker.FailPublishes("next", hosttest.Unavailable, hosttest.Always)
 		r.Send("a")
 		r.After(time.Minute)
-		r.Send("b") // the outage is known by now, so both of its publishes are stored
+		r.Send("b") // the host has detected the outage by now, so it stores both publishes of "b"
 		r.Broker.Heal("next")
 		r.After(time.Minute)
 		r.Expect(`[] ["a" "b"]`, r.DeadLetters(), r.Broker.Published("later"))
@@ -310,7 +310,7 @@ func TestFailedProbeThatGoesBackToItsQueueDoesNotCloseTheBreaker(t *testing.T) {
 	})
 }
 
-func TestUnfinishedPublishOfAMessageThatTheBrokerHasTakenBackDoesNotStartMaxElapsed(t *testing.T) {
+func TestUnfinishedPublishOfARedeliveredMessageDoesNotStartMaxElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, out := rig.NewLocal(t, hosttest.CountingQueue(), false), rig.NewQueues()
 		out.SilentUntil = map[string]time.Time{"next": r.Began.Add(time.Hour)}

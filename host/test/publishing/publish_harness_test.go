@@ -20,7 +20,7 @@ func isDone(p *host.Pending) bool {
 	}
 }
 
-// failure returns the *PublishError of an error.
+// failure returns the *PublishError that err wraps, or fails the test.
 func failure(t *testing.T, err error) *host.PublishError {
 	t.Helper()
 	var e *host.PublishError

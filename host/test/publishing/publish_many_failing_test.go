@@ -32,10 +32,10 @@ type fullStreams struct {
 	out    *host.Endpoint
 
 	mu       sync.Mutex
-	full     []string // first words of names
-	room     int      // a larger payload is refused anywhere, unless this is zero
+	full     []string // refuses the names whose first segment is in this list
+	room     int      // if not zero, every stream refuses larger payloads
 	refusals int
-	accepted map[string]int // by the first word of the name
+	accepted map[string]int // by the name's first segment
 }
 
 func newFullStreams(t *testing.T, full ...string) *fullStreams {
@@ -99,7 +99,8 @@ func (f *fullStreams) commitToEach(all []core.Destination) {
 	}
 }
 
-// waysToWait each start the service, and make a message wait for each destination.
+// waysToWait lists the sources of pending publishes. Each start function runs the service with one
+// message pending for every destination.
 var waysToWait = map[string]struct {
 	destinations int
 	start        func(f *fullStreams, all []core.Destination)
@@ -166,7 +167,7 @@ func TestManyFailingDestinationsAreASteadyStallWithFewLogLines(t *testing.T) {
 				if got := f.StallsAfter(80 * time.Second); !strings.Contains(got, "destination out//orders.") {
 					t.Errorf("got the stalls %.300q, want one of a destination", got)
 				}
-				f.StallsAfter(70 * time.Second) // the outbox tries each destination less often than this
+				f.StallsAfter(70 * time.Second) // the outbox waits longer than this between tries of one destination
 				if ended := f.Log.Lines("stall has ended"); len(ended) > 0 {
 					t.Errorf("%d stalls have ended, such as %s", len(ended), ended[0])
 				}
@@ -204,7 +205,7 @@ func TestOutboxKeepsRoomForHealthyDestinationsBesideManySilentOnes(t *testing.T)
 			o.Commit(to, "x")
 		}
 		s.Serve(t)
-		if got := s.StallsAfter(150 * time.Second); !strings.Contains(got, "stored as outbox-") { // each has timed out once
+		if got := s.StallsAfter(150 * time.Second); !strings.Contains(got, "stored as outbox-") { // each publish has timed out once by now
 			t.Errorf("got the stalls %.300q, want one with the ID of a message", got)
 		}
 		o.Commit(rig.Dest("out", "audit"), "x")

@@ -21,14 +21,14 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// around is middleware that is f.
+// around turns f into publish middleware.
 func around(f func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error)) func(host.PublishNext) host.PublishNext {
 	return func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) { return f(ctx, o, next) }
 	}
 }
 
-// marks is middleware that writes its name into a header.
+// marks returns middleware that appends name to the header "path".
 func marks(name string) func(host.PublishNext) host.PublishNext {
 	return around(func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 		o.SetHeader("path", o.Header("PATH")+name)
@@ -68,14 +68,14 @@ func TestPublishMiddlewareRunsOutermostFirst(t *testing.T) {
 
 var errUnwilling = errors.New("unwilling")
 
-// TestPublishMiddlewareThatMisbehaves: what the caller is told, and what leaves.
+// Each case checks what the caller gets from unusual middleware, and how many messages reach the broker.
 func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
-	type say = func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error)
+	type middlewareFunc = func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error)
 	for name, c := range map[string]struct {
-		does  say
-		now   string // what Publish says
-		later string // what PublishAsync says
-		sent  int    // how many left, of one Publish and one PublishAsync
+		middleware middlewareFunc
+		wantSync   string // the result of Publish
+		wantAsync  string // the result of PublishAsync
+		sent       int    // messages sent by both calls together
 	}{
 		"does nothing": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return host.Receipt{Position: []byte("mine")}, nil
@@ -83,11 +83,11 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		"refuses": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return host.Receipt{}, errUnwilling
 		}, "publish to out@mem: unwilling", "publish to out@mem: unwilling", 0},
-		"fails what it has passed on": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
+		"fails after next": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			_, _ = next(ctx, o)
 			return host.Receipt{}, errUnwilling
 		}, "publish to out@mem (it may have been sent): unwilling", "publish to out@mem (it may have been sent): unwilling", 2},
-		"passes it on twice": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
+		"calls next twice": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			if _, err := next(ctx, o); err != nil {
 				return host.Receipt{}, err
 			}
@@ -95,7 +95,7 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		}, "", "publish to out@mem (it may have been sent): the message was already sent; middleware may call next only once here", 3},
 		"tries again": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			delay := o.Delay
-			o.Delay = time.Hour // which the destination cannot
+			o.Delay = time.Hour // the destination cannot delay, so this call fails
 			if _, err := next(ctx, o); err == nil {
 				return host.Receipt{}, errors.New("it was delayed")
 			}
@@ -115,16 +115,16 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 		"panics": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			panic("boom")
 		}, "panic boom", "panic boom", 0},
-		"panics after all": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
+		"panics after next": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			_, _ = next(ctx, o)
 			panic("boom")
 		}, "panic boom", "panic boom", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := rig.NewExchange(t, settings.Settings{})
-			p := host.To[[]byte](x.Host, x.Mem.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(around(c.does)))
+			p := host.To[[]byte](x.Host, x.Mem.To("out"), host.InFlight(1, 1<<20), host.PublishMiddleware(around(c.middleware)))
 			x.Serve(t)
-			said := func(f func() (host.Receipt, error)) (text string) {
+			result := func(f func() (host.Receipt, error)) (text string) {
 				defer func() {
 					if v := recover(); v != nil {
 						text = fmt.Sprint("panic ", v)
@@ -140,20 +140,20 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 				}
 				return ""
 			}
-			now := said(func() (host.Receipt, error) { return p.Publish(x.Ctx, []byte("m")) })
-			later := said(func() (host.Receipt, error) {
+			gotSync := result(func() (host.Receipt, error) { return p.Publish(x.Ctx, []byte("m")) })
+			gotAsync := result(func() (host.Receipt, error) {
 				pending, err := p.PublishAsync(x.Ctx, []byte("m"))
 				if err != nil {
 					return host.Receipt{}, err
 				}
 				return pending.Receipt(x.Ctx)
 			})
-			if diff := cmp.Diff([]string{c.now, c.later}, []string{now, later}); diff != "" {
+			if diff := cmp.Diff([]string{c.wantSync, c.wantAsync}, []string{gotSync, gotAsync}); diff != "" {
 				t.Error(diff)
 			}
-			waittest.Until(t, "all receipts are there", func() bool { return x.Health().Endpoints[0].Published.Missing == 0 })
+			waittest.Until(t, "all receipts have arrived", func() bool { return x.Health().Endpoints[0].Published.Missing == 0 })
 			if got := len(x.Published("out")); got != c.sent {
-				t.Errorf("%d messages left, want %d", got, c.sent)
+				t.Errorf("%d messages were sent, want %d", got, c.sent)
 			}
 			if n := len(x.Published("elsewhere")); n != 0 {
 				t.Errorf("%d messages went elsewhere", n)
@@ -162,8 +162,7 @@ func TestPublishMiddlewareThatMisbehaves(t *testing.T) {
 	}
 }
 
-// TestPublishMiddlewareTriesAgain: middleware that tries again sees each failure
-// with what it means.
+// Middleware that retries sees each failure as a PublishError, and can use MaybeSent to decide.
 func TestPublishMiddlewareTriesAgain(t *testing.T) {
 	var seen []string
 	x := rig.NewExchange(t, settings.Settings{}, host.WithPublishMiddleware(

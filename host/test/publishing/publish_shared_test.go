@@ -15,10 +15,9 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// A message that was cut off is its caller's again, as a handler's is its host's: a
-// transport in this process that reads what it was given until it has an answer
-// reads what was published.
-func TestPublishDoesNotShareWhatItIsCutOffFrom(t *testing.T) {
+// After a publish times out, the caller may reuse its buffers. An in-process transport that is still
+// reading the message must see the original bytes.
+func TestCallerMayReuseBuffersAfterAPublishTimesOut(t *testing.T) {
 	pass := host.PublishMiddleware(func(next host.PublishNext) host.PublishNext {
 		return func(ctx context.Context, o *host.Outgoing) (host.Receipt, error) { return next(ctx, o) }
 	})
@@ -40,7 +39,7 @@ func TestPublishDoesNotShareWhatItIsCutOffFrom(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 				defer cancel()
 				if _, err := raw.Publish(ctx, payload, host.WithHeader("h", "value")); !failure(t, err).MaybeSent {
-					t.Errorf("got %v, want one that was cut off", err)
+					t.Errorf("got %v, want an error with MaybeSent", err)
 				}
 				if _, err := whole.Publish(t.Context(), core.Message{Payload: payload, Headers: core.Headers{{Name: "h", Value: value}}},
 					host.WithTimeout(20*time.Millisecond)); err == nil {
@@ -52,7 +51,7 @@ func TestPublishDoesNotShareWhatItIsCutOffFrom(t *testing.T) {
 				if got := waittest.Receive(t, read); got != "payload value" {
 					t.Errorf("the transport read %q", got)
 				}
-				// What is published in the meantime does not change it either.
+				// A later publish must not overwrite the timed-out message either.
 				if _, err := raw.Publish(t.Context(), []byte("another"), host.WithHeader("h", "one")); err != nil {
 					t.Error(err)
 				}

@@ -20,10 +20,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestAKilledPluginAnswersAllPending kills the plugin with a thousand publishes
-// pending: each comes to an end; what is told unsent did not arrive, and what was
-// sent may be doubled by nobody but the caller.
-func TestAKilledPluginAnswersAllPending(t *testing.T) {
+// When the plugin is killed, all 1,000 pending publishes fail. Those without MaybeSent must not have
+// reached the broker.
+func TestKilledPluginFailsAllPendingPublishes(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond))
 	mem := b.Attach(s.Host, "mem", b.Settings)
@@ -42,20 +41,20 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 	release()
 	maybe := 0
 	arrived := make(map[string]bool)
-	told := make(map[string]*host.PublishError)
+	failures := make(map[string]*host.PublishError)
 	for text, q := range pending {
 		_, err := q.Receipt(b.Ctx)
-		told[text] = failure(t, err)
+		failures[text] = failure(t, err)
 	}
 	for _, m := range b.Published("out") {
 		arrived[string(m.Payload)] = true
 	}
-	for text, e := range told {
+	for text, e := range failures {
 		switch {
 		case e.MaybeSent:
 			maybe++
 		case arrived[text]:
-			t.Errorf("%s arrived, told %v", text, e)
+			t.Errorf("%s arrived, but was reported as unsent: %v", text, e)
 		case !errors.Is(e, host.ErrEndpointDown):
 			t.Errorf("unsent: %v", e)
 		}
@@ -63,7 +62,7 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 	if maybe == 0 || maybe < len(arrived) {
 		t.Errorf("%d may have been sent, %d arrived", maybe, len(arrived))
 	}
-	waittest.Until(t, "the next life publishes", func() bool {
+	waittest.Until(t, "the restarted plugin accepts a publish", func() bool {
 		ctx, cancel := context.WithTimeout(b.Ctx, 100*time.Millisecond)
 		defer cancel()
 		_, err := p.PublishAsync(ctx, []byte("next"))
@@ -73,9 +72,8 @@ func TestAKilledPluginAnswersAllPending(t *testing.T) {
 	b.NothingLeft(t)
 }
 
-// TestAStopWaitsForPending: what is pending when the stop begins gets its
-// receipt, and what comes after the stop is told so.
-func TestAStopWaitsForPending(t *testing.T) {
+// Shutdown waits for the receipts of pending publishes. Later publishes fail with ErrEndpointDown.
+func TestShutdownWaitsForPendingPublishes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{})
 		p := host.To[[]byte](x.Host, x.Mem.To("out"))
@@ -86,7 +84,7 @@ func TestAStopWaitsForPending(t *testing.T) {
 		x.Stop()
 		synctest.Wait()
 		if isDone(q) {
-			t.Error("it is done without its receipt")
+			t.Error("the publish completed before its receipt")
 		}
 		release()
 		if _, err := q.Receipt(x.Ctx); err != nil {
@@ -100,15 +98,14 @@ func TestAStopWaitsForPending(t *testing.T) {
 			func() error { _, err := p.PublishAsync(x.Ctx, nil); return err }(),
 		} {
 			if e := failure(t, err); e.MaybeSent || !errors.Is(e, host.ErrEndpointDown) {
-				t.Errorf("after the end: %v", e)
+				t.Errorf("after shutdown: %v", e)
 			}
 		}
 	})
 }
 
-// TestAnAbortAnswersPending: nobody knows of what has no receipt, in flight as in
-// line, and what waits for room is not sent.
-func TestAnAbortAnswersPending(t *testing.T) {
+// Abort fails unconfirmed publishes with MaybeSent. A publish that still waits for the window fails as unsent.
+func TestAbortFailsPendingPublishes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, opts := range [][]host.PublisherOption{
 			{host.InFlight(2, 1<<20)},
@@ -144,13 +141,11 @@ func TestAnAbortAnswersPending(t *testing.T) {
 	})
 }
 
-// TestPendingDoNotHoldUpAStopBeyondItsLimit: a receipt that never comes holds up a stop for
-// the drain limit, no longer.
-func TestPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
-	synctest.Test(t, testPendingDoNotHoldUpAStopBeyondItsLimit)
+func TestMissingReceiptDelaysShutdownOnlyUntilTheDrainLimit(t *testing.T) {
+	synctest.Test(t, testMissingReceiptDelaysShutdown)
 }
 
-func testPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
+func testMissingReceiptDelaysShutdown(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}, host.WithDrainLimit(50*time.Millisecond))
 	p := host.To[[]byte](x.Host, x.Mem.To("out"))
 	x.Serve(t)
@@ -171,13 +166,12 @@ func testPendingDoNotHoldUpAStopBeyondItsLimit(t *testing.T) {
 		t.Errorf("got %v", e)
 	}
 	if n := len(x.Log.Lines("shutdown abandoned unconfirmed publishes", "count=1")); n != 1 {
-		t.Errorf("%d lines about it", n)
+		t.Errorf("got %d log lines about the abandoned publish, want 1", n)
 	}
 }
 
-// TestHandlersPublishWhileTheWindowIsFull: handlers wait for room in an endpoint
-// whose window their own publishes use up; copies of the same endpoint have a
-// quarter of it for themselves, so nothing stands still.
+// A full publish window must not deadlock handlers that publish. A quarter of the window is reserved for
+// retry copies.
 func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 	for name, own := range map[string]string{"elsewhere": "out", "to the own address": "orders"} {
 		t.Run(name, func(t *testing.T) {
@@ -191,7 +185,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 					return nil
 				}
 				if m.Attempt() == 1 {
-					return host.Retry(nil) // a copy
+					return host.Retry(nil) // makes the host publish a retry copy
 				}
 				for range 3 {
 					if _, err := to.Publish(ctx, []byte("more")); err != nil {
@@ -203,7 +197,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 			x.Publish("orders", make([]memory.Message, 100)...)
 			x.Serve(t)
 			var flood sync.WaitGroup
-			for range 8 { // others use the window up all the time
+			for range 8 { // these goroutines keep the window full
 				flood.Go(func() {
 					for range 50 {
 						if _, err := to.Publish(x.Ctx, []byte("more")); err != nil {
@@ -223,9 +217,7 @@ func TestHandlersPublishWhileTheWindowIsFull(t *testing.T) {
 	}
 }
 
-// TestPublishedBytesAreReadUntilTheReceipt: a caller that gets its bytes back by
-// a receipt, or with the message unsent, may use them again at once.
-func TestPublishedBytesAreReadUntilTheReceipt(t *testing.T) {
+func TestCallerMayReuseBuffersOncePublishReturns(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service()
 	mem := b.Attach(s.Host, "mem", b.Settings)
@@ -245,7 +237,7 @@ func TestPublishedBytesAreReadUntilTheReceipt(t *testing.T) {
 				if i%7 == 0 {
 					ctx = b.Ctx
 				}
-				// Given up or not: the process has a copy when Publish returns.
+				// Even if the publish times out, the buffers must be free for reuse when it returns.
 				_, _ = p.Publish(ctx, core.Message{Payload: buffer, Headers: core.Headers{{Name: "v", Value: value}}})
 				cancel()
 			}

@@ -27,7 +27,7 @@ import (
 type flights struct {
 	mu       sync.Mutex
 	byTime   map[int64][]string
-	failures map[string][]core.FaultCode // of a payload's first tries
+	failures map[string][]core.FaultCode // by payload; each code fails one try
 }
 
 func (f *flights) publish(m pluginapi.Outgoing) *pluginapi.Receipt {
@@ -58,13 +58,13 @@ func (f *flights) String() string {
 	return strings.Join(all, ", ")
 }
 
-func TestOutboxHasInFlightWhatItsOrderAllows(t *testing.T) {
+func TestOutboxPublishesConcurrentlyOnlyWhereOrderAllows(t *testing.T) {
 	type failures = map[string][]core.FaultCode
 	byKey, smallWindow := host.WithOutboxOrderByKey(), host.WithPublishWindow(8, 1<<20)
 	for name, c := range map[string]struct {
 		options  []host.Option
 		chains   bool
-		commit   string // payloads, whose letters are their keys
+		commit   string // payloads; the letter of each is its key
 		failures failures
 		want     string
 		parked   []string
@@ -125,7 +125,7 @@ func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
 		const poll = 40 * time.Millisecond
 		db, q := memjournal.New(), rig.NewQueues()
 		o, sent := rig.Outbox{T: t, DB: db}, make(chan time.Time, 601)
-		o.Commit(rig.Dest("out", "events"), numerals(0, 600)...) // three reads
+		o.Commit(rig.Dest("out", "events"), numerals(0, 600)...) // enough for three reads of the outbox
 		q.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 			if string(m.Message.Payload) == "599" {
 				o.Commit(rig.Dest("out", "events"), "late")
@@ -147,7 +147,7 @@ func TestOutboxIsReadWithoutPauseOnlyWhileItHasABacklog(t *testing.T) {
 	})
 }
 
-// watchedJournal reports writes on request, and counts the reads of its outbox.
+// watchedJournal lets a test signal writes to the outbox, and counts the host's reads of it.
 type watchedJournal struct {
 	*memjournal.Journal
 	written atomic.Pointer[func()]
@@ -188,7 +188,7 @@ func TestOutboxIsReadSoonAfterAnOccasionalWriteOfItsOwnHost(t *testing.T) {
 				t.Errorf("a commit %v after its write was published after %v", untilCommit, late)
 			}
 		}
-		// The usual polls are 25 a second. These writes are all rolled back.
+		// Signal writes that never commit. They must add only a few reads to the usual 25 polls a second.
 		for _, gap := range []time.Duration{time.Second, 2 * ms} {
 			time.Sleep(time.Second)
 			before := j.reads.Load()

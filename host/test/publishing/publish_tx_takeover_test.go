@@ -19,13 +19,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// cutRelay is the transport of a replica that can be cut off. Like a socket, it then keeps its
-// publishes, and sends them when the network heals.
+// cutRelay is a transport whose network can be partitioned. Like a socket, it then buffers publishes, and
+// sends them when the partition heals.
 type cutRelay struct {
 	*rig.Queues
 	pluginapi.Conn
 	abortHangs bool
-	timesOut   bool // a kept publish gets an unknown receipt at once
+	timesOut   bool // a buffered publish gets an unknown receipt at once
 	noJournal  atomic.Bool
 
 	mu         sync.Mutex

@@ -16,9 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// TestBatchesHoldBackForEachElement: what belongs to an element that fails does
-// not leave.
-func TestBatchesHoldBackForEachElement(t *testing.T) {
+func TestPublishWithIsDiscardedOnlyForTheFailedMessagesOfABatch(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.Mem.To("out"))
 	host.HandleBatch(x.Mem.Subscription("orders"), 3, time.Second, func(_ context.Context, ms []*host.Message[[]byte]) []error {
@@ -40,6 +38,6 @@ func TestBatchesHoldBackForEachElement(t *testing.T) {
 		t.Error(diff)
 	}
 	if a := x.Totals("orders"); a.Acked != 2 || a.Rejected != 1 {
-		t.Errorf("account: %v", a)
+		t.Errorf("broker totals: %v", a)
 	}
 }

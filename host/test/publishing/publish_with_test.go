@@ -24,10 +24,9 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// TestHeldBackUntilTheHandlerReturns: what is held back leaves after the handler,
-// in order and before the ack, with what Forward publishes behind it; after any
-// other outcome it does not.
-func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
+// PublishWith sends its messages in order, after the handler succeeds and before the ack.
+// After any other outcome, they are discarded.
+func TestPublishWithSendsOnlyAfterTheHandlerSucceeds(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()), host.WithPublishMiddleware(marks("a")))
 	first := host.To[[]byte](x.Host, x.Mem.To("first"), host.PublishMiddleware(marks("b")))
 	second := host.To[map[string]int](x.Host, x.Mem.To("second"))
@@ -43,7 +42,7 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 			}
 		}
 		if n := len(x.Texts("first")) + len(x.Texts("second")); n != 0 && string(m.Value) != "acked" {
-			t.Errorf("%d messages left before the handler of %s returned", n, m.Value)
+			t.Errorf("%d messages were sent before the handler of %s returned", n, m.Value)
 		}
 		switch string(m.Value) {
 		case "dropped":
@@ -61,7 +60,7 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 	waittest.Receive(t, returning)
 	x.Held(t, "second", 3)
 	if got := x.All("orders")[2].State; got != memory.Outstanding {
-		t.Errorf("it is %v before all receipts are there", got)
+		t.Errorf("the delivery is %v before all receipts have arrived", got)
 	}
 	release()
 	x.Settlements(t, "orders")
@@ -78,9 +77,9 @@ func TestHeldBackUntilTheHandlerReturns(t *testing.T) {
 	}
 }
 
-// TestOneThatIsNotConfirmedRetriesTheDelivery: those that are confirmed stay
-// sent, and the dead letter tells the cause as a *PublishError.
-func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
+// If one of a handler's publishes is refused, the message is retried and the other publishes are repeated.
+// The dead letter records the *PublishError.
+func TestRefusedPublishWithRetriesTheMessage(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	a, b := host.To[[]byte](x.Host, x.Mem.To("a")), host.To[[]byte](x.Host, x.Mem.To("b"))
 	x.FailPublishes("b", memory.PublishFault{Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultInvalid, Message: "no entry"}})
@@ -104,21 +103,21 @@ func TestOneThatIsNotConfirmedRetriesTheDelivery(t *testing.T) {
 	}
 }
 
-func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
+func TestPublishWithSendsNothingIfOneEndpointIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 		q := rig.NewQueues()
 		q.NeverRestart = true
 		other := x.Endpoint("other", host.Plugin{InProcess: q, Optional: true}, nil)
 		a, b := host.To[[]byte](x.Host, x.Mem.To("a")), host.To[[]byte](x.Host, other.To("b"))
-		var said atomic.Value
+		var publishErr atomic.Value
 		var once sync.Once
 		host.Handle(x.Mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
 			if err := a.PublishWith(m, m.Value); err != nil {
 				return err
 			}
 			if err := b.PublishWith(m, m.Value); err != nil {
-				said.Store(err)
+				publishErr.Store(err)
 				return err
 			}
 			once.Do(func() {
@@ -129,12 +128,12 @@ func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
 		}, host.Publishes(a, b), host.Backoff(host.Constant(20*time.Millisecond)))
 		x.Serve(t)
 		x.Publish("orders", memory.Text("m"))
-		waittest.Until(t, "PublishWith says that the endpoint is down", func() bool { return said.Load() != nil })
-		if e := failure(t, said.Load().(error)); !errors.Is(e, host.ErrEndpointDown) || e.MaybeSent {
+		waittest.Until(t, "PublishWith says that the endpoint is down", func() bool { return publishErr.Load() != nil })
+		if e := failure(t, publishErr.Load().(error)); !errors.Is(e, host.ErrEndpointDown) || e.MaybeSent {
 			t.Errorf("got %v", e)
 		}
 		if got := x.Texts("a"); len(got) != 0 {
-			t.Errorf("%v left although the other could not", got)
+			t.Errorf("%v was sent, although the other endpoint is down", got)
 		}
 		if n := len(x.Log.Lines("L-ERR", "publish to b@other: endpoint is down")); n == 0 {
 			t.Error("no line says why the first attempt failed")
@@ -142,12 +141,11 @@ func TestNothingLeavesWhereOneEndpointIsLost(t *testing.T) {
 	})
 }
 
-// TestPublishWithIsRefused: what cannot leave is an error at once.
-func TestPublishWithIsRefused(t *testing.T) {
+func TestInvalidPublishWithFailsImmediately(t *testing.T) {
 	set := settings.Settings{}.With("orders", settings.Queue()).WithDestination("small", settings.Destination{MaxBytes: 3})
 	x := rig.NewExchange(t, set)
 	out, small, undeclared := host.To[[]byte](x.Host, x.Mem.To("out")), host.To[[]byte](x.Host, x.Mem.To("small")), host.To[[]byte](x.Host, x.Mem.To("undeclared"))
-	odd := host.To[func()](rig.NewService().Host, x.Mem.To("out")) // of a host that does not run
+	odd := host.To[func()](rig.NewService().Host, x.Mem.To("out")) // belongs to a host that never runs
 	kept := make(chan host.Incoming, 1)
 	var got []string
 	host.Handle(x.Mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -190,15 +188,14 @@ func TestPublishWithIsRefused(t *testing.T) {
 		}
 	}
 	if err := out.PublishWith(m, nil); err == nil {
-		t.Error("a message was held back with one whose handler has returned")
+		t.Error("PublishWith succeeded after the handler had returned")
 	}
 	if n := len(x.Texts("out")) + len(x.Texts("small")); n != 0 {
-		t.Errorf("%d messages left", n)
+		t.Errorf("%d messages were sent", n)
 	}
 }
 
-// TestWhatOneDeliveryHoldsBackIsBounded, in messages and in bytes.
-func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
+func TestPublishWithLimitsMessagesAndBytesPerDelivery(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.Mem.To("out"))
 	host.Handle(x.Mem.Subscription("orders"), func(_ context.Context, m *host.Message[[]byte]) error {
@@ -208,7 +205,7 @@ func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
 		}
 		var all sync.WaitGroup
 		var held atomic.Int64
-		for range 4 { // from several goroutines
+		for range 4 { // PublishWith is safe for concurrent use
 			all.Go(func() {
 				for out.PublishWith(m, make([]byte, size)) == nil {
 					held.Add(1)
@@ -218,7 +215,7 @@ func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
 		all.Wait()
 		err := out.PublishWith(m, nil)
 		if held.Load() != int64(most) || faultCode(t, err) != core.FaultExhausted {
-			t.Errorf("%s: held back %d, then %v", m.Value, held.Load(), err)
+			t.Errorf("%s: buffered %d, then %v", m.Value, held.Load(), err)
 		}
 		return nil
 	}, host.Publishes(out))
@@ -226,12 +223,12 @@ func TestWhatOneDeliveryHoldsBackIsBounded(t *testing.T) {
 	x.Serve(t)
 	x.Settlements(t, "orders")
 	if n := len(x.Texts("out")); n != 1024+8 {
-		t.Errorf("%d messages came", n)
+		t.Errorf("%d messages were published", n)
 	}
 }
 
-// TestMiddlewareThatRunsAHandlerAgain: what the run that failed held back does
-// not leave, what the middleware itself held back does.
+// When middleware calls the handler again, the PublishWith messages of the failed calls are discarded.
+// The middleware's own messages are kept.
 func TestMiddlewareThatRunsAHandlerAgain(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[string](x.Host, x.Mem.To("out"))
@@ -270,8 +267,7 @@ func TestMiddlewareThatRunsAHandlerAgain(t *testing.T) {
 	}
 }
 
-// TestExplainShowsWhatIsHeldBack: the steps before the ack.
-func TestExplainShowsWhatIsHeldBack(t *testing.T) {
+func TestExplainShowsTheDestinationsOfPublishWith(t *testing.T) {
 	x := rig.NewExchange(t, settings.Settings{}.With("orders", settings.Queue()))
 	out := host.To[[]byte](x.Host, x.Mem.To("receipts"))
 	host.Handle(x.Mem.Subscription("orders"), rig.Acks, host.Publishes(out))
@@ -280,11 +276,11 @@ func TestExplainShowsWhatIsHeldBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text := fmt.Sprint(tables[0]); !strings.Contains(text, "receipts@mem") {
-		t.Errorf("it does not name the destination:\n%s", text)
+		t.Errorf("Explain does not name the destination:\n%s", text)
 	}
 }
 
-func TestMisuseOfPublishesIsFoundAtStart(t *testing.T) {
+func TestInvalidPublishesRuleFailsStartup(t *testing.T) {
 	s := rig.NewService()
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	for i, rules := range [][]host.Rule{
@@ -293,7 +289,7 @@ func TestMisuseOfPublishesIsFoundAtStart(t *testing.T) {
 		{host.Publishes(target{})},
 		{host.Publishes(target{in.To("a")}), host.Publishes(target{in.To("a")})},
 		{host.Publishes(target{rig.Dest("nowhere", "a")})},
-		{host.Publishes(target{rig.Dest("", "a")})}, // its own endpoint: right
+		{host.Publishes(target{rig.Dest("", "a")})}, // valid: the endpoint defaults to the subscription's
 	} {
 		host.Handle(in.Subscription(fmt.Sprint("s", i)), rig.Acks, rules...)
 	}
@@ -314,7 +310,7 @@ func TestMisuseOfPublishesIsFoundAtStart(t *testing.T) {
 	}
 }
 
-// target is a Target that is no publisher.
+// target is a Target that is not a Publisher.
 type target struct{ d core.Destination }
 
 func (t target) Destination() core.Destination { return t.d }

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// requestError returns the *RequestError of an error.
+// requestError returns the *RequestError that err wraps, or fails the test.
 func requestError(t *testing.T, err error) *host.RequestError {
 	t.Helper()
 	var e *host.RequestError
@@ -111,18 +111,18 @@ func TestRequestIsRefused(t *testing.T) {
 		return err
 	}
 	for name, c := range map[string]struct {
-		err  error
-		says string
-		sent bool
-		is   error
+		err     error
+		wantErr string
+		sent    bool
+		is      error
 	}{
 		"too large":        {text(x.Mem.To("small")), "limit of 3", false, nil},
 		"a header":         {text(x.Mem.To("plain"), host.WithHeader("a", "")), "remove a", false, nil},
 		"not attached":     {text(rig.Dest("nowhere", "a")), "attach one named \"nowhere\"", false, nil},
 		"no name":          {text(x.Mem.To("")), "has no name", false, nil},
-		"no timeout":       {text(x.Mem.To("small"), host.WithTimeout(0)), "invalid timeout 0s", false, nil},
+		"zero timeout":     {text(x.Mem.To("small"), host.WithTimeout(0)), "invalid timeout 0s", false, nil},
 		"no such options":  {text(x.Mem.To("x"), host.WithOptions(map[string]int{"a": 1})), "a: is not a known field", false, nil},
-		"nobody there":     {text(x.Mem.To("x")), "no responder", false, nil},
+		"no responder":     {text(x.Mem.To("x")), "no responder", false, nil},
 		"refused":          {text(x.Mem.To("refused")), "not today", false, nil},
 		"without requests": {text(without.To("x")), "does not support requests", false, host.ErrNoRequests},
 		"cancelled":        {func() error { _, err := request(ended, x, "small", ""); return err }(), "canceled", false, context.Canceled},
@@ -130,19 +130,18 @@ func TestRequestIsRefused(t *testing.T) {
 			_, err := host.Request[int, map[string]int](x.Ctx, x.Host, x.Mem.To("json"), 1)
 			return err
 		}(), "decode JSON", true, nil},
-		"unwritable": {func() error {
+		"encoding fails": {func() error {
 			_, err := host.Request[float64, int](x.Ctx, x.Host, x.Mem.To("json"), 1, host.WithContentType("a/b"))
 			return err
 		}(), "encode float64", false, nil},
 	} {
 		e := requestError(t, c.err)
-		if e.MaybeSent != c.sent || !strings.Contains(e.Error(), c.says) || c.is != nil && !errors.Is(e, c.is) {
-			t.Errorf("%s: got %v, want %q, MaybeSent %v", name, e, c.says, c.sent)
+		if e.MaybeSent != c.sent || !strings.Contains(e.Error(), c.wantErr) || c.is != nil && !errors.Is(e, c.is) {
+			t.Errorf("%s: got %v, want %q, MaybeSent %v", name, e, c.wantErr, c.sent)
 		}
 	}
 }
 
-// TestRequestTimesOut: at the default, at WithTimeout, at the caller's context.
 func TestRequestTimesOut(t *testing.T) {
 	for name, c := range map[string]struct {
 		opts  []host.SendOption
@@ -171,7 +170,7 @@ func TestRequestTimesOut(t *testing.T) {
 				began := time.Now()
 				_, err := request(ctx, x, "slow", "m", c.opts...)
 				if e := requestError(t, err); !e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) || time.Since(began) != c.after {
-					t.Errorf("got %v after %v, want the end of its time after %v", e, time.Since(began), c.after)
+					t.Errorf("got %v after %v, want a timeout after %v", e, time.Since(began), c.after)
 				}
 				close(release)
 				synctest.Wait()
@@ -181,8 +180,7 @@ func TestRequestTimesOut(t *testing.T) {
 	}
 }
 
-// TestRequestsOfAKilledPlugin: each ends at once, and may have been handled; the
-// next life answers.
+// When the plugin is killed, pending requests fail with MaybeSent. Requests work again after it restarts.
 func TestRequestsOfAKilledPlugin(t *testing.T) {
 	b := rig.NewProcesses(t)
 	s := b.Service(host.WithRestartBackoff(time.Millisecond, time.Millisecond))
@@ -205,7 +203,7 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 			errs <- err
 		}()
 	}
-	waittest.Until(t, "all are asked", func() bool { return asked.Load() == n })
+	waittest.Until(t, "all requests have arrived", func() bool { return asked.Load() == n })
 	b.Must(t, c.Kill())
 	for range n {
 		e := requestError(t, waittest.Receive(t, errs))
@@ -214,7 +212,7 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 		}
 	}
 	close(release)
-	waittest.Until(t, "the next life answers", func() bool {
+	waittest.Until(t, "a request succeeds after the restart", func() bool {
 		reply, err := host.Request[[]byte, []byte](b.Ctx, s.Host, mem.To("slow"), []byte("again"))
 		return err == nil && string(reply) == "again"
 	})
@@ -222,8 +220,8 @@ func TestRequestsOfAKilledPlugin(t *testing.T) {
 	b.NothingLeft(t)
 }
 
-// TestAStopWaitsForRequests, as for publishes, and cuts them off at its limit.
-func TestAStopWaitsForRequests(t *testing.T) {
+// Shutdown waits for pending requests, but only until the drain limit.
+func TestShutdownWaitsForRequests(t *testing.T) {
 	for name, limit := range map[string]time.Duration{"in time": 0, "cut off": 50 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -248,7 +246,7 @@ func TestAStopWaitsForRequests(t *testing.T) {
 					}
 					close(release)
 				} else {
-					waittest.Until(t, "it stops", func() bool { return len(x.Log.Lines("host is shutting down")) == 1 })
+					waittest.Until(t, "shutdown has begun", func() bool { return len(x.Log.Lines("host is shutting down")) == 1 })
 					close(release)
 					if err := waittest.Receive(t, errs); err != nil {
 						t.Error(err)
@@ -258,14 +256,14 @@ func TestAStopWaitsForRequests(t *testing.T) {
 					t.Error(err)
 				}
 				if _, err := request(t.Context(), x, "slow", "m"); !errors.Is(requestError(t, err), host.ErrEndpointDown) {
-					t.Errorf("after the end: %v", err)
+					t.Errorf("after shutdown: %v", err)
 				}
 			})
 		})
 	}
 }
 
-// TestRequestsWaitForRoom: no more than 1024 are under way on an endpoint.
+// An endpoint has at most 1024 requests in flight. Further requests wait.
 func TestRequestsWaitForRoom(t *testing.T) {
 	synctest.Test(t, testRequestsWaitForRoom)
 }
@@ -291,7 +289,7 @@ func testRequestsWaitForRoom(t *testing.T) {
 			}
 		})
 	}
-	waittest.Until(t, "as many as may are asked", func() bool { return now.Load() == 1024 })
+	waittest.Until(t, "1024 requests are in flight", func() bool { return now.Load() == 1024 })
 	_, err := request(x.Ctx, x, "slow", "m", host.WithTimeout(time.Millisecond))
 	if e := requestError(t, err); e.MaybeSent || !errors.Is(e, context.DeadlineExceeded) {
 		t.Errorf("got %v", e)
@@ -303,21 +301,20 @@ func testRequestsWaitForRoom(t *testing.T) {
 	}
 }
 
-// TestRequestMiddlewareThatMisbehaves: the same as with publishes.
 func TestRequestMiddlewareThatMisbehaves(t *testing.T) {
 	for name, c := range map[string]struct {
-		does func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error)
-		says string
-		sent bool
+		middleware func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error)
+		wantErr    string
+		sent       bool
 	}{
-		"swallows": {func(context.Context, *host.Outgoing, host.PublishNext) (host.Receipt, error) {
+		"does not call next": {func(context.Context, *host.Outgoing, host.PublishNext) (host.Receipt, error) {
 			return host.Receipt{}, nil
 		}, "request to q@mem: middleware neither sent the request nor returned an error", false},
-		"asks twice": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
+		"calls next twice": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			_, _ = next(ctx, o)
 			return next(ctx, o)
 		}, "request to q@mem (it may have been sent): the message was already sent; middleware may call next only once here", true},
-		"without an end": {func(_ context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
+		"a context without a deadline": {func(_ context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
 			return next(context.Background(), o)
 		}, "", false},
 		"wraps the error": {func(ctx context.Context, o *host.Outgoing, next host.PublishNext) (host.Receipt, error) {
@@ -327,18 +324,18 @@ func TestRequestMiddlewareThatMisbehaves(t *testing.T) {
 		}, "request to q@mem: mine: request to q@mem: invalid delay -1ns; use a positive duration, or 0 for none", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			x := rig.NewExchange(t, settings.Settings{}, host.WithPublishMiddleware(around(c.does)))
+			x := rig.NewExchange(t, settings.Settings{}, host.WithPublishMiddleware(around(c.middleware)))
 			x.Respond("q", func(m memory.Message) memory.Message { return m })
 			x.Serve(t)
 			got, err := request(x.Ctx, x, "q", "m")
-			if c.says == "" {
+			if c.wantErr == "" {
 				if err != nil || got != "m" {
 					t.Errorf("got %q, %v", got, err)
 				}
 				return
 			}
-			if e := requestError(t, err); e.MaybeSent != c.sent || e.Error() != c.says {
-				t.Errorf("got %v, want %s", e, c.says)
+			if e := requestError(t, err); e.MaybeSent != c.sent || e.Error() != c.wantErr {
+				t.Errorf("got %v, want %s", e, c.wantErr)
 			}
 		})
 	}

@@ -31,18 +31,18 @@ import (
 
 var errDiskFull = errors.New("the disk is full")
 
-// waitRig is a service in which the messages "stuck" of the subscription "orders" wait. It also
-// reads "other" from the same endpoint, and publishes to the endpoint "out".
+// waitRig is a service whose subscription "orders" cannot finish messages with the payload "stuck".
+// It also reads "other" from the same endpoint, and publishes to the endpoint "out".
 type waitRig struct {
 	*rig.Local
 	wait endlessWait
 	out  *memory.Broker
-	next *host.Publisher[[]byte] // to the destination that a wait may break
-	well *host.Publisher[[]byte] // to a destination that always works
+	next *host.Publisher[[]byte] // publishes to the destination that a test may break
+	well *host.Publisher[[]byte] // publishes to a destination that always works
 
-	fixed    atomic.Bool // the handler succeeds for "stuck"
+	fixed    atomic.Bool // makes the handler succeed for "stuck"
 	diskFull rig.Blocker
-	heal     func() // ends the fault that the wait has injected
+	heal     func() // ends the injected fault
 
 	handledMu sync.Mutex
 	handled   map[string]bool
@@ -61,7 +61,7 @@ func (j fillableJournal) WriteLocal(ctx context.Context, b localretry.Batch) err
 	return j.Journal.WriteLocal(ctx, b)
 }
 
-// beginWait makes one message wait. The journal is SQLite, which has the operator's commands.
+// beginWait starts a service with one stuck message. It uses SQLite, which supports the operator's commands.
 func beginWait(t *testing.T, w endlessWait) *waitRig {
 	r := newWaitRig(t, w)
 	if !w.noJournal {
@@ -72,8 +72,8 @@ func beginWait(t *testing.T, w endlessWait) *waitRig {
 	return r
 }
 
-// beginCrowdedWait makes more messages wait than a window or the claims of an endpoint have room
-// for. The journal is in memory, which is much faster.
+// beginCrowdedWait starts a service with enough stuck messages to fill a window or an endpoint's journal claims.
+// It uses an in-memory journal, which is much faster.
 func beginCrowdedWait(t *testing.T, w endlessWait) *waitRig {
 	r := newWaitRig(t, w)
 	if !w.noJournal {
@@ -91,7 +91,7 @@ func newWaitRig(t *testing.T, w endlessWait) *waitRig {
 	return &waitRig{Local: rig.NewLocal(t, source, false), wait: w, out: memtest.Broker(t), heal: func() {}, handled: make(map[string]bool)}
 }
 
-// begin makes n messages wait, for long enough that a stall would be reported.
+// begin sends n stuck messages, and waits long enough for a stall to be reported.
 func (r *waitRig) begin(n int) {
 	r.startHost()
 	if r.wait.begin != nil {
@@ -137,7 +137,7 @@ func (r *waitRig) arrived() bool {
 	return r.hasHandled("stuck")
 }
 
-// stopped sends unrelated messages, and returns the kinds that do not arrive within ten seconds.
+// stopped sends unrelated messages, and lists the kinds that are still blocked after ten seconds.
 func (r *waitRig) stopped() string {
 	r.Send("new", "flaky")
 	r.Broker.Deliver("other", hosttest.Text("other"))
@@ -201,7 +201,7 @@ func (r *waitRig) entries() []journal.Entry {
 	return append(entries, scheduled...)
 }
 
-// changeFirst applies a command to the oldest entry of the journal, which it must not skip.
+// changeFirst applies a command to the journal's oldest entry, and checks that the entry was not skipped.
 func (r *waitRig) changeFirst(command func(context.Context, journal.Filter) (journal.Result, error)) {
 	r.T.Helper()
 	result, err := command(r.T.Context(), journal.Filter{IDs: []string{r.entries()[0].ID}})
@@ -209,7 +209,7 @@ func (r *waitRig) changeFirst(command func(context.Context, journal.Filter) (jou
 	r.Expect("{1 0}", result)
 }
 
-// The remaining methods are what an operator can do.
+// The remaining methods are operator actions.
 
 func (r *waitRig) fixCause() {
 	r.fixed.Store(true)
@@ -235,7 +235,7 @@ func (r *waitRig) fixAndRestart() {
 
 func (r *waitRig) cancel() { r.changeFirst(r.Store.Cancel) }
 
-// cancelBetweenTries waits first, because the command skips a message while it is being published.
+// cancelBetweenTries waits for a pause between publish attempts, because Cancel skips a message in flight.
 func (r *waitRig) cancelBetweenTries() {
 	for range publish.DefaultTimeout / time.Second {
 		if r.entries()[0].State != journal.StatePublishing {

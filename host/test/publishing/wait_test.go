@@ -18,24 +18,24 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// endlessWait is a way in which messages wait, with a cause that does not end by itself. The table
-// in docs/guides/on-call.md gives the same answers.
+// endlessWait describes one way for a message to stay stuck until an operator acts. The table in
+// docs/guides/on-call.md documents the same cases.
 type endlessWait struct {
 	source    func() core.Capabilities // the default is like Kafka
 	noJournal bool
 	rules     []host.Rule
 	begin     func(*waitRig)
-	handle    stuckHandler // for the waiting messages
-	publishes bool         // the handler has finished, and a message for the destination "next" waits
+	handle    stuckHandler // handles the stuck messages
+	publishes bool         // the stuck message is a publish to "next", not a handler call
 
-	crowd        int    // how many messages are "very many"; the default is 1,200
-	stops        string // the unrelated messages that one waiting message stops, if any
-	crowdStops   string // the same for very many, if that differs
-	crowdReports string // part of what Health then shows
-	shows        string // what an operator sees of one message
+	crowd        int    // the number of stuck messages in the volume test; 1,200 by default
+	stops        string // the unrelated messages that one stuck message blocks, if any
+	crowdStops   string // the same in the volume test, if different
+	crowdReports string // expected in the status in the volume test
+	shows        string // the status that an operator sees with one stuck message
 
-	release func(*waitRig) // gets the message handled or published
-	remove  func(*waitRig) // nil if the message is not in the journal, so only its broker can delete it
+	release func(*waitRig) // the operator action that gets the message handled or published
+	remove  func(*waitRig) // deletes the message from the journal; nil if it is not stored there
 }
 
 const (
@@ -272,7 +272,7 @@ func TestSnoozesThatFillTheWindowAreLogged(t *testing.T) {
 	})
 }
 
-func TestPauseKeepsTheKeyOrderOfRetriesThatItGivesBack(t *testing.T) {
+func TestPauseKeepsTheKeyOrderOfRetriesThatItReturnsToTheJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, hosttest.Kafka(), true)
 		r.Start(func(_ context.Context, m *rig.RawMessage) error {
@@ -300,7 +300,7 @@ func TestPauseKeepsTheKeyOrderOfRetriesThatItGivesBack(t *testing.T) {
 	})
 }
 
-// No command reaches these retries, but they cannot wait forever.
+// Operator commands cannot reach retries outside the journal, but the attempt limit ends them.
 func TestRetryOutsideTheJournalIsLoggedAndEndsWithItsAttempts(t *testing.T) {
 	for _, name := range []string{"retry at the broker", "delayed copy in memory"} {
 		t.Run(name, func(t *testing.T) {
@@ -334,7 +334,7 @@ func TestUnconfirmedOwnershipStopsOnlySubscriptionsThatKeepOrder(t *testing.T) {
 	})
 }
 
-// The publish is in flight when ownership lapses, and its destination is found to be silent only later.
+// The publish is in flight when ownership lapses. The host notices only later that the destination is silent.
 func TestPublishToASilentDestinationMovesToTheJournalAfterALapseOfOwnership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewFrozenQueues()
