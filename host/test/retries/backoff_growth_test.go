@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// A backoff grows on every source that can bring a message back, by whoever
-// counts: the source, the copy's header, or the host by identity.
+// The backoff grows with each attempt, whether the count comes from the broker, from the copy's header,
+// or from the host's own record of the message.
 func TestBackoffGrows(t *testing.T) {
 	kinds := map[string]core.Capabilities{
 		"queue":          hosttest.Queue(),
@@ -30,7 +30,7 @@ func TestBackoffGrows(t *testing.T) {
 	}
 	for name, kind := range kinds {
 		for _, capped := range []bool{false, true} {
-			t.Run(name+map[bool]string{true: ", with a cap"}[capped], func(t *testing.T) {
+			t.Run(name+map[bool]string{true: ", with an attempt limit"}[capped], func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b := hosttest.NewBroker()
 					b.Source("orders", kind)
@@ -56,7 +56,7 @@ func TestBackoffGrows(t *testing.T) {
 					if diff := cmp.Diff(want, runs); diff != "" {
 						t.Errorf("runs at (-want +got):\n%s", diff)
 					}
-					// What was acked is forgotten: the next message begins anew.
+					// The next message starts again with the shortest delay.
 					begun, runs = time.Now(), nil
 					b.Deliver("orders", hosttest.Text("b"))
 					s.Wait()

@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// fleet runs replicas that the message "boom" kills, and restarts them as Kubernetes does.
+// fleet runs replicas that crash on the message "boom", and restarts them with a backoff, as Kubernetes does.
 type fleet struct {
 	source core.Capabilities
 	// rebalance is how long the broker delivers nothing after a crash.
@@ -65,7 +65,7 @@ func (f *fleet) runReplica(ctx context.Context, name string) {
 		}
 		return ctx.Err()
 	}, host.Workers(4), host.MaxAttempts(10), host.StoreDeadLetters())
-	_ = s.Run(ctx) // it fails after each crash
+	_ = s.Run(ctx) // Run returns an error after each crash
 }
 
 func TestMessageCrashesAServiceFourTimes(t *testing.T) {

@@ -14,24 +14,24 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// TestDeadLettersThatComeBack checks that loops are refused at start when they are
-// known, and a pattern that reads somebody's dead letter is a warning.
-func TestDeadLettersThatComeBack(t *testing.T) {
+// A dead-letter loop fails startup. A dead-letter destination that only matches another subscription's
+// wildcard gets a warning.
+func TestDeadLetterLoopsAreDetectedAtStartup(t *testing.T) {
 	dl := func(name string) []host.Rule {
 		return []host.Rule{host.MaxAttempts(1), host.DeadLetterTo(rig.Dest("in", name))}
 	}
 	for name, c := range map[string]struct {
 		subs  map[string][]host.Rule
-		want  []string // refusals
-		words []string // of the error
-		warns []string // words of the one warning; nil = none
+		want  []string // the findings that fail startup
+		words []string // expected in the error
+		warns []string // expected in the only warning; nil if there is none
 	}{
 		"to itself": {
 			map[string][]host.Rule{"orders/#": dl("orders/dead")}, []string{"orders/#: DeadLetterTo"},
 			[]string{"orders/dead@in", "come back to this subscription"}, nil,
 		},
 		"to another place": {map[string][]host.Rule{"orders/#": dl("dead")}, nil, nil, nil},
-		"to a reader of exactly that": {
+		"to another subscription": {
 			map[string][]host.Rule{"orders": dl("dead"), "dead": nil}, nil, nil, nil,
 		},
 		"to a reader that dead-letters elsewhere": {
@@ -45,10 +45,10 @@ func TestDeadLettersThatComeBack(t *testing.T) {
 			map[string][]host.Rule{"a": dl("b"), "b": dl("c"), "c": dl("a")}, []string{"DeadLetterTo"},
 			[]string{"through the dead letters of", " and "}, nil,
 		},
-		"into a circle of others": {
+		"into a loop of other subscriptions": {
 			map[string][]host.Rule{"a": dl("b"), "b": dl("c"), "c": dl("b")}, []string{"DeadLetterTo"}, nil, nil,
 		},
-		"another one matches it by a pattern": {
+		"matched by another subscription's wildcard": {
 			map[string][]host.Rule{"orders": dl("shop/dead"), "shop/#": nil}, nil, nil,
 			[]string{"level=WARN", "code=L-CHECK", "subscription=orders", "option=DeadLetterTo", "shop/#"},
 		},
@@ -69,7 +69,7 @@ func TestDeadLettersThatComeBack(t *testing.T) {
 				}
 				for _, w := range c.words {
 					if !strings.Contains(e.Error(), w) {
-						t.Errorf("%q does not stand in %q", w, e)
+						t.Errorf("%q is missing from %q", w, e)
 					}
 				}
 				return
@@ -87,9 +87,8 @@ func TestDeadLettersThatComeBack(t *testing.T) {
 	}
 }
 
-// TestDestinationsThatNothingCarries checks that what a transport
-// refuses of a destination names the rule and the subscription.
-func TestDestinationsThatNothingCarries(t *testing.T) {
+// If the transport rejects a destination, the finding names the rule and the subscription that use it.
+func TestRejectedDestinationNamesItsRule(t *testing.T) {
 	q := rig.NewQueues()
 	q.Targets = func(t pluginapi.Target) *pluginapi.TargetReport {
 		if t.Name != "nothing" {
@@ -130,20 +129,20 @@ func TestCopiesNeedHeaders(t *testing.T) {
 	}
 }
 
-// TestForwardsThatComeBack refuses what would go round for ever.
-func TestForwardsThatComeBack(t *testing.T) {
+// A loop of Forward rules fails startup. A possible loop through a wildcard gets a warning.
+func TestForwardLoopsAreDetectedAtStartup(t *testing.T) {
 	fw := func(name string) []host.Rule { return []host.Rule{host.Forward(rig.Dest("in", name))} }
 	for name, c := range map[string]struct {
 		subs  map[string][]host.Rule
-		words []string // of the refusal; nil = none
-		warns []string // of the one warning; nil = none
+		words []string // expected in the startup error; nil if there is none
+		warns []string // expected in the only warning; nil if there is none
 	}{
 		"to another place": {map[string][]host.Rule{"a": fw("b")}, nil, nil},
 		"to a reader":      {map[string][]host.Rule{"a": fw("b"), "b": fw("c")}, nil, nil},
 		"to itself": {
 			map[string][]host.Rule{"a": fw("a")}, []string{"subscription a", "Forward", "a@in", "come back to this subscription"}, nil,
 		},
-		"round": {
+		"in a loop of two": {
 			map[string][]host.Rule{"a": fw("b"), "b": fw("a")}, []string{"Forward", "through the forwarded messages of"}, nil,
 		},
 		"by a pattern": {
@@ -163,7 +162,7 @@ func TestForwardsThatComeBack(t *testing.T) {
 				}
 				for _, w := range c.words {
 					if !strings.Contains(e.Error(), w) {
-						t.Errorf("%q does not stand in %q", w, e)
+						t.Errorf("%q is missing from %q", w, e)
 					}
 				}
 				return

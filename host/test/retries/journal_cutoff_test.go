@@ -21,12 +21,13 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
-// cutOffGroup is the replicas of one subscription. The first can be cut off from their journal.
+// cutOffGroup is a group of replicas that share a subscription and a journal. cut disconnects the first
+// replica from the journal.
 type cutOffGroup struct {
 	*memory.Broker
 	first *rig.Service
 	cut   rig.Blocker
-	away  rig.Blocker // cuts off all replicas
+	away  rig.Blocker // disconnects all replicas from the journal
 }
 
 func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rules ...host.Rule) *cutOffGroup {
@@ -50,11 +51,12 @@ func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rule
 		}
 	}
 	t.Cleanup(g.cut.Heal)
-	time.Sleep(2500 * time.Millisecond) // the replicas learn of each other
+	time.Sleep(2500 * time.Millisecond) // lets the replicas discover each other through the journal
 	return g
 }
 
-// expectAfter lets d pass. It checks the number of consumers, and how often the first replica has given way.
+// expectAfter sleeps for d. It then checks the number of consumers, and how often the first replica has left
+// the group.
 func (g *cutOffGroup) expectAfter(t *testing.T, d time.Duration, consumers, gaveWay int) {
 	t.Helper()
 	time.Sleep(d)
@@ -107,7 +109,7 @@ func TestReplicaWithoutItsJournalLeavesTheGroupUntilThatIsStable(t *testing.T) {
 }
 
 func TestReplicasRejoinAtOnceIfNoneKeptWorking(t *testing.T) {
-	// After a short outage, the second to return cannot tell whether the first has kept working.
+	// After a short outage, the second replica to reconnect cannot tell whether the first one kept working.
 	for outage, consumers := range map[time.Duration]int{9 * time.Second: 1, 12 * time.Second: 2, time.Minute: 2} {
 		synctest.Test(t, func(t *testing.T) {
 			g := startCutOffGroup(t, 2, hosttest.Kafka(), host.ByKey(), host.KeepOrder())
@@ -152,7 +154,7 @@ func TestReplicaWithoutItsJournalGivesWayOnlyIfThatHelpsAndLosesNothing(t *testi
 	}
 }
 
-// It cannot learn of a replica that starts during the cut.
+// A lone replica still leaves the group eventually, because another may have started while it was cut off.
 func TestReplicaThatWasAloneGivesWayLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startCutOffGroup(t, 1, hosttest.Kafka(), host.ByKey(), host.KeepOrder())

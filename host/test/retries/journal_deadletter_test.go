@@ -125,7 +125,7 @@ func TestReplayStopsAfterThreeCrashes(t *testing.T) {
 		store := rig.NewLetterStore(t, 1)
 		store.ReplayAll(dlq.ReplayOptions{})
 		for _, want := range []string{"running", "running", "running", "stopped"} {
-			j := &fullDisk{Journal: store.J} // as in a crash, nothing is written once the handler runs
+			j := &fullDisk{Journal: store.J} // simulates a crash: no write succeeds once the handler has run
 			s := rig.ServeOrders(t, rig.NewQueues(), func(context.Context, *rig.RawMessage) error { j.full.Store(true); return nil }, host.WithJournal(j))
 			rig.StopAtOnce(t, s)
 			store.Expect(want+" succeeded=0 failed=0 stored=1", store.After(0))
@@ -159,7 +159,7 @@ func TestReplayKeepsItsRateAndResumesAfterShutdown(t *testing.T) {
 		s.Result(t)
 		store.Expect("running succeeded=4 failed=0 stored=6", store.After(0))
 
-		q.End("orders") // the host stays up for the replay alone
+		q.End("orders") // only the replay keeps the host running
 		store.Check(store.Serve(q, rig.Acks).Result(t))
 		store.Expect("done succeeded=10 failed=0 stored=0", store.After(0))
 	})

@@ -39,7 +39,7 @@ func loopbackQueues() *rig.Queues {
 
 func TestStoredRetriesAreNotBoundByTheWaitingLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const n = 1500 // more than the credit window, and than one claim
+		const n = 1500 // more than the credit window or a single claim holds
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)
 		for i := range n {
 			q.Put("orders", strconv.Itoa(i))
@@ -119,7 +119,7 @@ func TestForeignJournalHeaderDeletesNoRow(t *testing.T) {
 		}, host.MaxAttempts(3), host.Workers(2))
 		s.Launch(t)
 		synctest.Wait()
-		// The row's ID at the right destination, and the real token at the wrong one.
+		// Forge the header twice: with the row's ID on the right queue, and with the real token on the wrong queue.
 		for name, value := range map[string]string{"orders": strconv.Itoa(d.Next), "other": rig.Header(q.Took("orders")[1], core.JournalHeader)} {
 			q.Take(core.Message{Name: name, Payload: []byte("foreign"), Headers: core.Headers{{Name: core.JournalHeader, Value: []byte(value)}}}, nil)
 		}
@@ -303,7 +303,7 @@ func TestParkedRowsDoNotKeepAFiniteRunAlive(t *testing.T) {
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)
 		q.Published = rig.RefuseFor("dead")
 		var batch host.JournalBatch
-		for i := range 100 { // staggered, so that one is always being tried
+		for i := range 100 { // staggered, so that some row is always being retried
 			batch.Add = append(batch.Add, host.JournalEntry{Copy: host.Copy{To: rig.Dest("in", "dead"), Purpose: pluginapi.PurposeDeadLetter}, Failures: 1, Due: time.Now().Add(time.Duration(i) * time.Second)})
 		}
 		if _, err := j.Write(t.Context(), batch); err != nil {

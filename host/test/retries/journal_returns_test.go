@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// mqttQueues are queues that the host takes for a broker that can drop messages.
+// mqttQueues is a transport named "mqtt", which makes the host assume that its broker can drop messages.
 type mqttQueues struct{ *rig.Queues }
 
 func (q mqttQueues) Describe() pluginapi.Spec {
@@ -41,7 +41,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 				var copies atomic.Int64
 				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
 					if copies.Add(1) == 1 {
-						return new(pluginapi.Confirmed()) // and dropped
+						return new(pluginapi.Confirmed()) // confirms the first copy, but drops it
 					}
 					return nil
 				}
@@ -95,7 +95,7 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 		}, host.WithJournal(rig.OpenSQLite(t)))
 		time.Sleep(time.Minute + time.Second)
 		q.Put("orders", "new")
-		time.Sleep(500 * time.Millisecond) // a window of at most 24
+		time.Sleep(500 * time.Millisecond) // enough time for a window of 24 retries, at 20ms each
 		if !handled.Load() {
 			t.Error("the new message still waits behind the retries")
 		}
@@ -103,7 +103,7 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 	})
 }
 
-// Left to a broker that redelivers it, a copy is as safe as any other unacked message.
+// The broker redelivers an unacked copy like any other message, so the journal need not keep it.
 func TestCopyThatIsLeftToTheBrokerIsNotPublishedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, j := rig.NewQueues(), rig.OpenSQLite(t)

@@ -15,8 +15,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// journalRun is a service with a journal whose handler asks for one retry
-// later of each message.
+// journalRun starts a service with a journal. Its handler retries each message once, after delay.
 func journalRun(t *testing.T, q *rig.Queues, d *rig.JournalDisk, delay time.Duration) *rig.Service {
 	t.Helper()
 	s := rig.NewService(host.WithJournal(d.Open()))
@@ -34,7 +33,7 @@ func journalRun(t *testing.T, q *rig.Queues, d *rig.JournalDisk, delay time.Dura
 	return s
 }
 
-func TestJournalForgetsAtTheReceipt(t *testing.T) {
+func TestJournalDeletesARetryOnceItsCopyIsConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q, d := rig.NewQueues(), rig.NewJournal()
 		q.Put("orders", "one")
@@ -56,10 +55,10 @@ func TestJournalForgetsAtTheReceipt(t *testing.T) {
 	})
 }
 
-func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
+func TestJournalKeepsCopiesAcrossRestarts(t *testing.T) {
 	for name, end := range map[string]func(s *rig.Service){
-		"an abort": func(s *rig.Service) { s.Abort() }, // as good as kill -9 for what the journal holds
-		"a stop":   func(s *rig.Service) { s.Stop() },
+		"an abort":   func(s *rig.Service) { s.Abort() }, // leaves the journal as kill -9 would
+		"a shutdown": func(s *rig.Service) { s.Stop() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -76,7 +75,7 @@ func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
 					t.Errorf("%d messages, want no copy yet", got)
 				}
 				second := journalRun(t, q, d, 10*time.Second)
-				time.Sleep(7 * time.Second) // 9 of 10 s are over
+				time.Sleep(7 * time.Second) // 9s of the 10s delay have passed
 				if got := len(q.Took("orders")); got != 2 {
 					t.Errorf("%d messages, want no copy before it is due", got)
 				}
@@ -97,7 +96,7 @@ func TestJournalKeepsCopiesOverTheEndOfTheProcess(t *testing.T) {
 }
 
 func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // only this process reads the destination
+	synctest.Test(t, func(t *testing.T) { // the copy exists only in this process until it is handled
 		q, d := rig.NewQueues(), rig.NewJournal()
 		q.Source = core.Capabilities{Address: "own"}
 		q.Publishing.Retains = core.RetainProcess
@@ -121,7 +120,7 @@ func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 			t.Fatalf("published %v, want a copy that names its row", took)
 		}
 		if diff := cmp.Diff([]string{"one to orders@in"}, d.Rows()); diff != "" {
-			t.Errorf("the row must stay while the copy is in work (-want +got):\n%s", diff)
+			t.Errorf("the row must stay while the copy is in flight (-want +got):\n%s", diff)
 		}
 		close(release)
 		synctest.Wait()

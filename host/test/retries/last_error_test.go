@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// recordNacks returns a function that lists the errors of the requeues so far.
+// recordNacks returns a function that waits a minute, and then lists the error text of each requeue.
 func recordNacks(q *rig.Queues) func() []string {
 	var texts []string
 	q.Settled = func(_ core.Message, v pluginapi.Verdict) {
@@ -39,11 +39,11 @@ func TestNackHasTheHandlersError(t *testing.T) {
 		err  error
 		want string
 	}{
-		"an error":                {errors.New("no\nstock"), "no\nstock"},
-		"invalid UTF-8 and NUL":   {errors.New("a\xff\x00b"), "a\uFFFD\x00b"},
-		"larger than a frame":     {errors.New(strings.Repeat("失", 1<<16)), strings.Repeat("失", core.MaxReasonBytes/3)},
-		"a retry without one":     {host.Retry(nil), "the handler's result was retry"},
-		"a snooze over its limit": {host.Snooze(time.Second, nil), ""},
+		"an error":                 {errors.New("no\nstock"), "no\nstock"},
+		"invalid UTF-8 and NUL":    {errors.New("a\xff\x00b"), "a\uFFFD\x00b"},
+		"larger than a frame":      {errors.New(strings.Repeat("失", 1<<16)), strings.Repeat("失", core.MaxReasonBytes/3)},
+		"a retry without an error": {host.Retry(nil), "the handler's result was retry"},
+		"a snooze over its limit":  {host.Snooze(time.Second, nil), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 )
 
-// A handler that takes several times the lease of its delivery is not run twice,
-// nor is that of the delivery that waits behind it.
+// Leases are extended for both a running message and a prefetched one, so neither is redelivered during
+// a handler that takes four times the lease.
 func TestLongHandlerOnALeasedSource(t *testing.T) {
 	synctest.Test(t, testLongHandlerOnALeasedSource)
 }
@@ -50,6 +50,6 @@ func testLongHandlerOnALeasedSource(t *testing.T) {
 		t.Errorf("%d runs of the handler, want one for each message", n)
 	}
 	if a := b.Totals("orders"); a.Deliveries != 2 || a.Acked != 2 {
-		t.Errorf("account of the broker %+v, want 2 deliveries, acked", a)
+		t.Errorf("got the broker totals %+v, want 2 deliveries, acked", a)
 	}
 }

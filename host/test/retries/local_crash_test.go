@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// markedJournal keeps crash marks in memory. After crash it ignores changes, as if the process
-// had died, until restart.
+// markedJournal keeps crash marks in memory. While crashed is set it ignores changes, as if the process
+// had died.
 type markedJournal struct {
 	*journal.Journal
 	mu      sync.Mutex
@@ -57,7 +57,7 @@ func (j *markedJournal) setCrashed(crashed bool) (was bool) {
 	return was
 }
 
-// accuse leaves the marks of a run that crashed, with messages that are one crash short of the limit.
+// accuse sets the marks of a crashed run, in which each given message is one crash short of the limit.
 func (j *markedJournal) accuse(payloads ...string) {
 	j.marks["running"] = 1
 	for _, p := range payloads {
@@ -66,7 +66,7 @@ func (j *markedJournal) accuse(payloads ...string) {
 	}
 }
 
-// crashOn returns a handler that takes a second, or ends the host halfway for the payload "boom".
+// crashOn returns a handler that takes a second. For the payload "boom", it aborts the host halfway through.
 func (j *markedJournal) crashOn(r *rig.Local) host.Handler[[]byte] {
 	return func(ctx context.Context, m *rig.RawMessage) error {
 		time.Sleep(time.Second / 2)
@@ -118,7 +118,7 @@ func TestOnlyTheMessageThatCrashesTheHostIsDeadLettered(t *testing.T) {
 				j := withMarks(r)
 				r.Send("a", "boom", "c", "d", "e")
 				crashes := j.restartUntilStable(r, func() { declare(r, j.crashOn(r)) })
-				// No dead letter is configured, so the store takes it.
+				// No dead-letter destination is configured, so the message goes to the journal's store.
 				r.Expect("4 5 [boom] 1", crashes, r.Acked(), r.DeadLetters(), len(r.Log.Lines("ERROR", "L-CRASH")))
 				rig.StopAtOnce(t, r.Service)
 				r.Expect("map[]", j.marks)
@@ -193,7 +193,7 @@ func TestOneCrashDoesNotShrinkBatches(t *testing.T) {
 	})
 }
 
-func TestLastChanceOfAMessageWaitsForRunningHandlers(t *testing.T) {
+func TestSuspectsLastAttemptWaitsForRunningHandlers(t *testing.T) {
 	for slow, want := range map[time.Duration]string{
 		time.Minute:      "[slow#1@0s accused#1@1m0s later#1@1m1s]",
 		10 * time.Minute: "[slow#1@0s accused#1@5m0s later#1@5m1s]",
@@ -265,7 +265,7 @@ func TestMessageThatNoHandlerStartedIsNotGivenUp(t *testing.T) {
 	})
 }
 
-func TestSuccessWhoseAckIsLostIsNoAttempt(t *testing.T) {
+func TestSuccessWhoseAckIsLostUsesNoAttempt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		maxDeliveries uint32
 		lostAcks      int

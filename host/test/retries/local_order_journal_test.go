@@ -26,7 +26,7 @@ type stallingJournal struct {
 	stallWrite   atomic.Bool // the next WriteLocal stalls
 	stallKeyLoad atomic.Bool // the next HeldKeys stalls
 	stalled      atomic.Bool
-	result       chan error // ends the stall; nil lets the call go on
+	result       chan error // a value ends the stall: an error fails the call, and nil lets it proceed
 }
 
 func newStallingJournal(r *rig.Local) *stallingJournal {
@@ -105,7 +105,7 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const messages = 2000
 		r := rig.NewLocal(t, rig.AcksOnly(), false)
-		var claims, reads, readsBetweenClaims atomic.Int64 // reads after the last claim are not busy ones
+		var claims, reads, readsBetweenClaims atomic.Int64 // reads after the last claim do not count
 		r.Wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
 			if c == memjournal.CallClaim {
 				claims.Add(1)
@@ -178,7 +178,7 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 				r.Send("a1!1")
 				r.Expect("[a1!1#1@0s]", r.After(time.Second))
 
-				r.Send("a2") // the journal cannot tell whether its key is held
+				r.Send("a2") // the host cannot find out whether this key is held
 				r.Expect("[]", r.After(10*time.Second))
 				failing.Store(false)
 				r.Expect("[a1!1#2@1m0s a2#1@1m0s] 2", r.After(5*time.Minute), r.Acked())
@@ -187,8 +187,8 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 	}
 }
 
-// The source cannot confirm ownership, so the host cannot tell whether its prefetch has gone to
-// another replica.
+// The source cannot confirm ownership, so the host cannot tell whether its prefetched messages have been
+// reassigned to another replica.
 func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := rig.AcksOnly()
@@ -212,7 +212,7 @@ func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing
 			return ctx.Err()
 		}, host.ByKey(), host.KeepOrder(), host.MaxAttempts(1))
 		r.Send("a1", "a2")
-		r.Expect("[a1#1@0s] 1", r.After(30*time.Second), len(causes)) // after a longer cut, it gives way instead
+		r.Expect("[a1#1@0s] 1", r.After(30*time.Second), len(causes)) // after a longer outage, the replica would leave the group instead
 
 		cutOff.Store(false)
 		r.Expect("2 2 1", len(r.After(time.Minute)), r.Acked(), len(r.Log.Lines("WARN", "L-STREAM")))

@@ -254,6 +254,6 @@ func TestHeldMessagesAreCountedOnceForEachAttempt(t *testing.T) {
 		r.Start(rig.FailsAsNamed, host.ByKey(), host.KeepOrder(), rig.Every(time.Second))
 		r.Send(slices.Repeat([]string{"a!1", "a", "a", "a"}, 10)...)
 		runs, c := r.After(time.Minute), r.Counts().Counters
-		r.Expect("50 89 40 0 0", len(runs), c.Received, c.Acked, c.Released, c.InWork) // 39 were also received and held
+		r.Expect("50 89 40 0 0", len(runs), c.Received, c.Acked, c.Released, c.InWork) // 89 deliveries: 50 runs, and 39 messages held on arrival
 	})
 }

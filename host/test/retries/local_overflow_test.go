@@ -22,8 +22,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// boundedQueues is the memory transport, which may declare that its broker drops its overflow.
-// Unlike hosttest, it leaves the automatic window on.
+// boundedQueues is the memory transport, with the option to declare that its broker drops messages when a
+// queue is full. Unlike hosttest, it leaves the automatic window on.
 type boundedQueues struct {
 	*transport.Transport
 	drops bool
@@ -52,7 +52,7 @@ func TestNewMessagesGoBeforeStoredRetriesWhereTheSourceDropsItsOverflow(t *testi
 		drops                    bool
 		rules                    []host.Rule
 		gap                      time.Duration // between new messages
-		leastNew, leastOfRetries int32         // runs while the new messages arrive
+		leastNew, leastOfRetries int32         // the minimum handler calls while new messages are arriving
 	}{
 		"two thirds of the capacity": {true, nil, runTime * 3 / 2, 97, 45},
 		"four workers":               {true, []host.Rule{host.Workers(4)}, runTime * 3 / 8, 90, 45},

@@ -66,7 +66,7 @@ func TestLocalRetryKeepsTheMessageAsItArrived(t *testing.T) {
 
 type countingLocalStore struct {
 	*journal.Journal
-	commits atomic.Int32 // that add entries
+	commits atomic.Int32 // counts the writes that add entries
 }
 
 func (j *countingLocalStore) WriteLocal(ctx context.Context, b localretry.Batch) error {
@@ -173,7 +173,7 @@ func TestStoredRetryStaysUntilItsAttemptIsSettled(t *testing.T) {
 		r.Expect("[a#1@0s a#2@0s]", r.After(time.Second))
 		r.Abort()
 		_ = r.Result(t)
-		r.Start(rig.Acks) // the rule is gone, but the retry still belongs here
+		r.Start(rig.Acks) // the stored retry still runs, although LocalRetries is no longer set
 		r.Expect("[a#2@1s] 0", r.After(time.Second), r.Health().Waiting)
 	})
 }
@@ -346,7 +346,7 @@ func TestRetryRouteFollowsRulesAndCapabilities(t *testing.T) {
 		journal bool
 		replies bool
 		rules   []host.Rule
-		want    string // in the explanation or the refusal
+		want    string // expected in Explain's text or in its error
 	}{
 		"no address, journal":       {noAddress, true, false, []host.Rule{limit}, "local, because"},
 		"no address, no policy":     {noAddress, true, false, nil, "local, because"},

@@ -27,7 +27,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// movingGroup is the replicas of one subscription, and the operator who moves them.
+// movingGroup is a group of replicas that share a subscription, with helpers to move it to another broker.
 type movingGroup struct {
 	*memory.Broker
 	t       *testing.T
@@ -52,7 +52,7 @@ func (g *movingGroup) newReplica(link memjournal.Link, source core.Capabilities)
 	return s, s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set)
 }
 
-// returning registers a handler that counts its calls.
+// returning registers a handler that counts its calls and returns result.
 func (g *movingGroup) returning(result error, rules ...host.Rule) func(*host.Subscription) {
 	return func(s *host.Subscription) {
 		host.Handle(s, func(context.Context, *rig.RawMessage) error {
@@ -69,7 +69,7 @@ func (g *movingGroup) publish(n int) {
 	synctest.Wait()
 }
 
-// update returns once the replicas have seen the change.
+// update changes the move's state, and waits until the replicas have seen the change.
 func (g *movingGroup) update(change func(*sources.State) error) {
 	if _, err := sources.Update(g.t.Context(), g.db, change); err != nil {
 		g.t.Fatal(err)
@@ -82,7 +82,8 @@ func (g *movingGroup) begin(limit int) {
 	g.handled.Store(0)
 }
 
-// expectStored waits for longer than a stall takes.
+// expectStored waits long enough for a stall to show. It checks that want messages were stored and acked,
+// and that none was handled.
 func (g *movingGroup) expectStored(s *rig.Service, want int) {
 	g.t.Helper()
 	time.Sleep(2 * time.Minute)
@@ -166,7 +167,8 @@ func TestReplicasTogetherStoreNoMoreThanTheLimit(t *testing.T) {
 	})
 }
 
-// newLateReplica returns a replica, and a function that finishes a move while it cannot reach the journal.
+// newLateReplica returns a replica, and a function that finishes a move while that replica is cut off from
+// the journal.
 func (g *movingGroup) newLateReplica(source core.Capabilities) (late *rig.Service, in *host.Endpoint, missFinish func(deploy func())) {
 	var cut atomic.Bool
 	late, in = g.newReplica(func(_ context.Context, _ memjournal.Call, transact func()) error {
@@ -224,7 +226,7 @@ func TestReplicaThatMissedTheFinishLeavesTheEndpointToTheOthers(t *testing.T) {
 	}
 }
 
-// renamedTransport is another transport as far as a move can tell.
+// renamedTransport reports another name, so that a move treats it as a different transport.
 type renamedTransport struct {
 	*transport.Transport
 	name string

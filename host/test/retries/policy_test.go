@@ -21,8 +21,7 @@ import (
 
 var errNoCustomer = errors.New("no such customer")
 
-// An error that is never retried becomes a dead letter at its first attempt, with
-// what is left of them unused; another one goes on.
+// An error matched by NeverRetry is dead-lettered on its first attempt. Other errors use all their attempts.
 func TestNeverRetry(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("orders", "gone", "broken")
@@ -52,12 +51,11 @@ func TestNeverRetry(t *testing.T) {
 		}
 	}
 	if len(s.Log.Lines("L-CAP-DL", "never retried")) != 1 || len(s.Log.Lines("L-CAP-DL", "attempts used up")) != 1 {
-		t.Error("the log does not tell them apart")
+		t.Error("the log does not distinguish the two reasons")
 	}
 }
 
-// A failure after the budget is the last one, whatever is left of the attempts;
-// a wait that has begun is not cut short.
+// The first failure after MaxElapsed is final, even with attempts left. A backoff in progress is not shortened.
 func TestMaxElapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewQueues()
@@ -92,8 +90,7 @@ func TestMaxElapsed(t *testing.T) {
 	})
 }
 
-// The host's defaults hold where nothing else is said, and what is wrong with
-// them is told once.
+// The host's default rules apply unless a subscription overrides them.
 func TestDefaultsOfAService(t *testing.T) {
 	q := rig.NewQueues()
 	q.Put("a", "x")
@@ -119,15 +116,15 @@ func TestDefaultsOfAService(t *testing.T) {
 	}
 }
 
-func TestDefaultsAreRefusedOnce(t *testing.T) {
+func TestInvalidDefaultIsReportedOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		rule   host.Rule
 		source *rig.Queues
 		want   []string
 	}{
-		"by itself":           {host.MaxAttempts(0), rig.NewQueues(), []string{": MaxAttempts"}},
-		"on their source":     {host.RetryTo(rig.Dest("in", "t")), rig.Counting(), []string{"a: RetryTo"}},
-		"for its destination": {host.DeadLetterTo(rig.Dest("elsewhere", "q")), rig.NewQueues(), []string{"a: DeadLetterTo"}},
+		"invalid value":             {host.MaxAttempts(0), rig.NewQueues(), []string{": MaxAttempts"}},
+		"unsupported by the source": {host.RetryTo(rig.Dest("in", "t")), rig.Counting(), []string{"a: RetryTo"}},
+		"unknown endpoint":          {host.DeadLetterTo(rig.Dest("elsewhere", "q")), rig.NewQueues(), []string{"a: DeadLetterTo"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := rig.NewService(host.WithDefaults(c.rule))
@@ -146,8 +143,8 @@ func TestDefaultsAreRefusedOnce(t *testing.T) {
 	}
 }
 
-// Explain tells what failures count as and how long a delivery is put off.
-func TestExplainTellsThePolicy(t *testing.T) {
+// Explain shows the outcome of each kind of failure, and the snooze limits.
+func TestExplainShowsThePolicy(t *testing.T) {
 	s := rig.NewService(host.WithDefaults(host.OnPanic(host.FailFast), host.SnoozeLimit(3, time.Minute)))
 	in := rig.Attach(s.Host, "in", rig.NewQueues())
 	host.Handle(in.Subscription("orders"), rig.Acks, host.MaxElapsed(time.Hour), host.DeadLetterTo(in.To("dead")),
@@ -166,10 +163,10 @@ func TestExplainTellsThePolicy(t *testing.T) {
 		"snooze d any HOLD(d); run the handler again",
 	} {
 		if !strings.Contains(text, w) {
-			t.Errorf("%q does not stand in:\n%s", w, tables[0].Brief())
+			t.Errorf("%q is missing from:\n%s", w, tables[0].Brief())
 		}
 	}
 	if !strings.Contains(tables[0].String(), "retry-after d after 3 snoozes or 1m in total") {
-		t.Errorf("the bounds of a snooze do not stand in:\n%s", tables[0])
+		t.Errorf("the snooze limits are missing from:\n%s", tables[0])
 	}
 }

@@ -80,7 +80,7 @@ func (s distantSub) Settle(ctx context.Context, vs []pluginapi.Verdict) []plugin
 	return s.Subscription.Settle(ctx, vs)
 }
 
-func TestRunWaitsForARetryThatCaughtUpCrosses(t *testing.T) {
+func TestRunWaitsForARetryThatRacesWithCaughtUp(t *testing.T) {
 	for name, tt := range map[string]struct {
 		source   distant
 		rules    []host.Rule

@@ -9,34 +9,33 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// Rows about batches: an error for each element, and each its own plan.
 func TestBatchResultsSettleEachMessage(t *testing.T) {
-	says := func(errs ...error) func([]*host.Message[int]) []error {
+	returnOnce := func(errs ...error) func([]*host.Message[int]) []error {
 		return func([]*host.Message[int]) []error {
-			said := errs
-			errs = nil // what comes back is handled well
-			return said
+			results := errs
+			errs = nil // later calls ack everything
+			return results
 		}
 	}
 	for name, r := range map[string]scenario{
 		"each result settles its message": {
-			row: "S-GEN-53", handle: batches(3, says(nil, host.Retry(nil), host.Drop(nil))), rules: []host.Rule{host.MaxAttempts(2)},
+			row: "S-GEN-53", handle: batches(3, returnOnce(nil, host.Retry(nil), host.Drop(nil))), rules: []host.Rule{host.MaxAttempts(2)},
 			payloads: []string{"1", "2", "3"}, ran: []string{"1+2+3", "2"},
 		},
 		"a missing result is a retry": {
-			row: "S-GEN-54", handle: batches(3, says(nil, host.Drop(nil))),
+			row: "S-GEN-54", handle: batches(3, returnOnce(nil, host.Drop(nil))),
 			payloads: []string{"1", "2", "3"}, ran: []string{"1+2+3", "3"},
 		},
 		"extra results are ignored": {
-			row: "S-GEN-55", handle: batches(2, says(nil, nil, host.Drop(nil))),
+			row: "S-GEN-55", handle: batches(2, returnOnce(nil, nil, host.Drop(nil))),
 			payloads: []string{"1", "2"}, ran: []string{"1+2"},
 		},
 		"an undecodable message is left out": {
-			row: "S-GEN-56", handle: batches(3, says(nil, nil)),
+			row: "S-GEN-56", handle: batches(3, returnOnce(nil, nil)),
 			payloads: []string{"1", "2x", "3"}, ran: []string{"1+3"},
 		},
 		"no call if all are undecodable": {
-			row: "S-GEN-57", handle: batches(2, says()),
+			row: "S-GEN-57", handle: batches(2, returnOnce()),
 			payloads: []string{"1x", "2x"},
 		},
 		"a panic fails every message": {
@@ -49,7 +48,7 @@ func TestBatchResultsSettleEachMessage(t *testing.T) {
 			payloads: []string{"1", "2"}, ran: []string{"1+2", "1+2"}, anyOrder: true,
 		},
 		"each message has its own delayed retry": {
-			row: "S-GEN-59", handle: batches(2, says(host.RetryAfter(20*time.Second, nil), host.RetryAfter(20*time.Second, nil))),
+			row: "S-GEN-59", handle: batches(2, returnOnce(host.RetryAfter(20*time.Second, nil), host.RetryAfter(20*time.Second, nil))),
 			payloads: []string{"1", "2"}, ran: []string{"1+2", "1+2"}, anyOrder: true, delay: 20 * time.Second,
 		},
 	} {

@@ -16,7 +16,7 @@ import (
 
 func ack(context.Context, *host.Message[int]) error { return nil }
 
-// Rows about messages that cannot be decoded: the handler does not run for them.
+// The handler is never called for an undecodable message.
 func TestUndecodableMessagesFollowTheirRule(t *testing.T) {
 	q := host.DeadLetterTo(rig.Dest("in", "q"))
 	for name, r := range map[string]scenario{
@@ -34,7 +34,7 @@ func TestUndecodableMessagesFollowTheirRule(t *testing.T) {
 	}
 }
 
-// A reply that is not published is a retry, and the handler runs again.
+// If the reply cannot be published, the message is retried and the handler runs again.
 func TestFailedReplyIsRetried(t *testing.T) {
 	r := scenario{
 		row: "S-GEN-52",
@@ -53,8 +53,8 @@ func TestFailedReplyIsRetried(t *testing.T) {
 	r.run(t)
 }
 
-// No outcome, whatever is declared; the credit returns, so that a window
-// of one lets the next one in.
+// Leave sends no verdict under any policy. It frees the message's credit, so a window of one still
+// admits the next message.
 func TestLeaveSendsNoVerdict(t *testing.T) {
 	leave := func(context.Context, *host.Message[int]) error { return host.Leave() }
 	for name, rules := range map[string][]host.Rule{
@@ -68,8 +68,7 @@ func TestLeaveSendsNoVerdict(t *testing.T) {
 	}
 }
 
-// An error that is bound to no message is told, and the next delivery is
-// read.
+// A receive error that belongs to no message is logged, and the subscription keeps reading.
 func TestReceiveErrorsAreLogged(t *testing.T) {
 	q := rig.NewQueues()
 	q.Queue("orders").Strange = []pluginapi.Report{{Fault: &core.Fault{Code: core.FaultUnavailable, Message: "hiccup"}, Position: "line 3"}}
@@ -77,8 +76,8 @@ func TestReceiveErrorsAreLogged(t *testing.T) {
 	s := rig.NewService()
 	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 	s.Serve(t)
-	waittest.Until(t, "the next one is acked", func() bool { return len(q.Verdicts("orders")) == 1 })
+	waittest.Until(t, "the next message is acked", func() bool { return len(q.Verdicts("orders")) == 1 })
 	if got := s.Log.Lines("level=ERROR", "code=L-STREAM", "hiccup", "line 3", "subscription=orders"); len(got) != 1 {
-		t.Errorf("%d lines tell of it, want one", len(got))
+		t.Errorf("got %d log lines, want one", len(got))
 	}
 }

@@ -24,24 +24,23 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// scenario drives one row of the settlement table through a whole host on a
-// transport in the test's process, and compares what its source saw and what the
-// host logged with the row's cell.
+// scenario runs one row of the settlement table through a real host with an in-process transport.
+// It compares the transport's calls and the host's log with the row's expected steps.
 type scenario struct {
 	row    string // id in core/testdata/rows.tsv
 	handle func(s *host.Subscription, ran func(payload string), rules ...host.Rule)
 	rules  []host.Rule
-	// payloads are the messages: the digit that each begins with is its element.
+	// Each payload starts with a digit, which is the message's number in the row.
 	payloads []string
 	headers  core.Headers
 	refuse   string        // publishes to this name are refused
-	delay    time.Duration // what d is in the row
-	window   int           // 0 = the default
-	ran      []string      // "what ran" beside the cell: what the handler was given, in order
-	anyOrder bool          // within a batch: retries that leave at one time may overtake each other
+	delay    time.Duration // the value of the row's placeholder d
+	window   int           // 0 selects the default
+	ran      []string      // the expected handler calls, in order; "1+2" is a batch
+	anyOrder bool          // ignore order within a batch, since simultaneous retries may be reordered
 }
 
-// numbers handles messages that are JSON numbers one by one.
+// numbers registers f as a handler of single JSON numbers.
 func numbers(f func(ctx context.Context, m *host.Message[int]) error) func(*host.Subscription, func(string), ...host.Rule) {
 	return func(s *host.Subscription, ran func(string), rules ...host.Rule) {
 		host.Handle(s, func(ctx context.Context, m *host.Message[int]) error {
@@ -51,7 +50,7 @@ func numbers(f func(ctx context.Context, m *host.Message[int]) error) func(*host
 	}
 }
 
-// batches handles them in batches of max.
+// batches registers f as a handler of batches of up to max JSON numbers.
 func batches(max int, f func(ms []*host.Message[int]) []error) func(*host.Subscription, func(string), ...host.Rule) {
 	return func(s *host.Subscription, ran func(string), rules ...host.Rule) {
 		host.HandleBatch(s, max, time.Second, func(_ context.Context, ms []*host.Message[int]) []error {
@@ -65,7 +64,7 @@ func batches(max int, f func(ms []*host.Message[int]) []error) func(*host.Subscr
 	}
 }
 
-// cell returns a row's expected cell.
+// cell returns the expected steps of the row with this id.
 func cell(t *testing.T, id string) string {
 	t.Helper()
 	all, err := outcometable.Read("../../../core/testdata/rows.tsv")
@@ -81,8 +80,7 @@ func cell(t *testing.T, id string) string {
 	return ""
 }
 
-// wanted reads a cell: the steps of each delivery, "1#2" = the second attempt of
-// the first element.
+// wanted parses a row's expected steps into a map by delivery. The key "1#2" is message 1's second attempt.
 func (r *scenario) wanted(cell string) map[string]string {
 	want, all := make(map[string]string), ""
 	for part := range strings.SplitSeq(cell, " / ") {
@@ -93,7 +91,7 @@ func (r *scenario) wanted(cell string) map[string]string {
 		if r.delay > 0 {
 			steps = strings.ReplaceAll(steps, "+d(", "+"+r.delay.String()+"(")
 		}
-		steps = strings.ReplaceAll(steps, "NORUN; ", "") // what ran is compared by itself
+		steps = strings.ReplaceAll(steps, "NORUN; ", "") // handler calls are checked separately
 		switch n, attempt := strconv.Atoi(label); {
 		case attempt == nil:
 			want["1#"+strconv.Itoa(n)] = steps
@@ -102,7 +100,7 @@ func (r *scenario) wanted(cell string) map[string]string {
 				want[p[:1]+"#1"] = steps
 			}
 		case label == "all" && steps == "ERROR(L-PAN)":
-			all = steps + "; " // it names the first delivery of the batch
+			all = steps + "; " // the log line names the batch's first delivery
 		case label == "all":
 			want["all"] = steps
 		default:
@@ -120,21 +118,21 @@ func (r *scenario) wanted(cell string) map[string]string {
 type trace struct {
 	mu    sync.Mutex
 	began time.Time
-	order []string // of the deliveries
+	order []string // the deliveries' keys, in order of arrival
 	steps map[string][]string
 }
 
-// add notes a step of a delivery.
+// add records a step of a delivery.
 func (x *trace) add(key, step string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if slices.Contains(x.steps[key], "REQUEUE") {
-		key += ", back" // it is another delivery
+		key += ", back" // steps after a requeue belong to the redelivery
 	}
 	x.steps[key] = append(x.steps[key], step)
 }
 
-// keyOf names a delivery of a source that does not count.
+// keyOf returns a delivery's key, "message#attempt". It reads the attempt from the retry count header.
 func keyOf(m core.Message) string {
 	n := 0
 	for _, h := range m.Headers {
@@ -145,7 +143,7 @@ func keyOf(m core.Message) string {
 	return fmt.Sprintf("%s#%d", m.Payload[:1], n+1)
 }
 
-// watch has x see what goes over the transport.
+// watch records the deliveries, verdicts and copies on q. It refuses publishes to the name refuse.
 func (x *trace) watch(q *rig.Queues, refuse string) {
 	q.Delivered = func(m core.Message) {
 		x.mu.Lock()
@@ -174,18 +172,16 @@ func (x *trace) watch(q *rig.Queues, refuse string) {
 	}
 }
 
-// released notes a release of what was delivered and has no verdict: a transport is
-// told of none.
+// released records a RELEASE for each delivery without a verdict, because the transport does not see releases.
 func (x *trace) released(q *rig.Queues) {
 	for _, p := range q.Left("orders") {
-		if key := p[:1] + "#1"; !strings.Contains(strings.Join(x.steps[key], " "), "ACK") { // else it is a copy
+		if key := p[:1] + "#1"; !strings.Contains(strings.Join(x.steps[key], " "), "ACK") { // if the original was acked, this message is its copy
 			x.add(key, "RELEASE")
 		}
 	}
 }
 
-// Enabled, Handle, WithAttrs and WithGroup make a lineHandler a slog.Handler that
-// notes lines with a code.
+// lineHandler is a slog.Handler that records each log line with a code as a step in the trace.
 type lineHandler struct {
 	x     *trace
 	attrs []slog.Attr
@@ -224,7 +220,7 @@ func (h lineHandler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// run drives the row.
+// run runs the scenario and compares its trace with the row.
 func (r *scenario) run(t *testing.T) {
 	t.Helper()
 	x := &trace{steps: make(map[string][]string)}
@@ -247,7 +243,7 @@ func (r *scenario) run(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- h.Run(ctx) }()
 		synctest.Wait()
-		time.Sleep(time.Minute) // what waits is due by then
+		time.Sleep(time.Minute) // all delayed retries fall due within a minute
 		stop()
 		var e *host.HandlerError
 		err := <-done
@@ -268,7 +264,7 @@ func (r *scenario) run(t *testing.T) {
 	}
 	want := r.wanted(cell(t, r.row))
 	for key := range got {
-		if want[key] == "" && !strings.HasSuffix(key, "#1") { // copies that came back are the next row's
+		if want[key] == "" && !strings.HasSuffix(key, "#1") { // ignore later attempts that the row does not describe
 			delete(got, key)
 		}
 	}

@@ -19,9 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 )
 
-// A delivery that is put off is the same attempt each time, up to the bounds of
-// SnoozeLimit; then it is retried later, and counted. A host whose sources have
-// caught up waits for all of that.
+// Snoozes use no attempt until SnoozeLimit is reached, and the next snooze then counts as a retry.
+// A host whose sources have caught up waits for all of this before it exits.
 func TestSnoozeThroughTheHost(t *testing.T) {
 	for name, batch := range map[string]bool{"one by one": false, "batch": true} {
 		t.Run(name, func(t *testing.T) {
@@ -55,7 +54,7 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 				s := hosttest.Start(t, h, b)
 				time.Sleep(30 * time.Second)
 				if c := h.Health().Endpoints[0].Subscriptions[0].Counters; c.InWork != 2 || c.Received != 2 {
-					t.Errorf("counters %+v, want two in work: they are put off", c)
+					t.Errorf("counters %+v, want both snoozed messages in flight", c)
 				}
 				if err := s.Ended(); err != nil {
 					t.Error(err)
@@ -77,8 +76,8 @@ func TestSnoozeThroughTheHost(t *testing.T) {
 	}
 }
 
-// What is put off when its plugin dies comes back by itself, as the same attempt
-// with no snoozes, and is not handled a second time by the host.
+// If the plugin crashes during a snooze, the broker redelivers the message with the same attempt and a
+// snooze count of zero. The host discards the old delivery instead of running it again.
 func TestSnoozeOverACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := hosttest.NewBroker()
