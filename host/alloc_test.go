@@ -15,8 +15,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// TestRawHandlersDoNotAllocate holds what the host adds to the engine for an
-// ack of a raw handler at nothing.
 func TestRawHandlersDoNotAllocate(t *testing.T) {
 	for name, handle := range map[string]dispatch.Handler{
 		"bytes": plain[[]byte](func(_ context.Context, m *Message[[]byte]) error {
@@ -40,7 +38,7 @@ func TestRawHandlersDoNotAllocate(t *testing.T) {
 	}
 }
 
-// plain is a runner that reuses buffers.
+// plain returns a runner for f that reuses buffers.
 func plain[T any](f Handler[T]) *runner[T] {
 	rules, _ := resolveRules([]Rule{ReuseBuffers()}, nil)
 	e := &Endpoint{name: "in", host: new(Host)}
@@ -50,11 +48,10 @@ func plain[T any](f Handler[T]) *runner[T] {
 	}
 }
 
-// TestRawBatchesDoNotAllocate is the same for batches: messages and lists are used
-// again.
+// A batcher reuses its messages and slices, so raw batches do not allocate either.
 func TestRawBatchesDoNotAllocate(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector makes pools forget at random")
+		t.Skip("the race detector makes sync.Pool drop items at random")
 	}
 	const size = 64
 	b := &batcher[[]byte]{handler: func(_ context.Context, ms []*Message[[]byte]) []error {
@@ -70,7 +67,7 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 	got := testing.AllocsPerRun(1000, func() {
 		for _, d := range ds {
 			if _, ok := b.decodeOne(ctx, d); !ok {
-				t.Fatal("it is not open")
+				t.Fatal("decodeOne failed")
 			}
 		}
 		if n := b.handleAll(ctx, ds, result); n != -1 || result[size-1].Outcome.Kind != core.OutcomeAck {
@@ -82,7 +79,7 @@ func TestRawBatchesDoNotAllocate(t *testing.T) {
 	}
 }
 
-// BenchmarkHandle is what a raw handler costs beside the engine.
+// BenchmarkHandle measures the overhead of calling a raw handler, without the engine.
 func BenchmarkHandle(b *testing.B) {
 	r := plain[[]byte](func(context.Context, *Message[[]byte]) error { return nil })
 	d := &settlement.Delivery{Message: core.Message{Name: "orders", Payload: []byte("payload")}, Number: 1}
@@ -95,26 +92,23 @@ func BenchmarkHandle(b *testing.B) {
 	}
 }
 
-// bill is a payload.
 type bill struct {
 	ID   string `json:"id"`
 	Paid bool   `json:"paid"`
 }
 
-func ofBill() *settlement.Delivery {
+func billDelivery() *settlement.Delivery {
 	return &settlement.Delivery{Message: core.Message{
 		Name: "orders", Payload: []byte(`{"id":"o-1","paid":true}`),
 		Headers: core.Headers{{Name: "Content-Type", Value: []byte("application/json")}, {Name: "a", Value: []byte("b")}},
 	}, Number: 1}
 }
 
-// TestJSONHandlersAllocateForJSON holds what the host adds to encoding/json at
-// nothing.
-func TestJSONHandlersAllocateForJSON(t *testing.T) {
+func TestJSONHandlersAllocateOnlyWhatEncodingJSONDoes(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector makes pools forget at random")
+		t.Skip("the race detector makes sync.Pool drop items at random")
 	}
-	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), ofBill(), t.Context()
+	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), billDelivery(), t.Context()
 	if result := r.handle(ctx, d); result.Outcome.Kind != core.OutcomeAck {
 		t.Fatal(result)
 	}
@@ -129,9 +123,9 @@ func TestJSONHandlersAllocateForJSON(t *testing.T) {
 	}
 }
 
-// BenchmarkHandleJSON is BenchmarkHandle with a payload that is decoded.
+// BenchmarkHandleJSON is BenchmarkHandle with JSON decoding.
 func BenchmarkHandleJSON(b *testing.B) {
-	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), ofBill(), b.Context()
+	r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), billDelivery(), b.Context()
 	b.ReportAllocs()
 	for b.Loop() {
 		if result := r.handle(ctx, d); result.Outcome.Kind != core.OutcomeAck {
@@ -140,11 +134,11 @@ func BenchmarkHandleJSON(b *testing.B) {
 	}
 }
 
-// BenchmarkUnmatchedCheck measures the check for unmatched JSON, on a payload so small that its share is largest.
+// BenchmarkUnmatchedCheck measures the check for unmatched JSON. A tiny payload shows its worst relative cost.
 func BenchmarkUnmatchedCheck(b *testing.B) {
 	for _, checked := range []bool{false, true} {
 		b.Run(fmt.Sprint("checked=", checked), func(b *testing.B) {
-			r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), ofBill(), b.Context()
+			r, d, ctx := plain[bill](func(context.Context, *Message[bill]) error { return nil }), billDelivery(), b.Context()
 			if !checked {
 				r.unmatched = nil
 			}

@@ -21,7 +21,7 @@ type order struct {
 	ID int `json:"id"`
 }
 
-// typed returns a message with a content type; "" is none.
+// typed returns a message with a content-type header, or without one if contentType is empty.
 func typed(contentType string, payload []byte) core.Message {
 	m := core.Message{Name: "orders", Payload: payload}
 	if contentType != "" {
@@ -37,7 +37,7 @@ func read[T any](m core.Message) (T, error) {
 	return v, err
 }
 
-// codecError is a codec for the content type that it holds. It fails with itself as the error.
+// codecError is a codec that always fails. Its value is both its content type and its error.
 type codecError string
 
 func (c codecError) ContentTypes() []string      { return []string{string(c)} }
@@ -45,7 +45,7 @@ func (c codecError) Marshal(any) ([]byte, error) { return nil, c }
 func (c codecError) Unmarshal([]byte, any) error { return c }
 func (c codecError) Error() string               { return string(c) }
 
-// expectCodec checks which codec encodes and decodes v. An empty want means none of cs.
+// expectCodec checks which codec encodes and decodes v. An empty want means that no codec in cs is used.
 func expectCodec[T any](t *testing.T, cs *codecs, contentType string, v T, want codecError) {
 	t.Helper()
 	_, _, _, err := encode(t.Context(), cs, "orders", v, contentType)
@@ -81,15 +81,15 @@ func TestCodecReplacesABuiltInOneForItsWholeFormat(t *testing.T) {
 func TestDecodeJSON(t *testing.T) {
 	for name, c := range map[string]struct {
 		contentType, payload string
-		wrong                string // a part of the error; "" = none
+		wrong                string // expected in the error; empty for success
 	}{
 		"by default":                   {"", `{"id":7}`, ""},
 		"as the header says":           {"application/json; charset=utf-8", `{"id":7}`, ""},
-		"of a kind":                    {"application/vnd.shop+json", `{"id":7}`, ""},
+		"a +json subtype":              {"application/vnd.shop+json", `{"id":7}`, ""},
 		"not finished":                 {"", `{`, "decode JSON"},
 		"empty":                        {"", ``, "decode JSON"},
 		"of another type":              {"", `{"id":"x"}`, "decode JSON"},
-		"with something behind it":     {"", `{"id":7} x`, "decode JSON"},
+		"trailing data":                {"", `{"id":7} x`, "decode JSON"},
 		"protobuf for a plain struct":  {"application/protobuf", "\x08\x07", "not a protobuf message"},
 		"a content type without codec": {"text/csv", `7`, "no codec"},
 	} {
@@ -122,9 +122,9 @@ func TestDecodeProtobuf(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, m := range map[string]core.Message{
-		"by default":       typed("", binary),
-		"as it says":       typed("application/x-protobuf", binary),
-		"as JSON, it says": typed("application/json", text),
+		"by default":           typed("", binary),
+		"declared as protobuf": typed("application/x-protobuf", binary),
+		"declared as JSON":     typed("application/json", text),
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := read[*wrapperspb.StringValue](m)
@@ -175,7 +175,7 @@ func TestEncode(t *testing.T) {
 	p, _, ct, err = encode(t.Context(), nil, "", order{7}, "application/json")
 	check("JSON on request", p, ct, err, `{"id":7}`, "application/json")
 	p, _, ct, err = encode(t.Context(), nil, "", value, "")
-	check("protobuf says so", p, ct, err, string(binary), typeProtobuf)
+	check("protobuf adds a header", p, ct, err, string(binary), typeProtobuf)
 	p, _, ct, err = encode(t.Context(), nil, "", value, "application/json")
 	check("protobuf as JSON", p, ct, err, `"seven"`, "application/json")
 	p, _, ct, err = encode(t.Context(), nil, "", []byte("x"), "")
@@ -212,7 +212,7 @@ func TestForwardedHeaders(t *testing.T) {
 			core.Headers{{Name: "X-Tenant", Value: []byte("a")}, {Name: "x-tenant", Value: []byte("b")}},
 			core.Headers{{Name: "X-Tenant", Value: []byte("a")}, {Name: "x-tenant", Value: []byte("b")}},
 		},
-		"the runtime's own are dropped": {
+		"runtime headers are dropped": {
 			core.Headers{
 				{Name: "a"}, {Name: "X-RustStream-Retry-Count", Value: []byte("2")}, {Name: "b"},
 				{Name: "X-Longshore-Error"}, {Name: "x-longshore-"}, {Name: "x-longshor"}, {Name: "sns-message-id"}, {Name: "sns-topic-arn"},
@@ -235,7 +235,7 @@ func TestForwardedHeaders(t *testing.T) {
 func TestPanicErrorUnwraps(t *testing.T) {
 	cause := errors.New("why")
 	if !errors.Is(&PanicError{Value: cause}, cause) {
-		t.Error("an error that was thrown is hidden")
+		t.Error("PanicError does not unwrap to its error value")
 	}
 	if (&PanicError{Value: 7}).Unwrap() != nil {
 		t.Error("7 unwraps to an error")

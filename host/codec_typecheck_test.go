@@ -14,10 +14,10 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// endless is made of itself.
+// endless is a recursive type.
 type endless []endless
 
-// signalled is a channel that says how it is JSON.
+// signalled is a channel type that implements json.Marshaler.
 type signalled chan int
 
 func (signalled) MarshalJSON() ([]byte, error) { return json.Marshal(0) }
@@ -28,29 +28,29 @@ func TestTypesWithoutJSONEncodingAreRejected(t *testing.T) {
 		got     *problem
 		refused bool
 	}{
-		"struct":          {checkEncodable[parcel](nil), false},
-		"pointer":         {checkEncodable[*parcel](nil), false},
-		"list":            {checkEncodable[[]parcel](nil), false},
-		"anything":        {checkEncodable[any](nil), false},
-		"bytes":           {checkEncodable[[]byte](nil), false},
-		"message":         {checkEncodable[core.Message](nil), false},
-		"protobuf":        {checkEncodable[*wrapperspb.StringValue](nil), false},
-		"time":            {checkEncodable[time.Time](nil), false},
-		"made of itself":  {checkEncodable[endless](nil), false},
-		"own form":        {checkEncodable[signalled](nil), false},
-		"channel":         {checkEncodable[chan int](nil), true},
-		"function":        {checkEncodable[func()](nil), true},
-		"complex":         {checkEncodable[complex128](nil), true},
-		"list of those":   {checkEncodable[[]chan int](nil), true},
-		"map of those":    {checkEncodable[map[string]func()](nil), true},
-		"pointer to such": {checkEncodable[*func()](nil), true},
-		"keys of those":   {checkEncodable[map[chan int]string](nil), true},
-		"other keys":      {checkEncodable[map[bool]string](nil), true},
-		"keys as text":    {checkEncodable[map[time.Time]string](nil), false},
-		"numbers as keys": {checkEncodable[map[uint8]string](nil), false},
+		"struct":                {checkEncodable[parcel](nil), false},
+		"pointer":               {checkEncodable[*parcel](nil), false},
+		"list":                  {checkEncodable[[]parcel](nil), false},
+		"anything":              {checkEncodable[any](nil), false},
+		"bytes":                 {checkEncodable[[]byte](nil), false},
+		"message":               {checkEncodable[core.Message](nil), false},
+		"protobuf":              {checkEncodable[*wrapperspb.StringValue](nil), false},
+		"time":                  {checkEncodable[time.Time](nil), false},
+		"recursive":             {checkEncodable[endless](nil), false},
+		"MarshalJSON":           {checkEncodable[signalled](nil), false},
+		"channel":               {checkEncodable[chan int](nil), true},
+		"function":              {checkEncodable[func()](nil), true},
+		"complex":               {checkEncodable[complex128](nil), true},
+		"list of channels":      {checkEncodable[[]chan int](nil), true},
+		"map of functions":      {checkEncodable[map[string]func()](nil), true},
+		"pointer to a function": {checkEncodable[*func()](nil), true},
+		"channels as keys":      {checkEncodable[map[chan int]string](nil), true},
+		"booleans as keys":      {checkEncodable[map[bool]string](nil), true},
+		"keys as text":          {checkEncodable[map[time.Time]string](nil), false},
+		"numbers as keys":       {checkEncodable[map[uint8]string](nil), false},
 	} {
 		if (c.got != nil) != c.refused {
-			t.Errorf("%s: got %+v, want that it is refused: %t", name, c.got, c.refused)
+			t.Errorf("%s: got %+v, want refused: %t", name, c.got, c.refused)
 		}
 	}
 }
@@ -89,7 +89,7 @@ type (
 		own  chan int
 	}
 	named struct {
-		Done chan int `json:"-,"` //nolint:staticcheck // the name is meant
+		Done chan int `json:"-,"` //nolint:staticcheck // the field is deliberately named "-"
 	}
 	Embedded struct {
 		ID   int
@@ -127,15 +127,15 @@ type (
 	split   struct{ Z complex64 }
 )
 
-// A type is refused for what any of its fields is, by the rules that
-// encoding/json has: it fails for a value in which every field is there.
+// The check must follow encoding/json's rules for fields. Each case confirms its expectation by marshalling
+// a fully populated value.
 func TestTypeCheckFollowsJSONFieldRules(t *testing.T) {
 	done := make(chan int)
 	e := Embedded{Done: done}
 	for name, c := range map[string]struct {
 		got   *problem
 		value any
-		field string // "" = not refused
+		field string // the end of the expected message; empty if the type is accepted
 	}{
 		"field":                   {checkEncodable[carries](nil), carries{done}, "Done is a chan int"},
 		"pointer to it":           {checkEncodable[*carries](nil), &carries{done}, "Done is a chan int"},
@@ -153,7 +153,7 @@ func TestTypeCheckFollowsJSONFieldRules(t *testing.T) {
 		"two of one name":         {checkEncodable[annulled](nil), annulled{e, Beside{done}}, ""},
 		"two, one with a tag":     {checkEncodable[tagWins](nil), tagWins{e, Tagged{func() {}}}, "Tagged.Call is a func()"},
 		"of an unexported type":   {checkEncodable[lowered](nil), lowered{hidden{done}}, "hidden.Done is a chan int"},
-		"own form":                {checkEncodable[shaped](nil), shaped{signalled(done)}, ""},
+		"MarshalJSON":             {checkEncodable[shaped](nil), shaped{signalled(done)}, ""},
 		"keys":                    {checkEncodable[keyed](nil), keyed{map[bool]int{true: 1}}, "Stock is a map[bool]int"},
 		"complex":                 {checkEncodable[split](nil), split{1}, "Z is a complex64"},
 	} {
@@ -162,7 +162,7 @@ func TestTypeCheckFollowsJSONFieldRules(t *testing.T) {
 			message = c.got.message
 		}
 		if c.field == "" && c.got != nil || !strings.HasSuffix(message, c.field) {
-			t.Errorf("%s: got %+v, want a complaint of %q", name, c.got, c.field)
+			t.Errorf("%s: got %+v, want a problem with %q", name, c.got, c.field)
 		}
 		if _, err := json.Marshal(c.value); (err != nil) != (c.field != "") {
 			t.Errorf("%s: JSON of a %v: %v", name, reflect.TypeOf(c.value), err)

@@ -126,7 +126,7 @@ func ExampleHandleBatch() {
 	// [1 ack 2 reject 3 ack]
 }
 
-// A protobuf message is read as protobuf, or as JSON where its header says so.
+// A protobuf message is decoded from the binary format, or from JSON if its content type is JSON.
 func ExampleHandle_protobuf() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// counts is a Meter that counts.
+// counts is a Meter that counts acks, retries and publishes.
 type counts struct{ acked, retried, published atomic.Int64 }
 
 func (c *counts) Handled(host.HandledEvent)          {}

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/middleware"
 )
 
-// Middleware wraps the handler, the first one outermost; what it returns is the
-// outcome.
+// Middleware wraps the handler, and its result is the message's outcome. The first
+// middleware is the outermost.
 func ExampleMiddleware() {
 	// timed reports each handler's result.
 	timed := func(next host.Next) host.Next {
@@ -84,7 +84,7 @@ func ExampleMiddleware_deduplicate() {
 		return nil
 	}, host.Middleware(middleware.Deduplicate("message-id", 1000, time.Hour)))
 
-	b.Double("orders", 1) // the transport delivers the first one twice
+	b.Double("orders", 1) // the transport delivers the first message twice
 	b.Deliver("orders", hosttest.Text("bread").With("message-id", "7"), hosttest.Text("rolls").With("message-id", "8"))
 	b.CatchUp()
 	if err := h.Run(context.Background()); err != nil {

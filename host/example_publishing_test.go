@@ -190,7 +190,7 @@ func ExampleForward_bridge() {
 	to := h.Endpoint("pulsar", host.Plugin{Name: "pulsar"}, nil)
 	host.Handle[[]byte](from.Subscription("readings"), nil, host.Forward(to.To("readings")))
 
-	pulsar.FailPublishes("readings", hosttest.Unavailable, 2) // the forward waits, at no cost in attempts
+	pulsar.FailPublishes("readings", hosttest.Unavailable, 2) // the forward waits without using an attempt
 	mqtt.Deliver("readings", hosttest.Text("warm"))
 	mqtt.CatchUp()
 	if err := h.Run(context.Background()); err != nil {

@@ -42,7 +42,7 @@ func Example() {
 	}, host.Timeout(time.Second))
 
 	b.Deliver("orders", hosttest.JSON(order{1}), hosttest.JSON(order{2}), hosttest.JSON(order{3}))
-	b.CatchUp() // there is nothing more
+	b.CatchUp() // makes Run return once these messages are handled
 	if err := h.Run(context.Background()); err != nil {
 		fmt.Println(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 )
 
-// printed is a Tracer that prints.
+// printed is a Tracer that prints the start and end of each handler call.
 type printed struct{}
 
 func (printed) StartHandling(ctx context.Context, m host.Incoming) (context.Context, func(error)) {

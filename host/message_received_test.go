@@ -25,7 +25,7 @@ func TestKeptMessagesDoNotChange(t *testing.T) {
 	}}
 	batch.outcomeMapper = single.outcomeMapper
 
-	// The engine reuses all of these.
+	// The engine reuses these buffers for every delivery, and so does this test.
 	frame, headers, d := make([]byte, 1), make(core.Headers, 1), new(settlement.Delivery)
 	var ids []string
 	for i := range 6 {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A meter that ends the goroutine of the engine, as a test does that fails in it,
-// is said, and does not let the host stand still.
+// If a meter calls Goexit, as t.Fatal does, the host panics with the method's name. Otherwise it would
+// silently lose one of its goroutines and hang.
 func TestMeterThatEndsItsGoroutine(t *testing.T) {
 	g := &guardedMeter{meter: exiting{}}
 	for name, f := range map[string]func(){
@@ -19,18 +19,18 @@ func TestMeterThatEndsItsGoroutine(t *testing.T) {
 		"Published":       func() { g.Published(PublishedEvent{}) },
 		"EndpointChanged": func() { g.EndpointChanged(EndpointEvent{}) },
 	} {
-		thrown := make(chan any)
+		recovered := make(chan any)
 		go func() {
-			defer func() { thrown <- recover() }()
+			defer func() { recovered <- recover() }()
 			f()
 		}()
-		if got := fmt.Sprint(<-thrown); !strings.HasPrefix(got, "longshore: Meter."+name+" called runtime.Goexit") {
-			t.Errorf("%s: thrown: %s", name, got)
+		if got := fmt.Sprint(<-recovered); !strings.HasPrefix(got, "longshore: Meter."+name+" called runtime.Goexit") {
+			t.Errorf("%s: got the panic %s", name, got)
 		}
 	}
 }
 
-// exiting is a meter that ends the goroutine.
+// exiting is a meter whose methods call runtime.Goexit.
 type exiting struct{}
 
 func (exiting) Handled(HandledEvent)          { runtime.Goexit() }

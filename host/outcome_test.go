@@ -25,16 +25,16 @@ func TestOutcomeOf(t *testing.T) {
 		"a plain error is a retry": {
 			plain, core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock",
 		},
-		"retry without a cause":   {Retry(nil), core.Outcome{Kind: core.OutcomeRetry}, ""},
-		"retry with a cause":      {Retry(plain), core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock"},
-		"retry later":             {RetryAfter(time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}, ""},
-		"a delay below 0":         {RetryAfter(-5*time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter}, ""},
-		"drop":                    {Drop(nil), core.Outcome{Kind: core.OutcomeDrop}, ""},
-		"dead letter":             {DeadLetter(plain), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
-		"leave":                   {Leave(), core.Outcome{Kind: core.OutcomeLeave}, ""},
-		"wrapped by the handler":  {fmt.Errorf("order 7: %w", Drop(plain)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "order 7: no stock"},
-		"the outermost one holds": {DeadLetter(Retry(plain)), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
-		"joined with another":     {errors.Join(plain, Drop(nil)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "no stock\ndrop"},
+		"retry without a cause":      {Retry(nil), core.Outcome{Kind: core.OutcomeRetry}, ""},
+		"retry with a cause":         {Retry(plain), core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, "no stock"},
+		"retry later":                {RetryAfter(time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter, After: time.Second}, ""},
+		"a delay below 0":            {RetryAfter(-5*time.Second, nil), core.Outcome{Kind: core.OutcomeRetryAfter}, ""},
+		"drop":                       {Drop(nil), core.Outcome{Kind: core.OutcomeDrop}, ""},
+		"dead letter":                {DeadLetter(plain), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
+		"leave":                      {Leave(), core.Outcome{Kind: core.OutcomeLeave}, ""},
+		"wrapped by the handler":     {fmt.Errorf("order 7: %w", Drop(plain)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "order 7: no stock"},
+		"the outermost outcome wins": {DeadLetter(Retry(plain)), core.Outcome{Kind: core.OutcomeDeadLetter, Cause: core.CauseError}, "no stock"},
+		"joined with another":        {errors.Join(plain, Drop(nil)), core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseError}, "no stock\ndrop"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, cause := outcomeOf(c.err)
@@ -52,7 +52,7 @@ func TestOutcomeOf(t *testing.T) {
 	}
 }
 
-func TestOutcomesAreSeenThrough(t *testing.T) {
+func TestOutcomesUnwrapToTheirCause(t *testing.T) {
 	for _, err := range []error{Retry(io.EOF), RetryAfter(time.Second, io.EOF), Drop(io.EOF), DeadLetter(io.EOF)} {
 		if !errors.Is(fmt.Errorf("wrapped: %w", err), io.EOF) {
 			t.Errorf("%v hides its cause", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// confirming is a publish stream that confirms all it gets, without a transport.
+// confirming is a publish stream that confirms every message without a transport.
 type confirming struct {
 	mu   sync.Mutex
 	ids  []uint64
@@ -69,15 +69,14 @@ func confirmed[T any](tb testing.TB, opts ...PublisherOption) *Publisher[T] {
 	return p
 }
 
-// TestPublishingAllocates holds what the host allocates for a publish of raw
-// bytes at nothing, and at the Pending where nobody waits.
+// Publishing raw bytes allocates nothing, except for the Pending that PublishAsync returns.
 func TestPublishingAllocates(t *testing.T) {
 	if raceEnabled {
-		t.Skip("the race detector allocates by itself, and makes pools forget at random")
+		t.Skip("the race detector allocates by itself, and makes sync.Pool drop items at random")
 	}
 	payload := make([]byte, 512)
 	ctx := t.Context()
-	const most = 0.5 // of the stream and what collects garbage beside it
+	const most = 0.5 // allows for allocations by the fake stream and the garbage collector
 	p := confirmed[[]byte](t)
 	if got := testing.AllocsPerRun(2000, func() { _, _ = p.Publish(ctx, payload) }); got > most {
 		t.Errorf("Publish: %v allocations, want none", got)
@@ -99,8 +98,7 @@ func TestPublishingAllocates(t *testing.T) {
 	}
 }
 
-// BenchmarkPublish compares a publisher that waits for each receipt with one
-// that does not, without a transport: what the host costs.
+// BenchmarkPublish measures the host's own cost for Publish and PublishAsync, without a transport.
 func BenchmarkPublish(b *testing.B) {
 	payload := make([]byte, 512)
 	b.Run("waiting", func(b *testing.B) {

@@ -24,12 +24,12 @@ var (
 	errOther = errors.New("other")
 )
 
-// odd is an error that cannot be compared.
+// odd is an error type that is not comparable with ==.
 type odd []string
 
 func (odd) Error() string { return "odd" }
 
-func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
+func TestOnErrorMapsErrorsToOutcomes(t *testing.T) {
 	after := func(d time.Duration) settlement.HandlerResult {
 		return settlement.HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter, Cause: core.CauseError, After: d}}
 	}
@@ -45,23 +45,23 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 		err   error
 		want  settlement.HandlerResult
 	}{
-		"none fits":            {[]Rule{OnError(Is(errGone), AsDrop)}, errOther, kind(core.OutcomeRetry)},
-		"Is":                   {[]Rule{OnError(Is(errOther, errGone), AsDrop)}, errGone, kind(core.OutcomeDrop)},
-		"Is, wrapped":          {[]Rule{OnError(Is(errGone), AsDrop)}, fmt.Errorf("find: %w", errGone), kind(core.OutcomeDrop)},
-		"Is, joined":           {[]Rule{OnError(Is(errGone), AsDrop)}, errors.Join(errOther, errGone), kind(core.OutcomeDrop)},
-		"Is, of what it is":    {[]Rule{OnError(Is(fs.ErrNotExist), AsDrop)}, &fs.PathError{Err: fs.ErrNotExist}, kind(core.OutcomeDrop)},
-		"As":                   {[]Rule{OnError(As[*net.OpError](), AsRetryAfter(time.Minute))}, fmt.Errorf("send: %w", &net.OpError{Err: errGone}), after(time.Minute)},
-		"As an interface":      {[]Rule{OnError(As[net.Error](), AsAck)}, &net.DNSError{IsTimeout: true}, kind(core.OutcomeAck)},
-		"When":                 {[]Rule{OnError(When(func(err error) bool { return err == errGone }), AsDeadLetter)}, errGone, kind(core.OutcomeDeadLetter)}, //nolint:errorlint // the value itself
-		"the first that fits":  {[]Rule{OnError(Is(errOther), AsAck), OnError(When(func(error) bool { return true }), AsDrop), OnError(Is(errGone), AsAck)}, errGone, kind(core.OutcomeDrop)},
-		"never retried":        {[]Rule{OnError(Is(errGone), NeverRetry), constant}, errGone, never},
-		"a retry backs off":    {[]Rule{OnError(Is(errGone), AsRetry), constant}, errGone, after(time.Second)},
-		"its own time":         {[]Rule{OnError(Is(errGone), AsRetryAfter(0)), constant}, errGone, after(0)},
-		"stop":                 {[]Rule{OnError(Is(errGone), FailFast)}, errGone, kind(core.OutcomeFailFast)},
-		"what it says itself":  {[]Rule{OnError(Is(errGone), AsDrop)}, DeadLetter(errGone), kind(core.OutcomeDeadLetter)},
-		"that, wrapped":        {[]Rule{OnError(Is(errGone), AsDrop)}, fmt.Errorf("ship: %w", RetryAfter(time.Hour, errGone)), after(time.Hour)},
-		"a match that panics":  {[]Rule{OnError(When(func(error) bool { panic("broken match") }), AsDrop)}, errGone, panicked},
-		"an error of no value": {[]Rule{OnError(Is(odd{"a"}), AsDrop)}, odd{"a"}, kind(core.OutcomeRetry)},
+		"no match":               {[]Rule{OnError(Is(errGone), AsDrop)}, errOther, kind(core.OutcomeRetry)},
+		"Is":                     {[]Rule{OnError(Is(errOther, errGone), AsDrop)}, errGone, kind(core.OutcomeDrop)},
+		"Is, wrapped":            {[]Rule{OnError(Is(errGone), AsDrop)}, fmt.Errorf("find: %w", errGone), kind(core.OutcomeDrop)},
+		"Is, joined":             {[]Rule{OnError(Is(errGone), AsDrop)}, errors.Join(errOther, errGone), kind(core.OutcomeDrop)},
+		"Is, inside a PathError": {[]Rule{OnError(Is(fs.ErrNotExist), AsDrop)}, &fs.PathError{Err: fs.ErrNotExist}, kind(core.OutcomeDrop)},
+		"As":                     {[]Rule{OnError(As[*net.OpError](), AsRetryAfter(time.Minute))}, fmt.Errorf("send: %w", &net.OpError{Err: errGone}), after(time.Minute)},
+		"As an interface":        {[]Rule{OnError(As[net.Error](), AsAck)}, &net.DNSError{IsTimeout: true}, kind(core.OutcomeAck)},
+		"When":                   {[]Rule{OnError(When(func(err error) bool { return err == errGone }), AsDeadLetter)}, errGone, kind(core.OutcomeDeadLetter)}, //nolint:errorlint // the value itself
+		"the first match wins":   {[]Rule{OnError(Is(errOther), AsAck), OnError(When(func(error) bool { return true }), AsDrop), OnError(Is(errGone), AsAck)}, errGone, kind(core.OutcomeDrop)},
+		"never retried":          {[]Rule{OnError(Is(errGone), NeverRetry), constant}, errGone, never},
+		"a retry backs off":      {[]Rule{OnError(Is(errGone), AsRetry), constant}, errGone, after(time.Second)},
+		"an explicit delay overrides the backoff": {[]Rule{OnError(Is(errGone), AsRetryAfter(0)), constant}, errGone, after(0)},
+		"stop":                            {[]Rule{OnError(Is(errGone), FailFast)}, errGone, kind(core.OutcomeFailFast)},
+		"an explicit outcome wins":        {[]Rule{OnError(Is(errGone), AsDrop)}, DeadLetter(errGone), kind(core.OutcomeDeadLetter)},
+		"a wrapped explicit outcome wins": {[]Rule{OnError(Is(errGone), AsDrop)}, fmt.Errorf("ship: %w", RetryAfter(time.Hour, errGone)), after(time.Hour)},
+		"a match that panics":             {[]Rule{OnError(When(func(error) bool { panic("broken match") }), AsDrop)}, errGone, panicked},
+		"an incomparable error":           {[]Rule{OnError(Is(odd{"a"}), AsDrop)}, odd{"a"}, kind(core.OutcomeRetry)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			rules, found := resolveRules(c.rules, nil)
@@ -71,17 +71,17 @@ func TestOnErrorSaysWhatAnErrorCountsAs(t *testing.T) {
 			calls := outcomeMapper{rules: &rules}
 			got := calls.classify(t.Context(), &settlement.Delivery{Number: 1}, c.err)
 			if got.Err == nil {
-				t.Error("no cause is there")
+				t.Error("the result has no error")
 			}
 			if diff := cmp.Diff(c.want, got, cmpopts.IgnoreFields(settlement.HandlerResult{}, "Err", "Stack")); diff != "" {
-				t.Errorf("said (-want +got):\n%s", diff)
+				t.Errorf("result (-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-// What a stop has cancelled is no error, and a panic is told by OnPanic.
-func TestOnErrorIsNotAsked(t *testing.T) {
+// OnError applies neither to a panic, which OnPanic handles, nor to a handler that shutdown has cancelled.
+func TestOnErrorIgnoresPanicsAndShutdown(t *testing.T) {
 	rules, _ := resolveRules([]Rule{OnError(When(func(error) bool { return true }), AsDrop), OnPanic(NeverRetry)}, nil)
 	calls := outcomeMapper{rules: &rules}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -91,7 +91,7 @@ func TestOnErrorIsNotAsked(t *testing.T) {
 	}
 	cancel()
 	if got := calls.classify(ctx, &settlement.Delivery{}, errGone); got.Outcome.Kind != core.OutcomeLeave {
-		t.Errorf("at a stop it is %+v", got)
+		t.Errorf("after cancellation got %+v, want Leave", got)
 	}
 }
 
@@ -108,8 +108,8 @@ func TestErrorMatchesThatAreRefused(t *testing.T) {
 		"no reaction":           {[]Rule{OnError(Is(errGone), -77)}, 1},
 		"the same error":        {[]Rule{OnError(Is(errGone), AsDrop), OnError(Is(errOther, errGone), AsAck)}, 2},
 		"the same type":         {[]Rule{OnError(As[*net.OpError](), AsDrop), OnError(As[*net.OpError](), AsAck)}, 2},
-		"others":                {[]Rule{OnError(Is(errGone), AsDrop), OnError(Is(errOther), AsAck), OnError(As[*net.OpError](), AsAck), OnError(As[net.Error](), AsAck)}, 0},
-		"no values":             {[]Rule{OnError(Is(odd{"a"}), AsDrop), OnError(Is(odd{"a"}), AsAck)}, 0},
+		"different matches":     {[]Rule{OnError(Is(errGone), AsDrop), OnError(Is(errOther), AsAck), OnError(As[*net.OpError](), AsAck), OnError(As[net.Error](), AsAck)}, 0},
+		"incomparable errors":   {[]Rule{OnError(Is(odd{"a"}), AsDrop), OnError(Is(odd{"a"}), AsAck)}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, found := resolveRules(c.rules, nil)
@@ -117,7 +117,7 @@ func TestErrorMatchesThatAreRefused(t *testing.T) {
 			for _, f := range found {
 				n += len(f.Places)
 				if f.Option != "OnError" || f.Message == "" || f.Fix == "" {
-					t.Errorf("%+v lacks something", f)
+					t.Errorf("%+v lacks the option, a message or a fix", f)
 				}
 				for _, p := range f.Places {
 					if !strings.HasPrefix(p, "host/rule_errors_test.go:") {
@@ -132,7 +132,7 @@ func TestErrorMatchesThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestErrorMatchesInWords(t *testing.T) {
+func TestErrorMatchesAreDescribedForExplain(t *testing.T) {
 	rules, _ := resolveRules([]Rule{
 		OnError(Is(errGone, errOther), NeverRetry), OnError(As[*net.OpError](), AsRetryAfter(time.Second)),
 		OnError(When(func(error) bool { return false }), AsAck),

@@ -13,13 +13,13 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// at gives a rule the place p.
+// at sets a rule's source location to p.
 func at(p location, r Rule) Rule {
 	r.location = p
 	return r
 }
 
-func TestDefaultsStandBelowARegistration(t *testing.T) {
+func TestHandlersRulesOverrideDefaults(t *testing.T) {
 	fn := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, nil }
 	q := core.Destination{Name: "q"}
 	type want struct {
@@ -32,36 +32,36 @@ func TestDefaultsStandBelowARegistration(t *testing.T) {
 		want                want
 	}{
 		"none": {nil, nil, nil, want{0, 0, map[string]location{}}},
-		"the host's": {
+		"host defaults": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, nil, nil,
 			want{3, time.Second, map[string]location{"MaxAttempts": "h", "Timeout": "h"}},
 		},
-		"the endpoint's above it": {
+		"the endpoint overrides the host": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, []Rule{at("e", MaxAttempts(4))}, nil,
 			want{4, time.Second, map[string]location{"MaxAttempts": "e", "Timeout": "h"}},
 		},
-		"its own above both": {
+		"the handler overrides both": {
 			[]Rule{at("h", MaxAttempts(3)), at("h", Timeout(time.Second))}, []Rule{at("e", MaxAttempts(4))},
 			[]Rule{at("o", MaxAttempts(5)), at("o", Timeout(time.Minute))},
 			want{5, time.Minute, map[string]location{"MaxAttempts": "o", "Timeout": "o"}},
 		},
-		"one that contradicts": {
+		"RetryTo replaces a default RetryToFunc": {
 			[]Rule{at("h", RetryToFunc(fn)), at("h", MaxAttempts(3))}, nil, []Rule{at("o", RetryTo(q))},
 			want{3, 0, map[string]location{"MaxAttempts": "h", "RetryTo": "o"}},
 		},
-		"one that contradicts, the other way round": {
+		"RetryToFunc replaces a default RetryTo": {
 			[]Rule{at("h", RetryTo(q))}, []Rule{at("e", RetryToFunc(fn))}, nil,
 			want{0, 0, map[string]location{"RetryToFunc": "e"}},
 		},
-		"none of them": {
+		"NoDefaults on the handler": {
 			[]Rule{at("h", MaxAttempts(3))}, []Rule{at("e", Timeout(time.Second))}, []Rule{at("o", NoDefaults())},
 			want{0, 0, map[string]location{"NoDefaults": "o"}},
 		},
-		"none of the host's": {
+		"NoDefaults on the endpoint": {
 			[]Rule{at("h", MaxAttempts(3))}, []Rule{at("e", Timeout(time.Second)), at("e", NoDefaults())}, nil,
 			want{0, time.Second, map[string]location{"Timeout": "e"}},
 		},
-		"one that is nothing to it": {
+		"a default that does not apply": {
 			[]Rule{at("h", ReplyTo(q)), at("h", MaxAttempts(3))}, nil, nil,
 			want{3, 0, map[string]location{"MaxAttempts": "h"}},
 		},
@@ -86,8 +86,8 @@ func TestDefaultsStandBelowARegistration(t *testing.T) {
 	}
 }
 
-// Error matches are asked from the registration out, middleware runs from the
-// host in.
+// OnError rules and middleware accumulate. The handler's OnError rules are tried first, and the host's
+// middleware runs first.
 func TestDefaultsThatAddUp(t *testing.T) {
 	var ran []string
 	mark := func(name string) Rule {
@@ -123,8 +123,7 @@ func TestDefaultsThatAddUp(t *testing.T) {
 	}
 }
 
-// Defaults that make no sense are found once, where they were given; a
-// registration is not told about them.
+// An invalid default is reported once, at its own source location, and not for each subscription.
 func TestDefaultsThatAreRefused(t *testing.T) {
 	q := core.Destination{Name: "q"}
 	fn := func(core.Message, uint64) (core.Destination, error) { return core.Destination{}, nil }
@@ -142,7 +141,7 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 		{"", "MaxAttempts", "h1"}, {"", "RetryTo", "h3", "h4"}, {"", "NoDefaults", "h2"},
 		{"in", "Timeout", "e1", "e3"}, {"in", "OnError", "e4"}, {"in", "OnError"},
 	}
-	for range 2 { // it may be asked again
+	for range 2 { // a second call must report the same findings
 		var got [][]string
 		for _, f := range h.mergeDefaults() {
 			if f.Subscription != "" || f.Message == "" || f.Fix == "" {
@@ -150,7 +149,7 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 			}
 			places := f.Places
 			if f.Message == "Is(gone) is given twice" {
-				places = nil // those of the rules themselves
+				places = nil // this finding's locations are real source lines, not those set by at
 			}
 			got = append(got, append([]string{f.Endpoint, f.Option}, places...))
 		}
@@ -160,8 +159,8 @@ func TestDefaultsThatAreRefused(t *testing.T) {
 	}
 }
 
-// Forward as a default is a handler, and what is registered later counts as well.
-func TestDefaultsAreTakenAtTheStart(t *testing.T) {
+// Defaults set after Handle still apply. A default Forward makes a nil handler valid.
+func TestDefaultsAreResolvedAtStartup(t *testing.T) {
 	h := New()
 	e := h.Endpoint("in", Plugin{Name: "mqtt"}, nil)
 	Handle[[]byte](e.Subscription("a"), nil)
@@ -192,7 +191,7 @@ func TestDefaultsAfterRunPanic(t *testing.T) {
 	e.Defaults(MaxAttempts(3))
 }
 
-// Middleware wraps single deliveries: where it cannot as a default, that is said.
+// Default middleware cannot wrap a batch handler, so it is skipped with a warning.
 func TestDefaultMiddlewareAndBatches(t *testing.T) {
 	wrap := at("h", Middleware(func(n Next) Next { return n }))
 	h := New(WithDefaults(wrap))

@@ -16,14 +16,14 @@ const ms = time.Millisecond
 func TestScheduleDelays(t *testing.T) {
 	for name, c := range map[string]struct {
 		s    Schedule
-		want []time.Duration // from attempt 0, the unknown one, on
+		want []time.Duration // indexed by attempt; 0 means that the attempt is unknown
 	}{
-		"constant":               {Constant(100 * ms), []time.Duration{100 * ms, 100 * ms, 100 * ms}},
-		"linear":                 {Linear(100*ms, 250*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 250 * ms, 250 * ms}},
-		"linear that ends sharp": {Linear(100*ms, 200*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 200 * ms}},
-		"exponential":            {Exponential(100*ms, 500*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 400 * ms, 500 * ms, 500 * ms}},
-		"one length throughout":  {Exponential(100*ms, 100*ms), []time.Duration{100 * ms, 100 * ms, 100 * ms}},
-		"a list":                 {Delays(0, time.Minute, time.Second), []time.Duration{0, 0, time.Minute, time.Second, time.Second}},
+		"constant":                             {Constant(100 * ms), []time.Duration{100 * ms, 100 * ms, 100 * ms}},
+		"linear":                               {Linear(100*ms, 250*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 250 * ms, 250 * ms}},
+		"linear that hits its maximum exactly": {Linear(100*ms, 200*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 200 * ms}},
+		"exponential":                          {Exponential(100*ms, 500*ms), []time.Duration{100 * ms, 100 * ms, 200 * ms, 400 * ms, 500 * ms, 500 * ms}},
+		"equal first and longest delays":       {Exponential(100*ms, 100*ms), []time.Duration{100 * ms, 100 * ms, 100 * ms}},
+		"a list":                               {Delays(0, time.Minute, time.Second), []time.Duration{0, 0, time.Minute, time.Second, time.Second}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if wrong := c.s.validate(); wrong != nil {
@@ -37,16 +37,16 @@ func TestScheduleDelays(t *testing.T) {
 				t.Errorf("delays (-want +got):\n%s", diff)
 			}
 			if got := c.s.delay(math.MaxUint64); got != c.want[len(c.want)-1] {
-				t.Errorf("the last attempt there is: got %v, want %v", got, c.want[len(c.want)-1])
+				t.Errorf("the largest possible attempt: got %v, want %v", got, c.want[len(c.want)-1])
 			}
 		})
 	}
 }
 
-func TestJitterTakesItsShare(t *testing.T) {
+func TestJitterSpreadsDelaysOverItsRange(t *testing.T) {
 	for name, c := range map[string]struct {
 		s             Schedule
-		least, beyond time.Duration // what is drawn, and what is drawn at least once
+		least, beyond time.Duration // no delay is below least, and at least one is below beyond
 	}{
 		"full by default": {Constant(time.Second), 1, time.Second / 2},
 		"full":            {Constant(time.Second).Jitter(1), 1, time.Second / 2},
@@ -69,8 +69,8 @@ func TestJitterTakesItsShare(t *testing.T) {
 	}
 }
 
-// A wait is above 0 where the delay is, never above it; a delay is never above
-// the longest, and but for a list it never shrinks.
+// Jitter never lengthens a delay or reduces it to zero. No delay exceeds the maximum, and only a list of
+// Delays may shrink from one attempt to the next.
 func TestScheduleStaysWithinItsLimits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		first := time.Duration(rapid.Int64Range(1, math.MaxInt64).Draw(t, "first"))

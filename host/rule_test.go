@@ -23,12 +23,12 @@ func TestRulesThatAreRefused(t *testing.T) {
 		places int
 	}{
 		"none":                        {nil, nil, 0},
-		"a cap of 0":                  {[]Rule{MaxAttempts(0)}, []string{"MaxAttempts"}, 1},
-		"a cap of -1":                 {[]Rule{MaxAttempts(-1)}, []string{"MaxAttempts"}, 1},
-		"a cap of 2^31":               {[]Rule{MaxAttempts(largest + 1)}, []string{"MaxAttempts"}, 1},
-		"cap twice":                   {[]Rule{MaxAttempts(3), MaxAttempts(4)}, []string{"MaxAttempts"}, 2},
-		"to twice":                    {[]Rule{RetryTo(q), RetryTo(q)}, []string{"RetryTo"}, 2},
-		"to and fn":                   {[]Rule{RetryTo(q), RetryToFunc(fn)}, []string{"RetryTo"}, 2},
+		"0 attempts":                  {[]Rule{MaxAttempts(0)}, []string{"MaxAttempts"}, 1},
+		"-1 attempts":                 {[]Rule{MaxAttempts(-1)}, []string{"MaxAttempts"}, 1},
+		"2^31 attempts":               {[]Rule{MaxAttempts(largest + 1)}, []string{"MaxAttempts"}, 1},
+		"MaxAttempts twice":           {[]Rule{MaxAttempts(3), MaxAttempts(4)}, []string{"MaxAttempts"}, 2},
+		"RetryTo twice":               {[]Rule{RetryTo(q), RetryTo(q)}, []string{"RetryTo"}, 2},
+		"RetryTo and RetryToFunc":     {[]Rule{RetryTo(q), RetryToFunc(fn)}, []string{"RetryTo"}, 2},
 		"on panic twice":              {[]Rule{OnPanic(AsDrop), OnPanic(AsAck)}, []string{"OnPanic"}, 2},
 		"no reaction":                 {[]Rule{OnPanic(-77)}, []string{"OnPanic"}, 1},
 		"a dead letter without name":  {[]Rule{DeadLetterTo(core.Destination{Endpoint: "x"})}, []string{"DeadLetterTo"}, 1},
@@ -37,18 +37,18 @@ func TestRulesThatAreRefused(t *testing.T) {
 		"backoff of 0":                {[]Rule{Backoff(Constant(0))}, []string{"Backoff"}, 1},
 		"backoff below 0":             {[]Rule{Backoff(Linear(-1, time.Second))}, []string{"Backoff"}, 1},
 		"backoff that shrinks":        {[]Rule{Backoff(Exponential(time.Second, time.Millisecond))}, []string{"Backoff"}, 1},
-		"backoff of no list":          {[]Rule{Backoff(Delays())}, []string{"Backoff"}, 1},
+		"an empty list of delays":     {[]Rule{Backoff(Delays())}, []string{"Backoff"}, 1},
 		"a listed delay below 0":      {[]Rule{Backoff(Delays(time.Second, -1))}, []string{"Backoff"}, 1},
 		"a list of nothing but 0":     {[]Rule{Backoff(Delays(0, 0))}, []string{"Backoff"}, 1},
 		"a listed 0":                  {[]Rule{Backoff(Delays(0, time.Second))}, nil, 0},
 		"jitter above 1":              {[]Rule{Backoff(Constant(time.Second).Jitter(1.1))}, []string{"Backoff"}, 1},
 		"jitter below 0":              {[]Rule{Backoff(Constant(time.Second).Jitter(-0.1))}, []string{"Backoff"}, 1},
-		"jitter of no number":         {[]Rule{Backoff(Constant(time.Second).Jitter(math.NaN()))}, []string{"Backoff"}, 1},
-		"no time to try in":           {[]Rule{MaxElapsed(0)}, []string{"MaxElapsed"}, 1},
-		"a time to try in below 0":    {[]Rule{MaxElapsed(-time.Second)}, []string{"MaxElapsed"}, 1},
+		"NaN jitter":                  {[]Rule{Backoff(Constant(time.Second).Jitter(math.NaN()))}, []string{"Backoff"}, 1},
+		"MaxElapsed of 0":             {[]Rule{MaxElapsed(0)}, []string{"MaxElapsed"}, 1},
+		"MaxElapsed below 0":          {[]Rule{MaxElapsed(-time.Second)}, []string{"MaxElapsed"}, 1},
 		"MaxElapsed twice":            {[]Rule{MaxElapsed(1), MaxElapsed(2)}, []string{"MaxElapsed"}, 2},
 		"snoozes below 0":             {[]Rule{SnoozeLimit(-1, time.Hour)}, []string{"SnoozeLimit"}, 1},
-		"snoozes in no time":          {[]Rule{SnoozeLimit(1, 0)}, []string{"SnoozeLimit"}, 1},
+		"a snooze time of 0":          {[]Rule{SnoozeLimit(1, 0)}, []string{"SnoozeLimit"}, 1},
 		"no snoozes":                  {[]Rule{SnoozeLimit(0, 0)}, nil, 0},
 		"OnError several times":       {[]Rule{OnError(Is(errGone), AsDrop), OnError(Is(errOther), AsDrop)}, nil, 0},
 		"NeverRetry of a panic":       {[]Rule{OnPanic(NeverRetry)}, nil, 0},
@@ -57,7 +57,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 		"a floor below 0":             {[]Rule{Floor(-1)}, []string{"Floor"}, 1},
 		"no floor":                    {[]Rule{Floor(0)}, nil, 0},
 		"a timeout of 0":              {[]Rule{Timeout(0)}, []string{"Timeout"}, 1},
-		"a naming function of nil":    {[]Rule{RetryToFunc(nil)}, []string{"RetryToFunc"}, 1},
+		"a nil RetryToFunc":           {[]Rule{RetryToFunc(nil)}, []string{"RetryToFunc"}, 1},
 		"several are found together":  {[]Rule{MaxAttempts(0), Timeout(-1), Floor(-1)}, []string{"MaxAttempts", "Timeout", "Floor"}, 3},
 		"the zero rule is not a rule": {[]Rule{{}}, nil, 0},
 	} {
@@ -98,7 +98,7 @@ func TestRulesTwiceNameBothPlaces(t *testing.T) {
 		t.Errorf("places (-want +got):\n%s", diff)
 	}
 	if first.location == second.location {
-		t.Errorf("both rules stand at %s", first.location)
+		t.Errorf("both rules have the location %s", first.location)
 	}
 }
 
@@ -107,20 +107,20 @@ func TestOptionsThatAreRefused(t *testing.T) {
 		opts []Option
 		want []string
 	}{
-		"none":                  {nil, nil},
-		"no logger":             {[]Option{WithLogger(nil)}, []string{"WithLogger"}},
-		"no journal":            {[]Option{WithJournal(nil)}, []string{"WithJournal"}},
-		"a limit below 0":       {[]Option{WithDrainLimit(-1)}, []string{"WithDrainLimit"}},
-		"no limit":              {[]Option{WithDrainLimit(0)}, nil},
-		"given twice":           {[]Option{StayUp(), StayUp()}, []string{"StayUp"}},
-		"no room for copies":    {[]Option{WithWaitingLimits(0, 1)}, []string{"WithWaitingLimits"}},
-		"a backoff that shinks": {[]Option{WithRestartBackoff(time.Minute, time.Second)}, []string{"WithRestartBackoff"}},
-		"no crashes":            {[]Option{WithBreaker(0, time.Second)}, []string{"WithBreaker"}},
-		"no heartbeats":         {[]Option{WithHeartbeat(0, 1)}, []string{"WithHeartbeat"}},
-		"no publish window":     {[]Option{WithPublishWindow(0, 0)}, []string{"WithPublishWindow"}},
-		"publish limit of 0":    {[]Option{WithPublishLimit(0)}, []string{"WithPublishLimit"}},
-		"start limit of 0":      {[]Option{WithStartLimit(0)}, []string{"WithStartLimit"}},
-		"connect limit of 0":    {[]Option{WithConnectLimit(0)}, []string{"WithConnectLimit"}},
+		"none":                   {nil, nil},
+		"no logger":              {[]Option{WithLogger(nil)}, []string{"WithLogger"}},
+		"no journal":             {[]Option{WithJournal(nil)}, []string{"WithJournal"}},
+		"a limit below 0":        {[]Option{WithDrainLimit(-1)}, []string{"WithDrainLimit"}},
+		"no limit":               {[]Option{WithDrainLimit(0)}, nil},
+		"given twice":            {[]Option{StayUp(), StayUp()}, []string{"StayUp"}},
+		"no room for copies":     {[]Option{WithWaitingLimits(0, 1)}, []string{"WithWaitingLimits"}},
+		"a backoff that shrinks": {[]Option{WithRestartBackoff(time.Minute, time.Second)}, []string{"WithRestartBackoff"}},
+		"no crashes":             {[]Option{WithBreaker(0, time.Second)}, []string{"WithBreaker"}},
+		"no heartbeats":          {[]Option{WithHeartbeat(0, 1)}, []string{"WithHeartbeat"}},
+		"no publish window":      {[]Option{WithPublishWindow(0, 0)}, []string{"WithPublishWindow"}},
+		"publish limit of 0":     {[]Option{WithPublishLimit(0)}, []string{"WithPublishLimit"}},
+		"start limit of 0":       {[]Option{WithStartLimit(0)}, []string{"WithStartLimit"}},
+		"connect limit of 0":     {[]Option{WithConnectLimit(0)}, []string{"WithConnectLimit"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var o options

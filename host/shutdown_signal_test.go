@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// untilSignal runs the host until a signal.
+// untilSignal starts RunUntilSignal in the background. Test cleanup aborts the host.
 func untilSignal(s *rig.Service, t *testing.T, signals ...os.Signal) {
 	t.Helper()
 	ended := make(chan struct{})
@@ -36,7 +36,7 @@ func untilSignal(s *rig.Service, t *testing.T, signals ...os.Signal) {
 	})
 }
 
-// signal sends a signal to this process.
+// send sends a signal to this process.
 func send(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	if err := syscall.Kill(os.Getpid(), sig); err != nil {
@@ -44,7 +44,7 @@ func send(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-func TestFirstSignalStopsInOrder(t *testing.T) {
+func TestFirstSignalShutsDownGracefully(t *testing.T) {
 	for _, c := range []struct {
 		signal  syscall.Signal
 		signals []os.Signal
@@ -130,20 +130,20 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	}
 }
 
-// A signal that comes twice at a time, as timeout(1) sends it, is one; later, or
-// another one, it is the second.
-func TestSignalThatComesTwiceIsOne(t *testing.T) {
+// timeout(1) sends its signal twice, so a repeat within 50ms is ignored, as is a SIGHUP.
+// A later repeat or another signal aborts the host.
+func TestQuicklyRepeatedSignalDoesNotAbort(t *testing.T) {
 	for name, c := range map[string]struct {
 		second syscall.Signal
 		after  time.Duration
 		ends   bool
 	}{
-		"at a time":              {syscall.SIGTERM, 0, false},
-		"within 50 ms":           {syscall.SIGTERM, 50 * time.Millisecond, false},
-		"a hangup":               {syscall.SIGHUP, time.Second, false},
-		"later":                  {syscall.SIGTERM, 51 * time.Millisecond, true},
-		"another one at a time":  {syscall.SIGINT, 0, true},
-		"another one after 50ms": {syscall.SIGINT, 50 * time.Millisecond, true},
+		"immediately":                {syscall.SIGTERM, 0, false},
+		"within 50 ms":               {syscall.SIGTERM, 50 * time.Millisecond, false},
+		"a hangup":                   {syscall.SIGHUP, time.Second, false},
+		"later":                      {syscall.SIGTERM, 51 * time.Millisecond, true},
+		"another signal immediately": {syscall.SIGINT, 0, true},
+		"another signal after 50ms":  {syscall.SIGINT, 50 * time.Millisecond, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -170,16 +170,15 @@ func TestSignalThatComesTwiceIsOne(t *testing.T) {
 				err := s.Result(t)
 				var ended *host.SignalError
 				if errors.As(err, &ended) != c.ends || !c.ends && err != nil {
-					t.Errorf("got %v, want that it ends at once: %v", err, c.ends)
+					t.Errorf("got %v, want an abort: %v", err, c.ends)
 				}
 			})
 		})
 	}
 }
 
-// A start that a signal cuts short is a stop like any other; one that the
-// caller's context cuts short says so, as Run does.
-func TestSignalDuringTheStart(t *testing.T) {
+// A signal during startup is a clean shutdown. Cancelling the caller's context returns a StartError, as in Run.
+func TestSignalDuringStartup(t *testing.T) {
 	q := rig.NewQueues()
 	connecting := make(chan struct{})
 	q.Connected = func(ctx context.Context, _ []byte) error {

@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// A Snooze is told to the engine as one, with what holds where it cannot be: a
-// retry after the same time, which no Backoff, OnError or cap of the rules changes.
-func TestSnoozeIsTold(t *testing.T) {
+// A snooze reaches the engine with a fallback for when it cannot be snoozed: a retry after the same delay.
+// Backoff and OnError do not change that fallback.
+func TestSnoozeFallsBackToARetryWithTheSameDelay(t *testing.T) {
 	rules, found := resolveRules([]Rule{
 		Backoff(Constant(time.Hour)), OnError(When(func(error) bool { return true }), AsDrop), SnoozeLimit(3, time.Minute),
 	}, nil)
@@ -35,10 +35,10 @@ func TestSnoozeIsTold(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			calls := outcomeMapper{rules: &rules}
-			said := calls.classify(t.Context(), &settlement.Delivery{Number: 1}, c.err)
+			got := calls.classify(t.Context(), &settlement.Delivery{Number: 1}, c.err)
 			want := core.Outcome{Kind: core.OutcomeRetryAfter, Cause: c.cause, After: c.after}
-			if !said.Snooze || said.Outcome != want || said.Spent {
-				t.Errorf("said %+v, want a snooze that is else %+v", said, want)
+			if !got.Snooze || got.Outcome != want || got.Spent {
+				t.Errorf("got %+v, want a snooze with the fallback %+v", got, want)
 			}
 			if c.err.Error() != c.text {
 				t.Errorf("text %q, want %q", c.err, c.text)
