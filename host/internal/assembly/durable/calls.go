@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// How long after a failure its work counts as waiting. Each is longer than the delay before the
-// next try.
+// How long a failed journal call still counts as waiting for its retry. Each is longer than the delay before
+// that retry.
 const (
 	repeatedSoon   = 10 * time.Second
 	repeatedInbox  = 45 * time.Second // after a snooze
@@ -91,7 +91,7 @@ type call struct {
 	mu        sync.Mutex
 	running   int
 	succeeded uint64
-	err       error // of the latest call; nil after a success
+	err       error // the result of the latest call
 	failed    time.Time
 }
 
@@ -125,12 +125,12 @@ func (c *call) end(err error) {
 	case err == nil:
 		c.succeeded++
 		c.err = nil
-	case !errors.Is(err, context.Canceled): // a caller that gave up says nothing about the journal
+	case !errors.Is(err, context.Canceled): // a cancelled call is not the journal's failure
 		c.err, c.failed = err, time.Now()
 	}
 }
 
-// sample returns a wait if a call is running, or is about to be repeated.
+// sample returns a wait if a call is running, or has failed and will soon be repeated.
 func (c *call) sample() (w stall.Wait, waits bool) {
 	c.mu.Lock()
 	running, succeeded, err := c.running, c.succeeded, c.err

@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// rejoinAfter is how long a replica must hold a lease before it takes work back from the others. It
-	// exceeds one lease, so that a single lucky heartbeat causes no rebalance.
+	// rejoinAfter is how long a replica must hold its lease again before it takes work back from the others. It
+	// is longer than one lease, so that a single successful heartbeat causes no rebalance.
 	rejoinAfter = 10 * time.Second
 	// takenOverWithin is how long a working replica takes to notice a silent one, and take over.
 	takenOverWithin = 11500 * time.Millisecond
 	// recentlySeen is the longest time between the heartbeats of a working replica.
 	recentlySeen = 5 * time.Second
-	// aloneFor is how long a replica that is cut off trusts that no other has started. A shorter
-	// outage then costs a sole replica no rejoin.
+	// aloneFor is how long a replica that is cut off assumes that no other replica has started. A single
+	// replica thus keeps its subscriptions through a shorter outage.
 	aloneFor = 25 * time.Second
 )
 
@@ -26,7 +26,7 @@ const (
 type contact struct {
 	lost        bool
 	lostAt      time.Time
-	leasedSince time.Time // without a gap
+	leasedSince time.Time // since when the lease has been valid without a gap
 }
 
 func (c *contact) update(previous, current *shared.View) {
@@ -45,8 +45,8 @@ func (c *contact) update(previous, current *shared.View) {
 	}
 }
 
-// nobodyKeptWorking reports whether the journal was away from all replicas. current is the first
-// heartbeat to succeed again, so previous still has the time of the last one before the outage.
+// nobodyKeptWorking reports whether the journal was down for all replicas. current is the first heartbeat to
+// succeed again, so previous still has the time of the last one before the outage.
 func nobodyKeptWorking(previous, current *shared.View) bool {
 	self := current.Lease.Owner
 	if self != previous.Lease.Owner || previous.At.IsZero() {

@@ -29,7 +29,7 @@ type Builtin interface {
 // Single is a built-in journal that serves one host.
 type Single interface {
 	Builtin
-	// PostProblems shows the result of diagnosis.Encode to the CLI.
+	// PostProblems stores the result of diagnosis.Encode where the CLI can read it.
 	PostProblems(encoded []byte) error
 }
 
@@ -39,12 +39,12 @@ type Replicated interface {
 	Shared() shared.Store
 }
 
-// Recorder is a built-in journal that the tools can open.
+// Recorder is a built-in journal that records the service's sources for the CLI.
 type Recorder interface {
 	Sources() sources.Store
 }
 
-// Parts are the abilities of any journal. Those that it lacks are nil.
+// Parts are the optional interfaces of a journal. Those that it does not implement are nil.
 type Parts struct {
 	Plain   journaltype.Journal
 	Batches journaltype.BatchJournal
@@ -85,13 +85,13 @@ func PartsOf(j journaltype.Journal) Parts {
 type Tx interface {
 	Outbox
 	shared.Clock
-	// Schedule stores a message under its name, in place of any other.
+	// Schedule stores a message under its name, replacing any other with that name.
 	Schedule(ctx context.Context, m *stored.Outgoing) error
 	// CancelScheduled deletes a message, and reports whether there was one.
 	CancelScheduled(ctx context.Context, name string) (bool, error)
 }
 
-// Outbox is a host.Tx.
+// Outbox has the method of host.Tx.
 type Outbox interface {
 	Enqueue(ctx context.Context, c journaltype.Copy, delay time.Duration) error
 }
@@ -106,7 +106,7 @@ func TxOf(tx Outbox) Tx {
 
 var errNamelessTx = errors.New("the transaction cannot schedule or cancel by name; pass one from the journal's Tx or SQLTx")
 
-// namelessTx is a third party's transaction.
+// namelessTx is a third party's transaction, which cannot schedule or cancel by name.
 type namelessTx struct{ Outbox }
 
 func (namelessTx) ClockLag() time.Duration { return 0 }

@@ -15,7 +15,8 @@ import (
 const (
 	// countInterval is how often stored messages are counted.
 	countInterval = 5 * time.Second
-	// restPerCount makes a slow count rarer, so that it takes about 2% of a database core.
+	// restPerCount is the pause between slow counts, as a multiple of their duration. They then take about 2%
+	// of a database core.
 	restPerCount = 50
 )
 
@@ -57,8 +58,8 @@ func (c *counter[T]) startAfter(rest time.Duration) {
 	})
 }
 
-// count returns when to count again. It keeps the previous result after an error. The journal's
-// other users report its failure.
+// count runs the query, and returns the delay until the next one. After an error it keeps the previous
+// result, and leaves the reporting to the journal's other users.
 func (c *counter[T]) count(ctx context.Context) (rest time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -83,6 +84,6 @@ func (c *counter[T]) latest() (result T) {
 func (c *counter[T]) close(ctx context.Context) {
 	if c != nil {
 		c.cancel()
-		_ = monitor.Join(ctx, c.goroutine.Wait) // a journal that ignores its context is left behind
+		_ = monitor.Join(ctx, c.goroutine.Wait) // do not wait for a journal that ignores its context
 	}
 }

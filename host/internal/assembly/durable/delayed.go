@@ -14,8 +14,8 @@ import (
 // lateWrites is how long after the end of a move another replica may still store a message for it.
 const lateWrites = 30 * time.Second
 
-// newDelayCounter counts the delayed messages that moves have stored. That reads all entries, so it rests
-// while there are none and no move can have added any. Every move changes the record of sources.
+// newDelayCounter counts the delayed messages that moves have stored. Counting reads all entries, so it stops
+// once there are none, and starts again when a move changes the record of sources.
 func newDelayCounter(p *Parts) *counter[map[core.Destination]int] {
 	var (
 		previous *sources.Record

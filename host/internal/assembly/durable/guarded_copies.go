@@ -59,7 +59,7 @@ func (g guardedBatches) Claim(ctx context.Context, c journaltype.JournalClaim) (
 
 func (g guardedBatches) Stats(ctx context.Context) ([]journaltype.JournalStats, error) {
 	all, err := guardedQuery(g.calls.readCopies, func() ([]journaltype.JournalStats, error) { return g.store.Stats(ctx) })
-	return slices.Clone(all), err // the host adds the named messages
+	return slices.Clone(all), err // cloned, because the caller adds the named messages
 }
 
 // packedOptions is stored in Copy.Carry, because an older Journal implementation may not
@@ -67,7 +67,7 @@ func (g guardedBatches) Stats(ctx context.Context) ([]journaltype.JournalStats, 
 type packedOptions struct {
 	DedupID string `json:"dedup_id,omitempty"`
 	Options []byte `json:"options,omitempty"`
-	Carry   []byte `json:"carry,omitempty"` // of a forward
+	Carry   []byte `json:"carry,omitempty"` // the original Carry of a forwarded message
 }
 
 func packOptions(c journaltype.Copy) journaltype.Copy {

@@ -13,8 +13,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Journal is a user's journal, resolved into what it can do. A nil field is an ability that the
-// journal lacks, so the zero value stands for a host without a journal.
+// Journal wraps the optional interfaces of a user's journal. The zero value stands for a host without a
+// journal.
 type Journal struct {
 	parts Parts
 	calls *calls

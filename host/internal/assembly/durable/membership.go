@@ -28,9 +28,9 @@ type membership struct {
 	subscriptions []Subscription
 	joined        bool
 	previous      shared.View      // only onHeartbeat uses it
-	orphans       *lograte.Orphans // likewise
-	contact       contact          // likewise
-	shortageAt    time.Time        // likewise; when a shortage was last logged
+	orphans       *lograte.Orphans // only onHeartbeat uses it
+	contact       contact          // only onHeartbeat uses it
+	shortageAt    time.Time        // when a connection shortage was last logged; only onHeartbeat uses it
 }
 
 func (m *membership) addEndpoint(name string) {
@@ -98,8 +98,8 @@ func (m *membership) applyPauses(current *shared.View, first bool) {
 	}
 }
 
-// applyContact tells the subscriptions whether this replica is cut off. One that no other replica
-// had at the last successful heartbeat learns of it later, when another may have started.
+// applyContact tells the subscriptions whether this replica is cut off from the journal. If no other replica
+// had a subscription at the last successful heartbeat, that subscription is told only after aloneFor.
 func (m *membership) applyContact(current *shared.View) {
 	m.contact.update(&m.previous, current)
 	for _, s := range m.subscriptions {

@@ -18,7 +18,7 @@ func (r *Runtime) newTracker() *move.Tracker {
 	return move.NewTracker(move.Options{Store: p.Recorder.Sources(), Log: r.o.Log, Membership: p.Shared, Mover: p.Mover})
 }
 
-// AddSources lets the journal record an endpoint's sources, and an operator move it.
+// AddSources registers an endpoint, so that the journal records its sources and an operator can move it.
 func (r *Runtime) AddSources(e *move.Endpoint) {
 	e.Publishing = func() bool { return r.relay.Publishing(e.Name) || r.copies.Publishing(e.Name) }
 	e.HasCopies = func() bool {

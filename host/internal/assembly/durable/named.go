@@ -18,18 +18,18 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// named runs the parts that use a journal's named messages. A nil named does nothing.
+// named runs the components for messages that are scheduled by name. A nil named does nothing.
 type named struct {
 	r       *Runtime
 	writer  *schedule.Writer
 	watch   *schedule.Watch
 	counter *counter[namedCounts]
-	orphans *lograte.Orphans // used by the counter alone
+	orphans *lograte.Orphans // only the counter uses it
 }
 
 type namedCounts struct{ waiting, orphaned int }
 
-// newNamed calls wake when messages are due.
+// newNamed returns the components, which call wake when messages are due.
 func newNamed(r *Runtime, wake func()) *named {
 	store := r.o.Journal.parts.Named
 	n := &named{r: r}
@@ -109,7 +109,7 @@ func (r *Runtime) ChangeSchedule(ctx context.Context, changes ...schedule.Change
 	return r.named.writer.Begin(ctx, changes...)
 }
 
-// Expect records that this host has added a message to the outbox, or a named one to the journal.
+// Expect records that this host has added a message to the outbox, or has scheduled one by name.
 func (r *Runtime) Expect(m *stored.Outgoing) {
 	if m.Name != "" {
 		r.named.watch.Expect(m.Due)

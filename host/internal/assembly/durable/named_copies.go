@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// withNamed shows a journal's due named messages among its copies, so that a copies.BatchStore
+// withNamed presents a journal's due named messages as if they were copies, so that a copies.BatchStore
 // claims both kinds within the same limits, earliest first.
 type withNamed struct {
 	journaltype.BatchJournal
@@ -44,7 +44,7 @@ func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]jo
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	claimed, err := w.watch.Claim(ctx, c)
-	if err != nil || len(claimed) == 0 { // the failure shows as a stall, and must not hold up the copies
+	if err != nil || len(claimed) == 0 { // an error is reported as a stall, and must not block the copies
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	for i := range claimed {

@@ -19,13 +19,13 @@ func (p *sharedProblems) load() []byte {
 	return nil
 }
 
-// ShareProblems shows the result of diagnosis.Encode to the other replicas and the CLI. A shared
-// journal takes it with the next heartbeat.
+// ShareProblems publishes the result of diagnosis.Encode to the other replicas and the CLI. With a shared
+// journal, it is sent with the next heartbeat.
 func (r *Runtime) ShareProblems(encoded []byte) {
 	if bytes.Equal(encoded, r.problems.load()) {
 		return
 	}
-	// The next sample tries again. Health has the problems in any case.
+	// If the write fails, the next sample tries again. Host.Health still reports the problems.
 	if post := r.o.Journal.parts.PostProblems; post == nil || isolate(func() error { return post(encoded) }) == nil {
 		r.problems.encoded.Store(&encoded)
 	}

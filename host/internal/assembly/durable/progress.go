@@ -49,7 +49,7 @@ func (r *Runtime) Outbox(endpoint string) int {
 }
 
 // SampleOutbox returns a wait if an endpoint's outbox has messages and this replica is its relay.
-// The other replicas cannot tell a stalled outbox from one that is refilled.
+// Only the relay can tell a stalled outbox from one that is constantly refilled.
 func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 	j := &r.o.Journal
 	if !j.IsShared() {
@@ -69,8 +69,8 @@ func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 	return w, true
 }
 
-// Alone reports whether the journal shows that no other replica has a subscription. It returns
-// false unless the journal is shared, since there could be any number.
+// Alone reports whether the journal shows that no other replica has a subscription. Without a shared journal
+// that is unknown, and it returns false.
 func (r *Runtime) Alone(at core.Destination) bool {
 	j := &r.o.Journal
 	if !j.IsShared() {

@@ -172,7 +172,7 @@ func (r *Runtime) configured(endpoint string) bool {
 func (r *Runtime) AddEndpoint(e Endpoint) {
 	r.endpoints[e.Name] = e
 	relayed := e.Endpoint
-	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // so that another replica takes the role
+	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // so that another replica becomes the relay
 	r.relay.Add(relayed)
 	r.member.addEndpoint(e.Name)
 }
@@ -206,7 +206,7 @@ func (r *Runtime) Delayer(endpoint string) publish.Delayer {
 
 // Load joins the other replicas, and reads the blocked keys, the crash marks and the first copies.
 func (r *Runtime) Load(ctx context.Context) error {
-	// The subscriptions are open, so a replica that waited on would keep partitions from the others.
+	// Limit the wait: the subscriptions are already open, and would keep their partitions from other replicas.
 	if r.member != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, batch.Timeout)
@@ -245,7 +245,7 @@ func (r *Runtime) Start() {
 	}
 }
 
-// Stop takes no more work from the journal. ctx ends at the drain limit.
+// Stop stops taking work from the journal. ctx ends at the drain limit.
 func (r *Runtime) Stop(ctx context.Context) {
 	r.limits.Stop()
 	r.replayer.Stop()

@@ -10,9 +10,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
-// ReadScheduled is a hostlink.ScheduleReader. The journal must keep named messages.
+// ReadScheduled implements hostlink.ScheduleReader. The journal must keep named messages.
 func (j *Journal) ReadScheduled(ctx context.Context, endpoints []string) (s hostlink.Scheduled, err error) {
-	// Named messages become copies, so reading them first misses none.
+	// A due named message becomes a copy, so read the named ones first to miss none.
 	named, err := j.parts.Named.NextDue(ctx, endpoints)
 	if err != nil {
 		return s, err

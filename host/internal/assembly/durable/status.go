@@ -17,7 +17,7 @@ import (
 // Status is a snapshot of a Runtime. With a shared journal, the counts cover all replicas.
 type Status struct {
 	Waiting    int       // copies and stored local retries
-	Scheduled  int       // messages that the application has scheduled; with a plain journal, Waiting has them
+	Scheduled  int       // scheduled by the application; a plain journal counts them in Waiting
 	Parked     int       // copies whose publish has failed
 	Orphaned   int       // messages for endpoints or subscriptions that are not configured
 	OrphanedIn string    // where some of them are, such as diagnosis.InRetries
@@ -35,7 +35,7 @@ type Status struct {
 	viewFailed bool  // Replicas is out of date
 
 	TableBytes map[string]int64 // see shared.View; it must not be modified
-	Lock       *shared.LockWait // likewise
+	Lock       *shared.LockWait // see shared.View; it must not be modified
 	Shortage   error            // see shared.View
 }
 

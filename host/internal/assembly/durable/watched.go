@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// watchedShared records those calls to a shared journal that messages wait for.
+// watchedShared records the progress of the shared journal's calls that can make messages wait.
 type watchedShared struct {
 	shared.Store
 	calls *calls

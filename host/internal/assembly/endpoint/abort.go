@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// AbortPublishes keeps the publishes that the plugin has been sent from reaching the broker later.
+// AbortPublishes makes the plugin discard its pending publishes, so that they cannot reach the broker later.
 func (s *Supervisor) AbortPublishes(ctx context.Context) error {
 	s.mu.Lock()
 	g := cmp.Or(s.live, s.opening)

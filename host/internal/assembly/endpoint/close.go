@@ -25,7 +25,7 @@ const (
 )
 
 // CloseTimeout returns the timeout for one step of closing. drain ends at the drain limit or on an
-// abort, after which a step gets only a moment.
+// abort, after which a step gets only minCloseTimeout.
 func CloseTimeout(drain context.Context) time.Duration { return closeTimeout(drain, minCloseTimeout) }
 
 // closeTimeout returns the timeout for one step of closing. The step may end at most

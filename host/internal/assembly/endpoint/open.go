@@ -118,7 +118,7 @@ func (s *Supervisor) setResume(resume []byte) {
 }
 
 // subscribe opens all subscriptions that have not ended, and attaches their consumers once all
-// of them are open. After startup, it leaves a subscription that the broker refuses for now to
+// of them are open. After startup, a subscription that the broker temporarily refuses is left to
 // ReopenFailed, so that the rest of the endpoint can work.
 func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	if s.o.Host.Stopping() {
@@ -127,7 +127,7 @@ func (s *Supervisor) subscribe(ctx context.Context, g *Generation) error {
 	s.mu.Lock()
 	wasUp := s.history.Generation > 0
 	s.mu.Unlock()
-	// Startup does not wait for an optional endpoint, whose plugin is restarted instead.
+	// Only a required endpoint retries here. Startup does not wait for an optional one, whose plugin is restarted.
 	retries := !wasUp && !s.o.Restart.Optional
 	retrying, stopRetrying := context.WithTimeout(ctx, s.o.ConnectTimeout)
 	defer stopRetrying()
@@ -180,7 +180,7 @@ func (sub *Subscription) retryOpen(ctx context.Context, g *Generation, cause err
 		at, err := sub.open(ctx, g)
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return nil, cause // the broker's last answer says more than a timeout
+			return nil, cause // the broker's last error is more useful than the timeout
 		case !isTransient(err):
 			return at, err
 		}
@@ -189,13 +189,13 @@ func (sub *Subscription) retryOpen(ctx context.Context, g *Generation, cause err
 	return nil, cause
 }
 
-// isTransient reports whether the plugin gave err as a transient fault.
+// isTransient reports whether err is a transient fault from the plugin.
 func isTransient(err error) bool {
 	f, ok := errors.AsType[*core.Fault](err)
 	return ok && f.Transient
 }
 
-// mayRecover reports whether a subscription that was open before should wait after err. Its topic
+// mayRecover reports whether a subscription that was open before should keep trying after err. Its topic
 // may be created again, and its permissions or limits restored.
 func mayRecover(err error) bool {
 	f, ok := errors.AsType[*core.Fault](err)

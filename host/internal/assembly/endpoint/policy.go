@@ -4,8 +4,8 @@ package endpoint
 
 import "errors"
 
-// PolicyError reports that a subscription's rules do not fit what its source can do. It fails
-// startup. Later it stops only that subscription, until the source fits again.
+// PolicyError reports that a subscription's rules need capabilities that its source lacks. It fails startup.
+// After startup it stops only that subscription, until the source has them again.
 type PolicyError struct {
 	Reason string
 	Err    error

@@ -26,7 +26,7 @@ func (sub *Subscription) Problem() (reason string, since time.Time) {
 	return "", time.Time{}
 }
 
-// HasProblem reports whether Problem has a reason.
+// HasProblem reports whether the subscription cannot receive although its plugin is running.
 func (sub *Subscription) HasProblem() bool { return sub.currentProblem() != nil }
 
 func (sub *Subscription) currentProblem() *problem {
@@ -57,7 +57,7 @@ func (sub *Subscription) setProblem(reason string) {
 		sub.problem.Store(&problem{reason, old.since})
 	default:
 		sub.problem.Store(nil)
-		if state := sub.o.Consumer.State(); state.Attached && !state.Ended && !o.Host.Stopping() { // a plugin also clears the problem of a stream that ends
+		if state := sub.o.Consumer.State(); state.Attached && !state.Ended && !o.Host.Stopping() { // a plugin also clears the problem when a stream ends
 			o.Log.Info("subscription has recovered", "subscription", sub.name())
 		}
 		o.Host.Changed()

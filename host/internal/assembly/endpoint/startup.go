@@ -17,7 +17,7 @@ const optionalWait = 4 * time.Second
 
 var errStillConnecting = errors.New("still connecting to the broker")
 
-// startupWait says whether startup receives the result of the first attempt to open the endpoint.
+// startupWait tracks whether startup receives the result of the first attempt to open the endpoint.
 type startupWait uint8
 
 const (
@@ -49,7 +49,7 @@ func (s *Supervisor) AwaitOpen(ctx context.Context) error {
 	}
 }
 
-// continueStartup ends the wait for the first attempt. It returns false if that has just ended.
+// continueStartup stops waiting for the first attempt. It returns false if the attempt has just ended.
 func (s *Supervisor) continueStartup() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,8 +61,8 @@ func (s *Supervisor) continueStartup() bool {
 	return true
 }
 
-// answersStartup reports whether startup receives the result of the attempt to open g, which must
-// have ended. If so, AwaitOpen no longer times out, so a refusal either fails startup or is retried.
+// answersStartup reports whether startup receives the result of the attempt to open g, which must have ended.
+// If so, AwaitOpen can no longer time out. A refusal thus either fails startup or is retried, and is never lost.
 func (s *Supervisor) answersStartup(g process.Generation) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -33,13 +33,13 @@ type Status struct {
 	Generation uint64    // the last generation that was up, or 0
 
 	// Only Supervisor.Status sets the remaining fields.
-	Restarts  uint64   // attempts to start the plugin again, except those that only try to connect again
+	Restarts  uint64   // plugin restarts, except those that only retry the connection
 	Discarded uint64   // messages that the plugins have discarded
 	Stderr    []string // of the last plugin that started
 	Panic     string   // the first line of the latest panic since the endpoint was up
 }
 
-// history is what a supervisor remembers for its Status.
+// history is the state from which a supervisor builds its Status.
 type history struct {
 	Status
 	restarts     uint64

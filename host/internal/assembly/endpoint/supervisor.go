@@ -50,7 +50,7 @@ type Options struct {
 
 	// First is the first plugin, configured but not connected.
 	First process.Generation
-	// Spawn starts a later plugin, and Configure prepares it as First was prepared.
+	// Spawn starts a replacement plugin, and Configure gives it the same configuration as First.
 	Spawn          func(ctx context.Context, number uint64) (process.Generation, error)
 	Configure      func(ctx context.Context, g process.Generation) error
 	Restart        process.RestartPolicy
@@ -211,8 +211,8 @@ func (s *Supervisor) onUp(ctx context.Context, g process.Generation) error {
 	return err
 }
 
-// onUpFailed logs why a plugin could not be opened. During an outage, each attempt to connect takes a
-// new plugin, but the endpoint looks like one whose plugin is reconnecting.
+// onUpFailed logs why a plugin could not be opened. During a broker outage each connection attempt starts a
+// new plugin, but the endpoint is reported as disconnected, not as restarting.
 func (s *Supervisor) onUpFailed(g process.Generation, cause error, outage bool) {
 	if outage {
 		s.markOutage(cause)

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// checkInterval is how old a check may be before a replica repeats it unasked.
+	// checkInterval is how often a replica repeats the check if no operator requests it.
 	checkInterval = 5 * time.Second
 	maxRefusals   = 10
 )
 
-// check records which stored publishes this replica's transport would refuse, if that is due.
+// check records which stored publishes this replica's transport would refuse, unless a recent result exists.
 func (t *Tracker) check(ctx context.Context, e *Endpoint, s *sources.State) error {
 	m := s.Moves[e.Name]
 	if m.Checked() && (!e.checks.due() || s.Now().Sub(m.Check.At) < checkInterval) {
@@ -45,7 +45,7 @@ func (t *Tracker) check(ctx context.Context, e *Endpoint, s *sources.State) erro
 	return err
 }
 
-// checker makes one sources.Check.
+// checker builds one sources.Check.
 type checker struct {
 	*Endpoint
 	state  *sources.State

@@ -22,17 +22,17 @@ import (
 const (
 	// adoptTimeout is the deadline of a write, which the journal enforces.
 	adoptTimeout = 5 * time.Second
-	// dueMargin leaves a message to the broker if it is due soon. A delivery could otherwise overtake
-	// the write, which would then put a duplicate behind the later messages of its key.
+	// A message that is due within dueMargin stays at the broker. Its delivery could otherwise overtake the
+	// journal write, which would then store a duplicate after later messages of its key.
 	dueMargin = 2 * adoptTimeout
 	quotaPoll = 5 * time.Millisecond
 )
 
-// errNoRoom ends a collection until the next report has renewed the quota.
+// errNoRoom stops collecting until the next report has renewed the quota.
 var errNoRoom = errors.New("the quota is used up")
 
-// collector turns the messages that wait for their time into local retries: those at the old broker, and
-// the retry copies that are addressed to it. Replicas may do that at once, because each entry has a key.
+// collector turns delayed messages into local retries: those at the old broker, and the retry copies that are
+// addressed to it. Several replicas may collect concurrently, because each entry has a deduplication key.
 type collector struct {
 	*Endpoint
 	store shared.Mover
@@ -104,8 +104,8 @@ func (c *collector) collectPage(ctx context.Context, s *Subscription, q *queue.Q
 	})
 }
 
-// collectCopies replaces a subscription's retry copies. At the new broker, their address could reach
-// other groups, or nobody.
+// collectCopies turns a subscription's retry copies into local retries. At the new broker, their address
+// could reach other groups, or nobody.
 func (c *collector) collectCopies(ctx context.Context, s *Subscription, source *stored.Source) error {
 	return c.store.EachStored(ctx, func(page []*stored.Message) error {
 		page = slices.DeleteFunc(page, func(m *stored.Message) bool {
@@ -130,7 +130,7 @@ func (c *collector) withQuota(ctx context.Context, page []*stored.Message, store
 		return nil
 	}
 	c.found = true
-	// The quota is empty during each report. Giving up then would repeat the scan so far.
+	// The quota is empty during each report. Wait for it, because giving up would restart the scan.
 	for deadline := time.Now().Add(reportTimeout); !c.quota.Available(); {
 		if time.Now().After(deadline) || !backoff.Sleep(ctx, quotaPoll) {
 			return errNoRoom

@@ -72,7 +72,7 @@ type Subscription struct {
 	activity engine.Activity
 }
 
-// missed reports whether a move has left this process behind. That lasts until the process ends.
+// missed reports whether a move has finished with other settings than this process's. That never changes back.
 func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -80,7 +80,7 @@ func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
 }
 
 // retire stops the handlers and publishes permanently, and leaves their messages to the other replicas.
-// The host's other endpoints go on, because their sources may drop messages or have no other reader.
+// The host's other endpoints keep running, because their sources may drop messages or have no other reader.
 func (e *Endpoint) retire() {
 	if !e.retired {
 		e.retired = true
@@ -96,7 +96,7 @@ func (e *Endpoint) retire() {
 	}
 }
 
-// follow stops or resumes the handlers, as the record says.
+// follow stops or resumes the handlers, depending on whether the record shows a move.
 func (e *Endpoint) follow(record *sources.Record) {
 	moving, wasMoving := record.Moving(e.Name), e.record.Load() != nil
 	switch {
@@ -146,7 +146,8 @@ func (e *Endpoint) sample() []sources.Reading {
 	return readings
 }
 
-// samplePublishes notes whether the endpoint has published. Once it has halted, any publish is a direct one.
+// samplePublishes records whether the endpoint has published. After the halt, only the application's direct
+// publishes can occur.
 func (e *Endpoint) samplePublishes(record *sources.Record) {
 	var began time.Time
 	if record != nil {
@@ -212,7 +213,7 @@ func (e *Endpoint) returnQuota() {
 	}
 }
 
-// onReported follows a report during a move.
+// onReported applies the new quota after a report during a move.
 func (e *Endpoint) onReported(room int, exhausted bool) {
 	clear(e.part.Direct)
 	e.part.WantsRoom = false
@@ -226,8 +227,8 @@ func (e *Endpoint) onReported(room int, exhausted bool) {
 // quota is the room in the journal that this replica has reserved. It implements dispatch.Quota.
 type quota struct {
 	left       atomic.Int64
-	collecting atomic.Int64 // what the collector may have taken, and not stored yet
-	wanted     atomic.Bool  // since the latest report; an idle replica leaves the room to the others
+	collecting atomic.Int64 // messages that the collector may have reserved, but not stored yet
+	wanted     atomic.Bool  // set if used since the latest report; an idle replica reserves no room
 	exhausted  atomic.Bool
 }
 
@@ -254,7 +255,7 @@ func (q *quota) Available() bool {
 
 func (q *quota) Exhausted() bool { return q.exhausted.Load() }
 
-// pace keeps a repeated scan to about a tenth of the time.
+// pace spaces out a repeated scan, so that it runs about a tenth of the time.
 type pace struct{ next time.Time }
 
 func (p *pace) due() bool { return !time.Now().Before(p.next) }

@@ -61,7 +61,7 @@ type Tracker struct {
 	warned   bool
 }
 
-// snapshot is a state and what follows from it. It must not be modified.
+// snapshot is a sources.State with the notices and progress derived from it. It must not be modified.
 type snapshot struct {
 	*sources.State
 	changes []sources.Notice
@@ -96,7 +96,7 @@ func (t *Tracker) BeforeConnect(ctx context.Context) {
 		return // the first heartbeat reads the moves instead, or fails the startup
 	}
 	for _, e := range t.endpoints {
-		e.missed(s.Record, 0) // the first record is only remembered
+		e.missed(s.Record, 0) // the first call only remembers the record
 	}
 }
 
@@ -151,7 +151,7 @@ func (t *Tracker) OnHeartbeat(view *shared.View) {
 
 // Halted reports whether a move keeps this replica from publishing an endpoint's stored messages.
 func (t *Tracker) Halted(endpoint string) bool {
-	// In the other order, a heartbeat between the two could end the move unnoticed.
+	// Check Moving before Missed. In the other order, a heartbeat between the two could make both false.
 	return t != nil && (t.view().Sources.Moving(endpoint) || t.Missed(endpoint))
 }
 
@@ -179,7 +179,7 @@ func (t *Tracker) Leave(ctx context.Context) {
 	t.stop()
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	_ = monitor.Join(ctx, func() { // without the report, a later change has no count
+	_ = monitor.Join(ctx, func() { // without this report, a later change of sources cannot show what was left
 		t.goroutines.Wait()
 		t.report(ctx, true)
 	})
@@ -199,7 +199,7 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 	r := &sources.Report{Replica: view.Lease.Owner, Starting: t.recorded == nil, Leaving: leaving}
 	own := []stored.Source{}
 	for _, e := range t.endpoints {
-		if t.Missed(e.Name) { // it no longer uses its sources
+		if t.Missed(e.Name) { // the endpoint is retired
 			continue
 		}
 		for _, reading := range e.sample() {
@@ -219,11 +219,11 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 	}
 }
 
-// isCurrent takes the record from a heartbeat, and reports whether that needs no update.
+// isCurrent adopts the heartbeat's record of sources, and reports whether that record needs no update.
 func (t *Tracker) isCurrent(view *shared.View, r *sources.Report) bool {
 	known := t.latest.Load()
 	if view.Sources == nil {
-		return known.Has(r) && len(known.changes)+len(known.unread) == 0 // only a new read shows whether they were dismissed
+		return known.Has(r) && len(known.changes)+len(known.unread) == 0 // notices need a new read, which shows whether they were dismissed
 	}
 	s := &sources.State{Record: view.Sources, Facts: sources.Facts{Live: shared.Live(view.Replicas), Skew: known.Skew}}
 	if len(s.Moves) > 0 || !s.Has(r) {
@@ -244,7 +244,7 @@ func (t *Tracker) write(ctx context.Context, r *sources.Report) error {
 	rooms := make([]int, len(t.endpoints))
 	s, err := sources.Update(ctx, t.o.Store, func(s *sources.State) error {
 		for _, e := range t.endpoints {
-			if e.missed(s.Record, r.Replica) { // since the sample
+			if e.missed(s.Record, r.Replica) { // the move ended after the sample was taken
 				r.Readings = slices.DeleteFunc(r.Readings, func(reading sources.Reading) bool { return reading.Endpoint == e.Name })
 			}
 		}
@@ -298,7 +298,7 @@ func (t *Tracker) Findings() (all []diagnosis.Finding) {
 	}
 	known := t.latest.Load()
 	all = append(findingsOf(diagnosis.SourceChanged, known.changes), findingsOf(diagnosis.SourceUnread, known.unread)...)
-	record := t.view().Sources // it stops the handlers, so it must show even while reports fail
+	record := t.view().Sources // use the heartbeat's record, so that a move shows even while reports fail
 	if record == nil {
 		return all
 	}

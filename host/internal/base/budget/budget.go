@@ -4,8 +4,8 @@
 // queues, replays and relays.
 //
 // Each of those has a Share. It reads its limit and reports its use with atomics, so messages take
-// no shared lock. A limit only keeps a part from taking more: nothing is given back, and no part
-// waits for another's bytes.
+// no shared lock. A limit only stops its owner from taking more. Messages that are already held
+// stay, and no owner waits for another's bytes.
 package budget
 
 import (
@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// Interval is the time between two divisions.
+	// Interval is how often the budget is divided again.
 	Interval = time.Second
-	// burstDelay replaces Interval when the first share fills up. Others that begin with it have time to do so too.
+	// burstDelay replaces Interval when the first share fills up. It leaves time for others in the same burst.
 	burstDelay = 200 * time.Millisecond
 	// usualFloor is the least that a share gets. It holds enough small messages to keep workers busy.
 	usualFloor = 64 << 10

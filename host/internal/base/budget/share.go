@@ -20,14 +20,14 @@ type Share struct {
 	peak atomic.Int64
 	full atomic.Bool
 
-	wasFull atomic.Bool // in the interval before that
+	wasFull atomic.Bool // the value of full in the previous interval
 
 	// Guarded by the budget's lock.
 	demand, granted int64
 }
 
-// Limit returns how many bytes the owner may hold, which the last message may exceed. waiting is the
-// size of its messages that may not finish soon. They do not use up the floor, so others still move.
+// Limit returns how many bytes the owner may hold, which the last message may exceed. waiting is the size of
+// its messages that may not finish soon. They do not count against the minimum share, so other messages can run.
 func (s *Share) Limit(waiting int64) int64 {
 	return min(max(s.limit.Load(), s.floor+waiting), s.most)
 }
@@ -53,7 +53,7 @@ func (s *Share) Room(held, waiting int64) int64 {
 // HeldBack reports whether the owner has recently wanted more than the budget can give. s may be nil.
 func (s *Share) HeldBack() bool { return s != nil && s.wasFull.Load() && s.limit.Load() < s.most }
 
-// updateDemand allows for the use to double. Demand falls gradually, so that it outlasts a short lull.
+// updateDemand sets the demand to twice the peak use. Demand falls gradually, so that it outlasts a short lull.
 func (s *Share) updateDemand() {
 	peak, full := s.peak.Swap(0), s.full.Swap(false)
 	s.demand = min(max(2*peak, s.demand/2), s.most)

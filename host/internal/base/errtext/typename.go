@@ -4,7 +4,7 @@ package errtext
 
 import "fmt"
 
-// wrapperTypes say nothing about what went wrong.
+// wrapperTypes are the generic error types, whose names do not describe the failure.
 var wrapperTypes = map[string]bool{
 	"*fmt.wrapError": true, "*fmt.wrapErrors": true, "*errors.joinError": true, "*errors.errorString": true,
 	"*host.outcomeError": true, "*host.soundError": true,
@@ -28,7 +28,7 @@ func specificType(err error) string {
 	if !wrapperTypes[name] {
 		return name
 	}
-	switch e := err.(type) { //nolint:errorlint // it is asked how it wraps
+	switch e := err.(type) { //nolint:errorlint // this inspects err itself, not its chain
 	case interface{ Unwrap() error }:
 		return specificType(e.Unwrap())
 	case interface{ Unwrap() []error }:

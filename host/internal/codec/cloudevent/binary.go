@@ -77,7 +77,7 @@ func (s headerStyle) attribute(header string) string {
 	name := ""
 	switch s {
 	case bare:
-		if header != "traceparent" && header != "tracestate" && header != "baggage" { // tracers look for these as headers
+		if header != "traceparent" && header != "tracestate" && header != "baggage" { // these are tracing headers, not attributes
 			name = header
 		}
 	case prefixed:

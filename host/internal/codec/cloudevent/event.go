@@ -29,7 +29,7 @@ const (
 // reserved are the names that an extension cannot have.
 var reserved = []string{"specversion", "id", "source", "type", "subject", "time", "dataschema", "datacontenttype"}
 
-// Event converts to host.CloudEvent, which documents it.
+// Event has the same fields as host.CloudEvent, which documents them.
 type Event struct {
 	ID              string
 	Source          string
@@ -43,7 +43,7 @@ type Event struct {
 }
 
 // Validate checks an event before it is published. It is stricter than [Decode], because other
-// readers are.
+// CloudEvents libraries are stricter too.
 func (e *Event) Validate() error {
 	if err := e.checkRequired(); err != nil {
 		return err

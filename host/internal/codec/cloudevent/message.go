@@ -66,8 +66,8 @@ func decode(m core.Message, verbatim bool) (e Event, data []byte, err error) {
 }
 
 // Encode returns m as the event e. m's payload is the event's data. Any attributes and content type
-// in m's headers are replaced. The event is structured if it says so, if the destination has no
-// headers, or if [Decode] would not recognize their prefix.
+// in m's headers are replaced. Structured mode is used if e.Structured is set, if the destination has no
+// headers, or if [Decode] would not recognize the prefix.
 func (e *Event) Encode(m core.Message, prefix string, to *core.Publishing) (core.Message, error) {
 	if !e.Structured && to.Headers != core.HeadersNone && IsPrefix(prefix) {
 		return e.Binary(m, prefix), nil

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Spring Kafka writes a header as JSON unless its value is a Java string, and with the setting
-// encodeStrings even then. It lists each header's Java class in a header of its own.
+// Spring Kafka writes a header as JSON unless its value is a Java string. With the setting encodeStrings,
+// it encodes strings too. A separate header lists each header's Java class.
 const (
 	headerSpringTypes = "spring_json_header_types"
 	javaString        = "java.lang.String"
@@ -41,7 +41,7 @@ func springEncodingOf(hs core.Headers, style headerStyle) springEncoding {
 	s := springEncoding{classes: springClasses(hs)}
 	for _, h := range hs {
 		if len(h.Value) > 0 && h.Value[0] == '"' {
-			// A quote is invalid in these two. A bridge may have dropped the list of classes.
+			// Plain values of these attributes never start with a quote. A bridge may have dropped the class list.
 			name := style.attribute(h.Name)
 			s.all = s.all || name == "specversion" || name == "time" && s.classes[h.Name] == ""
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// ErrUnavailable marks a failure of the registry or the connection, which says nothing about a
-// message. The message waits and uses no attempt.
+// ErrUnavailable marks a failure of the registry or the connection, which is not the message's fault.
+// The message waits and uses no attempt.
 var ErrUnavailable = errors.New("the schema registry is unavailable")
 
 // IDHeader holds the schema ID of a payload that does not start with one. Confluent's serializers can send it.

@@ -20,7 +20,7 @@ type TransportCodec interface {
 
 // Finder looks up references at one endpoint. It is comparable, so that caches can use it as a key.
 type Finder interface {
-	// FindSchema wraps [ErrUnavailable] in every error that says nothing about the reference.
+	// FindSchema wraps [ErrUnavailable] in every error that the reference itself did not cause.
 	FindSchema(ctx context.Context, reference string) (format, definition string, err error)
 }
 

@@ -16,7 +16,7 @@ import (
 // recovery is how long a sampled finding may outlast its cause.
 const recovery = 3 * stall.Interval
 
-// Facts are what a replica knows at one moment.
+// Facts are the state of a replica at one moment.
 type Facts struct {
 	Now      time.Time
 	Serving  bool               // startup has ended, and shutdown has not begun
@@ -28,7 +28,7 @@ type Facts struct {
 	Others  []Report // of the other replicas
 }
 
-// Result is what follows from Facts.
+// Result is the health that Derive computes from Facts.
 type Result struct {
 	Ready    bool
 	Stalls   []stall.Stall         // oldest first
@@ -38,7 +38,7 @@ type Result struct {
 	findings []Finding // Causes and their effects
 }
 
-// Memory is what Derive needs to know about earlier facts.
+// Memory is the state that Derive keeps between calls.
 type Memory struct {
 	Samples stall.History
 	// When findings first appeared, and when another one last explained them.
@@ -90,7 +90,7 @@ func addStall(all []Finding, s *stall.Stall, inbox []core.Destination) []Finding
 		return append(all, f)
 	case stall.Destination:
 		return addStalledDestination(all, s)
-	default: // a registry's failure is a finding from the start
+	default: // a registry's failure is already a finding
 		return all
 	}
 	return Join(all, f)
@@ -114,7 +114,7 @@ func addStalledDestination(all []Finding, s *stall.Stall) []Finding {
 	})
 }
 
-// Join adds a finding, or adds what it holds up to an earlier one of its kind.
+// Join adds f to all. If all has a finding of that kind, it only merges f.HoldsUp into it.
 func Join(all []Finding, f Finding) []Finding {
 	i := slices.IndexFunc(all, func(other Finding) bool { return other.Kind == f.Kind })
 	if i < 0 {
@@ -135,7 +135,7 @@ func lasting(all []Finding, now time.Time, earlier map[identity]time.Time) (kept
 	for _, f := range all {
 		if f.Since.IsZero() {
 			id := f.identity()
-			id.cause = "" // an outage goes on when its error changes
+			id.cause = "" // an outage continues even if its error changes
 			f.Since = cmp.Or(earlier[id], now)
 			seen[id] = f.Since
 		}

@@ -4,7 +4,7 @@ package diagnosis
 
 import "fmt"
 
-// This file words the problems of handlers, and of the host as a whole.
+// This file has the texts for problems of handlers, and of the host as a whole.
 
 // Where the retries of a HandlersFailing finding wait.
 const (
@@ -22,7 +22,7 @@ var retriesWait = map[string]string{
 
 const fixHandler = "Read the latest error, and fix the handler or the service that it calls."
 
-// Count is the recent calls that failed, Total all recent calls, and Detail where the retries wait.
+// In f, Count is the recent calls that failed, Total all recent calls, and Detail where the retries wait.
 // Waiting is set if the failures have stopped the subscription. Cause is the message's ID if only
 // one has failed.
 func describeHandlersFailing(f *Finding) text {
@@ -65,7 +65,7 @@ func describePaused(f *Finding) text {
 	}
 }
 
-// Count is the messages in flight, and Total the calls that have ended in the last minute.
+// f.Count is the messages in flight, and f.Total the calls that have ended in the last minute.
 func describeHandlerSlow(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("A handler of %s is slow or hung", name(f.Subscription)),
@@ -78,7 +78,7 @@ func describeHandlerSlow(f *Finding) text {
 	return t
 }
 
-// Detail is the reason, and Cause its fix if one is known.
+// f.Detail is the reason, and f.Cause its fix if one is known.
 func describeBlocked(f *Finding) text {
 	t := text{
 		headline: fmt.Sprintf("Subscription %s has stopped reading", name(f.Subscription)),
@@ -107,7 +107,7 @@ func describeDiscarded(f *Finding) text {
 	}
 }
 
-// Detail is the budget.
+// f.Detail is the size of the memory budget.
 func describeMemoryShort(f *Finding) text {
 	return text{
 		headline: "The memory budget holds back " + f.Waiting,

@@ -7,14 +7,14 @@ import (
 	"fmt"
 )
 
-// This file words the problems of the journal and of the messages in it.
+// This file has the texts for problems of the journal and of the messages in it.
 
 const storedWait = "Retries and the outbox wait. Stored messages are safe, but a source with a limited queue may drop new ones."
 
 // Corrupt is the headline of a journal that cannot recover.
 const Corrupt = "The journal's file is corrupt"
 
-// Cause is the journal's headline, and Detail is its fix.
+// f.Cause is the headline from Explain, and f.Detail is its fix.
 func describeJournal(f *Finding) text {
 	if f.Cause == Corrupt {
 		return text{
@@ -30,8 +30,8 @@ func describeJournal(f *Finding) text {
 	}
 }
 
-// Count is the waiting transactions, Cause the holder and Detail the lock. Error is set if the
-// journal fails too.
+// f.Count is the number of waiting transactions, f.Cause the lock's holder and f.Detail the lock.
+// f.Error is set if the journal fails too.
 func describeLock(f *Finding) text {
 	var stored string
 	if f.Error != "" {
@@ -53,7 +53,7 @@ func describePool(f *Finding) text {
 	}
 }
 
-// Detail is the shortage, with its fix.
+// f.Detail describes the connection shortage and its fix.
 func describePoolShort(f *Finding) text {
 	return text{
 		headline: "Inbox handlers wait for database connections",
@@ -62,7 +62,7 @@ func describePoolShort(f *Finding) text {
 	}
 }
 
-// Detail is the work that waits.
+// f.Detail describes the work that is stuck.
 func describeJournalStalled(f *Finding) text {
 	return text{
 		headline: "Work is stuck in the journal's database",
@@ -87,7 +87,7 @@ func describeOrphaned(f *Finding) text {
 	}
 }
 
-// Count is the keys, and Total the messages behind them.
+// f.Count is the number of blocked keys, and f.Total the number of messages that wait for them.
 func describeKeysHeld(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Failed messages block %s of %s", count(f.Count, "key", "keys"), name(f.Subscription)),

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
-// This file words the problems of plugins, brokers and destinations.
+// This file has the texts for problems of plugins, brokers and destinations.
 
 // The causes of a Plugin finding.
 const (
@@ -31,7 +31,7 @@ func describeLost(f *Finding) text {
 	}
 }
 
-// Count is the recent restarts.
+// f.Count is the number of recent restarts.
 func describePlugin(f *Finding) text {
 	if f.Cause == PluginFailed {
 		return text{
@@ -52,7 +52,7 @@ func describePlugin(f *Finding) text {
 	return t
 }
 
-// Detail is the transport.
+// f.Detail is the transport's name.
 func describeBroker(f *Finding) text {
 	broker := fmt.Sprintf("The %s broker", shortName(f.Endpoint))
 	if f.Detail != "" && f.Detail != f.Endpoint {
@@ -85,7 +85,7 @@ func describeSubscriptionDown(f *Finding) text {
 	}
 }
 
-// Detail is the transport's warning, with its fix.
+// f.Detail is the transport's warning, with its fix.
 func describeSourceWarning(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("The source of subscription %s needs attention", name(f.Subscription)),
@@ -102,7 +102,7 @@ func describeRegistry(f *Finding) text {
 	}
 }
 
-// Detail is the work that waits.
+// f.Detail describes the work that is stuck.
 func describeBrokerStalled(f *Finding) text {
 	stalled := "Publishing to " + name(f.Endpoint)
 	if f.Subscription != "" {
@@ -115,10 +115,10 @@ func describeBrokerStalled(f *Finding) text {
 	}
 }
 
-// refusal is why a destination fails.
+// refusal is the wording for one cause of a destination's failure.
 type refusal struct {
 	singular, plural, advice string
-	blamesOne                bool // it may refuse only the first message
+	blamesOne                bool // a single large message may be the cause
 }
 
 var refusals = map[string]refusal{
@@ -140,8 +140,8 @@ func DestinationCause(err error) string {
 	return ""
 }
 
-// Count is the destinations with this cause, and Detail is one of them. Destination is set if there
-// is only one.
+// f.Count is the number of destinations with this cause, and f.Detail is one of them. f.Destination is set
+// if there is only one.
 func describeDestination(f *Finding) text {
 	r := cmp.Or(refusals[f.Cause], otherRefusal)
 	t := text{
@@ -169,7 +169,7 @@ func describeDestination(f *Finding) text {
 	return t
 }
 
-// Detail is the next step.
+// f.Detail is the operator's next step.
 func describeMoving(f *Finding) text {
 	return text{
 		headline: fmt.Sprintf("Endpoint %s is moving to another broker or group", name(f.Endpoint)),
@@ -187,7 +187,7 @@ func describeMoveMissed(f *Finding) text {
 	}
 }
 
-// Cause is the headline, and Detail the advice. Doctor uses the same words.
+// f.Cause is the headline, and f.Detail the advice. The doctor command uses the same texts.
 func describeSourceChanged(f *Finding) text {
 	return text{
 		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "A source has changed outside a move"),
@@ -196,7 +196,7 @@ func describeSourceChanged(f *Finding) text {
 	}
 }
 
-// Cause is the headline, and Detail the advice.
+// f.Cause is the headline, and f.Detail the advice.
 func describeSourceUnread(f *Finding) text {
 	return text{
 		headline: cmp.Or(errtext.OneLine(f.Cause, errtext.Long), "No replica reads a source"),

@@ -12,7 +12,7 @@ const (
 	// minFailures and minPercent keep the occasional failures of a healthy service off the list.
 	minFailures = 5
 	minPercent  = 10
-	// criticalFailures is more than a few bad messages cause, so with half of all calls it means an outage.
+	// This many failures, if they are also half of all calls, suggest an outage rather than a few bad messages.
 	criticalFailures = 20
 	// maxBackoff bounds how long failures stay listed while their retries wait. Another replica or an
 	// operator may have finished those.
@@ -22,9 +22,9 @@ const (
 // Calls are the totals of a subscription's handler calls since startup.
 type Calls struct {
 	Failed, Passed uint64
-	Error          string    // of the latest failure
-	MessageID      string    // likewise
-	Changes        uint64    // counts the failures whose message is not that of the previous one
+	Error          string    // the error of the latest failure
+	MessageID      string    // the message of the latest failure
+	Changes        uint64    // failures of a different message than the previous failure
 	RetriesWait    string    // where the latest retry waits, such as AtBroker; empty if there was none
 	RetriesDue     time.Time // when the last of the retries is due
 }
@@ -54,7 +54,7 @@ func (w *Failures) Sample(c Calls) {
 	if added.failed > 0 {
 		if w.sum().failed == 0 {
 			w.since = now
-			changes = max(changes, 1) - 1 // the first failure has no other beside it
+			changes = max(changes, 1) - 1 // the first failure in the window has no predecessor to differ from
 		}
 		added.changes = int(changes) //nolint:gosec // as above
 		w.failedAt = now
@@ -72,7 +72,7 @@ func (w *Failures) sum() (total interval) {
 	return total
 }
 
-// Finding describes the failures, without their place. ok is false if they are few.
+// Finding describes the failures, without an endpoint or subscription. ok is false if there are too few.
 func (w *Failures) Finding() (f Finding, ok bool) {
 	n := w.sum()
 	calls := n.failed + n.passed

@@ -65,7 +65,7 @@ const (
 	InDeadLetters = "dead_letters"
 )
 
-// ByJournal is the Cause of a Broker or SubscriptionDown finding that the journal has brought about.
+// ByJournal is the Cause of a Broker or SubscriptionDown finding that a journal failure has caused.
 const ByJournal = "journal"
 
 // Finding is one thing that is wrong on one replica. Replicas of different releases read each
@@ -86,7 +86,7 @@ type Finding struct {
 	Cause  string `json:"cause,omitempty"` // findings with different causes are not merged
 	Detail string `json:"detail,omitempty"`
 
-	// HoldsUp lists the subscriptions that wait because of it, apart from Subscription.
+	// HoldsUp lists the subscriptions that this problem blocks, apart from Subscription.
 	HoldsUp []core.Destination `json:"-"`
 	// Waiting has the names of HoldsUp as a phrase. Derive sets it.
 	Waiting string `json:"waiting,omitempty"`
@@ -106,8 +106,8 @@ func (f *Finding) place() core.Destination {
 	return core.Destination{Endpoint: f.Endpoint, Name: f.Subscription}
 }
 
-// holdsUp reports whether f can keep the work at a place from moving. The place is a subscription,
-// an endpoint's publishes if it has no Name, or the journal's own work if it is zero.
+// holdsUp reports whether f can block the work at a place. The place is a subscription, an endpoint's
+// publishes if it has no Name, or the journal's own work if it is zero.
 func (f *Finding) holdsUp(place core.Destination) bool {
 	switch {
 	case f.Kind == Plugin && !f.Critical: // it is up again
@@ -131,7 +131,7 @@ func (f *Finding) explains(effect *Finding) bool {
 		return false
 	case f.Kind == HandlersFailing && effect.Kind == DeadLetters && f.Messages != InDeadLetters:
 		return false
-	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // its count is stale
+	case f.Kind == Journal && kindOf(effect.Kind).serviceWide && effect.Kind != Backlog: // the effect's count comes from the journal, so it is stale
 		return true
 	default:
 		return f.holdsUp(effect.place())

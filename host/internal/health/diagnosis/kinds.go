@@ -7,36 +7,36 @@ import (
 	"time"
 )
 
-// unlisted stands for the problems that a list has no room for.
+// unlisted is the Kind of the entry that summarizes the problems left out of a full list.
 const unlisted Kind = "unlisted"
 
 // kind has the rules for the findings of one Kind.
 type kind struct {
 	name     Kind
 	describe func(*Finding) text
-	critical bool // otherwise Finding.Critical decides
-	// unready means that it makes the host unready, if it is critical.
+	critical bool // always critical; if false, Finding.Critical decides
+	// unready means that a critical finding of this kind makes the host unready.
 	unready bool
-	// explains lists the kinds that are its effects, where it holds up their work.
+	// explains lists the kinds that this kind can cause in the subscriptions that it holds up.
 	explains []Kind
-	// after is how long it must last to be a problem.
+	// after is how long a finding must last to count as a problem.
 	after time.Duration
-	// serviceWide means that every replica finds it, in the journal or at the broker.
+	// serviceWide means that every replica finds the problem itself, in the journal or at the broker.
 	serviceWide bool
-	// harmless means that its subscription keeps working.
+	// harmless means that the affected subscription keeps working.
 	harmless bool
-	// sampled means that it can come from a stall, which outlasts its cause until the next sample.
+	// sampled means that the finding can come from a stall, and so outlast its cause until the next sample.
 	sampled bool
 	// sums means that the counts of several replicas add up.
 	sums bool
 }
 
-// waiting has the kinds that follow when a subscription handles no messages, plus more.
+// waiting returns the kinds that result when a subscription handles no messages, followed by more.
 func waiting(more ...Kind) []Kind {
 	return append([]Kind{Blocked, KeysHeld, Overdue, Backlog}, more...)
 }
 
-// kinds is in the order of the list, except that critical problems come first.
+// kinds is in the order in which problems are listed, except that critical problems come first.
 var kinds = []kind{
 	{name: Lost, describe: describeLost, critical: true, harmless: true, sums: true},
 	{name: Lock, describe: describeLock, critical: true, explains: waiting(Journal, Pool, JournalStalled, HandlerSlow)},
@@ -77,7 +77,7 @@ var kinds = []kind{
 	{name: unlisted, describe: describeUnlisted},
 }
 
-// unknownKind is that of a finding from a newer release.
+// unknownKind has the rules for a Kind that only a newer release knows.
 var unknownKind = kind{describe: describeUnknown}
 
 // rank returns the position of a kind in the list, or -1 if it is unknown.

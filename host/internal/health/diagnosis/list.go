@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// maxProblems is more than anyone reads, and bounds the list of a service with many subscriptions.
+// maxProblems bounds the problem list of a service with many subscriptions.
 const maxProblems = 20
 
 // Report is the findings of one replica.
@@ -28,8 +28,8 @@ type merged struct {
 	replicas []string
 }
 
-// List returns the problems of the replicas, worst first. Where several have one problem, it takes
-// the error from the first.
+// List returns the problems of the replicas, worst first. If several replicas have the same problem,
+// List shows the first replica's error.
 func List(reports []Report) (problems []journaltype.Problem) {
 	all := merge(reports)
 	slices.SortStableFunc(all, func(a, b *merged) int { return worstFirst(&a.Finding, &b.Finding) })
@@ -38,7 +38,7 @@ func List(reports []Report) (problems []journaltype.Problem) {
 		fits := len(all) <= maxProblems || i < maxProblems-1
 		// Alerts are raised from the list, so many problems of one kind must not hide another kind.
 		firstOfKind := i == 0 || m.Kind != all[i-1].Kind
-		if fits || firstOfKind || m.Kind == Moving { // only an operator ends a move
+		if fits || firstOfKind || m.Kind == Moving { // always list a move, because it lasts until an operator ends it
 			problems = append(problems, m.describe())
 			continue
 		}

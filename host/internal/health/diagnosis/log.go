@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
 )
 
-// endsAfter is how long a problem must be absent before its end is logged, so that one that comes
-// and goes is logged once.
+// endsAfter is how long a problem must be absent before its end is logged, so that a flapping
+// problem is logged only once.
 const endsAfter = time.Minute
 
 // Log logs when the problems of one replica begin and end. The zero value is ready to use.
@@ -47,7 +47,7 @@ func (l *Log) Update(log *slog.Logger, result *Result) {
 		}
 	}
 
-	// A problem leaves the causes when another one explains it, but it has not ended.
+	// Check all findings, not only the causes: a problem that another problem now explains has not ended.
 	now := time.Now()
 	for _, f := range result.findings {
 		if p := l.open[f.logKey()]; p != nil {
@@ -64,16 +64,16 @@ func (l *Log) Update(log *slog.Logger, result *Result) {
 }
 
 func (f *Finding) logKey() logKey {
-	if f.Kind == DeadLetters { // it loses its place when a second subscription has dead letters
+	if f.Kind == DeadLetters { // omit the place, which becomes empty once two subscriptions have dead letters
 		return logKey{kind: f.Kind}
 	}
 	return logKey{f.Kind, f.place()}
 }
 
-// log omits the error and the impact, which can quote a message or its ID.
+// log logs f without its error and impact, which can quote a message or its ID.
 func (f *Finding) log(log *slog.Logger, text string) {
 	headline := kindOf(f.Kind).describe(f).headline
-	if f.Kind == Destination { // the name in its headline can come from a message
+	if f.Kind == Destination { // the usual headline names the destination, which can come from a message
 		headline = "A destination does not accept messages"
 	}
 	level := slog.LevelWarn

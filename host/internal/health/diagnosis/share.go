@@ -22,7 +22,7 @@ type encoding struct {
 	Omitted  int       `json:"omitted,omitempty"`
 }
 
-// Encode returns as many of the first causes as fit in MaxBytes, as JSON. It leaves out those that
+// Encode returns the leading causes as JSON, as many as fit in MaxBytes. It leaves out the causes that
 // every replica finds by itself, and returns nil if none remain.
 func Encode(causes []Finding) []byte {
 	var all []Finding
@@ -36,7 +36,7 @@ func Encode(causes []Finding) []byte {
 	var encoded []byte
 	for n := 1; n <= len(all); n++ {
 		longer := marshal(encoding{all[:n], len(all) - n})
-		if len(longer) > MaxBytes && n == 1 { // its texts are full of characters that JSON escapes
+		if len(longer) > MaxBytes && n == 1 { // one finding can be too long if JSON escapes many of its characters
 			all[0] = Finding{Kind: all[0].Kind, Since: all[0].Since, Critical: all[0].Critical}
 			return marshal(encoding{all[:1], len(all) - 1})
 		}
@@ -53,11 +53,11 @@ func marshal(e encoding) []byte {
 	return b
 }
 
-// Decode reads the result of Encode. Damaged data has no findings, so that it cannot hide the
-// reader's own.
+// Decode reads the result of Encode. For damaged data it returns an empty report instead of an
+// error, so that the caller can still list its own findings.
 func Decode(replica string, encoded []byte) Report {
 	var e encoding
-	// Unlike Unmarshal, a decoder ignores the end of a longer report that is being overwritten.
+	// Unlike Unmarshal, a decoder ignores trailing bytes, which remain while a longer report is overwritten.
 	if len(encoded) == 0 || json.NewDecoder(bytes.NewReader(encoded)).Decode(&e) != nil {
 		return Report{Replica: replica}
 	}

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	maxNameBytes = 80 // of a name within a sentence
-	maxNames     = 3  // in one phrase
+	maxNameBytes = 80 // the longest name in a sentence
+	maxNames     = 3  // the most names in one phrase
 )
 
 // text is the wording of a problem. The headline has no final period.
 type text struct{ headline, impact, advice string }
 
-// name quotes a name, which could otherwise pass for a word of its sentence.
+// name quotes a name, so that it is not mistaken for an ordinary word of the sentence.
 func name(s string) string { return `"` + shortName(s) + `"` }
 
 func shortName(s string) string {
@@ -40,7 +40,7 @@ func count(n int, singular, plural string) string {
 	return fmt.Sprintf("%d %s", n, plural)
 }
 
-// sentence capitalises a phrase and ends it.
+// sentence capitalises a phrase and adds a period.
 func sentence(phrase string) string {
 	if phrase == "" {
 		return ""
@@ -49,7 +49,7 @@ func sentence(phrase string) string {
 	return string(unicode.ToUpper(first)) + phrase[size:] + "."
 }
 
-// sentences joins those that are not empty.
+// sentences joins the non-empty sentences.
 func sentences(all ...string) string {
 	return strings.Join(slices.DeleteFunc(all, func(s string) bool { return s == "" }), " ")
 }

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// This file has the findings that need a memory. The zero value of each type is ready to use.
+// This file has the findings that depend on earlier samples. The zero value of each type is ready to use.
 
-// Burst follows the recent increase of a counter that starts at zero.
+// Burst tracks the recent increase of a counter that starts at zero.
 type Burst struct {
 	before, total uint64
 	since, latest time.Time
 }
 
-// Update takes the counter's value. It returns the increase since the counter last stood still for
-// the time quiet, and when that increase began.
+// Update takes the counter's value. It returns how much the counter has grown in the current burst,
+// and when that burst began. A burst ends once the counter has not changed for the duration quiet.
 func (b *Burst) Update(total uint64, quiet time.Duration) (increase int, since time.Time) {
 	now := time.Now()
 	if now.Sub(b.latest) >= quiet {
@@ -32,13 +32,13 @@ func (b *Burst) Update(total uint64, quiet time.Duration) (increase int, since t
 }
 
 const (
-	// minBacklog is the least backlog that can be a problem.
+	// minBacklog is the size above which a growing backlog is a problem.
 	minBacklog = 1000
-	// growthSteps is for how many minutes in a row a backlog must grow. One may be just a burst.
+	// growthSteps is how many minutes in a row a backlog must grow. A single minute may be just a burst.
 	growthSteps = 2
 )
 
-// Growth follows a backlog from minute to minute.
+// Growth compares a backlog from minute to minute.
 type Growth struct {
 	backlog int
 	at      time.Time
@@ -46,7 +46,7 @@ type Growth struct {
 	since   time.Time
 }
 
-// Update takes the backlog, which is nil if unknown. It reports whether that keeps growing, and since when.
+// Update takes the backlog, or nil if it is unknown, and reports whether and since when it is growing.
 func (g *Growth) Update(backlog *int) (growing bool, since time.Time) {
 	now := time.Now()
 	switch {

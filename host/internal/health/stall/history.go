@@ -27,14 +27,14 @@ const (
 	Interval = 5 * time.Second
 	// After is how long work must wait without progress to be stalled.
 	After = time.Minute
-	// Samples is After in samples. Counting them, unlike reading the clock, ignores the time for
-	// which the process was frozen.
+	// Samples is After as a number of samples. Counting samples instead of reading the clock ignores
+	// time during which the process was frozen.
 	Samples = int(After / Interval)
 	// maxStalls bounds the reports, because destination names can come from messages.
 	maxStalls = 100
 )
 
-// What work can wait for.
+// The things that work can wait for.
 const (
 	Broker      = "broker"
 	Destination = "destination"
@@ -46,19 +46,19 @@ const (
 // Place is where work waits. It is zero for the whole host.
 type Place struct{ Endpoint, Subscription, Destination string }
 
-// Wait is waiting work, as one sample finds it.
+// Wait describes waiting work in one sample.
 type Wait struct {
 	Place
-	// Check tells the waits of one place apart. It stays the same from sample to sample.
+	// Check distinguishes the waits of one place. It stays the same from sample to sample.
 	Check string
-	// Progress is a comparable value that changes when the work moves.
+	// Progress is a comparable value that changes whenever the work makes progress.
 	Progress any
 	For      string
-	Reason   string // describes the work in our own words, so it quotes no message
-	Err      error  // the latest, if there is one
+	Reason   string // describes the work; never quotes a message
+	Err      error  // the latest error, if any
 }
 
-// Stall is a Wait that has not moved for After.
+// Stall is a Wait that has made no progress for the duration After.
 type Stall struct {
 	Wait
 	Since time.Time
@@ -88,7 +88,7 @@ type Sample struct {
 	Waits []Wait
 }
 
-// History is what a series of samples has shown. It is immutable, and starts as the zero value.
+// History holds the stalls found in a series of samples. It is immutable, and starts as the zero value.
 type History struct {
 	latest  time.Time
 	streaks map[check]streak
@@ -100,21 +100,21 @@ type check struct {
 	name string
 }
 
-// streak is a run of samples in which a wait has not moved.
+// streak is a run of samples in which a wait has made no progress.
 type streak struct {
 	progress any
 	since    time.Time
-	samples  int // after the first
+	samples  int // not counting the first
 }
 
-// With returns the history after a sample, or h if that is already its latest. A place has at most
-// one stall, which its first stalled wait describes.
+// With returns the history with a sample added, or h if that sample is already the latest. A place
+// has at most one stall, described by its first stalled wait.
 func (h History) With(sample Sample) History {
 	if sample.At.Equal(h.latest) {
 		return h
 	}
 	next := History{latest: sample.At, streaks: make(map[check]streak), stalled: make(map[Place]Stall)}
-	var places []Place // of the stalls, in the order of the waits
+	var places []Place // the stalled places, in the order of the waits
 	for _, w := range sample.Waits {
 		id := check{w.Place, w.Check}
 		s, ok := h.streaks[id]
@@ -139,8 +139,8 @@ func (h History) isStalled(place Place) bool {
 	return ok
 }
 
-// prolong keeps a stall whose wait is gone, if another wait of its place stands still for the same
-// thing. Work can move from one journal call to the next without getting anywhere.
+// prolong keeps a stall whose wait has ended, if another wait in the same place is stuck on the same
+// thing. For example, work can go from one failing journal call to the next without making progress.
 func (h History) prolong(next History, waits []Wait) {
 	for _, w := range waits {
 		earlier, wasStalled := h.stalled[w.Place]

@@ -11,25 +11,25 @@ import (
 
 const (
 	// minGrowth is how much a backlog must grow to prove that it has messages for this replica.
-	// The broker would have sent it some of so many, however many replicas compete for them.
+	// With this many new messages, the broker would have sent some to this replica, however many compete.
 	minGrowth = 100
-	// minUncommitted is the least number of uncommitted messages at which a transport stops reading.
+	// minUncommitted is the lowest count of uncommitted messages at which any transport stops reading.
 	minUncommitted = 4096
 )
 
 // Reading is one sample of a subscription that has free credit.
 type Reading struct {
 	Profiles  []core.Capabilities
-	Delivered uint64 // by the plugin, on the current stream
+	Delivered uint64 // deliveries from the plugin on the current stream
 	Busy      bool   // some of those deliveries are in flight
 	Released  uint64 // deliveries that were left unsettled with the broker
 	Delaying  bool   // requeued messages are not due yet
 	Alone     bool   // the journal shows that no other replica has the subscription
 
 	Backlog     *uint64 // nil if unknown
-	Indirect    bool    // the backlog comes from another service than the messages
+	Indirect    bool    // the backlog does not come through the connection that delivers messages
 	Uncommitted uint64
-	Withheld    string // why the plugin says that new messages are held back
+	Withheld    string // the plugin's reason for holding back new messages
 }
 
 // Intake judges why a subscription gets no deliveries. Its zero value is ready to use.
@@ -41,7 +41,7 @@ type Intake struct {
 	latest Reading
 	// The remaining fields start over with each delivery, and each time the backlog shrinks.
 	moves  uint64
-	lowest uint64 // the backlog then
+	lowest uint64 // the backlog at that time
 	quiet  int    // samples since the last delivery
 }
 
@@ -55,7 +55,7 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	in.note(r)
 	w = Wait{For: Broker, Progress: in.moves}
 	switch {
-	case r.Withheld != "": // redeliveries are no progress
+	case r.Withheld != "": // no progress value, because redeliveries must not count as progress
 		w.Check, w.Reason, w.Err, w.Progress = "withheld", "new messages are held back", Reported(r.Withheld), nil
 	case r.Busy:
 		return w, false
@@ -71,8 +71,8 @@ func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	return w, true
 }
 
-// Blocked reports that reading has stopped behind an unsettled message for a minute. That is no
-// stall while the message is in a handler or waits for a retry.
+// Blocked returns a Blockage if an unsettled message has stopped the transport from reading for a
+// minute. This is not a stall while that message is in a handler or waits for a retry.
 func (in *Intake) Blocked() Blockage {
 	if in.quiet < Samples || !in.blocked() {
 		return Blockage{}
@@ -120,7 +120,7 @@ func (in *Intake) hasUnread() bool {
 		// delivery may be a standby.
 		return grown && r.Delivered > 0 && !some(func(c core.Capabilities) bool { return c.Order != core.OrderNone || c.OrdersKeys })
 	default:
-		// An earlier run may have delayed messages, and a log has offsets without a message.
+		// A backlog can consist of messages delayed by an earlier run, or of log offsets without a message.
 		return grown || !some(func(c core.Capabilities) bool { return c.Requeue == core.RequeueDelayed || c.Ack == core.AckCumulative })
 	}
 }
