@@ -24,11 +24,11 @@ type Batch struct {
 	// Handle fills in one result per delivery. It returns how many results the user's
 	// function gave, or -1 if it gave no list.
 	Handle func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult) int
-	// Exited is Config.Exited for Handle.
+	// Exited fills in the results if Handle calls runtime.Goexit; see Config.Exited.
 	Exited func(ctx context.Context, ds []*settlement.Delivery, results []settlement.HandlerResult)
 }
 
-// batch is a worker's current batch. While it gathers, a sweep may remove members.
+// batch is a worker's current batch. While it fills, Sweep may remove members.
 type batch struct {
 	members    []member
 	since      time.Time
@@ -79,13 +79,13 @@ func (w *worker) gather() bool {
 		case len(b.members) == 0:
 			d.gathering = nil
 			d.queue.release(&w.keys)
-		case w.leave == nil && d.moving: // the next round dissolves it
+		case w.leave == nil && d.moving: // the next iteration dissolves the batch
 		case w.leave == nil && (wait > 0 || d.suspended()): // an isolated message runs at once
 			w.awaitMore(wait)
 		default:
 			d.gathering = nil
 			for _, m := range b.members {
-				d.breaker.startProbe(m.s, m.job.item) // it may have gathered before the breaker opened
+				d.breaker.startProbe(m.s, m.job.item) // the message may have joined before the breaker opened
 				m.s.Run(w.cancel)
 			}
 			w.startCall(len(b.members))
@@ -99,7 +99,7 @@ func (w *worker) gather() bool {
 	return false
 }
 
-// addToBatch takes the next delivery, if there is one, and decodes it unlocked.
+// addToBatch takes the next delivery, if there is one, and decodes it with the lock released.
 func (w *worker) addToBatch() (took bool) {
 	d, b := w.d, &w.batch
 	w.job, took = d.take(w.s, &w.keys)
@@ -125,7 +125,7 @@ func (w *worker) addToBatch() (took bool) {
 	d.mu.Lock()
 	switch {
 	case !joins:
-	case d.discard(w.job): // a sweep missed it
+	case d.discard(w.job): // a Sweep missed it while the lock was released
 		w.s.Suspend()
 		if w.leave != nil {
 			d.mu.Unlock()

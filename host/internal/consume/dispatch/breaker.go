@@ -46,7 +46,7 @@ type breaker struct {
 	*Circuit
 	state CircuitState
 	epoch uint64 // changes with state, so that late probes are ignored
-	trips int    // since it was last closed
+	trips int    // how often it has opened since it was last closed
 	alarm clock.Alarm
 
 	fetchAlarm clock.Alarm
@@ -59,8 +59,8 @@ type breaker struct {
 	failures int
 	probing  int
 	passed   int
-	// probeReturns means that the broker may send the latest probe again before any other message,
-	// and that it lets other messages wait in the host.
+	// probeReturns means that the broker may redeliver the latest probe before any other message,
+	// and that prefetched messages have no ack timeout.
 	probeReturns bool
 }
 
@@ -72,8 +72,8 @@ func (b *breaker) startProbe(s *settlement.Settlement, item *stream.Item) {
 	}
 }
 
-// spareProbes returns how many messages to prefetch beside the next probe. One is added for each
-// failed probe, or a few messages that always fail could be all the probes that there ever are.
+// spareProbes returns how many messages to prefetch besides the next probe. Each failed probe adds one.
+// Otherwise a few messages that always fail could be used for every probe.
 func (b *breaker) spareProbes() int {
 	if !b.probeReturns {
 		return 0
@@ -117,8 +117,8 @@ func (b *breaker) enter(state CircuitState) {
 	b.recent, b.failures, b.probing, b.passed = fifo[bool]{}, 0, 0, 0
 }
 
-// isFailure reports whether a result points to a failing dependency, and whether it says
-// anything about one. An error that is never retried is the message's own fault.
+// isFailure reports whether a result points to a failing dependency, and whether the breaker counts it at
+// all. An error that is never retried is the message's own fault.
 func isFailure(r *settlement.HandlerResult) (failed, counts bool) {
 	if r == nil || r.Outcome.Cause == core.CauseUndecodable {
 		return false, false
@@ -165,26 +165,26 @@ func (d *Dispatcher) onResult(probe uint64, r *settlement.HandlerResult) {
 	d.UpdateCredit()
 }
 
-// isSpareProbe reports whether a job must stay for its turn as a probe. If it went back, the broker
-// could send the same few messages for every probe.
+// isSpareProbe reports whether a job was prefetched as a future probe, and so must not go back to the broker.
+// The broker could otherwise send the same few messages for every probe.
 func (d *Dispatcher) isSpareProbe(j job) bool {
 	return j.fetchedToProbe && j.item.Origin == stream.FromPlugin && d.breaker.state != CircuitClosed && !d.paused && !d.moving
 }
 
-// isCostlyProbe reports whether a job would run as a probe, and be given up if that failed.
+// isCostlyProbe reports whether a job would use its last attempt as a probe.
 func (d *Dispatcher) isCostlyProbe(j job) bool {
 	return d.breaker.state != CircuitClosed && d.executor.IsLastRetry(j.item)
 }
 
-// awaitsCheaperProbe reports whether the next job is a costly probe that must wait for the broker. No
-// pause follows an inconclusive probe, so a new message has had no time to arrive.
+// awaitsCheaperProbe reports whether the next job is a costly probe, and should wait for a new message.
+// No pause follows an inconclusive probe, so the broker has had no time to send one.
 func (d *Dispatcher) awaitsCheaperProbe() bool {
 	q := &d.queue
 	return d.breaker.refetching && !q.hasArrival() && q.due.len() > 0 && d.isCostlyProbe(*q.due.first())
 }
 
-// passOverCostlyProbes moves the costly probes among the arrivals to the due retries, where they
-// yield. They then count as waiting, so the window grows until the broker sends another message.
+// passOverCostlyProbes moves costly probes from the arrivals to the due retries, so that new messages go
+// first. They then count as waiting, so the window grows until the broker sends another message.
 func (d *Dispatcher) passOverCostlyProbes() {
 	if d.breaker.state == CircuitClosed || d.c.KeepOrder {
 		return
@@ -205,12 +205,12 @@ func canBeOvertaken(item *stream.Item) bool {
 	if stream.AckTimeout(c) > 0 || c.OrdersKeys {
 		return false
 	}
-	// A lost connection also raises a native count, and an ordered source keeps such a message in line.
+	// A lost connection also raises the broker's count. On an ordered source, such a message keeps its place.
 	return c.Order == core.OrderNone || c.Counts != core.CountNative || item.Requeued
 }
 
-// fetchProbe gives a new message time to arrive before the pause ends. Otherwise a retry that is due
-// could fail every probe, and end the credit before the broker had used it.
+// fetchProbe grants credit shortly before the pause ends, so that a new message can arrive. Otherwise a due
+// retry could fail as the probe each time, and reopen the circuit before the broker used the credit.
 func (d *Dispatcher) fetchProbe() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

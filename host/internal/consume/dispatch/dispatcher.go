@@ -42,8 +42,8 @@ type Config struct {
 	// KeepOrder makes a delivery own its key until it is settled, through snoozes and retries.
 	KeepOrder bool
 
-	// Pace, if set, is asked before each delivery, unlocked. It returns 0 to allow one, or
-	// how long to wait before asking again.
+	// Pace, if set, is called before each delivery, without the lock. It returns 0 to allow the
+	// delivery, or how long to wait before calling it again.
 	Pace    func(now time.Time) time.Duration
 	Rate    float64 // deliveries per second that Pace allows
 	Circuit *Circuit
@@ -55,17 +55,17 @@ type Dispatcher struct {
 	c        Config
 	mu       *monitor.Monitor
 	executor *settlement.Executor
-	ctx      context.Context // of handlers
+	ctx      context.Context // the parent of the handlers' contexts
 	cancel   context.CancelFunc
 
 	queue     queue
 	snoozed   map[*snooze]struct{}
-	gathering *batch // only one batch gathers at a time, so that batches fill up
+	gathering *batch // the batch that is filling; there is only one at a time, so that batches get full
 	workers   pool
 	sweeping  bool // Sweep is removing jobs, so their counts are out of date
 
 	delayed        delayCounts
-	retriesInPlace bool // a local retry has waited in snoozed, so no journal takes them
+	retriesInPlace bool // a local retry has waited in snoozed, which shows that no journal stores them
 	fullLogged     time.Time
 
 	paused  bool
@@ -127,7 +127,7 @@ func (d *Dispatcher) Circuit() CircuitState { return d.breaker.state }
 // Empty reports whether no delivery is queued or snoozed.
 func (d *Dispatcher) Empty() bool { return d.queue.len() == 0 && len(d.snoozed) == 0 }
 
-// Enter moves shutdown on to phase p, unless that has passed.
+// Enter advances shutdown to phase p, unless it is already that far.
 func (d *Dispatcher) Enter(p settlement.Phase) {
 	if p <= d.executor.Phase() {
 		return
@@ -197,8 +197,8 @@ func (d *Dispatcher) discard(j job) bool {
 	return true
 }
 
-// discardFollower calls discard if an earlier message of the job's key may have failed in the journal, or
-// gone back to the broker.
+// discardFollower discards a job if an earlier message of its key may have failed in the journal, or gone
+// back to the broker. It reports whether it did.
 func (d *Dispatcher) discardFollower(j job) bool {
 	return d.c.KeepOrder && (j.item.Origin != stream.FromPlugin || j.item.Rescued) && !j.ownsKey && d.discard(j)
 }
@@ -242,8 +242,8 @@ func (d *Dispatcher) withheld() bool {
 	return d.paused || d.breaker.state == CircuitOpen && !d.breaker.fetching
 }
 
-// rationed reports whether deliveries must wait for their turn. The few that shutdown starts could be lost
-// or repeated otherwise, so they need no quota.
+// rationed reports whether deliveries must wait for the rate limit, a probe or a move's quota. During
+// shutdown only the rate limit applies, because the remaining messages could be lost or repeated.
 func (d *Dispatcher) rationed() bool {
 	if d.moving {
 		return d.running() && !d.quota.Available()
@@ -259,8 +259,8 @@ func (d *Dispatcher) admit(keys *ownedKeys) bool {
 	return !d.moving || !d.running() || (d.queue.ready() || keys.hasBacklog()) && d.quota.Take(1) > 0
 }
 
-// take begins the next delivery on s, for the worker that owns keys. It may release
-// the lock to ask the rate limit.
+// take removes the next job from the queue and assigns it to s. keys are the calling worker's. It may
+// release the lock to call the rate limiter.
 func (d *Dispatcher) take(s *settlement.Settlement, keys *ownedKeys) (job, bool) {
 	if d.blocked() || !d.admit(keys) {
 		return job{}, false

@@ -79,7 +79,7 @@ func (in *intake) Enqueue(items []*stream.Item) {
 	in.keys = in.keys[:0]
 	in.passOverCostlyProbes()
 	if !in.running() || in.paused || in.moving {
-		in.markRescues() // deliveries that were on their way arrive after shutdown has begun
+		in.markRescues() // deliveries in transit can arrive after shutdown has begun
 		in.Sweep(nil)
 	}
 	in.Wake()

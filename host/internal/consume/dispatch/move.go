@@ -9,16 +9,16 @@ import (
 )
 
 // While an endpoint moves to another broker, no handler runs. A subscription on the old source diverts
-// its messages to the journal, whatever its pause, circuit breaker and rate limit say. Any other
+// its messages to the journal, regardless of its pause, circuit breaker and rate limit. Any other
 // subscription waits as in a pause.
 
 // Quota limits how many messages a move stores. Call UpdateCredit when it has changed.
 type Quota interface {
 	// Take uses up to n messages of the quota, and returns how many.
 	Take(n int) int
-	// Available reports whether Take would return any now.
+	// Available reports whether Take would return more than 0 now.
 	Available() bool
-	// Exhausted reports whether there will be none without an operator's help.
+	// Exhausted reports whether the quota stays empty until an operator raises the limit.
 	Exhausted() bool
 }
 

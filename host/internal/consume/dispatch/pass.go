@@ -9,21 +9,21 @@ import (
 )
 
 // Under Config.KeepOrder, a stored retry can own its key for a whole outage. New messages of that
-// key cannot wait so long if their source drops its overflow or has a fixed ack timeout. They pass
-// the retry instead: one at a time, they share its key and are diverted to the journal. That keeps
-// their order, because the journal puts them behind the retry.
+// key cannot wait so long if their source drops its overflow or has a fixed ack timeout. They "pass"
+// the retry instead: one at a time, they are diverted to the journal without running. That keeps
+// their order, because the journal puts them after the retry.
 //
-// Without a journal, the messages behind an owner use one delivery at each ack timeout. An owner
-// near the source's delivery limit goes back to its queue, and those behind it follow in turn. Any
-// other owner may stay for longer than they can. Those near the limit then pass it, and go back to
-// their queue.
+// Without a journal, each ack timeout costs the waiting messages of a key one delivery. If the key's
+// owner is near the source's delivery limit, it is republished to its queue, and they follow in order.
+// Any other owner may keep the key for longer than they can wait. The waiting messages that are near
+// the limit then pass it, and are republished.
 
 // passing is the part of a key's state that lets new messages pass its owner.
 type passing struct {
 	ownerIsStored bool
 	ownerCanStay  bool // the owner is not near the source's delivery limit
 	// offered means that the key is in queue.passable, or that a worker is diverting one of its
-	// jobs. That counts as a reference.
+	// jobs. It holds one of key.refs.
 	offered bool
 	sharers int // passing jobs that have not released the key
 }

@@ -13,12 +13,12 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
-// runningCall is a worker's current handler call. Samples time it, so that a call does not have to
-// read the clock.
+// runningCall is a worker's current handler call. SampleHandlers times it, so that the worker does not have
+// to read the clock.
 type runningCall struct {
 	first    *settlement.Settlement // nil between calls
 	messages int
-	since    time.Time // of the first sample that found it
+	since    time.Time // when SampleHandlers first saw it
 	samples  int
 }
 
@@ -65,7 +65,7 @@ func (d *Dispatcher) Unstarted() (n int, lookup bool) {
 	return q.len(), q.arrived.len() > 0 && !q.arrived.first().lookup.Done()
 }
 
-// OldestHandler returns when a sample first found the oldest running handler, or zero.
+// OldestHandler returns when SampleHandlers first saw the oldest running handler, or zero.
 func (d *Dispatcher) OldestHandler() (since time.Time) {
 	for _, w := range d.workers.all {
 		since = clock.Earliest(since, w.running.since)

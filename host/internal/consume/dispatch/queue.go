@@ -37,7 +37,7 @@ type job struct {
 	nearLimit bool
 	// probesUnacked means that the job is a probe of the circuit breaker, and stays unacked if it fails.
 	probesUnacked bool
-	// fetchedToProbe means that it arrived while the circuit was not closed.
+	// fetchedToProbe means that the job arrived while the circuit was not closed.
 	fetchedToProbe bool
 }
 
@@ -46,7 +46,7 @@ type jobExtra struct {
 	snoozes    int
 	snoozedFor time.Duration
 	due        time.Time // when its latest snooze ends
-	seen       bool      // a handler has snoozed it, or was cancelled
+	seen       bool      // a handler has snoozed the job, or was cancelled while running it
 }
 
 // key is an ordering key. The credit window bounds the number in use.
@@ -54,19 +54,19 @@ type key struct {
 	name    string
 	refs    int        // jobs that are queued or snoozed, plus one while owned or in queue.freed
 	owner   *ownedKeys // nil if no worker has it
-	backlog fifo[job]  // jobs that came up while it had an owner
+	backlog fifo[job]  // jobs that wait for the owner to release the key
 	wait    keyWait
 	passing
 }
 
-// keyWait says whether the backlog of a key's current owner may stay for long.
+// keyWait tracks how long a key's backlog has waited for its current owner.
 type keyWait struct {
 	since time.Time // when the first job that has waited for this owner arrived
 	long  bool
 }
 
-// pushBacklog queues a job behind the key's owner. If that is stuck, the job counts as waiting at once,
-// instead of delaying other keys for its own stream.StuckAfter.
+// pushBacklog queues a job behind the key's owner. If the owner is known to be stuck, the job counts as
+// waiting at once. Otherwise it would delay other keys for another stream.StuckAfter.
 func (k *key) pushBacklog(j job) {
 	k.backlog.push(j)
 	switch {
@@ -91,7 +91,7 @@ func (k *key) markWaiting() {
 // ownedKeys are the keys of the delivery or batch that a worker is running.
 type ownedKeys struct {
 	keys   []*key
-	passed *key // of a job from popPassing
+	passed *key // the key of a job from popPassing
 	hung   bool // the handler has been logged as slow
 }
 
@@ -104,7 +104,7 @@ func (o *ownedKeys) hasBacklog() bool {
 // retries take turns with new arrivals.
 type queue struct {
 	// newFirst means that the source drops its overflow. New arrivals then get most turns, because
-	// stored retries and replays are safe in the journal. Replays wait in due too.
+	// stored retries and replays are safe in the journal. Replays are then queued in due too.
 	newFirst bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
@@ -113,11 +113,11 @@ type queue struct {
 
 	arrived  fifo[job]
 	due      fifo[job]
-	setAside fifo[job]  // until a move has ended
+	setAside fifo[job]  // replayed dead letters that wait for a move to end
 	newTurns int        // jobs taken from arrived since the last from due
 	stored   int        // jobs in due that are stored retries
 	replayed int        // jobs in due that are replayed dead letters
-	pinned   ownedKeys  // stands in as the owner of keys that outlast their worker
+	pinned   ownedKeys  // the owner of keys that stay owned after their worker has finished
 	freed    fifo[*key] // released keys with a backlog
 	passable fifo[*key] // keys with a job that may pass their owner
 	keys     map[string]*key
@@ -151,8 +151,8 @@ func (q *queue) countDue(j job, change int) {
 	}
 }
 
-// storedInBacklogs counts the stored retries that wait for their key. It leaves out those behind a
-// hung handler, which would keep the retries of all other keys in the journal.
+// storedInBacklogs counts the stored retries that wait for their key. It omits those behind a hung handler,
+// because counting them would stop the retries of all other keys from being claimed.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
@@ -170,8 +170,8 @@ func (q *queue) storedInBacklogs() (n int) {
 	return n
 }
 
-// dueIsNext reports whether the first job in due has waited for its turn. A retry in memory normally
-// yields only one, because it uses credit that a new message could use.
+// dueIsNext reports whether the first job in due goes before the next arrival. A retry in memory normally
+// lets only one arrival go first, because it uses credit that a new message could use.
 func (q *queue) dueIsNext() bool {
 	if q.yields != nil && q.yields(*q.due.first()) {
 		return false
@@ -194,7 +194,7 @@ func (q *queue) next() job {
 	return j
 }
 
-// pop returns the next job for a worker and adds its key to the worker's.
+// pop returns the next job for a worker, and adds the job's key to o.
 func (q *queue) pop(o *ownedKeys) (job, bool) {
 	if q.passable.len() > 0 {
 		if j, ok := q.popPassing(o); ok {
@@ -255,7 +255,7 @@ func (q *queue) pin(o *ownedKeys) {
 }
 
 func (q *queue) free(k *key) {
-	if k.sharers > 0 { // whichever of them and the owner comes last frees the key
+	if k.sharers > 0 { // the last of the owner and the passing jobs frees the key
 		k.sharers--
 		return
 	}
@@ -295,7 +295,7 @@ func (q *queue) removeFunc(match func(job) bool) {
 	q.arrived.removeFunc(remove)
 	q.setAside.removeFunc(remove)
 	q.due.removeFunc(func(j job) bool {
-		q.countDue(j, -1) // first, because a removed job's item is recycled
+		q.countDue(j, -1) // before remove, which recycles the job's item
 		removed := remove(j)
 		if !removed {
 			q.countDue(j, 1)

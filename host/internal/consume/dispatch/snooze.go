@@ -21,7 +21,7 @@ type snooze struct {
 	alarm  clock.Alarm
 }
 
-// snooze postpones a delivery whose fate is to wait unacked, which leaves s unused. The caller does
+// snooze postpones a delivery that must wait unacked. Afterwards s is free for reuse. The caller does
 // not hold the lock.
 func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.HandlerResult, f fate.Fate) {
 	s.Report(&r)
@@ -34,7 +34,7 @@ func (d *Dispatcher) snooze(j job, s *settlement.Settlement, r settlement.Handle
 	d.putBack(j, s, f.Delay)
 }
 
-// putBack queues a started delivery again without counting an attempt, which leaves s unused.
+// putBack queues a started delivery again without counting an attempt. Afterwards s is free for reuse.
 // The caller does not hold the lock.
 func (d *Dispatcher) putBack(j job, s *settlement.Settlement, delay time.Duration) {
 	j.extra = cmp.Or(j.extra, new(jobExtra))
@@ -96,8 +96,8 @@ func (d *Dispatcher) endEarly(z *snooze) {
 func (d *Dispatcher) requeue(z *snooze) {
 	switch {
 	case z.retry,
-		z.stored && d.queue.newFirst,                  // as an arrival, it would go before the other stored ones
-		d.breaker.state != CircuitClosed && !d.moving: // it takes turns with new messages as the probe
+		z.stored && d.queue.newFirst,                  // as an arrival, it would overtake the other stored retries
+		d.breaker.state != CircuitClosed && !d.moving: // as a due retry, it alternates with new messages as the probe
 		d.queue.pushDue(z.job)
 	default:
 		d.queue.arrived.push(z.job)

@@ -7,7 +7,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 )
 
-// This file finds a better place for deliveries that this replica will not start soon.
+// This file returns or stores the deliveries that this replica will not start soon.
 
 // ReturnUnstarted implements stream.Sink, so that a paused or slow replica does not keep messages
 // from idle ones. A job stays if a later message could overtake it.
@@ -15,7 +15,7 @@ func (d *Dispatcher) ReturnUnstarted() {
 	if !d.running() || d.auto.Max == 0 && !d.stopped() { // a fixed window would fetch them again at once
 		return
 	}
-	// If nothing is on its way and all jobs return, the source sends them again in the same order.
+	// If no delivery is in transit and all jobs go back, the source redelivers them in the same order.
 	all := d.executor.Source.Quiet()
 	overstaying := make(map[*key]bool)
 	d.queue.each(func(j job) {
@@ -28,9 +28,9 @@ func (d *Dispatcher) ReturnUnstarted() {
 		switch {
 		case !isUnstarted(j):
 			return false
-		case j.key != nil && j.item.LocksKey(j.key.name): // its jobs return together, while none of them runs
+		case j.key != nil && j.item.LocksKey(j.key.name): // a key's jobs go back together, and only while none runs
 			return j.key.owner == nil && overstaying[j.key]
-		case j.key == nil && d.c.Workers > 1: // it has no order
+		case j.key == nil && d.c.Workers > 1: // the job has no order to keep
 			return j.item.Overstays() && !d.isSpareProbe(j)
 		}
 		return all
@@ -64,7 +64,7 @@ func (d *Dispatcher) ReturnUnstarted() {
 func isUnstarted(j job) bool { return j.item.Refundable() && (j.extra == nil || !j.extra.seen) }
 
 // markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery
-// limit, and the earlier ones of their keys.
+// limit, and all earlier jobs with the same keys.
 func (d *Dispatcher) markRescues() {
 	if d.executor.Phase() != settlement.Draining {
 		return

@@ -22,9 +22,9 @@ var (
 // Waiting counts the deliveries that wait in memory.
 type Waiting struct {
 	Retries     int            // local retries without a journal
-	Snoozed     int            // the others
+	Snoozed     int            // snoozed deliveries
 	BlockedKeys int            // ordering keys that wait for a retry or a snooze
-	Blocked     int            // deliveries behind those
+	Blocked     int            // deliveries that wait for those keys
 	Full        stall.Blockage // why no new messages arrive
 }
 
@@ -58,7 +58,7 @@ func (d *Dispatcher) Waiting() Waiting {
 	return w
 }
 
-// windowFull returns a reason if the window is as large as it gets, and mostly taken by waiting.
+// windowFull returns a reason if the window is at its maximum, and mostly filled with waiting deliveries.
 func (d *Dispatcher) windowFull() stall.Blockage {
 	source, n := d.executor.Source, d.delayed.retries+d.delayed.unacked
 	switch {

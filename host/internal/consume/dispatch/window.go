@@ -18,8 +18,8 @@ const (
 	maxReadAhead    = 200 * time.Millisecond
 )
 
-// lookupsAhead is how many lookups of blocked keys the window also covers. The workers run the
-// messages of one answer while those of the next wait.
+// lookupsAhead is how many lookups of blocked keys the window also covers: the workers run the messages
+// of one lookup while the next lookup is in flight.
 const lookupsAhead = 2
 
 // stalled is the age at which waiting deliveries stop a window from reading ahead.
@@ -31,7 +31,7 @@ const maxUntimed = 16
 // AutoWindow describes a credit window that follows the pace of the handlers.
 type AutoWindow struct {
 	Max int // messages
-	// MaxDistant replaces Max as far as the handlers need that to cover a distant broker's round trip.
+	// MaxDistant replaces Max if fast handlers need more to cover a distant broker's round trip.
 	MaxDistant int
 	// MaxWaiting bounds the growth for deliveries that use credit but cannot run: they are
 	// snoozed, queued behind their key, or waiting for a publish or the journal.
@@ -51,7 +51,7 @@ type pace struct {
 	// that a pause of the database does not widen the window.
 	lookups [3]time.Duration
 
-	// Since ahead last changed.
+	// The totals since ahead last changed.
 	handled int
 	busy    time.Duration // summed over the workers
 }
@@ -103,7 +103,7 @@ func (d *Dispatcher) resize() {
 		waiting -= len(d.gathering.members)
 	}
 	if waiting >= d.auto.MaxWaiting && source.OldestAge() > stalled {
-		d.pace.ahead = 0 // the handlers are fast, but what follows them is not
+		d.pace.ahead = 0 // the handlers are fast, but their messages get stuck afterwards
 	}
 	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
 	if d.breaker.state != CircuitClosed { // probes run one by one, and other messages would only age
@@ -111,7 +111,7 @@ func (d *Dispatcher) resize() {
 	}
 	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)
 	if d.queue.newFirst && fromJournal > 0 {
-		extra += concurrency // a new message can go first only if it is here when a worker is free
+		extra += concurrency // a new message can go first only if it has arrived when a worker becomes free
 	}
 	d.pace.widened = ahead == 0 && waiting > 0
 	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // twice, for messages that are being settled
@@ -125,8 +125,8 @@ func (d *Dispatcher) maxWindow(n int) int {
 	return min(n, d.auto.MaxDistant)
 }
 
-// narrow takes back the room of a delivery that no longer waits, because a message that filled it
-// would wait for a whole slow handler.
+// narrow shrinks the window when a delivery stops waiting. A message that took its place would otherwise
+// wait for a whole run of a slow handler.
 func (d *Dispatcher) narrow() {
 	if d.pace.widened && !d.sweeping {
 		d.resize()

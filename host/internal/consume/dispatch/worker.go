@@ -20,7 +20,7 @@ var ErrExited = errors.New("handler ended its goroutine with runtime.Goexit; " +
 // worker runs one delivery or batch at a time.
 type worker struct {
 	d     *Dispatcher
-	s     *settlement.Settlement // the current one, or unused
+	s     *settlement.Settlement // the current delivery's, or a spare one
 	job   job
 	keys  ownedKeys
 	batch batch
@@ -57,7 +57,7 @@ func (w *worker) reassigned() bool {
 	return w.ctx.Err() != nil && errors.Is(context.Cause(w.ctx), settlement.ErrReassigned)
 }
 
-// interrupted reports whether a handler's result is only an effect of that cancellation.
+// interrupted reports whether a handler's result was caused by a reassignment's cancellation.
 func (w *worker) interrupted(r *settlement.HandlerResult) bool {
 	return r.Outcome.Kind == core.OutcomeLeave && w.reassigned()
 }
@@ -190,8 +190,8 @@ func (w *worker) settle(r *settlement.HandlerResult) {
 	}
 }
 
-// settleJob follows a delivery's fate, and reports whether s is unused again. The caller does not
-// hold the lock.
+// settleJob decides and carries out a delivery's fate, and reports whether s can be reused. The caller does
+// not hold the lock.
 func (w *worker) settleJob(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
 	f := s.Decide(r, j.probesUnacked)
 	if givingUp := w.d.c.GivingUp; f.Action == fate.GiveUp && givingUp != nil {
@@ -206,7 +206,7 @@ func (w *worker) settleJob(j job, s *settlement.Settlement, r *settlement.Handle
 	return s.Settle(r)
 }
 
-// recoverExit continues, on a new goroutine, after user code ended the worker's.
+// recoverExit settles the current call and restarts the worker, after user code has called runtime.Goexit.
 func (w *worker) recoverExit(stack string) {
 	c, call := &w.d.c, w.call
 	w.call = callNone

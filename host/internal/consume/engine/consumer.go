@@ -28,9 +28,9 @@ import (
 const (
 	creditMessages = 1024
 	creditBytes    = 8 << 20
-	// Fast handlers need more to cover the round trip to a distant broker.
+	// Fast handlers need a larger window to cover the round trip to a distant broker.
 	creditMessagesDistant = 4096
-	// A crash loses the window of a source without acks, so only fast handlers take it further.
+	// A crash loses the whole window of a source without acks, so it exceeds this only for fast handlers.
 	creditMessagesNoAcks = 64
 )
 
@@ -43,13 +43,13 @@ type Options struct {
 	Subscription string
 	Clock        *clock.Clock
 	Window       frame.Credit  // automatic if Messages is 0; see MaxWindow
-	FixedWindow  bool          // an automatic window stays at the size that waiting deliveries can fill
+	FixedWindow  bool          // keep an automatic window at the size that waiting deliveries can fill
 	DrainLimit   time.Duration // bounds a handover; 0 for none
 	// Memory, if set, lowers the window's byte credit.
 	Memory *budget.Budget
 	// NeedsJournal means that no message can be handled while the journal fails.
 	NeedsJournal bool
-	// Broken is stream.Options.Broken.
+	// Broken is called when a stream fails; see stream.Options.Broken.
 	Broken func(generation uint64, cause error)
 	// Changed is called when State may have changed. It must not block.
 	Changed func()
@@ -65,13 +65,13 @@ type Consumer struct {
 	goroutines sync.WaitGroup
 	memory     *budget.Share // nil unless a budget applies to the window
 
-	mu         monitor.Monitor // the subscription's lock, shared by the three parts
+	mu         monitor.Monitor // the subscription's lock, shared by source, executor and dispatcher
 	source     *stream.Source
 	executor   *settlement.Executor
 	dispatcher *dispatch.Dispatcher
 	progress   progress
 	left       bool // see SetCutOff
-	retired    bool // it never comes back
+	retired    bool // see Retire
 }
 
 // State is a snapshot of a Consumer.
@@ -82,13 +82,13 @@ type State struct {
 	Ended      bool
 	Fault      *core.Fault // why it ended, or nil
 	Left       bool        // the host itself ended it; see SetCutOff
-	StaysAway  bool        // it has left, and must not be reopened yet
+	StaysAway  bool        // it has left its group, and must not be reopened yet
 	CaughtUp   bool
 	Paused     bool
 	Moving     bool
 	Seeking    bool
 	Throttled  bool
-	HeldBack   bool // by the memory budget
+	HeldBack   bool // the memory budget limits it
 	Circuit    dispatch.CircuitState
 	Backlogged bool      // see settlement.Executor.BacklogFull
 	Regained   time.Time // when withheld credit was last restored
@@ -187,7 +187,7 @@ func (c *Consumer) Detach(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.source.Detach(cause)
-	// Loopback copies that are queued here survive the plugin and need not be sent again.
+	// Copies from an in-process queue that are already queued here survive the plugin, and need no resend.
 	c.redeemQueued()
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // SetCutOff tells the consumer whether this replica has lost a journal that other replicas may still
-// reach. If each of its messages needs the journal, it then leaves them to those replicas, once.
+// reach. If every message needs the journal, the consumer then leaves the source to those replicas.
 func (c *Consumer) SetCutOff(cutOff bool) {
 	if !c.o.NeedsJournal || c.o.DropsOverflow {
 		return

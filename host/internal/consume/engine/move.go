@@ -8,11 +8,11 @@ import "github.com/longshore-go/longshore/host/internal/consume/dispatch"
 type Activity struct {
 	Received  uint64 // grows with each delivery
 	Unsettled int    // the broker's messages that have no verdict
-	Storing   int    // at least the messages that are on their way to the journal
+	Storing   int    // an upper bound on the messages that are being written to the journal
 	Handling  bool   // a handler is running
 }
 
-// SetMoving is dispatch.Dispatcher.SetMoving.
+// SetMoving begins or ends a move between brokers; see dispatch.Dispatcher.SetMoving.
 func (c *Consumer) SetMoving(on bool, quota dispatch.Quota) {
 	c.locked(func() {
 		c.executor.SetMoving(on)
@@ -26,7 +26,7 @@ func (c *Consumer) Retire() {
 	c.SetMoving(true, nil)
 	c.locked(func() {
 		c.retired = true
-		_ = c.source.Leave() // the fault is in the state
+		_ = c.source.Leave() // State reports the fault
 	})
 }
 

@@ -15,20 +15,20 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Surroundings is what the host knows about a subscription, and its consumer does not.
+// Surroundings are the facts about a subscription that only the host has.
 type Surroundings struct {
 	// Reachable means that the endpoint is up, and that the plugin reports no problem with the
 	// subscription. Otherwise the host reports the wait for the broker.
 	Reachable bool
-	// Alone is stall.Reading.Alone.
+	// Alone means that no other replica has the subscription; see stall.Reading.Alone.
 	Alone bool
 	// Stats are the plugin's figures, or nil.
 	Stats *transportpb.SubscriptionStats
 }
 
-// progress is what a consumer remembers from one sample to the next.
+// progress is the state that a consumer keeps from one sample to the next.
 type progress struct {
-	pending pendingWatch // used by Sample alone
+	pending pendingWatch // only Sample uses it
 
 	// Guarded by the lock.
 	acks    stream.AckWatch
@@ -52,7 +52,7 @@ func (c *Consumer) Sample(around Surroundings) []stall.Wait {
 	last = append(last, c.intakeWaits(&flow, &counters, around)...)
 	last = append(last, c.retryWaits(&flow)...)
 	c.mu.Unlock()
-	// A cause comes before its effects, since a place reports only its first stall.
+	// List causes before their effects, because only the first stall of each place is reported.
 	waits := append(first, c.progress.pending.sample(c, pending, finished(&counters))...)
 	c.noteAwaited(waits)
 	return append(waits, last...)
@@ -65,7 +65,7 @@ func (c *Consumer) Delivered() uint64 {
 	return c.source.Flow().Delivered
 }
 
-// Calls is settlement.Executor.Calls.
+// Calls returns the totals of the handler calls; see settlement.Executor.Calls.
 func (c *Consumer) Calls() diagnosis.Calls {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -92,7 +92,7 @@ func (c *Consumer) noteAwaited(waits []stall.Wait) {
 	c.locked(func() { c.progress.awaited = awaited })
 }
 
-// finished counts the deliveries that were settled, and did not just go back to the broker.
+// finished counts the deliveries that were settled, excluding those that went back to the broker.
 func finished(n *settlement.Counters) uint64 {
 	return n.Acked + n.Retried + n.Dropped + n.DeadLettered + n.Parked
 }

@@ -13,9 +13,9 @@ import (
 
 // pendingWatch follows the settlements that wait, grouped by what they wait for.
 //
-// A group moves when one of its oldest waits has ended and something has succeeded. So does one
-// whose publishes advance in the queue of a slow link. A long queue that drains is therefore no
-// stall. Nor can newer messages hide one that is stuck, or redeliveries hide that all of them fail.
+// A group makes progress when something has succeeded, and either one of its oldest waits has ended or its
+// publishes have advanced in a slow link's queue. A long queue that drains is therefore no stall. Newer
+// messages cannot hide one that is stuck, and redeliveries cannot hide that all of them fail.
 type pendingWatch struct {
 	samples   uint64
 	firstSeen map[settlement.WaitID]uint64
@@ -37,7 +37,7 @@ type pendingGroup struct {
 	moves     uint64
 }
 
-// cohort is the waits that one sample was the first to find, and that still last.
+// cohort is the set of unfinished waits that first appeared in the same sample.
 type cohort struct {
 	sample uint64
 	size   int

@@ -4,14 +4,14 @@ package engine
 
 import "time"
 
-// RetriesDue is stream.Source.RetriesDue.
+// RetriesDue calls stream.Source.RetriesDue under the lock.
 func (c *Consumer) RetriesDue() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.source.RetriesDue()
 }
 
-// DelaysFull is stream.Source.DelaysFull.
+// DelaysFull calls stream.Source.DelaysFull under the lock.
 func (c *Consumer) DelaysFull() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 const (
 	// endTimeout bounds the waits for a plugin's answer to Stop and to the half-close.
 	endTimeout = 5 * time.Second
-	// lateEndTimeout lets the last verdicts leave after the shutdown timeout.
+	// lateEndTimeout is the time for sending the last verdicts after the shutdown timeout.
 	lateEndTimeout = 200 * time.Millisecond
 )
 

@@ -34,7 +34,7 @@ const (
 	// Results are recorded together. A crash replays the unrecorded messages again.
 	recordInterval = 100 * time.Millisecond
 	recordCount    = 256
-	// maxCrashes keeps a message that kills the process from doing so at every start.
+	// maxCrashes stops a replay whose message crashes the process after every restart.
 	maxCrashes = 3
 )
 
@@ -62,11 +62,11 @@ type job struct {
 	cancel   context.CancelFunc
 	results  chan *message // its capacity is the window
 	finished atomic.Bool
-	turn     atomic.Bool  // it may read letters
+	turn     atomic.Bool  // it is this job's turn to read letters
 	stalled  atomic.Bool  // it can do nothing until a retry is due
-	bytes    atomic.Int64 // in flight or waiting
+	bytes    atomic.Int64 // the size of its letters that are in flight or waiting
 
-	after     string // the last letter read
+	after     string // the ID of the last letter read
 	exhausted bool
 	inFlight  int
 	waiting   []*message
@@ -78,7 +78,7 @@ type job struct {
 	recorded          time.Time
 }
 
-// status is the part of a [dlq.Progress] that replaces stored values.
+// status holds the fields of a [dlq.Progress] that overwrite the stored values.
 type status struct {
 	dlq.Checkpoint
 	waiting int
@@ -246,7 +246,7 @@ func (j *job) startNew() time.Duration {
 	return 0
 }
 
-// waitingBytes returns the size of the letters that wait for a retry, or in their subscription.
+// waitingBytes returns the size of the letters that wait for a retry, or are blocked in their subscription.
 func (j *job) waitingBytes() int64 {
 	n := j.injector.WaitingBytes()
 	for _, m := range j.waiting {
@@ -275,7 +275,7 @@ func (j *job) start(m *message) {
 	j.injector.Inject(m.local)
 }
 
-// apply takes the result of one attempt. A message without one stays pending.
+// apply records the result of one attempt. A message without a result stays pending.
 func (j *job) apply(m *message) {
 	j.inFlight--
 	verdict, failure := m.local.Verdict, m.local.Letter
@@ -312,7 +312,8 @@ func (j *job) stop(reason string) {
 	j.cancel()
 }
 
-// checkpoint returns the one to store. It takes back this start while the job is idle.
+// checkpoint returns the checkpoint to store. While the job is idle, the current start does not count as a
+// possible crash.
 func (j *job) checkpoint() dlq.Checkpoint {
 	c := j.Checkpoint
 	if j.idle {

@@ -57,7 +57,7 @@ type Options struct {
 // that only waits for retries lets the next one run. A nil Replayer does nothing.
 type Replayer struct {
 	Options
-	running, open context.Context // until Stop, and until Close returns
+	running, open context.Context // running ends at Stop, and open when Close returns
 	stop, close   context.CancelFunc
 	closing       chan struct{}
 	goroutines    sync.WaitGroup
@@ -65,7 +65,7 @@ type Replayer struct {
 	busy          atomic.Bool
 	errorLog      rate.Sometimes
 
-	jobs map[string]*job // by replay ID; used by poll alone
+	jobs map[string]*job // by replay ID; only poll uses it
 }
 
 // Start resumes the unfinished replays and watches for new ones. Close must be called.
@@ -121,7 +121,7 @@ func (r *Replayer) every(interval time.Duration, wake <-chan struct{}, f func())
 }
 
 func (r *Replayer) poll() {
-	// Before the query, so that its result includes the last write of each finished job.
+	// Remove finished jobs before the query, so that its result includes their last writes.
 	maps.DeleteFunc(r.jobs, func(_ string, j *job) bool { return j.finished.Load() })
 	defer func() { r.busy.Store(len(r.jobs) > 0) }()
 	replays, err := r.Store.RunningReplays(r.running)
@@ -151,7 +151,7 @@ func (r *Replayer) poll() {
 			r.jobs[p.ID] = j
 			r.goroutines.Go(j.run)
 		default:
-			if p.Waiting > 0 { // they waited in a host that has crashed
+			if p.Waiting > 0 { // a crashed host left this count behind; reset it
 				r.succeeded(r.Store.RecordReplay(r.running, p.ID, dlq.Progress{Checkpoint: &p.Checkpoint}))
 			}
 			continue

@@ -19,8 +19,8 @@ import (
 // undeclared ack timeout.
 const overcountAllowance = 20
 
-// attempt is what the host knows about one delivery: where it comes from, which attempt it is, and
-// whether its handler may run. It knows nothing of plans and waits.
+// attempt holds the facts about one delivery: where it comes from, which attempt it is, and whether its
+// handler may run. It is independent of plans and waits.
 type attempt struct {
 	Delivery Delivery
 	// Key is the delivery's ordering key.
@@ -49,7 +49,7 @@ const (
 	crashing            // the message is known to crash the host
 	handled             // the handler has succeeded before, and only its stored publishes are left
 	withdrawn           // shutdown began, or the message went to another replica, while it waited to run
-	passing             // it goes back to its queue, because its key's owner would outlast its deliveries
+	passing             // it is republished to its queue, because waiting for its key would use up its deliveries
 )
 
 // read fills in Delivery from the item.
@@ -74,7 +74,7 @@ func (a *attempt) read() {
 	}
 }
 
-// count works out which attempt this is. c has the source and the routes, and gets the counts.
+// count sets the attempt number in Delivery and in c, which must already have the source and the routes.
 func (a *attempt) count(c *core.Case) {
 	e, d := a.e, &a.Delivery
 	if a.caps.Counts == core.CountNative {
@@ -119,7 +119,7 @@ func (e *Executor) IsLastRetry(item *stream.Item) bool {
 	return number > 1 && e.rules.IsLast(number)
 }
 
-// recallPast continues the count, and the trace, of a local retry.
+// recallPast restores the attempt count and the trace of a local retry.
 func (a *attempt) recallPast(past *stream.Past) {
 	d := &a.Delivery
 	if a.caps.Counts == core.CountNone {
@@ -135,9 +135,9 @@ func (a *attempt) recallPast(past *stream.Past) {
 	}
 }
 
-// correctCount lowers the broker's count, which includes deliveries that a restart or a lost
-// connection ended. A message is then over the limit only if this run has made its last attempt.
-// Without a journal, the count must also stop a message that crashes the host.
+// correctCount lowers the broker's count, which includes deliveries that a restart or a lost connection
+// interrupted. A message is then over the limit only if this process has run its last attempt. Without a
+// journal, a very high count stays, because nothing else would stop a message that crashes the host.
 func (a *attempt) correctCount() {
 	e, d := a.e, &a.Delivery
 	if e.o.Crashes == nil && (!a.caps.Overcounts || !a.mayBeOvercounted(a.deliveries)) {
@@ -164,8 +164,8 @@ func (a *attempt) mayBeOvercounted(count uint32) bool {
 	return uint64(count) <= uint64(a.e.o.Policy.MaxAttempts)+overcountAllowance && (limit == 0 || count < limit)
 }
 
-// noteLastAttempt remembers that the message has had its last attempt, in case the broker redelivers
-// it. A success whose ack is lost is no attempt, nor is a failure that the journal would count.
+// noteLastAttempt records that the message has had its last attempt, in case the broker redelivers it.
+// It ignores a success whose ack may be lost, and a failure that the journal counts.
 func (a *attempt) noteLastAttempt(failed bool) {
 	if !a.corrected {
 		return

@@ -21,8 +21,8 @@ const (
 	// MaxBacklog is how many of a subscription's messages may wait in the journal for one failing
 	// destination.
 	MaxBacklog = 10_000
-	// plainRetry is when a waiting entry is due, for journals and replicas that ignore what it waits
-	// for. It is short enough for the destination to count as failing from one try to the next.
+	// plainRetry is the delay of an entry that waits for a destination, for journals and replicas that ignore
+	// Awaits. It is short enough for the destination to still count as failing at the next try.
 	plainRetry = 30 * time.Second
 	// refusedRetry is the time between the probes of a destination that refuses messages.
 	refusedRetry = 5 * time.Second
@@ -68,8 +68,8 @@ func (e *Executor) AwaitedEndpoint() string {
 // BacklogFull returns why the subscription must not read, if it must not. The caller holds the lock.
 func (e *Executor) BacklogFull() stall.Blockage { return e.backlogs.full }
 
-// ProbeDelay implements local.Target.ProbeDelay. Only a probe shows that refusals have ended. A
-// reconnect or a late receipt shows by itself, so those outages need few probes.
+// ProbeDelay implements local.Target.ProbeDelay. Only a probe can show that a destination has stopped
+// refusing. A reconnect or a late receipt is noticed anyway, so those outages need few probes.
 func (e *Executor) ProbeDelay(to core.Destination) time.Duration {
 	switch o := e.outageOf(to, true); {
 	case o.blame == fate.BlameDependency:
@@ -98,8 +98,8 @@ func (bs *backlogs) add(to core.Destination, returning bool) {
 
 // The remaining methods need the lock.
 
-// size counts blocked messages too, since every later message of a waiting key is stored. If the
-// journal does not record what its entries wait for, all that are new count.
+// size returns the length of a backlog. It includes blocked messages, since every later message of a waiting
+// key is stored. If the journal does not record Awaits, it counts all entries added since the outage began.
 func (bs *backlogs) size(to core.Destination) int {
 	now, before := bs.e.o.Local.Stats(), bs.all[to]
 	bs.grouped = bs.grouped || now.Waits != nil
@@ -122,7 +122,7 @@ func (bs *backlogs) review() {
 	bs.checkLimit()
 }
 
-// checkLimit stops or resumes reading. A source that drops its overflow is read in any case.
+// checkLimit stops or resumes reading. A source that drops its overflow is always read.
 func (bs *backlogs) checkLimit() {
 	e, was := bs.e, bs.full.Reason
 	bs.full = stall.Blockage{}

@@ -17,7 +17,7 @@ import (
 type callLog struct {
 	mu      sync.Mutex
 	calls   diagnosis.Calls
-	attempt uint64 // of the latest failure
+	attempt uint64 // the attempt number of the latest failure
 }
 
 // Calls returns the totals of the handler calls. Snoozes and waits for an outage do not count. The
@@ -53,7 +53,7 @@ func (p planner) noteCall() {
 		return
 	}
 	log.calls.Failed++
-	// Messages with equal contents can have one ID, but each of them has its own first attempt.
+	// Different messages with equal contents can share an ID. An attempt number that has not risen reveals that.
 	if number := p.Delivery.Number; id != log.calls.MessageID || number != 0 && number <= log.attempt {
 		log.calls.Changes++
 	}

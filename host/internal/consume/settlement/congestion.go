@@ -15,15 +15,15 @@ import (
 const (
 	// congestionLasts is how long a destination counts as congested after it was last found to be.
 	congestionLasts = time.Second
-	// slowReceipt is the wait for a receipt that blames the link for a full window. The journal would
-	// be little faster than a link that answers sooner.
+	// If the window is full and a receipt takes slowReceipt or longer, the link counts as the cause. For a
+	// faster link, the journal would be little help.
 	slowReceipt = 50 * time.Millisecond
 )
 
 // congestion finds the destinations that work, but are too slow for a source that drops its
 // overflow. New publishes to them go straight to the journal, behind the earlier ones.
 type congestion struct {
-	fullSince time.Time // since when each check has found the source without credit
+	fullSince time.Time // since when the source has been without credit at every check
 	latest    atomic.Pointer[congested]
 }
 
@@ -41,7 +41,7 @@ func (c *congestion) current() map[core.Destination]time.Time {
 	return nil
 }
 
-// update looks at the publishes that await their receipts. The lock is held.
+// update finds the congested destinations among the publishes that await receipts. The lock is held.
 func (c *congestion) update(e *Executor) {
 	if !e.o.DropsOverflow || !e.rules.Journal {
 		return

@@ -30,7 +30,7 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
 			cause = p.newCause(firstFailure)
 		} else if e.o.MaxElapsed > 0 {
-			// On its own, the dead letter's reader would take it for a failure of theirs.
+			// Without the cause headers, a consumer of the dead letter would take this for its own first failure.
 			m.Headers = m.Headers.Without(core.FirstFailureHeader)
 		}
 		m.Headers = m.Headers.ForDeadLetter(step.Count, cause, route.Caps, len(m.Payload))
@@ -39,7 +39,7 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if !firstFailure.IsZero() {
 			m.Headers = m.Headers.WithFirstFailure(firstFailure)
 		}
-		if reference, ok := m.Headers.Get(core.SchemaHeader); ok { // it must not get the copy refused
+		if reference, ok := m.Headers.Get(core.SchemaHeader); ok { // keep it only if the destination would still accept the copy
 			m.Headers = m.Headers.Without(core.SchemaHeader)
 			AddIfFits(&m, route.Caps, core.Header{Name: core.SchemaHeader, Value: reference})
 		}
@@ -92,7 +92,7 @@ func (p planner) newCause(firstFailure time.Time) *core.DeadLetter {
 	return d
 }
 
-// dedupIDs names copies for destinations that discard duplicates.
+// dedupIDs generates the IDs of copies for destinations that discard duplicates.
 type dedupIDs struct {
 	prefix string // unique to this subscription and run
 	count  atomic.Uint64

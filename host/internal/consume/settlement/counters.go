@@ -38,7 +38,7 @@ type Counters struct {
 	Waiting uint64 // a gauge, part of InWork: retries waiting in memory
 	Lost    uint64 // logged as L-LOST, L-UNR or L-ABND
 	Failed  uint64 // verdicts that failed or came too late
-	Reports uint64 // receive errors, logged as L-STREAM
+	Reports uint64 // errors that the plugin reported while receiving, logged as L-STREAM
 	Moved   uint64 // part of Retried: stored by a move
 }
 

@@ -12,8 +12,8 @@ import (
 
 var errCrashes = fmt.Errorf("the host crashed %d times while it was handling this message", crash.Limit)
 
-// Isolate follows Open. It marks a message that may crash the host, and waits while a message must
-// run alone. The caller calls leave, unless it is nil, when the handler has returned. If run is
+// Isolate must be called after Open. It marks a message that may crash the host, and waits while any message
+// must run alone. The caller calls leave, unless it is nil, when the handler has returned. If run is
 // false the handler must not run, and the caller passes an empty result to Decide.
 //
 // For the member of a batch, leave is nil unless the message must run alone.
@@ -49,7 +49,7 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 	case leave == nil:
 	case alone: // the next message must not start while a crash would count against this one
 		return a.unmarkBefore(leave), run
-	case inBatch: // a batch can gather for long, so EnterBatch counts its call instead
+	case inBatch: // a batch can take long to fill, so EnterBatch registers the call instead
 		leave()
 		return nil, run
 	}
@@ -80,8 +80,8 @@ func (a *attempt) takenOver() bool {
 	return a.stored() && a.item.Local.LeasedUntil != nil && !time.Now().Before(a.item.Local.LeasedUntil())
 }
 
-// suspect reports whether a host that crashed may have been handling the message. A broker can
-// return it much later, so a count over the limit makes it a suspect at any time.
+// suspect reports whether a host that crashed may have been handling the message. A broker can redeliver
+// it much later, so a count over the attempt limit always makes it a suspect.
 func (a *attempt) suspect(watch *crash.Watch) bool {
 	if !a.item.Returns() && a.ticket == nil || a.replayed() { // replays count their own crashes
 		return false

@@ -40,7 +40,7 @@ func AppendAttempt(history []dlq.Attempt, a dlq.Attempt) []dlq.Attempt {
 	return slices.Delete(history, 1, 1+max(len(history)-maxAttempts, 0))
 }
 
-// failureText returns why the attempt has failed, as the journal and the source store that.
+// failureText returns the error text of a failed attempt, as the journal and the source store it.
 func (p planner) failureText() string {
 	if err := p.run.result.Err; err != nil {
 		return strings.Clone(errtext.Truncate(err.Error(), core.MaxReasonBytes))
@@ -48,13 +48,13 @@ func (p planner) failureText() string {
 	return "the handler's result was " + p.decision.Outcome.Kind.String()
 }
 
-// lastError returns the error that goes with a requeue. It is empty unless a handler has just failed,
-// so that the source keeps the error of the last one that did.
+// lastError returns the error text to send with a requeue. It is empty unless a handler has just failed,
+// so that the source keeps the text of the last real failure.
 func (p planner) lastError() string {
 	switch r := p.run; {
 	case r.purpose != settling, !p.decision.ran():
 		return ""
-	case r.result.Snooze && r.result.Err == nil: // it is over its limits
+	case r.result.Snooze && r.result.Err == nil: // a snooze over its limits is not an error
 		return ""
 	default:
 		return convert.LastError(p.failureText())
@@ -148,7 +148,7 @@ func letterOf(r *copies.Record) *dlq.Letter {
 	return r.Letter
 }
 
-// readCause turns a message from a dead-letter topic back into the one that failed. If
+// readCause restores the original message and its failure from the headers of a dead letter. If
 // from is not zero, it overrides the subscription that the headers name.
 func readCause(l *dlq.Letter, from core.Destination) {
 	h := l.Message.Headers
@@ -174,5 +174,5 @@ func readCause(l *dlq.Letter, from core.Destination) {
 		l.History = AppendAttempt(nil, dlq.Attempt{Number: l.Attempts, Time: at.UTC(), Error: l.Error})
 	}
 	l.Message.Headers = h.Without(core.AttemptsHeader)
-	l.MessageID, l.Carry = l.Message.ID(), nil // the carry belongs to the topic's transport
+	l.MessageID, l.Carry = l.Message.ID(), nil // the carry belongs to the dead-letter topic's transport
 }

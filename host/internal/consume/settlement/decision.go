@@ -9,16 +9,16 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// decision is a message's fate, and the input and the output of core.Decide. It outlives a
-// delivery, since the next one usually has the same profile.
+// decision holds a message's fate, and the input and output of core.Decide. It is reused for the next
+// delivery, which usually has the same profile.
 type decision struct {
 	fate   fate.Fate
 	outage outage // the cause, if the fate is a wait
 
 	core.Case
 	plan    core.Plan
-	profile *core.Capabilities // that Case was built for
-	// fastAck is the verdict of a success, if its plan has nothing more and nobody observes it.
+	profile *core.Capabilities // the capabilities that Case was built for
+	// fastAck is the verdict for a success, if its plan has no other step and no hook observes it.
 	fastAck core.VerdictKind
 }
 
@@ -27,7 +27,7 @@ func (d *decision) setProfile(e *Executor, caps *core.Capabilities) {
 	d.profile = caps
 	d.Case = core.Case{Source: *caps, Retry: o.RetryTo, Dead: o.Dead, Journal: o.Copies.Store() != nil, Outcome: plainAck}
 	if o.RetryFunc != nil && d.Retry.State == core.RouteNone {
-		d.Retry.State = core.RouteOpen // until the function says otherwise
+		d.Retry.State = core.RouteOpen // until RetryFunc fails
 	}
 	core.Decide(&o.Policy, &d.Case, &d.plan)
 	observed := o.Observe != nil || o.Finished != nil || e.OnResult != nil || o.MaxElapsed > 0
@@ -51,10 +51,10 @@ func (d *decision) ignoresAnswer(step *core.Step) bool {
 	return failure.Do == core.ActLog && failure.Code == core.LogUnsettled && failure.End
 }
 
-// ran reports whether the plan follows a handler, and not just a count of deliveries over the limit.
+// ran reports whether a handler ran. It did not if the delivery count was already over the limit.
 func (d *decision) ran() bool { return d.plan.Notes&core.NoteOverCap == 0 }
 
-// copyStep returns the first step about a copy or dead letter, or nil.
+// copyStep returns the first step that concerns a copy or dead letter, or nil.
 func (d *decision) copyStep() *core.Step {
 	for i := range d.plan.N {
 		if d.plan.Steps[i].To != core.TargetNone {

@@ -13,9 +13,8 @@ import (
 // finishedBytes is the size of a Finished, for the retry quota.
 const finishedBytes = 512
 
-// ending ends a settlement: it counts and reports the delivery, and gives up what that was using.
-// Each of finish, yield, scheduleCopy, redeliver and requeue does so in full, and returns what
-// Settle does.
+// ending ends a settlement: it counts and reports the delivery, and releases its resources. finish, yield,
+// scheduleCopy, redeliver and requeue each do all of that, and report whether the settlement can be reused.
 type ending struct{ s *Settlement }
 
 // finish ends a plan with its final verdict.
@@ -73,8 +72,7 @@ func (x ending) yield() (reusable bool) {
 	return x.finish()
 }
 
-// scheduleCopy ends a plan at its delayed publish. The original is settled by now, and the
-// scheduler takes the copy.
+// scheduleCopy ends a plan by passing its delayed copy to the scheduler. The original is already settled.
 func (x ending) scheduleCopy() (reusable bool) {
 	s, e, r := x.s, x.s.e, &x.s.run
 	if s.offloaded() {
@@ -102,17 +100,17 @@ func (x ending) scheduleCopy() (reusable bool) {
 	e.Lock.Unlock()
 	e.o.Copies.Schedule(record, r.reserved, extra)
 	e.Lock.Lock()
-	e.deactivate(s) // only now, so that shutdown finds the copy in one place or the other
+	e.deactivate(s) // after Schedule, so that shutdown always finds the copy here or in the scheduler
 	e.Lock.Unlock()
 	return s.reset()
 }
 
-// redeliver ends an attempt whose message stays unacked, and gives that back to the dispatcher.
-// The next attempt counts as a delivery of its own.
+// redeliver ends an attempt whose message stays unacked, and returns the message to the dispatcher.
+// The next attempt counts as a separate delivery.
 func (x ending) redeliver() (reusable bool) {
 	s, e, r := x.s, x.s.e, &x.s.run
 	if e.Phase() != Running && !s.item.Returns() && !e.rules.Limited() {
-		// Shutdown waits for a message that would be lost, but its retries must end.
+		// Shutdown waits for a message that would be lost, so it must not be retried without limit.
 		r.record(core.ResultCut, e.o.Observe != nil)
 		e.Lock.Lock()
 		e.abandoned.Settlements++
@@ -145,8 +143,8 @@ func (x ending) requeue(delay time.Duration) (reusable bool) {
 	return s.reset()
 }
 
-// observer returns a function that completes the trace of a scheduled copy's plan with the
-// steps planned for the scheduler's outcome. Tests compare those with what it did.
+// observer returns a function that calls Options.Observe once the scheduler is done with the copy. It adds
+// the steps that the plan prescribes for the outcome, which tests compare with the scheduler's actions.
 func (x ending) observer() func(copies.Outcome) {
 	observe := x.s.e.o.Observe
 	if observe == nil {
@@ -174,7 +172,7 @@ func (x ending) returnTicket() {
 	}
 }
 
-// summary returns the start of the argument for Options.Finished, or nil if there is no call.
+// summary returns the partly filled argument for Options.Finished, or nil if that is not to be called.
 func (x ending) summary() *Finished {
 	s := x.s
 	if s.e.o.Finished == nil || s.run.purpose == diverting || s.admission == passing {

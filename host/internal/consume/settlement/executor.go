@@ -10,7 +10,7 @@
 //
 // The work is divided among these types:
 //
-//   - attempt knows the delivery, and gathers the facts for its fate.
+// - attempt gathers the facts about the delivery that decide its fate.
 //   - planner makes the plan, and run records its progress.
 //   - waiter has the current wait. Each kind of wait is a type in a file wait_*.go.
 //   - mover takes a message to where it waits out an outage.
@@ -48,8 +48,8 @@ type Options struct {
 	Dead      core.Route
 	// Causes adds the failure headers to dead letters even if that needs an envelope.
 	Causes bool
-	// Collect, if set, means that the deliveries are the dead letters of that subscription,
-	// or of the one in their headers if it is zero.
+	// Collect, if set, means that the deliveries are dead letters of the given subscription. If it is the
+	// zero value, each message's headers name the subscription.
 	Collect *core.Destination
 	// OriginFormat is the transport's format for the origin of a stored dead letter.
 	OriginFormat string
@@ -83,7 +83,7 @@ type Options struct {
 	// PublishTimeout bounds each publish. The default is publish.DefaultTimeout.
 	PublishTimeout time.Duration
 
-	// These optional callbacks run on any goroutine, unlocked, and must not block.
+	// These optional callbacks may run on any goroutine, without the lock, and must not block.
 
 	// Finished is called once for each started delivery. For a retry that waits in memory,
 	// that is when its copy is published, parked or lost.
@@ -104,13 +104,13 @@ type Env struct {
 	Sender *copies.Sender
 }
 
-// Dispatcher takes deliveries and ordering keys back from their settlements, with the lock held.
+// Dispatcher takes deliveries and ordering keys back from their settlements. Calls hold the lock.
 type Dispatcher interface {
 	// Redeliver runs the item of s again after a delay, and takes over its key if s owns it.
 	Redeliver(s *Settlement, item *stream.Item, delay time.Duration, keyErr error)
 	// ReleaseKey lets the next delivery of a key start. wake is false if the caller is a worker.
 	ReleaseKey(key string, wake bool)
-	// Halt starts no more deliveries before the shutdown that is about to begin.
+	// Halt stops starting deliveries, because shutdown is about to begin.
 	Halt()
 	// Sweep drops the queued deliveries that are Unwanted.
 	Sweep(mark func(*stream.Item))
@@ -123,8 +123,8 @@ type Dispatcher interface {
 // Executor runs the settlements of one subscription.
 type Executor struct {
 	Env
-	// OnResult, if set before the first delivery, sees each final handler result with its
-	// Settlement.Probe, unlocked. r is nil if a probe ended without a result.
+	// OnResult, if set before the first delivery, is called without the lock for each final handler result,
+	// with its Settlement.Probe. r is nil if a probe ended without a result.
 	OnResult func(probe uint64, r *HandlerResult)
 	// Dispatcher must be set before the first delivery.
 	Dispatcher Dispatcher
@@ -144,7 +144,7 @@ type Executor struct {
 
 	// Guarded by the lock.
 	active    []*Settlement // begun and not finished
-	storing   int           // of those, the ones that wait for the write of a local retry
+	storing   int           // active settlements that wait for the write of a local retry
 	tally     tally
 	abandoned Abandoned
 	handBacks handBacks
@@ -239,8 +239,8 @@ func (e *Executor) deactivate(s *Settlement) {
 	e.notifyIfIdle()
 }
 
-// endProbe lets another message probe the circuit breaker, if s has done so without a result. The
-// lock is held.
+// endProbe lets another message probe the circuit breaker, if s was a probe that ended without a result.
+// The lock is held.
 func (e *Executor) endProbe(s *Settlement) {
 	if probe := s.Probe; probe != 0 {
 		s.Probe = 0

@@ -20,7 +20,7 @@ func (o *Options) rules() fate.Rules {
 	}
 }
 
-// fateOf adds what the attempt knows to c, and returns the message's fate.
+// fateOf adds the attempt's facts to c, and returns the message's fate.
 func (a *attempt) fateOf(c fate.Case) fate.Fate {
 	d := &a.Delivery
 	c.Attempt, c.Deliveries, c.Age = d.Number, a.deliveries, time.Since(d.Received)
@@ -69,9 +69,9 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 // outage is a failure that is no fault of the message. Its times are zero if they are unknown.
 type outage struct {
 	blame    fate.Blame
-	to       core.Destination // what a publish waits for, if one does; as localretry.Entry.Awaits
+	to       core.Destination // the destination that a publish waits for, if any; like localretry.Entry.Awaits
 	since    time.Time        // when publishes began to wait
-	refusing time.Time        // since when the destination has accepted none
+	refusing time.Time        // when the destination began to refuse every publish
 	silent   bool             // the destination does not answer
 }
 

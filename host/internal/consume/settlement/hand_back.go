@@ -15,8 +15,8 @@ import (
 
 // handBacks records the messages that shutdown leaves to the source.
 type handBacks struct {
-	oldest     map[string]uint64 // by ordering key, the ID of the first
-	endangered int               // those that have at most one delivery left
+	oldest     map[string]uint64 // by ordering key, the lowest delivery ID
+	endangered int               // how many have at most one delivery left
 }
 
 // NeedsRescue reports whether shutdown must store a queued item instead of handing it back.
@@ -39,8 +39,8 @@ func countsReturn(item *stream.Item) bool {
 	return item.Origin == stream.FromPlugin && item.Void() == core.VoidLive && item.Caps.Overcounts && !item.Caps.Refunds
 }
 
-// noteHandBack records an unfinished item during shutdown. deliveries is the source's count, or 0 if
-// a later call will have it.
+// noteHandBack records that shutdown leaves an item to the source. deliveries is the source's count, or 0
+// if a later call will pass it.
 func (e *Executor) noteHandBack(item *stream.Item, deliveries uint32) {
 	limit, h := item.Caps.MaxDeliveries, &e.handBacks
 	if limit == 0 || item.Origin != stream.FromPlugin || e.Phase() == Running {
@@ -57,7 +57,7 @@ func (e *Executor) noteHandBack(item *stream.Item, deliveries uint32) {
 	}
 }
 
-// warnOfHandBacks logs the messages that the source is about to give up without a run.
+// warnOfHandBacks logs the returned messages that are close to the source's delivery limit.
 func (e *Executor) warnOfHandBacks() {
 	if count := e.handBacks.endangered; count > 0 {
 		e.handBacks.endangered = 0

@@ -28,7 +28,7 @@ type Delivery struct {
 	Undecodable *core.Fault // the transport could not read the message
 	KeyErr      error       // the ordering key function failed
 	Snoozes     int
-	Returned    uint32 // uncounted redeliveries under a backoff, as far as remembered
+	Returned    uint32 // redeliveries that the broker does not count, as far as the host remembers; for the backoff
 	Value       any    // the decoded message, in a batch
 	Trace       *Trace // nil unless a tracer links attempts
 	MessageID   string // empty until ID is called
@@ -88,8 +88,8 @@ type HandlerResult struct {
 	// Outage, with Snooze, means that a destination, a connection or the database made the
 	// handler fail. The snooze then has a backoff of its own and no limit, but shutdown ends it.
 	Outage bool
-	// Awaits is the destination of the publish that has failed in such an outage, if one has. It has
-	// no name if the message chose that.
+	// Awaits is the destination of the publish that failed in that outage, if any. Its Name is empty if
+	// the name was computed from the message.
 	Awaits *core.Destination
 	// PanicLogged means that another delivery of the same batch logs the panic.
 	PanicLogged bool
@@ -111,11 +111,11 @@ type Publish struct {
 	WithCarry    bool         // send the delivery's carry along
 	Fixed        bool         // see publish.Item
 	Tries        stored.Tries // see publish.Item
-	LacksSchema  bool         // the delivery's core.SchemaHeader did not fit
+	LacksSchema  bool         // the delivery's core.SchemaHeader did not fit into Message
 	Options      []byte
 	DedupID      string
 	DeliverAfter time.Duration
-	Schedule     *frame.Schedule // package host takes out the messages with a name, and stores them itself
+	Schedule     *frame.Schedule // package host removes named messages from Publishes, and stores them itself
 }
 
 // Frame returns the message to send. carry is that of the delivery.

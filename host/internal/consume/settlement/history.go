@@ -29,20 +29,20 @@ type history struct {
 	o             *Options
 	log           *slog.Logger
 	returns       recent[uint32]
-	lastAttempts  recent[uint32] // messages whose last attempt this run has made
+	lastAttempts  recent[uint32] // messages whose last attempt this process has run
 	firstFailures recent[time.Time]
 	spans         recent[string]
 	warned        sync.Once
 }
 
-// minDelay returns core.Case.Floor for a delivery that is retried, and counts its return.
+// minDelay returns the minimum retry delay (core.Case.Floor) of a delivery, and counts its redelivery.
 func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 	p := &h.o.Policy
 	if h.o.NoFloor || p.MaxAttempts > 0 || p.Backoff || c.Outcome.Kind != core.OutcomeRetry ||
 		!p.Local && (c.Source.Requeue == core.RequeueNone || c.Void != core.VoidLive) {
 		return 0
 	}
-	returns := uint32(2) // without a count or an identity, assume that it has returned before
+	returns := uint32(2) // without a count or an identity, assume that it was redelivered before
 	if c.Attempt.Native > 0 || p.Local {
 		returns = saturate(d.Number)
 	} else if len(d.Identity) > 0 {
@@ -88,7 +88,7 @@ func (h *history) firstFailure(d *Delivery, past *stream.Past) time.Time {
 	return first
 }
 
-// elapsed returns fate.Case.Elapsed.
+// elapsed returns the time since the message first failed, or 0 if that is unknown.
 func (h *history) elapsed(d *Delivery, past *stream.Past) time.Duration {
 	first := h.firstFailure(d, past)
 	if first.IsZero() {
@@ -98,7 +98,7 @@ func (h *history) elapsed(d *Delivery, past *stream.Past) time.Duration {
 }
 
 // noteOutcome remembers a message's first failure, and forgets it once the message is done. It
-// returns what firstFailure does from now on.
+// returns the time of the first failure, which may be this one.
 func (h *history) noteOutcome(d *Delivery, c *core.Case, past *stream.Past) time.Time {
 	if h.o.MaxElapsed <= 0 {
 		return time.Time{}
@@ -130,5 +130,5 @@ func (h *history) noteFirstFailure(d *Delivery, c *core.Case, at time.Time) {
 	}
 }
 
-// increment saturates.
+// increment returns n+1, or n if that would overflow.
 func increment(n uint32) uint32 { return max(n, n+1) }

@@ -61,15 +61,15 @@ func (l *logger) badCount(d *Delivery) {
 		"attempt", d.Number, "value", strings.Clone(errtext.Truncate(d.Message.Headers.Value(core.CountHeader), errtext.Short)))
 }
 
-// identify computes the ID of a failed message now, since its bytes may be gone when a
-// later step logs.
+// identify computes the ID of a failed message now, because its buffer may be released before a
+// later step logs it.
 func (l *logger) identify(d *Delivery) {
 	if l.sender.Log.Enabled(context.Background(), slog.LevelError) {
 		d.ID()
 	}
 }
 
-// step writes the run's current step.
+// step writes the log record of the run's current step.
 func (l *logger) step(d *Delivery, c *decision, r *run) {
 	switch step := r.step; {
 	case step.Code == core.LogUnsettled && step.Level == core.LevelWarnOnce:

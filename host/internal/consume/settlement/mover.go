@@ -50,7 +50,7 @@ func (m mover) store(past *stream.Past) (reusable bool) {
 // Storing the publishes with a local retry keeps key order and crash safety without a second store.
 // A replica of an older release that claims the entry just runs the handler again.
 func (m mover) pastInOutage(unsent []Publish) *stream.Past {
-	s, past := m.s, m.s.item.Past // that of a stored retry is shared with its queue
+	s, past := m.s, m.s.item.Past // a stored retry shares its Past with the local queue
 	if !s.stored() {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
@@ -63,7 +63,7 @@ func (m mover) pastInOutage(unsent []Publish) *stream.Past {
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // it comes back at once, to await its receipt
+	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // it is due at once, to wait for its receipt
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // it may point into the frame
@@ -110,7 +110,7 @@ func storedResult(item *stream.Item) HandlerResult {
 	return HandlerResult{Outcome: plainAck, Publishes: publishes}
 }
 
-// NearDeliveryLimit reports whether a delivery that has to wait must go back to its queue, before
+// NearDeliveryLimit reports whether a delivery that has to wait must be republished to its queue, before
 // ack timeouts make the source discard it.
 func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
 	if item.Caps.MaxDeliveries == 0 {
@@ -124,7 +124,7 @@ func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
 // the broker's count of deliveries again.
 func (m mover) renew() {
 	s, r := m.s, &m.s.run
-	if r.result.Failed != nil { // the handler runs again, so it must learn that this run is void
+	if r.result.Failed != nil { // the handler will run again, so report this run as failed
 		r.result.Failed(&s.Delivery, errRenewed)
 	}
 	r.purpose = renewing

@@ -65,14 +65,14 @@ func (p planner) describeCase() {
 	if d.fate.Reason == fate.NeverRetried && result.asksForRetry() {
 		result.Spent = true
 	}
-	// core.Decide sees the attempt, but neither the time nor the origin.
+	// core.Decide knows the attempt number, but not the elapsed time or the origin, so adjust the case for those.
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
 	d.Held, d.Floor, d.Full = 0, 0, false
 	if !p.fromPlugin() {
 		d.Retry = core.Route{} // the journal is its source, and requeues it
 	}
 	if p.replayed() {
-		d.Dead = StoreRoute() // where it already is
+		d.Dead = StoreRoute() // a replayed letter is already in the store
 	}
 	if d.Outcome.Kind != core.OutcomeAck {
 		d.Held = time.Since(p.item.Received)
@@ -82,8 +82,8 @@ func (p planner) describeCase() {
 	}
 }
 
-// chooseSteps calls core.Decide. It does so again if the destination or the memory that a copy
-// needs changes the case.
+// chooseSteps calls core.Decide. It calls it again after computing a copy's destination, or if there is no
+// memory for a delayed copy.
 func (p planner) chooseSteps() {
 	e, d, r := p.e, p.decision, p.run
 	policy := &e.o.Policy
@@ -108,7 +108,7 @@ func (p planner) chooseSteps() {
 	}
 }
 
-// planStorage makes the plan that puts the message in the journal, or back in it, at no cost.
+// planStorage makes the plan that stores the message in the journal without counting an attempt.
 func (p planner) planStorage() {
 	d := p.decision
 	switch {
@@ -142,7 +142,7 @@ func (p planner) retriesLocally() bool {
 	})
 }
 
-// notePast leaves what the next local attempt must know with the item.
+// notePast stores in the item the history that its next local attempt needs.
 func (p planner) notePast(firstFailure time.Time, history []dlq.Attempt) {
 	if p.item.Past == nil {
 		p.item.Past = new(stream.Past)

@@ -40,8 +40,8 @@ func (a *attempt) Run(cancel func(cause error)) {
 	}
 }
 
-// CancelIfReassigned calls the function that was passed to Run, if that is due. It does not wait
-// for the timer, which after a freeze may fire later than the worker wakes.
+// CancelIfReassigned cancels the handler if its message may now belong to another replica. It does not wait
+// for the timer, which after a process freeze may fire later than the worker wakes.
 func (a *attempt) CancelIfReassigned() {
 	a.e.Lock.Lock()
 	defer a.e.Lock.Unlock()

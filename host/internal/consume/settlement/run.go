@@ -21,9 +21,9 @@ type run struct {
 	planned      bool
 	cursor       core.Cursor
 	step         core.Step
-	verdict      core.Action // the one that went through, or core.ActNone
+	verdict      core.Action // the verdict that succeeded, or core.ActNone
 	interruption interruption
-	fault        *core.Fault      // of the last receipt, answer or journal write
+	fault        *core.Fault      // from the last receipt, answer or journal write
 	final        frame.VerdictRun // sent by finish, without awaiting the answer
 	trace        []core.Done      // only for Options.Observe
 
@@ -31,7 +31,7 @@ type run struct {
 	copied   copyState
 	saved    bool  // the journal has the copy or local retry, whatever its state
 	unrouted bool  // the copy went to a destination without readers
-	reserved int64 // of the scheduler's quota
+	reserved int64 // bytes reserved in the scheduler's quota
 }
 
 // purpose says what a run is for.
@@ -39,8 +39,8 @@ type purpose uint8
 
 const (
 	settling  purpose = iota // it carries out the handler's result
-	diverting                // it stores the message at no cost, behind an earlier one of its key or through an outage
-	renewing                 // it puts the message back in its queue as a new one, because of an outage
+	diverting                // it stores the message without an attempt, to wait for its key or for an outage
+	renewing                 // it republishes the message to its own queue, because of an outage
 )
 
 // copyState says what has become of a retry copy or dead letter. A higher state replaces a lower one.
@@ -77,7 +77,7 @@ func (r *run) interrupt(i interruption) { r.interruption = max(r.interruption, i
 
 func (r *run) noteCopy(state copyState) { r.copied = max(r.copied, state) }
 
-// notePublished notes that the copy of the current step has gone out.
+// notePublished records that the copy of the current step was published.
 func (r *run) notePublished() {
 	if r.step.To == core.TargetDead {
 		r.noteCopy(copyDeadLettered)
@@ -105,7 +105,7 @@ func (r *run) record(result core.Result, trace bool) {
 	}
 }
 
-// recordResends tells the cursor about inconclusive receipts: the copy may be out even
+// recordResends tells the cursor about n inconclusive receipts. The copy may have been published even
 // if the step fails.
 func (r *run) recordResends(n int, trace bool) {
 	for range n {

@@ -88,15 +88,15 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	d.fate, d.outage = s.fateOfResult(r, probe)
 	kept := d.fate.Action == fate.WaitInJournal || d.fate.Action == fate.WaitAtSource
 	if s.e.Phase() >= Cancelled && s.admission != overLimit && !r.succeeded() && !kept {
-		// The handler probably failed because shutdown cancelled it, which is no verdict.
+		// The handler probably failed because shutdown cancelled it, so discard its result.
 		*r, d.fate = HandlerResult{}, fate.Fate{}
 		s.e.noteCancelled(s.item)
 	}
 	return d.fate
 }
 
-// Postpone replaces the fate that Decide has returned, because an outage keeps the caller from
-// preparing for it. It replaces r too.
+// Postpone replaces the fate from Decide with a wait, because an outage has kept the caller from preparing
+// for it. It replaces r too.
 func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
 	*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter}, Err: cause, Snooze: true, Outage: true}
 	s.decision.fate, s.decision.outage = s.fateOfResult(r, false)
@@ -109,9 +109,9 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
 	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive
 	switch {
-	case waits && r.Snooze && !r.Outage && !live: // no failure, but the handler may keep missing an ack timeout
+	case waits && r.Snooze && !r.Outage && !live: // not a failure, but the handler may keep missing its ack timeout
 		s.noteLastAttempt(false)
-	case !waits && (len(r.Publishes) == 0 || !live): // otherwise that depends on the publishes
+	case !waits && (len(r.Publishes) == 0 || !live): // otherwise the publishes decide whether it has failed
 		s.noteLastAttempt(!r.succeeded())
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
@@ -121,7 +121,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.run.begin(s.item, r)
 	switch {
 	case waits:
-		if r.asksForRetry() { // now, or the publish of a renewal would count as its success
+		if r.asksForRetry() { // report it now, or a successful republish would count as the handler's success
 			s.Report(&s.run.result)
 		}
 		return mover{s}.move(nil)
@@ -154,7 +154,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	return mover{s}.store(past)
 }
 
-// Report passes a result to Executor.OnResult. Settle does that itself.
+// Report passes a result to Executor.OnResult. Callers of Settle need not call it.
 func (s *Settlement) Report(r *HandlerResult) {
 	probe := s.Probe
 	if s.e.OnResult != nil && s.admission != passing {
@@ -163,8 +163,7 @@ func (s *Settlement) Report(r *HandlerResult) {
 	}
 }
 
-// Suspend undoes Begin: the item is the caller's again, and s is unused. The caller
-// holds the lock.
+// Suspend undoes Begin. The caller takes the item back and may reuse s. The caller holds the lock.
 func (s *Settlement) Suspend() {
 	s.mark.DeleteLater()
 	s.item, s.ticket, s.Delivery = nil, nil, Delivery{}
@@ -248,7 +247,7 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 		case core.ActPublishLater:
 			return ending{s}.scheduleCopy()
 		case core.ActStop:
-			// The next message of the key must not overtake this one, and no handover can pass it.
+			// Start nothing else: later messages must not overtake this one in its key or partition.
 			if s.OwnsKey || s.caps.Unsettled == core.UnsettledOnRebalance {
 				s.e.halt()
 			}
@@ -261,7 +260,7 @@ func (s *Settlement) advance(r core.Result) (reusable bool) {
 	}
 }
 
-// offloaded reports whether the copy is in a store that publishes it by itself.
+// offloaded reports whether the copy is saved in a store that will publish it later.
 func (s *Settlement) offloaded() bool { return s.run.saved && s.e.o.Copies.Offloads() }
 
 // dropBorrowed clears everything that points into the frame.

@@ -20,8 +20,8 @@ type Phase uint32
 const (
 	Running   Phase = iota
 	Draining        // only deliveries that would otherwise be lost, or that a handover needs, are started or stored
-	Cancelled       // handlers' contexts have ended; only a success still counts
-	Closed          // nothing waits any more
+	Cancelled       // handlers are cancelled, and only their successes still count
+	Closed          // all waits are abandoned
 )
 
 // Abandoned is the work that a shutdown timeout cut off.
@@ -50,7 +50,7 @@ func (a *Abandoned) name(item *stream.Item) {
 // Phase returns the current phase.
 func (e *Executor) Phase() Phase { return Phase(e.phase.Load()) }
 
-// Enter moves on to phase p, unless that has passed.
+// Enter advances shutdown to phase p, unless it is already that far.
 func (e *Executor) Enter(p Phase) {
 	if p <= e.Phase() {
 		return
@@ -113,9 +113,9 @@ func (e *Executor) Unwanted(item *stream.Item) bool {
 	return phase == Draining && item.Returns() && !e.canRescue(item)
 }
 
-// Discard ends an unwanted item. One that the broker redelivers gets no verdict, which
-// lets a counting broker tell it from one that a handler has seen. seen means that a
-// handler has snoozed the item, or was cancelled.
+// Discard ends an unwanted item. If the broker will redeliver it, it gets no verdict, so that a broker
+// with a delivery count can tell that no handler ran. seen means that a handler has snoozed the
+// item, or was cancelled.
 func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 	result, why := ResultReleased, yielded
 	if item.Void() == core.VoidReturns {
@@ -134,8 +134,8 @@ func (e *Executor) Discard(item *stream.Item, snoozes int, seen bool) {
 		e.Lock.Notify()
 		return
 	}
-	e.noteHandBack(item, 0) // at once, because its key is about to be free
-	s := e.Get()            // a handler has seen it, so Options.Finished must too
+	e.noteHandBack(item, 0) // record it now, because its key is about to be released
+	s := e.Get()            // a handler has run, so Options.Finished must be called
 	s.Begin(item)
 	e.Lock.After(func() {
 		s.Open()

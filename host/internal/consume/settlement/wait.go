@@ -22,15 +22,15 @@ type wait interface {
 type event uint8
 
 const (
-	alarmRang   event = iota // the time that the wait has asked for is here
+	alarmRang   event = iota // the wait's alarm has fired
 	takenBack                // the broker redelivers the message
 	reassigning              // a handover or the ownership of the key may have changed
 	draining                 // shutdown has reached the phase Draining or Cancelled
 	abandoned                // shutdown can wait no longer, so every wait must end
 )
 
-// waiter has a settlement's current wait. Several events can race to end that: the one that ends
-// it under the lock owns the settlement, and the others find nothing.
+// waiter holds a settlement's current wait. Several events can race to end it. The first one to do so
+// under the lock owns the settlement, and the others do nothing.
 type waiter struct {
 	s        *Settlement
 	detached bool   // the settlement has left its worker

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// copyWait publishes a retry copy or dead letter while the original is unsettled. Only its task
-// ends it, so events interrupt the task.
+// copyWait publishes a retry copy or dead letter while the original is unsettled. Only the completion of
+// its task ends the wait, so other events interrupt the task.
 type copyWait struct {
 	s    *Settlement
 	task *publish.Task
@@ -46,7 +46,7 @@ func (w *copyWait) timeout() time.Duration {
 		timeout = min(timeout, max(fate.UsableAckTimeout(ack)-time.Since(s.Delivery.Received), publish.MinTry))
 	}
 	if f := s.fateOf(fate.Case{Blame: fate.BlameDestination, Handled: true}); f.Urgent && f.Refuge == fate.WaitInJournal {
-		timeout = min(timeout, f.Patience) // the copy is parked then
+		timeout = min(timeout, f.Patience) // after that, the copy is parked in the journal
 	}
 	return timeout
 }
@@ -99,7 +99,7 @@ func (w *copyWait) on(e event) {
 			w.interrupt(core.ResultCut)
 		}
 	case draining:
-		if endless || s.run.copy.Loopback() && !s.run.saved { // only this process would read that
+		if endless || s.run.copy.Loopback() && !s.run.saved { // an in-process queue would have no reader left
 			w.interrupt(core.ResultCut)
 		}
 	case abandoned:

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// delayWait lets time pass while the delivery is unacked.
+// delayWait waits for a retry delay while the delivery stays unacked.
 type delayWait struct{ s *Settlement }
 
 // startDelay runs core.ActHold.
@@ -35,8 +35,8 @@ func (w delayWait) on(e event) {
 	}
 }
 
-// drain ends the delay of a message that returns anyway, or of a copy that only this process
-// would read.
+// drain ends the delay at shutdown if the broker will redeliver the message, or if its copy goes to an
+// in-process queue.
 func (w delayWait) drain() {
 	s, waiting := w.s, w.s.run.copy
 	switch {

@@ -68,7 +68,7 @@ func writeResult(s *Settlement, err error) core.Result {
 	case errors.Is(err, batch.ErrWithdrawn):
 		return core.ResultStaleReturns
 	case s.run.step.Do == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
-		return core.ResultCut // the plan's last resort may be an ack, which shutdown must not cause
+		return core.ResultCut // a failure could make the plan ack and lose the message
 	}
 	s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
 	return core.ResultFailed

@@ -38,7 +38,7 @@ func (e *Executor) Congested() bool { return e.storing >= maxStoring }
 // MayStore returns the most entries that the started deliveries can add to the journal. The caller holds the lock.
 func (e *Executor) MayStore() int { return max(len(e.active), e.storing) }
 
-// storeLocally runs core.ActStore if that concerns local retries, and reports whether it does.
+// storeLocally runs core.ActStore if the step writes to the queue of local retries, and reports whether it does.
 func storeLocally(s *Settlement) (done, waits bool) {
 	e, r := s.e, &s.run
 	var key string
@@ -55,8 +55,8 @@ func storeLocally(s *Settlement) (done, waits bool) {
 		e.o.Local.AddDeadLetter(*letter, key, w.check, w.onWritten)
 	case r.step.To == core.TargetRetry && s.decision.Retry.Local:
 		entry := local.NewEntry(s.item.Delivery(), s.item.Past, key, r.step.Delay)
-		// A redelivered run of diverted messages repeats in full. Skipping those that are still stored
-		// could make an older one the key's last.
+		// Diverted messages are not deduplicated, so that a redelivered sequence is stored again in full.
+		// Skipping those that are still stored could make an older message run last.
 		if r.purpose != diverting {
 			entry.Key = s.journalKey(s.decision.Retry.To, entry.Message.Payload)
 		}

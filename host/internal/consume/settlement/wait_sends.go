@@ -23,7 +23,7 @@ type sends struct {
 	s     *Settlement
 	token uint64 // of the settlement's wait
 	began time.Time
-	// inOutage is what a failing destination would mean for the delivery.
+	// inOutage is the delivery's fate if a destination fails.
 	inOutage fate.Fate
 	queued   atomic.Bool // sendAll no longer uses the publishes
 
@@ -31,7 +31,7 @@ type sends struct {
 
 	mu      sync.Mutex
 	missing int
-	stopped bool // the host has ended the wait, and not a receipt
+	stopped bool // the host ended the wait before all receipts arrived
 	all     []send
 	one     [1]send // backs all in the usual case
 }
@@ -138,7 +138,7 @@ func (d *sends) prepare(i int, p *Publish) bool {
 }
 
 // assumesSent reports whether an inconclusive receipt counts as sent. It does on a source
-// without acks, unless a journal makes the retry dependable.
+// without acks, unless a journal can store the retry.
 func (d *sends) assumesSent() bool {
 	return d.s.caps.Ack == core.AckNone && !d.s.e.o.Copies.Offloads()
 }
@@ -165,7 +165,7 @@ func (d *sends) on(e event) {
 		d.onDeadline()
 	case takenBack, draining:
 		d.release()
-	case reassigning: // a publish that waited on could follow newer ones of its key
+	case reassigning: // if the publish kept waiting, it could arrive after newer ones of its key
 		if d.state != sendsReassigned && (s.item.Leaving() || s.reassigned() != nil) {
 			d.state = sendsReassigned
 			d.release()
@@ -192,8 +192,8 @@ func (d *sends) listPending(p Pending, add func(Pending)) {
 	}
 }
 
-// release stops the wait for an endpoint when the delivery is leaving. A message that neither
-// the broker nor a journal would keep waits on until the publish timeout. The lock is held.
+// release stops waiting for an endpoint when the host is giving up the delivery. A message that neither
+// the broker nor a journal would keep continues to wait until the publish timeout. The lock is held.
 func (d *sends) release() {
 	if returns := d.s.item.Returns(); returns || d.s.decision.Journal {
 		d.s.e.Lock.After(func() { d.stopWaiting(returns) })

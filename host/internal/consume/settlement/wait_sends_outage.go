@@ -17,7 +17,7 @@ import (
 const (
 	outageCheck   = time.Second
 	overflowCheck = 250 * time.Millisecond // if its source drops its overflow
-	// probeCheck returns a refused probe to the journal, where an operator can cancel it.
+	// probeCheck soon returns a refused probe to the journal, where an operator can cancel it.
 	probeCheck = 20 * time.Millisecond
 )
 
@@ -159,8 +159,8 @@ func (d *sends) mustMove(o outage) bool {
 	return true
 }
 
-// outage returns the longest outage that the publishes wait for. If there is none, it still has the
-// destination of an unconfirmed publish. It is zero if one of those cannot move.
+// outage returns the longest outage that the publishes wait for. If there is none, only its destination is
+// set, to that of an unconfirmed publish. It is zero if any unconfirmed publish cannot wait elsewhere.
 func (d *sends) outage() (longest outage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -173,8 +173,8 @@ func (d *sends) outage() (longest outage) {
 			return outage{}
 		}
 		o := d.s.e.outageOf(one.to, one.Fixed)
-		// Chosen topics are unbounded, so they wait together. A silent one is set apart once it is
-		// claimed, or it would hold up the others.
+		// There can be any number of computed topics, so they wait as one group. A stored message whose own
+		// topic fails waits separately, or it would block the others.
 		if apart := o.blame == fate.BlameDestination && d.s.stored(); !one.Fixed && !apart {
 			o.to.Name = ""
 		}
@@ -196,8 +196,8 @@ func (d *sends) onDeadline() {
 	}
 }
 
-// lastExcused returns when the publish timeout began to run. It does not run for a fixed
-// destination, or if the journal can take the publishes.
+// lastExcused returns the time from which the publish timeout counts. The timeout does not apply to a fixed
+// destination, or if the journal can store the publishes.
 func (d *sends) lastExcused() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -17,7 +17,7 @@ func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()
 	switch {
-	case len(unsent) > 0 && s.admission == passing: // a retry would run beside its key's owner
+	case len(unsent) > 0 && s.admission == passing: // a retry would run concurrently with its key's owner
 		ending{s}.yield()
 	case len(unsent) > 0:
 		d.fail(unsent, outage)
@@ -34,7 +34,7 @@ func (d *sends) complete() {
 func (d *sends) fail(unsent []int, outage bool) {
 	s, r := d.s, &d.s.run
 	first := &d.all[unsent[0]]
-	// Even a publish that may not wait is no failure once the broker has taken its message back.
+	// Once the broker has taken the message back, an outage does not count as a failure for any kind of publish.
 	takenBack := s.item.Void() == core.VoidReturns && first.window != nil && first.window.Blame(first.receipt) != publish.BlameMessage
 	if !outage && !takenBack {
 		s.noteLastAttempt(true)
@@ -68,8 +68,8 @@ func (d *sends) fail(unsent []int, outage bool) {
 	}
 }
 
-// leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or a doubt
-// about who owns its key.
+// leaveToSource ends a delivery without a verdict, because of a shutdown, a handover or unconfirmed
+// ownership of its key.
 func (d *sends) leaveToSource(shutdown, handover bool) {
 	switch s := d.s; {
 	case s.item.Void() == core.VoidReturns:
@@ -91,14 +91,14 @@ func (d *sends) unsent() (failed []int, outage bool) {
 	d.mu.Unlock()
 	for i := range d.all {
 		one := &d.all[i]
-		if one.Resent() { // a lost in-process transport may still be reading
+		if one.Resent() { // a crashed in-process transport may still be reading the frame
 			s.item.PinFrame()
 		}
 		if !one.answered || one.confirmed() {
 			continue
 		}
 		maybeSent := one.receipt.Status != frame.ReceiptRefused
-		if maybeSent && one.receipt.ID == 0 { // not the plugin's own receipt, so it may still be reading
+		if maybeSent && one.receipt.ID == 0 { // the host made up this receipt, so the plugin may still be reading the frame
 			s.item.PinFrame()
 		}
 		if maybeSent && d.assumesSent() {
@@ -131,7 +131,7 @@ func (d *sends) failedResult(i int) HandlerResult {
 	return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: failure}
 }
 
-// blameless reports whether a publish whose wait the host has ended may wait on elsewhere.
+// blameless reports whether an interrupted publish failed only because of an outage, and so may wait elsewhere.
 func (one *send) blameless() bool {
 	if !one.movable || publish.Suspect(one.window.Tries(&one.Item)) {
 		return false
