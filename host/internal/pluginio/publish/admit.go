@@ -33,8 +33,8 @@ func (w *Window) limit(k Kind) usage {
 	return usage{w.o.Messages - w.o.Messages/4, w.o.Bytes - w.o.Bytes/4}
 }
 
-// admitFrom admits publishes to the shared window. It moves those to a failing or slow destination
-// to that destination's queues.
+// admitFrom admits publishes from q to the shared window. A publish to a failing or slow destination
+// goes to that destination's own queues instead.
 func (w *Window) admitFrom(q *queue, limit usage) {
 	for p := q.first; p != nil; p = q.first {
 		switch d := w.destinationOf(p); {
@@ -44,7 +44,7 @@ func (w *Window) admitFrom(q *queue, limit usage) {
 		case d != nil && d.slow:
 			q.remove(p)
 			d.queued.insert(p)
-			w.admitQueued(d) // now, or a slow link would reorder its destinations
+			w.admitQueued(d) // admit at once, or a slow link would reorder publishes across destinations
 		case w.used.below(limit):
 			q.remove(p)
 			w.write(p, &w.used)

@@ -13,13 +13,13 @@ type Blame uint8
 
 // The causes of a failed publish.
 const (
-	BlameMessage     Blame = iota // it is too large or invalid, or the cause is unknown
-	BlameDestination              // it is missing, full, forbidden or not answering
+	BlameMessage     Blame = iota // the message is too large or invalid, or the cause is unknown
+	BlameDestination              // the destination is missing, full, forbidden or not answering
 	BlameConnection               // the plugin is down, or has lost its broker
 )
 
-// Blame returns what caused a receipt that is not a confirmation. It alone decides whether a failed
-// publish is an outage: for handlers, for copies and for the outbox.
+// Blame returns the cause of a failed receipt. It is the only place that decides whether a failed
+// publish is an outage, for handlers, copies and the outbox alike.
 func (w *Window) Blame(r frame.Receipt) Blame {
 	w.mu.Lock()
 	defer w.mu.Unlock()

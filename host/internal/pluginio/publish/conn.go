@@ -105,7 +105,7 @@ func (c *conn) nextFrame(batch []*Item) ([]*Item, connState) {
 	return batch, c.state
 }
 
-// awaitReader lets the reader detach after a failed send, since only it learns why.
+// awaitReader waits for the reader to detach the stream after a failed send. Only Recv returns the cause.
 func (c *conn) awaitReader(err error) {
 	if !errors.Is(err, io.EOF) {
 		c.cancel()
@@ -214,7 +214,7 @@ func (c *conn) detach(cause error) {
 	w.mu.After(c.cancel)
 	monitor.Signal(c.wake)
 	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
-		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer answers it
+		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer delivers the receipt
 			delete(c.sent, id)
 			r := lostReceipt(cause)
 			w.countLoss(p, r)

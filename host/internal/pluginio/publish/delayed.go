@@ -10,29 +10,29 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// Delayer keeps messages that have a time or a schedule name, or whose delay is too long for their destination.
+// Delayer stores scheduled messages, and messages whose delay is too long for their destination.
 type Delayer interface {
-	// Store saves a message, whose memory it may keep, without blocking. It calls done
-	// exactly once.
+	// Store saves a message without blocking, and calls done exactly once. It may retain out's memory.
 	Store(out frame.Outgoing, retains core.Retention, done func(frame.Receipt))
 }
 
-// delayed has the publishes on their way to the Delayer. They have their own window,
+// delayed holds the publishes that go to the Delayer. They have a separate window,
 // so that a failing journal does not delay other publishes.
 type delayed struct {
 	queued, storing queue
-	messages        int // in storing
+	messages        int // the length of storing
 	bytes           int64
 }
 
-// diverts reports whether p goes to the Delayer. If so, it copies the message, which
-// outlives the caller's memory.
+// diverts reports whether p goes to the Delayer. If so, it clones the message, because the Delayer
+// keeps it after the caller has reused its buffers.
 func (w *Window) diverts(p *Item) bool {
 	out := &p.Out
 	if p.Caps == nil || w.o.Delayer == nil {
 		return false
 	}
-	// A broker would count a delay from when it gets the message, which an outage can postpone.
+	// A scheduled message always goes to the Delayer: a broker counts the delay from its arrival, which an
+	// outage can postpone.
 	later := out.DeliverAfter > 0 && (out.DeliverAfter >= p.Caps.MaxDelay || out.Schedule != nil)
 	if !later && out.ScheduleName() == "" {
 		return false
@@ -44,7 +44,7 @@ func (w *Window) diverts(p *Item) bool {
 func (w *Window) onStored(p *Item, r frame.Receipt) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed { // Close has answered it
+	if w.closed { // Close has already delivered the receipt
 		return
 	}
 	if r.Status == frame.ReceiptConfirmed { // counted and metered later, when it is published

@@ -10,32 +10,31 @@ import (
 )
 
 const (
-	// maxTracked bounds the destinations that are tracked although nothing waits for them, because
-	// their names can come from messages.
+	// maxTracked bounds the idle destinations that are tracked, because their names can come from messages.
 	maxTracked = 10_000
 	// forgetSample is how many destinations are compared to find one to forget.
 	forgetSample = 64
-	// forgetAfter is how long a failure is reported if nothing is published to the destination.
-	// For a copy, that must outlast the longest time that it stays parked.
+	// forgetAfter is how long a failure is reported if nothing more is published to the destination.
+	// forgetCopyAfter applies to copies, and must exceed the longest time that a copy stays parked.
 	forgetAfter     = 2 * time.Minute
 	forgetCopyAfter = 7 * time.Minute
 )
 
-// destination is the state of a destination that has recently failed or been slow. A healthy one
-// has none.
+// destination is the state of a destination that has recently failed or been slow. Healthy
+// destinations are not tracked.
 type destination struct {
-	name, family string // constant
+	name, family string // never change
 
-	updated time.Time // of its latest failure, or when it was last slow
+	updated time.Time // when it last failed or was slow
 	expires time.Time // when it is forgotten if it is idle
 	ofCopy  bool      // see Failure.Copy
 	refusals
 	slowness
 	waiters int
-	outbox  *blockedOutbox // nil unless its outbox waits for it
+	outbox  *blockedOutbox // nil unless outbox messages wait for this destination
 
 	warned      time.Time // when a failure was last logged
-	unrecovered bool      // the end of that failure is not logged yet
+	unrecovered bool      // the recovery from that failure is not logged yet
 }
 
 // queueing reports whether publishes may be in the destination's own queues.
@@ -76,9 +75,9 @@ func (w *Window) track(p *Item) *destination {
 	return d
 }
 
-// forgetOne makes room for another destination. Of a random few, it forgets the idle one that has
-// gone longest without a failure. Those that are not idle are bounded by the configuration, by
-// maxSlow and by the owners of Waiters.
+// forgetOne makes room for another destination. From a random sample, it forgets the idle destination
+// that has gone longest without a failure. The number of other destinations is bounded by the
+// configuration, by maxSlow and by the owners of Waiters.
 func (w *Window) forgetOne() {
 	if len(w.destinations) < maxTracked {
 		return
@@ -117,7 +116,7 @@ func (w *Window) noteReceipt(p *Item, r frame.Receipt) {
 			w.accept(d, p)
 			w.logRecovery(d)
 		}
-	case !p.isReply() && w.blame(r) == BlameDestination: // a requester that has left is no outage
+	case !p.isReply() && w.blame(r) == BlameDestination: // a reply fails if the requester has gone, which is not an outage
 		d = w.track(p)
 		d.refuse(p, r.Fault, w.lastSeq)
 		if p.Fixed && p.Kind != KindCopy { // the outbox reports its own failures, with their IDs

@@ -14,15 +14,15 @@ const maxExpected = 16384
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// Fingerprint stands for a message.
+// Fingerprint is a hash that identifies a message.
 type Fingerprint uint64
 
 // FingerprintOf returns the fingerprint of a message's identity or payload.
 func FingerprintOf(b []byte) Fingerprint { return Fingerprint(maphash.Bytes(fingerprintSeed, b)) }
 
-// Expected is a multiset of the retries that a transport has yet to deliver. A plugin's "caught up"
-// can cross a requeue or a copy on the way, so a host that exits once its sources are done waits for
-// these first. It is safe for concurrent use, and its zero value is empty.
+// Expected is a multiset of the retries that a transport has yet to deliver. A plugin can report
+// "caught up" while a requeue or a copy is still in flight, so a host that exits when its sources are
+// done waits for these retries first. It is safe for concurrent use, and its zero value is empty.
 type Expected struct {
 	size atomic.Int64 // includes those beyond maxExpected, which are never removed
 

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxListed bounds the destinations that Failing returns although no publish in memory waits
-	// for them, because their names can come from messages.
+	// maxListed bounds the destinations that Failing returns, apart from those with publishes waiting
+	// in memory. Destination names can come from messages, so there may be very many.
 	maxListed = 64
 	// logInterval is the least time between two warnings about one destination.
 	logInterval = time.Minute
@@ -37,16 +37,16 @@ type Failure struct {
 	Waiting  int       // publishes in memory that wait for it
 	Awaited  bool      // it has a Waiter
 	Copy     bool      // the latest failure was of a retry copy or dead letter
-	OutboxID string    // of the message that its outbox waits behind, if there is one
+	OutboxID string    // the message that blocks the destination's outbox, if any
 	Unlisted int       // how many of the endpoint's failing destinations Failing has left out
 }
 
-// Wait describes why publishes to a destination wait. Its times are zero if they do not.
+// Wait describes why publishes to a destination wait. Its times are zero if they are not waiting.
 type Wait struct {
 	Since time.Time // when an outage of the connection or the destination began
 	Down  bool      // the plugin is down or disconnected
-	// Refusing is since when the destination has accepted nothing. Unlike Since, it starts again with
-	// each accepted publish.
+	// Refusing is when the destination stopped accepting publishes. Unlike Since, it is reset by each
+	// accepted publish.
 	Refusing time.Time
 	Silent   bool // the destination does not answer
 }
@@ -71,7 +71,7 @@ func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 	return wait
 }
 
-// FailingSince returns since when publishes to a fixed destination wait, or zero.
+// FailingSince returns when publishes to a fixed destination began to wait, or zero.
 func (w *Window) FailingSince(name string) time.Time { return w.WaitFor(name, true).Since }
 
 // Cause returns why the named destination is failing, or nil.
@@ -84,8 +84,8 @@ func (w *Window) Cause(name string) error {
 	return nil
 }
 
-// Failing returns the failing destinations, sorted by name. If there are many, it returns those
-// that publishes in memory wait for, and the ones of each family that have failed longest.
+// Failing returns the failing destinations, sorted by name. If there are many, it returns those with
+// publishes waiting in memory, and the longest failing ones of each family (see familyOf).
 func (w *Window) Failing() []Failure {
 	all := w.candidates()
 	listed := choose(all)
@@ -102,12 +102,12 @@ func (w *Window) Failing() []Failure {
 	return failures
 }
 
-// candidate is a failing destination. It has what choose needs, so that sorting takes no lock.
+// candidate is a snapshot of a failing destination, so that choose can sort without the lock.
 type candidate struct {
 	d        *destination
 	since    time.Time
 	inMemory bool // publishes in memory wait for it
-	rank     int  // in its family
+	rank     int  // its position in its family, oldest failure first
 }
 
 func (w *Window) candidates() (all []candidate) {
@@ -143,7 +143,7 @@ func choose(all []candidate) (listed []*destination) {
 
 // The remaining methods need the lock.
 
-// failingSince returns since when the destination refuses messages or is silent, or zero.
+// failingSince returns when the destination began to refuse messages or went silent, or zero.
 func (d *destination) failingSince() time.Time {
 	switch {
 	case d.fault != nil:
@@ -154,7 +154,7 @@ func (d *destination) failingSince() time.Time {
 	return time.Time{}
 }
 
-// reportedSince is like failingSince, but includes a destination that stops only its outbox.
+// reportedSince is like failingSince, but also covers a destination that refuses only outbox messages.
 func (d *destination) reportedSince() time.Time {
 	if d.outbox != nil {
 		return clock.Earliest(d.failingSince(), d.outbox.since)
@@ -188,8 +188,8 @@ type warnings struct {
 	count int       // includes those that were not logged
 }
 
-// logFailure warns once of each failure. One that exceeds the endpoint's limit can be logged when
-// the destination fails again.
+// logFailure logs one warning per failure. A warning that the endpoint's limit suppresses can still
+// be logged when the destination fails again.
 func (w *Window) logFailure(d *destination) {
 	if d.unrecovered || time.Since(d.warned) < logInterval {
 		return

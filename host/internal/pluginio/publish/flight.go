@@ -13,8 +13,8 @@ import (
 // cancels it or another replica claims it. It is well above what all windows have in flight.
 const maxFlights = 1 << 16
 
-// flight is a publish that the plugin had when its message moved to the journal. A plugin cannot
-// give a publish back, so the stored message takes this one's receipt instead of being sent again.
+// flight is a publish that was in flight when its message was stored in the journal. A plugin cannot
+// cancel a publish, so the stored message uses this publish's receipt instead of being sent again.
 type flight struct {
 	joined *Item // the stored message, while it waits for the receipt
 
@@ -24,8 +24,8 @@ type flight struct {
 	suspicion uint8
 }
 
-// Leave is like Cancel, for a message that moves to the journal. If p is in flight, Leave sets its
-// Tries.Flight. It returns the receipt that stands for p's own, unless that has just arrived.
+// Leave is like Cancel, for a message that is about to be stored in the journal. If p is in flight, Leave
+// sets p.Tries.Flight. It returns p's receipt if that has just arrived, and otherwise a timeout receipt.
 func (w *Window) Leave(p *Item) frame.Receipt {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -38,7 +38,7 @@ func (w *Window) Leave(p *Item) frame.Receipt {
 	return TimeoutReceipt(w.cancel(p))
 }
 
-// Tries returns what the journal must keep of p's tries.
+// Tries returns the state of p's tries, which the journal stores with the message.
 func (w *Window) Tries(p *Item) stored.Tries {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -56,7 +56,8 @@ func (w *Window) startFlight(p *Item) {
 	w.flights[w.lastFlight] = new(flight)
 }
 
-// endFlight passes on the receipt of a publish whose message has left, or keeps it for join.
+// endFlight handles the receipt of a publish after Leave. It passes the receipt to the stored message if
+// that has joined the flight, and otherwise keeps it for join.
 func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	f := w.flights[left.Tries.Flight]
 	f.answered, f.receipt, f.blame, f.suspicion = true, r, w.blame(r), left.Tries.Suspicion
@@ -72,7 +73,7 @@ func (w *Window) endFlight(left *Item, r frame.Receipt) {
 func (w *Window) join(p *Item) bool {
 	f := w.flights[p.Tries.Flight]
 	switch {
-	case f == nil, f.joined != nil: // it was another process's, or the journal has the message twice
+	case f == nil, f.joined != nil: // the flight belongs to another process, or the journal has the message twice
 		p.Tries.Flight = 0
 		return false
 	case !f.answered:

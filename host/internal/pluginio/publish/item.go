@@ -17,14 +17,14 @@ type Item struct {
 	Out      frame.Outgoing   // the window sets ID
 	Caps     *core.Publishing // of the destination; if nil, the Delayer is not used
 	Kind     Kind
-	More     bool // others are about to follow, so it may wait briefly to share their frame
+	More     bool // more publishes follow, so this one may wait briefly to share their frame
 	Receiver Receiver
 	Token    uint64 // passed to Receiver
-	// Waits makes it wait while the plugin is down or disconnected, instead of failing. With
-	// ResendUnknown it does so even if it may have been sent.
+	// Waits makes the publish wait instead of failing while the plugin is down or disconnected.
+	// ResendUnknown extends that to a publish that may already have been sent.
 	Waits, ResendUnknown bool
-	// Fixed means that no message chose its destination. With Waits, it also waits while that
-	// destination is failing.
+	// Fixed means that the destination does not depend on the message. With Waits, the publish also waits
+	// while that destination is failing.
 	Fixed bool
 	// Tries is set for a message from the journal. After Send, read it with Window.Tries.
 	Tries stored.Tries
@@ -35,8 +35,8 @@ type Item struct {
 	resent     bool          // an earlier try may have been sent
 	connected  bool          // the plugin has had a connection during the latest try
 	advanced   time.Time     // see Window.Advanced
-	receipt    frame.Receipt // for Leave, which can precede its delivery
-	window     *usage        // where it counts while it is in flight
+	receipt    frame.Receipt // kept for Leave, which can be called before the Receiver gets it
+	window     *usage        // the window that counts it while it is in flight
 	seq        uint64        // orders the publishes that wait
 	size       int64
 	queuedAt   time.Duration // since the window was created; only set for Options.Answered

@@ -10,19 +10,19 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// linkLag is how long a plugin gets to report the lost connection behind a lost publish.
+// linkLag is how long to wait, after a publish is lost, for the plugin to report a lost connection.
 const linkLag = 100 * time.Millisecond
 
-// outage has the publishes that wait for the plugin to restart or reconnect.
+// outage holds the publishes that wait for the plugin to restart or reconnect.
 //
-// A disconnected plugin may still take messages, as a fan-out without peers does. So it gets
-// them one at a time, until it fails one for lack of a connection.
+// A disconnected plugin may still accept messages, as a fan-out without peers does. The window therefore
+// sends it one at a time, until a publish fails for lack of a connection.
 type outage struct {
 	suspended    queue // in the order of Send
 	doubtful     queue // see awaitLinkReport
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
-	lossWeight   uint8       // what a loss on the current connection adds to a suspicion
+	lossWeight   uint8       // the suspicion that a publish gains if the current connection loses it
 	lag          *time.Timer // nil unless it is running
 	began, ended time.Time   // of the last outage
 	lost         *core.Fault // nil unless the endpoint is lost permanently
@@ -55,8 +55,8 @@ func (w *Window) Lose(shutdown bool) {
 	w.refuseWaiting()
 }
 
-// StopWaiting clears p.Waits, and refuses p if it is waiting. It reports whether p is left with
-// a plugin that has no connection, or with a destination that does not answer.
+// StopWaiting clears p.Waits, and refuses p if it is waiting. It reports whether p is stuck at a
+// disconnected plugin or at a destination that does not answer.
 func (w *Window) StopWaiting(p *Item) (stuck bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -116,8 +116,8 @@ func (w *Window) noteRecovery() {
 	}
 }
 
-// waitingQueue returns where p waits for the connection. It keeps its place among the publishes
-// that wait for its destination.
+// waitingQueue returns the queue in which p waits for the connection. If other publishes already wait
+// for p's destination, that is their queue, so that they stay in order.
 func (w *Window) waitingQueue(p *Item) *queue {
 	if d := w.destinationOf(p); d != nil && d.defers(p) {
 		return w.deferredQueue(d)
@@ -133,7 +133,7 @@ func (w *Window) refuseWaiting() {
 	}
 }
 
-// suspendQueued makes the queued publishes that can wait do so.
+// suspendQueued suspends the queued publishes that have Waits set.
 func (w *Window) suspendQueued() {
 	for _, q := range [...]*queue{&w.outage.doubtful, &w.others} {
 		for p := q.first; p != nil; {
@@ -147,14 +147,14 @@ func (w *Window) suspendQueued() {
 	}
 }
 
-// awaitLinkReport withholds a refusal that would cost an attempt, if it may have overtaken the
-// report of a lost connection. If that follows within linkLag, the publish is suspended.
+// awaitLinkReport holds back a refusal that would cost an attempt, because the report of a lost
+// connection may be about to follow. If the report arrives within linkLag, the publish is suspended.
 func (w *Window) awaitLinkReport(p *Item, r frame.Receipt) bool {
 	unavailable := r.Status == frame.ReceiptRefused && r.Fault != nil && r.Fault.Transient && r.Fault.Code == core.FaultUnavailable
 	if !unavailable || !p.Waits || p.Fixed || p.isReply() || w.interrupted() {
 		return false
 	}
-	if d := w.destinationOf(p); d != nil && d.fault != nil { // it was refusing before
+	if d := w.destinationOf(p); d != nil && d.fault != nil { // the destination was already refusing, so the connection is not the cause
 		return false
 	}
 	w.requeue(p, &w.outage.doubtful)
@@ -174,7 +174,7 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 	if r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
 		return false
 	}
-	if p.Kind == KindHandler { // even if p no longer waits, it explains the refusals that follow
+	if p.Kind == KindHandler { // even if p no longer waits, the lost link explains later refusals
 		w.noteLostLink()
 	}
 	if !p.Waits {

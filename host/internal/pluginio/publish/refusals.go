@@ -10,15 +10,15 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// refusals has the publishes that wait for a destination that has refused messages.
+// refusals holds the publishes that wait for a destination that has refused messages.
 //
 // They are sent one at a time, because a nearly full queue could refuse one and accept the next.
-// That lasts until all that were waiting at the last refusal are confirmed.
+// This continues until every publish that was waiting at the last refusal is confirmed.
 type refusals struct {
 	fault         *core.Fault // of the last refusal; nil once a message is accepted
-	firstRefused  time.Time   // since the last accepted message; only valid with fault
+	firstRefused  time.Time   // the first refusal since the last accepted message; only valid with fault
 	refusingSince time.Time   // like firstRefused, but it stays while deferred publishes drain
-	refusedID     string      // of the message that the others wait behind, in case it is the cause
+	refusedID     string      // the ID of the message that blocks the others, in case it is the cause
 	deferred      queue       // in the order of Send
 	probe         *Item       // the deferred publish that is in flight
 	lastDeferred  uint64      // the seq of the last publish that is sent alone
@@ -36,12 +36,12 @@ func newRefusals() refusals {
 // deferring reports whether any publish waits for the destination.
 func (r *refusals) deferring() bool { return r.deferred.first != nil || r.probe != nil }
 
-// defers reports whether p must wait.
+// defers reports whether p must wait for the destination.
 func (r *refusals) defers(p *Item) bool {
 	return p.Waits && p.Fixed && (r.fault != nil || r.deferring())
 }
 
-// refuse notes that the destination has refused p. lastSeq is that of the window's newest publish.
+// refuse notes that the destination has refused p. lastSeq is the seq of the window's newest publish.
 func (r *refusals) refuse(p *Item, f *core.Fault, lastSeq uint64) {
 	first := r.fault == nil
 	if first {
@@ -93,7 +93,8 @@ func (w *Window) deferRefused(p *Item, r frame.Receipt) bool {
 	return true
 }
 
-// admitDeferred sends the first deferred publish when it is due, or ends the wait of all of them.
+// admitDeferred sends the first deferred publish when it is due. Once the destination has recovered,
+// it returns the remaining publishes to the shared queue.
 func (w *Window) admitDeferred(d *destination) {
 	p := d.deferred.first
 	if p == nil || d.probe != nil || w.interrupted() {

@@ -5,10 +5,10 @@ package publish
 import "time"
 
 const (
-	// sweepInterval is how often the window looks for slow destinations. One is slow if a publish
-	// is in flight during two sweeps.
+	// sweepInterval is how often the window looks for slow destinations. A destination is slow if one
+	// of its publishes is in flight during two sweeps.
 	sweepInterval = time.Second
-	// silentAfter is how long a slow destination may answer nothing before it counts as failing.
+	// silentAfter is how long a slow destination may send no receipts before it counts as failing.
 	silentAfter = 10 * time.Second
 	// cutNoticed is how long a plugin may need to notice that its link drops all packets.
 	cutNoticed = 3 * time.Minute
@@ -23,19 +23,19 @@ type slowness struct {
 	slow       bool
 	used       usage
 	queued     queue     // waiting for room, in the order of Send
-	answeredAt time.Time // of its latest receipt, or that of a publish ahead of all of its own
+	answeredAt time.Time // when it, or a publish sent before all of its publishes, last got a receipt
 }
 
 func (s *slowness) silent() bool {
 	return s.slow && s.used.messages > 0 && time.Since(s.answeredAt) >= silentAfter
 }
 
-// Advanced returns when a publish ahead of p last got its receipt, to within sweepInterval. While
-// that goes on, p is only queued behind a slow link.
+// Advanced returns when a publish ahead of p last got its receipt, to within sweepInterval. As long
+// as such receipts keep arriving, p is not stuck but only queued behind a slow link.
 func (w *Window) Advanced(p *Item) time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if p.stage == stageNew || p.stage == stageDone { // its message is the caller's
+	if p.stage == stageNew || p.stage == stageDone { // the caller owns p's message, so it must not be read
 		return p.advanced
 	}
 	switch d := w.destinationOf(p); {
@@ -83,9 +83,9 @@ func (w *Window) startSweeper() {
 	}
 }
 
-// mayBeCut reports whether a cut link may explain a destination's silence.
+// mayBeCut reports whether a destination may be silent only because the link is dropping all packets.
 func (w *Window) mayBeCut(d *destination) bool {
-	othersAnswer := w.answeredAt.After(d.answeredAt.Add(2 * sweepInterval)) // both times are those of sweeps
+	othersAnswer := w.answeredAt.After(d.answeredAt.Add(2 * sweepInterval)) // both times are only accurate to one sweep
 	return !othersAnswer && time.Since(d.answeredAt) < cutNoticed
 }
 
@@ -125,8 +125,8 @@ func (w *Window) findSlow() map[*destination]bool {
 	return slow
 }
 
-// noteAdvance finds the publishes and the slow destinations that the latest receipts have brought
-// closer to their own.
+// noteAdvance records progress for the publishes and slow destinations that are queued behind a
+// publish that got its receipt since the last sweep.
 func (w *Window) noteAdvance(slow map[*destination]bool) {
 	c := w.conn
 	if c == nil || c.firstAnswered == 0 {

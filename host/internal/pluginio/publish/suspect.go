@@ -7,14 +7,14 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A message can break its connection or crash its plugin, so it is not sent again forever. Each time
-// that it is lost in flight adds to its suspicion, unless the link is known to break by itself.
+// A message can break its connection or crash its plugin, so it must not be resent forever. Its
+// suspicion grows each time it is lost in flight, unless the link is known to break for other reasons.
 const (
-	strongLoss   = 4 // the connection had confirmed nothing
-	weakLoss     = 1 // it had confirmed other publishes
+	strongLoss   = 4 // added if the connection had confirmed nothing
+	weakLoss     = 1 // added if the connection had confirmed other publishes
 	maxSuspicion = 4 * strongLoss
-	// clearsOthers is the suspicion at which a publish's confirmation shows that the link breaks by
-	// itself. A message that breaks the link takes others with it, but rarely twice.
+	// If a publish with a suspicion of at least clearsOthers is confirmed, the link breaks for other
+	// reasons. A message that breaks the link also loses other publishes, but rarely the same one twice.
 	clearsOthers = strongLoss + weakLoss
 )
 

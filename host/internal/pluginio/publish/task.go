@@ -47,7 +47,7 @@ type Task struct {
 	QueueTimeout time.Duration
 	// ResendUnknown sends the message again when its receipt is inconclusive.
 	ResendUnknown bool
-	// RequireReader treats a confirmation that nobody subscribes as a refusal.
+	// RequireReader turns a confirmation into a refusal if the destination has no subscriber.
 	RequireReader bool
 	// LeaveOutages ends the task at the first failure that is not the message's fault, which
 	// includes a missing receipt. The caller waits for the outage to end.
@@ -67,7 +67,7 @@ type Task struct {
 	waiter    *Waiter     // nil until it takes a turn
 	interrupt core.Result // ResultDone if not interrupted
 	outcome   Outcome
-	expected  bool // it is in Window.Retries
+	expected  bool // the message was added to Window.Retries
 }
 
 // Outcome is how a Task ended.
@@ -75,7 +75,7 @@ type Outcome struct {
 	Result    core.Result
 	Fault     *core.Fault // of the last try
 	Unrouted  bool        // confirmed, but the destination has no reader
-	Outage    bool        // the task has left an outage; see Task.LeaveOutages
+	Outage    bool        // the task ended because of an outage; see Task.LeaveOutages
 	Blame     Blame       // for Fault; only valid with Outage
 	MaybeSent bool        // a try has had no conclusive receipt
 	Resent    int         // inconclusive receipts before Result
@@ -253,7 +253,7 @@ func (t *Task) fire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case t.due.IsZero() || time.Now().Before(t.due): // moved while it was firing
+	case t.due.IsZero() || time.Now().Before(t.due): // the alarm was reset while it was firing
 	case t.state == taskIdle:
 		t.try()
 	case t.state == taskAwaitingTurn:
@@ -263,8 +263,8 @@ func (t *Task) fire() {
 	}
 }
 
-// onTimeout handles a missing receipt. For an unsent message the previous try's
-// fault is the better explanation.
+// onTimeout handles a missing receipt. If the message was never sent, it keeps the previous try's
+// fault, which explains more than a timeout does.
 func (t *Task) onTimeout() {
 	if due := t.Window.Advanced(t.current).Add(t.QueueTimeout); time.Now().Before(due) {
 		t.enter(taskSending, due)

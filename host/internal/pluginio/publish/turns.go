@@ -22,14 +22,14 @@ const (
 
 var wordWithDigit = regexp.MustCompile(`[[:alpha:]]*[0-9][[:alnum:]]*`)
 
-// familyOf returns what names such as orders.17 and orders.a4f have in common. A family tends to
-// fail and recover together. A wrong guess only changes the order of retries and reports.
+// familyOf returns the pattern of a name, such as orders.* for orders.17 and orders.a4f. A family tends
+// to fail and recover together. A wrong guess only changes the order of retries and reports.
 func familyOf(destination string) string {
 	return wordWithDigit.ReplaceAllLiteralString(destination, "*")
 }
 
 // turns limits the rate at which an endpoint's failing destinations are tried again, however many
-// there are. The families take turns, so that thousands of similar names do not delay another one.
+// there are. The families take turns, so that thousands of similar names do not delay other names.
 // It is safe for concurrent use, and calls nothing while it is locked.
 type turns struct {
 	mu     sync.Mutex
@@ -40,7 +40,7 @@ type turns struct {
 	closed bool
 }
 
-// line is the due turns of one family, oldest first.
+// line is the queue of one family's due turns, oldest first.
 type line struct {
 	turns list.List
 	place *list.Element // in turns.order
@@ -88,7 +88,7 @@ func (ts *turns) succeeded(family string) {
 	}
 }
 
-// close ends the limit, so that each waiting retry learns that the window is closed.
+// close lifts the rate limit, so that all waiting retries run and find the window closed.
 func (ts *turns) close() {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

@@ -8,24 +8,24 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Waiter stands for messages that wait outside the window for a failing destination, as in the
-// outbox. It tells them when to try again, and keeps the destination's failure reported until End.
+// Waiter represents messages that wait for a failing destination outside the window, as in the outbox.
+// It tells their owner when to try again, and keeps the destination listed as failing until End.
 // Calls to a Waiter must not overlap.
 type Waiter struct {
 	w    *Window
 	d    *destination
 	wake func()
-	turn *turn // the latest
+	turn *turn // the latest request
 }
 
-// Head is the outbox message that the rest of a destination's outbox waits behind.
+// Head is the failing message that blocks the rest of a destination's outbox.
 type Head struct {
 	OutboxID  string
 	MessageID string
 	Fault     *core.Fault // of its latest try
 }
 
-// blockedOutbox is the state of a destination's outbox. It is apart from the destination's
+// blockedOutbox is the state of a destination's blocked outbox. It is separate from the destination's
 // refusals, because a nearly full queue refuses a large message while it accepts small ones.
 type blockedOutbox struct {
 	Head
@@ -49,7 +49,7 @@ func (x *Waiter) Retry(delay time.Duration) {
 	x.turn = x.w.turns.request(x.d.family, delay, x.wake)
 }
 
-// ReportOutbox shows in health and in the log that the outbox waits behind a message.
+// ReportOutbox reports, in health and in the log, that head blocks the outbox.
 func (x *Waiter) ReportOutbox(head Head) {
 	x.w.mu.Lock()
 	defer x.w.mu.Unlock()
@@ -60,8 +60,8 @@ func (x *Waiter) ReportOutbox(head Head) {
 	x.w.logFailure(x.d)
 }
 
-// End ends the wait, and must be called once. succeeded means that the destination no longer stops
-// the messages, so that similar destinations are worth trying. A call of wake may still be running.
+// End ends the wait, and must be called once. succeeded means that the destination accepts the messages
+// again, so that similar destinations are worth trying. A call of wake may still be running.
 func (x *Waiter) End(succeeded bool) {
 	w, d := x.w, x.d
 	w.turns.cancel(x.turn)

@@ -77,7 +77,7 @@ type Window struct {
 	outage       outage
 	lastSeq      uint64
 	used         usage
-	answeredAt   time.Time // of the latest sweep that followed a receipt
+	answeredAt   time.Time // the time of the latest sweep that found a new receipt
 	flights      map[uint64]*flight
 	lastFlight   uint64 // starts at random, so that the IDs of other processes do not match
 	destinations map[string]*destination
@@ -199,10 +199,10 @@ func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault 
 // Reserved returns how many publishes of KindCopy can be in flight beside a full window of others.
 func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication).messages }
 
-// Retries returns the retry copies that were published, for subscriptions to check off.
+// Retries returns the published retry copies. Subscriptions remove each one when it arrives.
 func (w *Window) Retries() *Expected { return &w.retries }
 
-// CountByName turns the count of each destination's publishes on or off. It returns those since the previous call.
+// CountByName turns counting per destination on or off. It returns the counts since the previous call.
 func (w *Window) CountByName(on bool) (counts map[string]int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -273,8 +273,8 @@ func (w *Window) Attach(s link.PublishStream, generation uint64, cancel context.
 	w.admit()
 }
 
-// Detach drops the stream. Unsent copies and publishes with Waits set wait for the next one.
-// Of the others, sent ones get an unknown receipt and unsent ones are refused.
+// Detach drops the stream. Unsent copies and publishes with Waits set wait for the next stream.
+// Any other publish gets an unknown receipt if it was sent, and is refused if it was not.
 func (w *Window) Detach(cause error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -434,7 +434,7 @@ func (w *Window) pass(p *Item, r frame.Receipt) {
 	w.mu.After(func() { p.Receiver.Receive(p.Token, r) })
 }
 
-// answer appends the receipt of a sent publish, unless that waits to be sent again.
+// answer appends the receipt of a sent publish to answers, unless the publish is kept for another try.
 func (w *Window) answer(answers []answer, p *Item, r frame.Receipt) []answer {
 	if w.awaitLinkReport(p, r) {
 		return answers

@@ -36,8 +36,7 @@ func (a *answers) passBarrier() {
 	}
 }
 
-// onAnswers handles verdict results. A plugin sends those that were asked for, and
-// every failure.
+// onAnswers handles verdict results. A plugin sends the results that the host asked for, and every failure.
 func (c *conn) onAnswers(results []frame.SettleResult) error {
 	for k := range results {
 		r := &results[k]
@@ -57,7 +56,7 @@ func (c *conn) onAnswers(results []frame.SettleResult) error {
 	return nil
 }
 
-// answerRun applies r to n deliveries in order, and returns how many expected it.
+// answerRun applies r to n deliveries in order, and returns how many of them were awaiting an answer.
 func (c *conn) answerRun(r *frame.SettleResult, n uint64) (expected uint64) {
 	if n <= c.answers.len() {
 		for k := range n {
@@ -67,7 +66,7 @@ func (c *conn) answerRun(r *frame.SettleResult, n uint64) (expected uint64) {
 		}
 		return expected
 	}
-	// The plugin chooses n, so a long run must not cost more than what is tracked.
+	// The plugin chooses n, which may be huge, so loop over the tracked deliveries instead.
 	ids := slices.AppendSeq(slices.Sorted(maps.Keys(c.answers.awaited)), maps.Keys(c.answers.stray))
 	for _, id := range ids {
 		if id-r.First < n && c.answer(id, r) {

@@ -92,7 +92,7 @@ func (c *conn) detach(cause error) {
 		s.o.Clock.Unset(&c.ownership.alarm)
 		s.o.Owned(time.Time{})
 	}
-	// After a crash the last acks may be lost, so the next generation must read on.
+	// After a crash the last acks may be lost, so the next plugin generation must keep reading.
 	acks := slices.ContainsFunc(c.Profiles, func(p core.Capabilities) bool { return p.Ack != core.AckNone })
 	if !c.ended() || cause != nil && acks {
 		s.advance(Reading, nil)

@@ -12,24 +12,24 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxShutdownCatchUp is how long a shutdown starts messages for a handover, unless half of the
-// drain limit is less.
+// maxShutdownCatchUp is how long a shutdown keeps starting messages to complete a handover. Half of
+// the drain limit applies if that is less.
 const maxShutdownCatchUp = 10 * time.Second
 
 // CancelLead returns how long before the end of a timeout handlers are cancelled, so that they
 // can return in time.
 func CancelLead(timeout time.Duration) time.Duration { return min(timeout/10, time.Second) }
 
-// handover is a scope that the source is about to give to another consumer. The plugin lets it
-// go once each of its items has a verdict.
+// handover is a scope, such as a partition, that the source is about to give to another consumer.
+// The plugin releases the scope once each of its items has a verdict.
 type handover struct {
 	conn *conn
 	// last is the ID of the last item that may still start.
 	last uint64
 	// overdue means that the time is almost up, so handlers are cancelled and nothing is stored.
 	overdue  bool
-	deadline time.Time // zero if only shutdown has begun it
-	items    int       // that are not recycled
+	deadline time.Time // zero if the handover was begun by shutdown, not by the plugin
+	items    int       // the scope's items that are not yet recycled
 	alarm    clock.Alarm
 }
 
@@ -52,7 +52,7 @@ func (i *Item) LeaveToNextOwner() {
 
 func (c *conn) onHandover(m *transportpb.Handover) {
 	timeout := time.Duration(m.GetTimeout())
-	// A plugin that hands over because of a pause keeps nobody waiting, so running handlers continue.
+	// In a handover caused by a pause, no other consumer is waiting, so DrainLimit does not apply.
 	forPause := c.source.withheld && !slices.ContainsFunc(c.Profiles, func(c core.Capabilities) bool {
 		return c.Unsettled != core.UnsettledOnDisconnect
 	})
@@ -70,8 +70,8 @@ func (c *conn) onHandover(m *transportpb.Handover) {
 	c.sink.Wake()
 }
 
-// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. The next
-// owner then need not repeat messages that finished behind an unstarted one.
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. This fills the
+// gaps between finished messages, so that the next owner does not have to repeat them.
 func (s *Source) HandOverAll() {
 	c := s.conn
 	if c == nil {
@@ -114,7 +114,7 @@ func (c *conn) beginHandovers(match func(*Item) bool) map[string]*handover {
 	return handovers
 }
 
-// onAlarm first cancels the work that is left, and at the deadline gives it back.
+// onAlarm first cancels the remaining handlers. At the deadline, it releases their messages.
 func (h *handover) onAlarm() {
 	c := h.conn
 	c.mu.Lock()
@@ -122,7 +122,7 @@ func (h *handover) onAlarm() {
 	switch {
 	case h.items == 0:
 		return
-	case h.deadline.IsZero(): // shutdown cancels the handlers by itself
+	case h.deadline.IsZero(): // shutdown cancels the handlers itself
 		h.last = 0
 	case !h.overdue:
 		h.overdue, h.last = true, 0
@@ -137,7 +137,7 @@ func (h *handover) onAlarm() {
 	c.sink.Sweep(nil)
 }
 
-// endHandover releases a leaving item that got no verdict, because the plugin waits for one.
+// endHandover releases a leaving item that has no verdict yet, because the plugin is waiting for one.
 func (i *Item) endHandover() {
 	h := i.handover
 	if !i.settled {

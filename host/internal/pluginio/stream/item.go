@@ -22,7 +22,7 @@ type Item struct {
 	Received time.Time
 	// Caps are the delivery's capabilities. Items of one profile share the pointer.
 	Caps *core.Capabilities
-	// Watcher, if set, hears what happens to the item.
+	// Watcher, if set, receives the item's events.
 	Watcher Watcher
 	// Origin says where the delivery comes from.
 	Origin Origin
@@ -46,8 +46,8 @@ type Item struct {
 	void  atomic.Uint32       // a core.Void
 
 	handover *handover // nil unless its scope is being handed over
-	revoked  bool      // it is void, and its key may have gone to another replica
-	taken    bool      // it is void, and the plugin reports that another consumer may have it
+	revoked  bool      // the item is void, and its key may have gone to another replica
+	taken    bool      // the item is void, and the plugin reports that another consumer may have it
 	settled  bool      // its verdict was sent
 
 	awaited    bool // the answer to its verdict is outstanding
@@ -100,7 +100,7 @@ func (i *Item) Returns() bool {
 	return i.Caps.Unsettled != core.UnsettledLost
 }
 
-// String names the delivery for people. It needs the frame.
+// String describes the delivery for logs and errors. It must not be called after DropFrame.
 func (i *Item) String() string {
 	d := i.Delivery()
 	name := errtext.Truncate(d.Message.Name, errtext.Short)
@@ -231,7 +231,7 @@ func (i *Item) markVoid(returns bool) {
 		state = core.VoidReturns
 	}
 	i.void.Store(uint32(state))
-	i.revoked = returns && i.conn.seek == nil // a seek moves no key, and a handler may be waiting for it
+	i.revoked = returns && i.conn.seek == nil // a seek reassigns no key, and a handler may be waiting for the seek
 	i.conn.window.refund(i)
 	if i.Watcher != nil {
 		i.Watcher.Voided()

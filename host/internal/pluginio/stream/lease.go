@@ -16,15 +16,15 @@ const (
 	minLease = 10 * time.Millisecond
 	// maxExtensions bounds the unanswered extensions of one delivery.
 	maxExtensions = 3
-	// earlyShare lets leases that are due within a sixteenth of their length join a batch.
+	// A lease is extended early, with the current batch, if it is due within 1/earlyShare of its length.
 	earlyShare = 16
-	// retryShare repeats a failed extension after an eighth of the time that is then left.
+	// A failed extension is repeated after 1/retryShare of the lease, an eighth of the time then left.
 	retryShare = 16
-	// quietShare gives a plugin without credit a quarter of a lease to refund its buffered deliveries.
+	// A plugin without credit gets 1/quietShare of a lease to refund its buffered deliveries.
 	quietShare = 4
 )
 
-// leases is the one timer that extends the leases of all of a source's items, each
+// leases is the single timer that extends the leases of a source's items. Each lease is extended
 // when half of it has passed.
 type leases struct {
 	alarm       clock.Alarm
@@ -32,11 +32,11 @@ type leases struct {
 	watchedOnly bool
 }
 
-// extends reports whether the host keeps extending the leases of such deliveries.
+// extends reports whether the host keeps extending the leases of deliveries with capabilities c.
 func extends(c *core.Capabilities) bool { return c.Extend && c.MaxHold >= minLease }
 
-// AckTimeout returns how long such a delivery can stay unacked, or 0 if there is no limit that the
-// host does not extend.
+// AckTimeout returns how long a delivery with capabilities c can stay unacked. It returns 0 if there
+// is no limit, or if the host keeps extending it.
 func AckTimeout(c *core.Capabilities) time.Duration {
 	if extends(c) {
 		return 0
@@ -44,7 +44,7 @@ func AckTimeout(c *core.Capabilities) time.Duration {
 	return c.MaxHold
 }
 
-// extension stays below MaxHold, which is an exclusive limit.
+// extension returns the lease length to request. It stays below MaxHold, which is an exclusive limit.
 func extension(c *core.Capabilities) time.Duration { return c.MaxHold - c.MaxHold/10 }
 
 // ExpireUnwatched stops extending the leases of items without a Watcher, so that a
@@ -92,8 +92,8 @@ func (i *Item) extendAgain() {
 	i.conn.source.extendBy(i.Received.Add(i.extendAt))
 }
 
-// Overstays reports whether the item has been here for about one lease, and its source refunds
-// deliveries. That is true from its second extension on.
+// Overstays reports whether the host has held the item for about one lease, that is from its second
+// extension on. It is always false if the source does not refund deliveries.
 func (i *Item) Overstays() bool {
 	return i.Caps.Refunds && time.Since(i.Received) > extension(i.Caps)*3/4
 }
@@ -111,7 +111,7 @@ func (i *Item) LocksKey(key string) bool {
 	return i.Caps.OrdersKeys && i.Delivery().Message.Headers.Value("partition-key") == key
 }
 
-// Quiet reports whether the plugin has had no credit for so long that no delivery is on its way.
+// Quiet reports whether the plugin has had no credit for so long that no more deliveries can arrive.
 func (s *Source) Quiet() bool {
 	tooSoon := func(c core.Capabilities) bool { return time.Since(s.withheldAt) < c.MaxHold/quietShare }
 	return s.withheld && !slices.ContainsFunc(s.conn.Profiles, tooSoon)

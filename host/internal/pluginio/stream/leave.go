@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// spareDeliveries is how many deliveries a message must have left for a replica to give it back.
+// spareDeliveries is how far a message must be below its delivery limit for Leave to give it back.
 const spareDeliveries = 3
 
 // The faults with which Leave ends a stream.
@@ -53,7 +53,7 @@ func (s *Source) Leave() *core.Fault {
 func locksNoKeys(c core.Capabilities) bool { return !c.OrdersKeys || c.Exclusive }
 
 // needsItsConsumer reports whether a queue's consumer must not close even for a moment. No capability
-// tells that a queue is deleted with its last consumer, but such queues do not count deliveries.
+// marks a queue that is deleted with its last consumer, so any queue that does not count deliveries qualifies.
 func needsItsConsumer(c core.Capabilities) bool {
 	return c.Unsettled != core.UnsettledOnDisconnect || c.Exclusive || c.Counts != core.CountNative
 }

@@ -21,28 +21,28 @@ type Local struct {
 	Past *Past
 	// Line is nil unless the order of its key is kept.
 	Line *Line
-	// Follower means that it is behind another in its Line. It counts as received only once it
-	// begins, because it may go back to the journal many times before that.
+	// Follower means that another delivery is ahead of it in its Line. A follower counts as received only
+	// once a worker takes it, because it may go back to the journal many times before that.
 	Follower bool
-	// LeasedUntil, if set, returns until when this replica may run the delivery. It is zero after
-	// a takeover.
+	// LeasedUntil, if set, returns when this replica must stop running the delivery. It returns zero once
+	// another replica has taken over.
 	LeasedUntil func() time.Time
-	// Recovered means that the replica that had claimed it before has crashed.
+	// Recovered means that the replica that last claimed the entry has crashed.
 	Recovered bool
-	// Identity is the one that a dead letter had when it arrived, if that was stored.
+	// Identity is the identity of a dead letter's original delivery, if that was stored.
 	Identity []byte
-	// MessageID is the one that a dead letter is stored under. An edit does not change it.
+	// MessageID is the ID that a dead letter is stored under. Editing the letter does not change it.
 	MessageID string
 	// Done is called with the lock held when the delivery has ended. It must not block.
 	Done func()
 
-	Verdict frame.VerdictRun // zero if it got none
+	Verdict frame.VerdictRun // zero if the delivery got no verdict
 	// Letter is the dead letter that replaces a local retry. For a replayed dead letter it has
 	// only the Error and Details of this attempt, if that failed.
 	Letter *dlq.Letter
 }
 
-// Past is what the failed attempts of a local retry leave for the next one.
+// Past is the state that a local retry carries from its failed attempts to the next attempt.
 type Past struct {
 	Attempts     uint64
 	FirstFailure time.Time // zero unless there is a time limit
@@ -53,7 +53,7 @@ type Past struct {
 	// Due, if set, replaces the delay of the journal entry that is about to be written. Entries with
 	// the same Due keep their order.
 	Due time.Time
-	// Awaits is that of the journal entry that is about to be written.
+	// Awaits is the destination that the journal entry about to be written will wait for.
 	Awaits core.Destination
 }
 

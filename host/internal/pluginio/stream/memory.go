@@ -10,8 +10,8 @@ import "time"
 // publish hangs could otherwise stop its subscription.
 const StuckAfter = time.Minute
 
-// MarkWaiting notes that the item may stay for long, because it or an earlier one of its key is
-// delayed. Until it is settled, it does not use up the floor of the memory budget.
+// MarkWaiting notes that the item may stay long, because it or an earlier item of its key is delayed.
+// Until it is settled, it does not count against the subscription's guaranteed share of the memory budget.
 func (i *Item) MarkWaiting() {
 	i.conn.window.markWaiting(i)
 	i.conn.source.updateByteCredit()
@@ -23,7 +23,7 @@ func (s *Source) SetProbing(on bool) {
 	s.updateByteCredit()
 }
 
-// MemoryDivided applies the new limit of Options.Memory.
+// MemoryDivided applies the new limit of Options.Memory after the budget was redistributed.
 func (s *Source) MemoryDivided() {
 	if s.conn != nil {
 		s.conn.window.markStuck()

@@ -34,10 +34,10 @@ var errLeaseLapsed = &core.Fault{
 // If the plugin cannot confirm ownership, the lease of a shared journal stands in for it. That
 // lapses sooner than most brokers give up on a silent consumer.
 type ownership struct {
-	required bool // the subscription keeps key order, and has a confirmation or a lease to go by
+	required bool // the subscription keeps key order, and ownership can be confirmed or leased
 	until    time.Time
 	asked    time.Time // zero unless a request is unanswered
-	logged   bool      // that messages wait; reset by a confirmation
+	logged   bool      // the warning about waiting messages was logged; reset by a confirmation
 	alarm    clock.Alarm
 }
 
@@ -67,8 +67,8 @@ func (c *conn) watchOwnership() {
 	renew()
 }
 
-// keepsNoOrderAcrossReplicas reports whether a source never moves a key, or cannot be relied on to
-// redeliver it in order when the subscription is reopened.
+// keepsNoOrderAcrossReplicas reports whether a source never reassigns a key, or cannot be relied on to
+// redeliver its messages in order when the subscription is reopened.
 func keepsNoOrderAcrossReplicas(c core.Capabilities) bool {
 	redelivers := c.Unsettled == core.UnsettledOnDisconnect || c.Unsettled == core.UnsettledOnRebalance ||
 		c.Unsettled == core.UnsettledOnTimeout && c.Rewinds
@@ -135,7 +135,7 @@ func (c *conn) onOwnership(m *transportpb.Ownership) error {
 	o.asked = time.Time{}
 	s.o.Clock.Set(&o.alarm, asked.Add(max(validFor/3, confirmRetry)))
 	if validFor > 0 {
-		// The last tenth is for cancelled handlers to return, and for clocks that run apart.
+		// Keep a tenth in reserve, for cancelled handlers to return and for clock drift.
 		c.ownUntil(asked.Add(validFor - validFor/10))
 	}
 	if f := errtext.SanitizeFault(convert.ToFault(m.GetFault())); f != nil && !o.logged && s.Unconfirmed() {

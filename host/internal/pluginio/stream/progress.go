@@ -9,7 +9,7 @@ type Flow struct {
 	// Open means that a stream is attached, has not ended, and is neither paused nor seeking.
 	Open      bool
 	Profiles  []core.Capabilities
-	Delivered uint64 // by the plugin, on this stream
+	Delivered uint64 // deliveries from the plugin on this stream
 	Unsettled int    // of those, the ones that use credit
 	Injected  int    // local deliveries in flight
 	// Leased means that the journal's lease, and not the broker, confirms ownership.
@@ -30,8 +30,8 @@ func (s *Source) Flow() Flow {
 // Injected returns how many deliveries were injected so far. The caller holds the lock.
 func (in *Injector) Injected() uint64 { return in.conn.lastID }
 
-// AckWatch finds out whether a plugin still applies verdicts. Most get no answer, so it sends a
-// barrier behind them. Its zero value is ready to use.
+// AckWatch detects whether a plugin still applies verdicts. Most verdicts get no answer, so it sends
+// a barrier after them. Its zero value is ready to use.
 type AckWatch struct {
 	awaited *conn  // the stream with an unanswered barrier, or nil
 	settled uint64 // the argument of Check when the last barrier was sent

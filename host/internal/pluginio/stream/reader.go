@@ -150,7 +150,7 @@ func (c *conn) admit(f *frame.Deliveries, index int, now time.Time) *Item {
 
 func (c *conn) onVoid(v *transportpb.Void) {
 	first, count := v.GetFirst(), v.GetCount()
-	returning := make(map[string]uint64) // by ordering key, the first delivery that comes again
+	returning := make(map[string]uint64) // by ordering key, the first delivery that the broker will redeliver
 	for i := c.window.first; i != nil; i = i.next {
 		if v.GetAll() || i.ID >= first && i.ID-first < count || count == 0 && i.scope == v.GetScope() {
 			if v.GetReturns() && i.OrderKey != "" && i.Void() == core.VoidLive && returning[i.OrderKey] == 0 {
@@ -160,13 +160,13 @@ func (c *conn) onVoid(v *transportpb.Void) {
 			i.markVoid(v.GetReturns())
 		}
 	}
-	// Later messages of those keys must not overtake them. Their own voids may be a frame behind.
+	// Later messages of those keys must not overtake them. Their own voids may arrive only in the next frame.
 	giveBackLater := func(i *Item) {
 		if id := returning[i.OrderKey]; id != 0 && i.conn == c && i.ID > id {
 			i.GiveBack()
 		}
 	}
-	if c.ownership.required { // their queued journal writes are dropped too
+	if c.ownership.required { // include started items, so that their queued journal writes are dropped
 		for i := c.window.first; i != nil; i = i.next {
 			giveBackLater(i)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// DelaysFull says that a plugin accepts no more delayed requeues, and so returns no credit.
+// DelaysFull is the blockage of a plugin that accepts no more delayed requeues, and so returns no credit.
 var DelaysFull = stall.Blockage{
 	Reason: "the plugin's queue of delayed retries is full, so new messages wait until retries fall due",
 	Fix:    "add a journal and set retry: local (LocalRetries in Go)",
@@ -24,16 +24,16 @@ var DelaysFull = stall.Blockage{
 // redeliveryTimeout is how long after its delay a requeued message is still expected.
 const redeliveryTimeout = 5 * time.Second
 
-// requeues tracks the messages that were handed back on one stream.
+// requeues tracks the messages that were requeued on one stream.
 //
-// A plugin answers verdicts in order, except for delayed requeues that its queue has no room
-// for. So one that is unanswered when a later barrier returns shows that the queue is full.
+// A plugin answers verdicts in order, except delayed requeues that do not fit in its delay queue.
+// So if a requeue is still unanswered when a later barrier returns, that queue is full.
 type requeues struct {
 	expected publish.Expected
 
 	// Unanswered delayed requeues, by delivery.
 	latest   map[uint64]struct{} // not yet followed by a barrier
-	awaited  map[uint64]struct{} // nil unless their barrier is on its way
+	awaited  map[uint64]struct{} // nil unless the barrier after them is unanswered
 	overflow map[uint64]struct{}
 }
 
@@ -70,7 +70,7 @@ func (c *conn) arrived(i *Item, d *frame.Delivery) {
 	}
 }
 
-// requeued notes the verdict that hands an item back.
+// requeued records that the item was given a requeue verdict.
 func (c *conn) requeued(i *Item, v *frame.VerdictRun) {
 	c.source.expectMore()
 	q := &c.requeues
@@ -83,7 +83,7 @@ func (c *conn) requeued(i *Item, v *frame.VerdictRun) {
 	}
 }
 
-// sendRequeueBarrier sends a barrier after the latest delayed requeues, unless one is on its way.
+// sendRequeueBarrier sends a barrier after the latest delayed requeues, unless one is still unanswered.
 func (c *conn) sendRequeueBarrier() {
 	if q := &c.requeues; len(q.latest) > 0 && q.awaited == nil && c.state == connOpen {
 		q.awaited, q.latest = q.latest, nil
@@ -91,8 +91,8 @@ func (c *conn) sendRequeueBarrier() {
 	}
 }
 
-// onRequeuesPassed ends the wait for the answers that the plugin has put off. It does keep those
-// messages, and the answers can take as long as a delay, which would block shutdown.
+// onRequeuesPassed treats the requeues that the plugin has not answered as done. The plugin still holds
+// those messages, and waiting for its answers could block shutdown for as long as a retry delay.
 func (c *conn) onRequeuesPassed() {
 	s, q := c.source, &c.requeues
 	ids := slices.Sorted(maps.Keys(q.awaited))
@@ -115,7 +115,7 @@ func (q *requeues) answered(id uint64) {
 	delete(q.awaited, id)
 }
 
-// accepted notes that the plugin has answered n deliveries from first on.
+// accepted notes that the plugin has answered n deliveries, starting at first.
 func (q *requeues) accepted(first, n uint64) {
 	if n == 1 {
 		delete(q.overflow, first)

@@ -11,7 +11,7 @@ import (
 const probeInterval = 100 * time.Millisecond
 
 // roundTrip measures how long a plugin takes to apply acks, which is when their credit returns.
-// That includes the way to the broker, if the plugin waits for it.
+// It includes the round trip to the broker, if the plugin waits for that.
 type roundTrip struct {
 	samples [3]time.Duration
 	taken   int
@@ -28,7 +28,8 @@ func (s *Source) RoundTrip() time.Duration {
 	return slices.Min(s.conn.roundTrip.samples[:])
 }
 
-// probe times a barrier behind the queued acks, if the window is automatic and one is due.
+// probe measures the round trip with a barrier after the queued acks. It does so at most once per
+// probeInterval, and only if the window is sized automatically.
 func (c *conn) probe() {
 	r := &c.roundTrip
 	if c.window.workers == 0 || r.pending || c.state != connOpen || !c.out.hasAck() {
@@ -36,7 +37,7 @@ func (c *conn) probe() {
 	}
 	now := time.Now()
 	if r.sent.IsZero() {
-		r.sent = now // a short run needs none
+		r.sent = now // skip the first interval: a short run needs no measurement
 	}
 	if now.Sub(r.sent) < probeInterval {
 		return

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// seek is a request to move the read position, until the plugin answers it.
+// seek is a request to change the read position that the plugin has not answered yet.
 type seek struct {
 	to      *transportpb.Seek
 	onMoved func()
@@ -30,7 +30,7 @@ func (s *Source) Seeking() bool { return s.conn != nil && s.conn.seek != nil && 
 // the lock held. Seeks run one at a time. With an error, maybeMoved reports that the
 // position may have changed anyway. The caller does not hold the lock.
 //
-// A seek follows the earlier verdicts, because a late ack could remove a message that it should
+// A seek is sent after the earlier verdicts, because a late ack could remove a message that the seek should
 // redeliver. It does not wait for handlers, so a handler can call it. It is not repeated after a
 // plugin restart.
 func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onMoved func()) (maybeMoved bool, err error) {
@@ -59,7 +59,7 @@ func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onMoved func())
 // unseekable returns why the source cannot seek now, or nil.
 func (s *Source) unseekable() error {
 	switch {
-	case s.intake != intakeOpen, s.status.Fault != nil: // after a fault it may be reopened
+	case s.intake != intakeOpen, s.status.Fault != nil: // after a fault the subscription may be reopened, so it has not ended
 		return ErrDetached
 	case s.status.Progress == Ended:
 		return ErrEnded
@@ -110,7 +110,7 @@ func (c *conn) onSought(a *transportpb.Sought) error {
 func (c *conn) voidBefore(next uint64, rewound bool) {
 	c.source.expectMore()
 	c.sink.Sweep(func(i *Item) {
-		if i.conn == c && i.ID < next && (rewound || i.Past == nil) { // a waiting retry has started
+		if i.conn == c && i.ID < next && (rewound || i.Past == nil) { // an item with a Past is a retry, which counts as started
 			i.void.Store(uint32(core.VoidReturns))
 			c.window.refund(i)
 		}

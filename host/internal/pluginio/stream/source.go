@@ -56,7 +56,7 @@ type Options struct {
 	Broken func(generation uint64, cause error)
 }
 
-// Attachment is the stream of one plugin generation, right after Start and Started.
+// Attachment is the stream of one plugin generation, just after the Start and Started handshake.
 type Attachment struct {
 	Stream   link.SubscribeStream
 	Cancel   context.CancelFunc // ends the stream
@@ -77,9 +77,9 @@ type Sink interface {
 	Enqueue(items []*Item)
 	// Sweep calls mark, if not nil, on each item that no handler has started, and then
 	// drops the items that the broker will redeliver. It also stops the work on items that
-	// are moving to another replica.
+	// are being reassigned to another replica.
 	Sweep(mark func(*Item))
-	// ReturnUnstarted refunds the items that overstay without having been started.
+	// ReturnUnstarted refunds the items that no handler has started and for which Overstays is true.
 	ReturnUnstarted()
 	// Wake reports that a seek or the subscription has ended, or that ownership has changed.
 	Wake()

@@ -15,7 +15,7 @@ type window struct {
 	limit, used  frame.Credit
 	size         uint64 // messages granted now
 	bytes        uint64 // bytes granted now
-	waitingBytes uint64 // of used.Bytes; see Item.MarkWaiting
+	waitingBytes uint64 // the part of used.Bytes that is waiting; see Item.MarkWaiting
 	workers      uint64 // deliveries that run at a time; 0 if the window is fixed
 	granted      bool   // the plugin was given credit at least once
 	first, last  *Item
@@ -46,8 +46,8 @@ func (s *Source) Unsettled() int {
 	return s.injected + int(s.conn.window.used.Messages)
 }
 
-// Full reports whether the plugin has no credit left, with at least n deliveries unsettled
-// unless their size is the reason.
+// Full reports whether the plugin has no credit left: its byte credit is used up, or its message
+// credit is and at least n deliveries are unsettled.
 func (s *Source) Full(n int) bool {
 	if s.conn == nil {
 		return false
@@ -64,8 +64,8 @@ func (s *Source) OldestAge() time.Duration {
 	return time.Since(s.conn.window.first.Received)
 }
 
-// Backlogged reports whether so many deliveries have arrived after this one that its
-// ack, forward or journal write can wait for theirs without starving the workers.
+// Backlogged reports whether so many deliveries have arrived after this one that its ack, forward
+// or journal write can wait to be batched with theirs, without starving the workers.
 func (i *Item) Backlogged() bool { return i.conn.backlogged(i.ID) }
 
 func (c *conn) backlogged(id uint64) bool {

@@ -93,8 +93,8 @@ func (c *conn) queueVerdict(r frame.VerdictRun) {
 	c.out.add(r)
 }
 
-// barrier calls passed, with the lock held, once everything that the plugin has sent so far was
-// read. The plugin answers a verdict for delivery 0 behind all of that.
+// barrier calls passed, with the lock held, once everything that the plugin has sent so far was read.
+// It sends a verdict for delivery 0, which the plugin answers after all of that.
 func (c *conn) barrier(passed func()) {
 	c.answers.barriers = append(c.answers.barriers, passed)
 	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})

@@ -43,7 +43,7 @@ func (w *Writer[W]) run(round Round) {
 		wait, err := round(ctx)
 		cancel()
 		if w.open.Err() != nil {
-			return // Close cancelled the round, so err says nothing about the journal
+			return // Close cancelled the round, so err is not a journal failure
 		}
 		w.o.Health.Set(err)
 		switch {

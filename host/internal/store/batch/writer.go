@@ -116,7 +116,7 @@ func (w *Writer[W]) Close(ctx context.Context) {
 	w.stopped, w.refusal = true, ErrClosed
 	w.o.Lock.Unlock()
 	w.close()
-	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // stop waiting for a journal that ignores its context
 	w.refuse(w.take(nil), ErrClosed)
 }
 
@@ -177,8 +177,8 @@ func not[W any](match func(W) bool) func(W) bool {
 	return func(w W) bool { return !match(w) }
 }
 
-// take removes the writes from the queue that postpone does not keep there, and returns those
-// that are still needed. postpone may be nil.
+// take removes the queued writes and returns those that are still needed. Writes for which postpone
+// returns true stay in the queue. postpone may be nil.
 func (w *Writer[W]) take(postpone func(W) bool) []W {
 	w.o.Lock.Lock()
 	defer w.o.Lock.Unlock()

@@ -160,7 +160,7 @@ func (b *BatchStore) Drain(ctx context.Context) {
 	for _, r := range claimed {
 		b.Release(r)
 	}
-	_ = b.mu.Wait(ctx, idle) // otherwise the leases expire
+	_ = b.mu.Wait(ctx, idle) // if ctx ends first, the leases just expire
 }
 
 // Close implements Store.
@@ -236,7 +236,7 @@ func (b *BatchStore) claim(ctx context.Context, endpoint string, to Loader) (int
 		records[i] = recordOf(&entries[i])
 	}
 	b.mu.Lock()
-	// A record that outlived its lease here has just had it renewed.
+	// Skip records that this host is still publishing. Their lease had expired, and the claim renewed it.
 	records = slices.DeleteFunc(records, func(r *Record) bool { return !b.claims.add(r) })
 	b.mu.Unlock()
 	for _, r := range records {

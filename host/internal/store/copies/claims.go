@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// The claimed records of one endpoint. A crash can duplicate that many.
+	// The limits on the claimed records of one endpoint. A crash can duplicate that many.
 	claimMessages = 1024
 	claimBytes    = 16 << 20
 
-	// A claimed record's key is remembered this long, among at least maxKeys others. That
-	// covers the redelivery after a restart, but not a deliberate replay much later.
+	// A claimed record's key is remembered for keyLifetime, and at least the latest maxKeys keys are kept.
+	// That covers a redelivery after a restart, but not a deliberate replay much later.
 	keyLifetime = 5 * time.Minute
 	maxKeys     = 16 << 10
 )
@@ -24,8 +24,8 @@ type claims struct {
 	records map[string]*Record // by ID, until they are removed or rescheduled
 	used    map[string]usage   // by endpoint
 
-	// After a crash between store and ack, the retry may be published and removed before
-	// the original fails again. The journal no longer has its key then.
+	// The keys of recently claimed records. After a crash between store and ack, the retry may be published
+	// and removed before the original fails again, so the journal can no longer detect the duplicate.
 	keys, olderKeys map[string]claimedKey
 }
 

@@ -9,15 +9,15 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// crowdedWait is how long a record may keep its claim without progress while others cannot be
-// claimed.
+// crowdedWait is how long a record may keep its claim without progress while there is no room to
+// claim other records.
 const crowdedWait = time.Second
 
-// errCrowded explains a record that was parked before its turn to be sent.
+// errCrowded is the reason for a record that was parked before it was sent.
 var errCrowded = &core.Fault{Code: core.FaultUnavailable, Transient: true, Message: "not sent, because the destination is failing"}
 
 // Crowded implements Loader. It gives up the claims of records that make no progress, so that
-// those for other destinations get their turn.
+// records for other destinations can be claimed.
 func (s *Scheduler) Crowded(endpoint string) {
 	s.pacer.releaseWaiting(endpoint)
 	if window := s.o.PublishWindows(endpoint); window != nil {

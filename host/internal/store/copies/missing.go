@@ -14,13 +14,13 @@ import (
 const (
 	watchInterval = 500 * time.Millisecond
 
-	// A copy is missing once its reader has been idle for maxIdle, or maxPassed messages have
-	// passed it. The latter is more than a default MQTT broker and the plugin queue together. It
-	// doubles with each publish, in case the broker's queue is longer.
+	// A copy is missing once its reader has been idle for maxIdle, or maxPassed messages have overtaken it.
+	// maxPassed exceeds the queues of a default MQTT broker and the plugin together. It doubles each time
+	// the copy is resent, in case the broker's queue is longer.
 	maxIdle   = 5 * time.Second
 	maxPassed = 4096
 
-	// maxPublishes ends the publishes of a copy that does not reach an idle reader. No queue is
+	// maxPublishes is how often a copy is published if it does not reach an idle reader. No queue is
 	// full then, so the copy has expired or the broker filters it.
 	maxPublishes = 4
 )
@@ -37,8 +37,8 @@ type Reader interface {
 	RedeemQueued()
 }
 
-// absence is the evidence that a broker has dropped a copy. Time alone is none, because the copy
-// may wait behind a slow or paused handler.
+// absence is the evidence that a broker has dropped a copy. Elapsed time alone proves nothing,
+// because the copy may wait behind a slow or paused handler.
 type absence struct {
 	polled bool // its reader was polled after the receipt
 	idle   time.Duration
@@ -48,7 +48,7 @@ type absence struct {
 
 func (a *absence) overtaken() bool { return a.passed>>a.resent >= maxPassed }
 
-// findMissing polls the readers, and publishes the copies that they should have received again.
+// findMissing polls the readers, and resends the copies that should have arrived by now.
 func (p *pacer) findMissing() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,14 +66,14 @@ func (p *pacer) findMissing() {
 	for _, l := range lanes {
 		p.mu.After(func() {
 			if overtaken := p.observe(l); overtaken {
-				l.reader.RedeemQueued() // others can pass a copy that waits behind its key
+				l.reader.RedeemQueued() // the copy may have arrived, and only be waiting for its ordering key
 			}
 			p.resend(l)
 		})
 	}
 }
 
-// observe adds a poll of l's reader to the absences of its copies.
+// observe polls l's reader, and adds the result to the absence of each copy in l.
 func (p *pacer) observe(l *lane) (overtaken bool) {
 	idle, passed := l.reader.Poll()
 	p.mu.Lock()
@@ -90,7 +90,7 @@ func (p *pacer) observe(l *lane) (overtaken bool) {
 		}
 		if idle {
 			a.idle += watchInterval
-			p.leaveWindow(t) // it is not in the broker's queue
+			p.leaveWindow(t) // the reader is idle, so the copy is not in the broker's queue
 		}
 		a.passed += passed
 		overtaken = overtaken || !t.received && a.overtaken()
@@ -101,8 +101,8 @@ func (p *pacer) observe(l *lane) (overtaken bool) {
 	return overtaken
 }
 
-// resend puts the missing copies first in their lane. They keep their tokens, so a late arrival
-// still counts.
+// resend puts the missing copies at the front of their lane. They keep their tokens, so a copy that
+// arrives late is still recognized.
 func (p *pacer) resend(l *lane) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

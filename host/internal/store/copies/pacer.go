@@ -46,14 +46,14 @@ type pacer struct {
 	lanes    map[laneKey]*lane
 }
 
-// laneKey has only the endpoint for copies that do not return to this host.
+// laneKey identifies a lane. For copies that do not return to this host, only the endpoint is set.
 type laneKey struct {
 	core.Destination
 	reader string
 }
 
-// lane is a queue of due copies. If they return to this host, it publishes a window of them at a
-// time. Otherwise it limits their rate, and the window counts missing receipts.
+// lane is a queue of due copies. If they return to this host, it publishes one window of them at a
+// time. Otherwise it limits their rate, and the window counts the publishes that await a receipt.
 type lane struct {
 	key      laneKey
 	reader   Reader // nil unless the copies return through a broker
@@ -122,7 +122,7 @@ func (p *pacer) add(r *Record, route *core.Route) bool {
 	return true
 }
 
-// scheduleNext passes on the records that their lanes have room for.
+// scheduleNext schedules the waiting records for which their lane's window has room.
 func (p *pacer) scheduleNext() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,8 +145,8 @@ func (p *pacer) scheduleNext() {
 	}
 }
 
-// releaseWaiting sends the records that a slow or paused handler delays to the back of the store's
-// line.
+// releaseWaiting returns the records that a slow or paused handler is holding up to the store, where
+// they go to the back of the queue.
 func (p *pacer) releaseWaiting(endpoint string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,7 +178,7 @@ func (p *pacer) stop() {
 
 func (p *pacer) wake() { p.s.o.Clock.Set(&p.advance, time.Now()) }
 
-// enterWindow returns false if r needs no publish, because its missing copy has turned up.
+// enterWindow adds r to its lane's window. It returns false if r's missing copy has arrived after all.
 func (p *pacer) enterWindow(l *lane, r *Record, now time.Time) bool {
 	switch t := r.ticket; {
 	case !l.returns():

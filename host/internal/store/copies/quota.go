@@ -29,7 +29,7 @@ const (
 	addJournal      = "add a journal (journal.Open and WithJournal, or journal: {path: FILE})"
 )
 
-// Full says that a retry found no room in memory.
+// Full is the blockage of a subscription whose retries find no room in memory.
 var Full = stall.Blockage{
 	Reason: "too many retries are waiting in memory, so further failed messages stay unacked, which can stall consumption",
 	Fix:    addJournal + ", or raise the waiting limits",
@@ -50,8 +50,8 @@ func (u usage) below(limit usage) bool { return u.messages < limit.messages && u
 // quota bounds the memory of waiting records.
 type quota struct{ limit, used usage }
 
-// admits reports whether o may add a record. In a shared quota a failing subscription
-// leaves a quarter to the others.
+// admits reports whether o may add a record. If the quota is shared, one subscription may use only
+// three quarters of it.
 func (q *quota) admits(o *Sender, shared bool) bool {
 	share := usage{q.limit.messages - q.limit.messages/4, q.limit.bytes - q.limit.bytes/4}
 	return q.used.below(q.limit) && (!shared || o.used.below(share))

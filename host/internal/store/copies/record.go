@@ -50,7 +50,7 @@ type Record struct {
 	withdrawn atomic.Bool
 	size      int64     // counted against the quota
 	seq       uint64    // keeps records with equal due times in order
-	claimed   time.Time // when it joined a lane
+	claimed   time.Time // when it was added to a pacer lane
 	ticket    *Ticket   // set before its lane schedules it
 }
 
@@ -70,10 +70,10 @@ func (r *Record) asCopy() journaltype.Copy {
 	return c
 }
 
-// Outcome is what became of a Record.
+// Outcome is how the publishing of a Record ended.
 type Outcome struct {
 	publish.Outcome
-	Kept bool // it was not published, and the store has it
+	Kept bool // the record was not published, but is still in the store
 }
 
 // Published reports whether the message counts as sent.
@@ -116,7 +116,7 @@ func (r *Record) failureAttrs(f *core.Fault) []any {
 	}
 }
 
-// LogLost logs that the record could not be published and that nothing else has it.
+// LogLost logs that the record could not be published and is not stored anywhere.
 func (r *Record) LogLost(f *core.Fault) {
 	r.logFailure(slog.LevelError, core.LogLost, "copy could not be published; the message is lost", f)
 }

@@ -65,9 +65,9 @@ type Scheduler struct {
 	waiting queue
 	tasks   map[*Record]*publish.Task
 	seq     uint64
-	pending int // scheduled and not finished
-	unsaved int // of those, the ones that only memory has
-	parked  int // and the parked ones that became due during this run
+	pending int // records that are scheduled and not finished
+	unsaved int // pending records that exist only in memory
+	parked  int // pending records that were parked, and became due after startup
 }
 
 // New returns an empty scheduler.
@@ -85,7 +85,7 @@ func New(o Options) *Scheduler {
 // Store returns Options.Store.
 func (s *Scheduler) Store() Store { return s.o.Store }
 
-// Offloads reports whether there is a store that offloads.
+// Offloads reports whether saved records wait in the store instead of in memory.
 func (s *Scheduler) Offloads() bool { return s.o.Store != nil && s.o.Store.Offloads() }
 
 // Sender returns the Sender of a subscription, and creates it on the first call.
@@ -144,7 +144,7 @@ func (s *Scheduler) Restore(r *Record) {
 		return
 	}
 	r.Retains, r.ResendUnknown = route.Caps.Retains, true
-	if route.Caps.Headers == core.HeadersNone { // a program without a host gives an ID to each message that it schedules
+	if route.Caps.Headers == core.HeadersNone { // a program without a host adds an ID header to each message that it schedules
 		r.Out.Message.Headers = r.Out.Message.Headers.Without(core.IDHeader)
 	}
 	if !s.Offloads() || !s.pacer.add(r, &route) {
@@ -159,7 +159,7 @@ func (s *Scheduler) Len() int {
 	return s.pending
 }
 
-// Status returns the state of the store. If that does not offload, Waiting is Len.
+// Status returns the state of the store. If the store does not offload, Waiting is the result of Len.
 func (s *Scheduler) Status() (status Status) {
 	if s.o.Store != nil {
 		status = s.o.Store.Status()
@@ -171,7 +171,7 @@ func (s *Scheduler) Status() (status Status) {
 }
 
 // Busy reports whether a host whose sources have ended still has retries to publish.
-// A parked record keeps it running only if it was due at startup, for that one try.
+// A parked record counts only if it was due at startup, and only for that one try.
 func (s *Scheduler) Busy() bool {
 	status, paced := s.Status(), s.pacer.paced.Load()
 	s.mu.Lock()
@@ -202,7 +202,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
 		TakesTurns: s.Offloads() || deadline.IsZero(), // otherwise fewer tries could lose the message
-		// A store that tries again can keep the message until its reader is back.
+		// An offloading store retries, so it can keep the message until the destination has a reader again.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
 	if r.ID != "" && r.returns() {
@@ -211,7 +211,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	return t
 }
 
-// onPublished does what core.Decide plans after a delayed publish.
+// onPublished removes, parks or logs a record after its delayed publish, as core.Decide would.
 func (s *Scheduler) onPublished(r *Record, published publish.Outcome) {
 	o, saved := Outcome{Outcome: published}, r.ID != ""
 	o.Kept = saved && !o.Published()
@@ -242,7 +242,7 @@ func (s *Scheduler) remove(r *Record, then func()) {
 	})
 }
 
-// park ignores a failure, since the saved row is still there.
+// park parks r in the store. It ignores a failed write, since the saved row is still there.
 func (s *Scheduler) park(r *Record, f *core.Fault, then func()) {
 	r.Sender.parks.Warn("copy could not be published", append(r.failureAttrs(f), "then", core.ActPark.String())...)
 	s.o.Store.Park(r, errtext.Fault(f), func(error) { then() })

@@ -24,7 +24,7 @@ type phase uint8
 const (
 	phaseRunning  phase = iota
 	phaseDraining       // only records that would otherwise be lost are published
-	phaseFlushing       // and they no longer wait
+	phaseFlushing       // like phaseDraining, but records are published before they are due
 	phaseAborted        // nothing is published
 )
 
@@ -96,7 +96,7 @@ func (r *Record) bringForward(now time.Time) bool {
 
 func (s *Scheduler) abort() {
 	s.enter(phaseAborted)
-	// Other goroutines may be finishing records. For unsaved ones that never blocks.
+	// Other goroutines may still be finishing records. Finishing an unsaved record never blocks.
 	_ = s.mu.Wait(context.Background(), func() bool { return s.unsaved == 0 })
 }
 

@@ -25,9 +25,9 @@ type Store interface {
 	Park(r *Record, reason string, done func(error))
 	// Remove deletes a saved record.
 	Remove(r *Record, done func(error))
-	// Release gives back a saved record whose copy was lost on the way.
+	// Release ends the claim on a saved record, so that it is published again.
 	Release(r *Record)
-	// Rewound reports a seek: messages that come again are not redeliveries.
+	// Rewound reports a seek. Messages that are read again after it do not count as redeliveries.
 	Rewound()
 	// Status returns a snapshot, without I/O.
 	Status() Status
@@ -47,11 +47,11 @@ type Status struct {
 	Orphaned  int                        // for endpoints that are not configured
 	Writes    int                        // outstanding
 	NextDue   time.Time                  // the earliest due time of an unclaimed record, or zero
-	Endpoints []journaltype.JournalStats // of the configured ones; it must not be modified
+	Endpoints []journaltype.JournalStats // only configured endpoints; must not be modified
 	Err       error                      // why the journal does not work, or nil
 }
 
-// Loader is the scheduler as a Store sees it.
+// Loader is the part of the scheduler that a Store calls.
 type Loader interface {
 	// Room waits until records fit in memory and returns how many.
 	Room(ctx context.Context) (int, error)

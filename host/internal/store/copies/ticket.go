@@ -15,8 +15,8 @@ import (
 // broker. The next run expects that copy instead of publishing a duplicate.
 const sentBeforeShutdown = "published before the last shutdown, with the token "
 
-// Ticket links a saved copy that returns to this host with its row, which stays until the
-// copy is itself settled. The copy carries the ticket's token in core.JournalHeader.
+// Ticket links a published copy that will return to this host with its journal row. The row stays until
+// the copy is settled. The copy carries the ticket's token in core.JournalHeader.
 //
 // Anyone can send that header, so tokens are random and valid only at the destination they
 // were sent to. Other hosts that receive the copy do not know the token and ignore it.
@@ -28,7 +28,7 @@ type Ticket struct {
 	// Guarded by the pacer's lock.
 	sent     bool
 	received bool
-	entered  time.Time // its lane's window; zero if it takes no room there
+	entered  time.Time // when it entered its lane's window; zero if it is not in the window
 	absence  absence
 }
 
@@ -71,7 +71,7 @@ func (s *Scheduler) Return(t *Ticket, settled bool) {
 		p.close(t)
 		p.mu.After(func() { s.remove(t.record, func() {}) })
 	case t.watched():
-		t.received = false // the broker redelivers it, or it is found missing
+		t.received = false // the broker will redeliver it, or findMissing will resend it
 	default:
 		p.close(t)
 		if !p.stopped && s.Offloads() {
@@ -115,7 +115,7 @@ func (p *pacer) track(r *Record, task *publish.Task) {
 	}
 }
 
-// markSent sets the Reason of the records whose copies outlive this run.
+// markSent stores the token in the Reason of each record whose copy stays at the broker after shutdown.
 func (p *pacer) markSent() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

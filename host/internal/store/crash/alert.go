@@ -18,8 +18,8 @@ const (
 	maxFeeds = 4096
 )
 
-// feed is a sequence of deliveries that starts over after a crash: a partition, the rest of a
-// subscription, or its stored retries. A partition can reach a replica long after the crash, so
+// feed is a sequence of deliveries that starts over after a crash: a partition, a subscription's other
+// deliveries, or its stored retries. A partition can reach a replica long after the crash, so
 // each feed has its own suspects.
 type feed struct {
 	watch  *Watch

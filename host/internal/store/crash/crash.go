@@ -66,8 +66,8 @@ type Guard struct {
 
 	mu       sync.Mutex
 	loadedAt time.Time
-	owner    int64       // of the lease at the latest heartbeat
-	silent   int         // how many replicas were silent or crashed then
+	owner    int64       // the lease owner at the latest heartbeat
+	silent   int         // how many replicas were silent or crashed at that heartbeat
 	forget   *time.Timer // nil until a replica goes silent
 }
 
@@ -112,7 +112,7 @@ func (g *Guard) OnHeartbeat() {
 	if g.loadedAt.IsZero() || g.ctx.Err() != nil || view.Err != nil {
 		return
 	}
-	if view.Lease.Owner != g.owner { // the others took this replica for dead
+	if view.Lease.Owner != g.owner { // the other replicas considered this one dead, and took over
 		g.owner = view.Lease.Owner
 		g.tasks.Go(func() { g.marks.reclaim(g.ctx) })
 	}

@@ -62,12 +62,12 @@ func (g *gate) enterAlone(ctx context.Context) (leave func(), err error) {
 	}
 	drain, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	_ = g.mu.Wait(drain, func() bool { return g.calls.Load() == 0 }) // after maxWait it runs anyway
+	_ = g.mu.Wait(drain, func() bool { return g.calls.Load() == 0 }) // after maxWait the message runs anyway
 	if err := ctx.Err(); err != nil {
 		g.admitOthers()
 		return nil, err
 	}
-	g.calls.Add(1) // it may outlast its turn
+	g.calls.Add(1) // count the call, because it may outlast its turn
 	limit := time.AfterFunc(maxWait, g.admitOthers)
 	return func() {
 		g.leave()

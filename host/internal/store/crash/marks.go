@@ -17,7 +17,7 @@ import (
 const (
 	markTimeout = 10 * time.Second
 	// maxDoubt bounds the wait for a replica to send a heartbeat or be taken over. It is twice
-	// what a takeover needs.
+	// the time that a takeover needs.
 	maxDoubt  = 20 * time.Second
 	doubtPoll = 200 * time.Millisecond
 )
@@ -31,7 +31,7 @@ type marks struct {
 	inherits bool // load found marks of messages
 
 	mu      sync.Mutex
-	earlier map[string]int // what earlier runs left in a journal that is not shared
+	earlier map[string]int // the marks of earlier runs, if the journal is not shared
 	running map[string]*runningMark
 }
 
@@ -160,7 +160,7 @@ func (m *marks) update(ctx context.Context, key string, f func(*runningMark)) {
 	}
 }
 
-// replace deletes the marks that crashed replicas have left under a key, and keeps this one's.
+// replace deletes the marks that crashed replicas have left under a key, and writes this replica's again.
 func (m *marks) replace(ctx context.Context, key string, count int) {
 	m.set(ctx, key, 0)
 	m.set(ctx, key, count)

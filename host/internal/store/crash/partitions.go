@@ -14,15 +14,15 @@ import (
 // partitionIdle is how long a partition must deliver nothing to count as newly assigned.
 const partitionIdle = time.Minute
 
-// partitions notices the partitions that a rebalance brings. A plugin that outlives its host leaves
-// its group at once, so they can arrive before the crash is noticed.
+// partitions detects the partitions that a rebalance assigns. If a host crashes, its plugin leaves the
+// consumer group at once, so its partitions can arrive here before the crash is noticed.
 type partitions struct {
 	mu    sync.Mutex
 	known map[string]*partition
 }
 
 type partition struct {
-	arrived time.Time // zero once every replica has sent a heartbeat since
+	arrived time.Time // when it was assigned; zero once every replica has sent a later heartbeat
 	latest  time.Time // its latest delivery
 }
 

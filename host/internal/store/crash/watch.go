@@ -53,7 +53,7 @@ func (g *Guard) Watch(at core.Destination) *Watch {
 // shared journal.
 func (w *Watch) Active() bool { return w != nil && (w.g.crashed || w.g.replicas != nil) }
 
-// CanMark reports false while the database is down, when each mark would only wait for its timeout.
+// CanMark reports whether marks can be written. While the database is down, each write would time out.
 func (w *Watch) CanMark() bool { return w.g.replicas == nil || w.g.replicas.View().Err == nil }
 
 // Suspect counts a delivery, and reports whether it may have caused a crash.
@@ -89,7 +89,7 @@ func (w *Watch) mayPrecedeAlert(d Delivery) bool {
 	return d.Unsettled == core.UnsettledOnDisconnect && d.Redelivered
 }
 
-// AnyMarked reports whether Marked is worth the cost of a message ID.
+// AnyMarked reports whether any message has a mark. If not, callers need not compute an ID for Marked.
 func (w *Watch) AnyMarked() bool {
 	if w.g.replicas != nil {
 		return hasMessages(w.g.replicas.View().Crashes)
@@ -120,7 +120,7 @@ func (w *Watch) Enter(ctx context.Context, alone bool) (leave func(), err error)
 	return gate.leave, nil
 }
 
-// Mark writes a mark that adds one to a message's crashes, unless it is deleted.
+// Mark writes a mark with the count crashes+1. That count stands if the host crashes before deleting it.
 func (w *Watch) Mark(messageID string, crashes int) Mark {
 	m := Mark{g: w.g, key: w.prefix + messageID}
 	w.g.marks.begin(m.key, crashes+1)
@@ -144,8 +144,7 @@ func (m *Mark) DeleteLater() {
 	}
 }
 
-// MessageID returns the ID of the message that a mark's key stands for. It reports false for
-// other marks.
+// MessageID returns the message ID in a mark's key. It reports false for marks that belong to no message.
 func MessageID(key string) (string, bool) {
 	for range 2 { // the endpoint and the subscription
 		name, err := strconv.QuotedPrefix(key)

@@ -25,7 +25,7 @@ const (
 	// many messages may run again.
 	maxClaimed = 2048
 	maxBytes   = 16 << 20
-	// busyPace is the number of entries per readAhead from which a subscription counts as busy.
+	// busyPace is the number of entries per readAhead at which a subscription counts as busy.
 	// Its claims then wait for batch.Linger, so that each one returns more entries.
 	busyPace = 16
 	// leftDelay is the delay before an entry runs again after its handler has left it unsettled.
@@ -70,7 +70,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	groups, next := q.dueGroups(s, now)
 	sharing := len(groups)
 	if q.claimFailed || !s.NextDue.IsZero() && !s.NextDue.After(now) {
-		groups = append(groups, nil) // for the entries that await nothing
+		groups = append(groups, nil) // a nil group claims the entries that wait for no destination
 	} else {
 		next = clock.Earliest(next, s.NextDue)
 	}
@@ -79,7 +79,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 		return wait, nil
 	}
 	queued, running := q.Target.Queued() // once, so that each group gets the same room
-	q.setStarved(true)                   // assume so during the claims, so that an entry that finishes meanwhile wakes the feeder
+	q.setStarved(true)                   // set before claiming, so that an entry that finishes meanwhile wakes the feeder
 	if !running {
 		return readAhead, nil
 	}
@@ -115,8 +115,8 @@ func (q *Queue) setStarved(starved bool) (ahead int) {
 	return q.pace.get(time.Now())
 }
 
-// sizeClaim returns a claim from one of several groups, or from the due entries if g is nil. It
-// returns false if there is too little room for a claim to be worthwhile. waiting is Target.WaitingBytes.
+// sizeClaim returns a claim for the entries of g, or for the ordinary due entries if g is nil. It returns
+// false if there is too little room for a claim to be worthwhile. waiting is Target.WaitingBytes.
 func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now time.Time) (c localretry.Claim, ok bool) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
@@ -136,7 +136,7 @@ func (q *Queue) sizeClaim(g *waitGroup, groups, queued int, waiting int64, now t
 	return c, wanted && c.Bytes > 0
 }
 
-// claim makes a claim and injects its entries, whose number it returns. g may be nil.
+// claim claims entries, injects them and returns their number. g may be nil.
 func (q *Queue) claim(ctx context.Context, c localretry.Claim, g *waitGroup) (int, error) {
 	lease := q.f.lease()
 	entries, err := q.f.store.ClaimLocal(ctx, c)
@@ -215,8 +215,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	g.noteResult(e, &w, now)
 	switch {
 	case l.Line == nil:
-	// After any other result, the rest of the line waits for its commit. A crash would otherwise
-	// run this entry again, after later ones that do not run again.
+	// The line continues only after an ack. After any other result, its later entries wait for the commit.
+	// Otherwise a crash could run this entry again after them.
 	case w.op == opRemove && l.Verdict.Kind == core.VerdictAck:
 		q.followers = min(q.followers+1, maxClaimed)
 	default:

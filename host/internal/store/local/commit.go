@@ -25,7 +25,7 @@ type write struct {
 	canWait       bool        // the write may wait for batch.Linger, to share a commit
 	check         *OwnerCheck // nil unless the write depends on owning its message
 	repeated      bool        // a commit of this write has failed, but may have taken effect
-	finished      bool        // the entry that this write adds has already run to its end
+	finished      bool        // the entry that this write adds has already run and been removed
 }
 
 type op uint8
@@ -120,8 +120,8 @@ func (f *Feeder) apply(ctx context.Context, writes []write) error {
 // happens if a commit's reply is lost, and the entry runs before the write is repeated. An entry
 // that became a dead letter is not finished, because a failover may have lost both.
 //
-// Entries with an ordering key are left to the journal. Dropping one here would let the repeat of
-// an earlier one become its key's last.
+// Entries with an ordering key are left to the journal. If one were dropped here, the repeated write of
+// an earlier entry could become the last entry of the key.
 func markFinished(writes []write) {
 	type identity struct {
 		queue *Queue

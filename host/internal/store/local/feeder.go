@@ -50,13 +50,13 @@ type Feeder struct {
 	staleStats        bool
 	orphaned          int
 	orphanedScheduled int
-	closing           context.Context // that of Close, once it has released the claimed entries
+	closing           context.Context // the context of Close, set once Close has released the claimed entries
 }
 
 // Status describes a Feeder.
 type Status struct {
 	Waiting           int       // retries of the host's subscriptions
-	Scheduled         int       // their delayed messages, which a move has stored
+	Scheduled         int       // their delayed messages, stored by a move between brokers
 	Orphaned          int       // entries of other subscriptions
 	OrphanedScheduled int       // the delayed messages among those
 	NextDue           time.Time // when the next unclaimed entry should start, or zero
@@ -166,9 +166,9 @@ func (f *Feeder) Close(ctx context.Context) {
 	f.writer.Close(ctx)
 }
 
-// releaseLate ends a claim that returned after Close had released the others. A claim does not
-// expire, so the next host on the same open journal would never get these entries. The writer may
-// already refuse writes, but Close waits for the round that calls this.
+// releaseLate releases entries whose claim returned after Close had released the others. Claims do not
+// expire, so the next host on the same open journal would never get these entries. It bypasses the
+// writer, which may already refuse writes. Close waits for the round that calls it.
 func (f *Feeder) releaseLate(entries []localretry.Entry) error {
 	if len(entries) == 0 || f.shared != nil { // a replica's claims end when it leaves
 		return nil

@@ -38,9 +38,8 @@ func (c *keyCounts) add(key string, n int) {
 	}
 }
 
-// noticeMovedKeys has the key counts reloaded if the journal has gained entries that this host did
-// not store, as when an operator moves another subscription's retries here. The queue's stats must
-// include all committed writes.
+// noticeMovedKeys triggers a reload of the key counts if the journal has gained entries that this host
+// did not store, as after "longshore retries move". The queue's stats must include all committed writes.
 func (q *Queue) noticeMovedKeys() {
 	if !q.keepOrder || q.f.shared != nil {
 		return

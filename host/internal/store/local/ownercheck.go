@@ -40,7 +40,7 @@ func (c *OwnerCheck) Withdraw() {
 	f.writer.Wake()
 }
 
-// Lift lets the write through, because the broker no longer has its message.
+// Lift allows the write regardless of ownership, because the broker no longer has its message.
 func (c *OwnerCheck) Lift() {
 	f := c.queue.f
 	f.mu.Lock()
@@ -51,8 +51,7 @@ func (c *OwnerCheck) Lift() {
 
 func (c *OwnerCheck) active() bool { return c != nil && !c.lifted }
 
-// SetOwnedUntil sets until when the queue's checked writes may be committed. It does nothing if q
-// is nil.
+// SetOwnedUntil sets the deadline for committing writes that have an OwnerCheck. q may be nil.
 func (q *Queue) SetOwnedUntil(until time.Time) {
 	if q == nil {
 		return
@@ -67,8 +66,8 @@ func (q *Queue) SetOwnedUntil(until time.Time) {
 
 func (q *Queue) owned() bool { return time.Now().Before(q.ownedUntil) }
 
-// skip implements batch.Options.Skip. Shutdown does not wait for ownership to be confirmed. Once
-// it has dropped a write for that reason it drops the later ones too, to leave no gap in a line.
+// skip implements batch.Options.Skip. Shutdown drops a write instead of waiting for ownership to be
+// confirmed. It then drops all later writes too, so that no key's entries have a gap.
 func (f *Feeder) skip(w write) bool {
 	if !w.check.active() {
 		return false
@@ -102,7 +101,7 @@ func (f *Feeder) commitContext(ctx context.Context, writes []write) (context.Con
 		if c := writes[i].check; c.active() {
 			c.cancelCommit = cancel
 			deadline = clock.Earliest(deadline, c.queue.ownedUntil)
-			if c.withdrawn || !c.queue.owned() { // since the writer took it
+			if c.withdrawn || !c.queue.owned() { // ownership was lost after the writer took the write
 				cancel(batch.ErrWithdrawn)
 			}
 		}

@@ -29,11 +29,11 @@ type Queue struct {
 	groups                    map[core.Destination]*waitGroup
 	nextClaim, nextCorrection time.Time
 	busy                      bool // the latest round claimed at least busyPace entries
-	// claimFailed makes the next round claim even if nothing is due. The entries may be with another
-	// replica whose claim hangs too, so only a successful claim shows that the journal has recovered.
+	// claimFailed makes the next round claim even if nothing is due. Another replica whose claim also hangs
+	// may hold the entries, so only a successful claim shows that the journal has recovered.
 	claimFailed bool
-	// undercounted means that the counts may be too low, because a failed write may have taken
-	// effect. Its repeat would store an entry twice, or free a key twice. No key is freed until the
+	// undercounted means that the key counts may be too low, because a failed write may have taken
+	// effect. Repeating it would store an entry twice, or free a key twice. No key is freed until the
 	// counts are reloaded with no such write in the queue.
 	undercounted bool
 
@@ -117,8 +117,8 @@ func (q *Queue) Stats() localretry.Stats {
 	return q.stats
 }
 
-// Retries is like Stats, for reports. Its Waiting leaves out delayed messages, and its NextDue
-// leaves out the time of a move.
+// Retries is like Stats, for reports. Its Waiting leaves out delayed messages, and its NextDue is never
+// before the end of a move between brokers.
 func (q *Queue) Retries() localretry.Stats {
 	if q == nil {
 		return localretry.Stats{}

@@ -54,9 +54,6 @@ func (s *lookups) blocked(l *Lookup, key string) bool {
 }
 
 // Ask adds a new message's ordering key to the next lookup. It returns nil unless the journal is shared.
-//
-// A single host counts its stored entries by key hash. A replica cannot, because keys move between
-// replicas. It looks up the keys of each batch instead, after its queued writes are committed.
 func (q *Queue) Ask(key string) *Lookup {
 	if q == nil || q.f.shared == nil {
 		return nil
@@ -126,7 +123,7 @@ func (f *Feeder) lease() shared.Lease {
 	return f.shared.View().Lease
 }
 
-// LeaseEnd returns a function that tells when the replica's lease ends. It returns nil unless the
+// LeaseEnd returns a function that reports when the replica's lease ends. It returns nil unless the
 // journal is shared.
 func (q *Queue) LeaseEnd() func() time.Time {
 	if q == nil || q.f.shared == nil {

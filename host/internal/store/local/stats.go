@@ -14,7 +14,7 @@ import (
 // maxStatsAge is how long busy rounds may reuse the stats of a shared journal.
 const maxStatsAge = 250 * time.Millisecond
 
-// roundStats returns the stats from which a round learns which queues have due entries.
+// roundStats returns the stats that show a round which queues have due entries.
 func (f *Feeder) roundStats(ctx context.Context) ([]localretry.Stats, error) {
 	if f.canReuseStats() {
 		return f.stats, nil
@@ -27,8 +27,8 @@ func (f *Feeder) roundStats(ctx context.Context) ([]localretry.Stats, error) {
 	return stats, err
 }
 
-// canReuseStats reports whether all queues with entries are busy. They will claim again whatever
-// the stats say, so reading those would only cost a round trip.
+// canReuseStats reports whether all queues with entries are busy. Busy queues claim again regardless
+// of the stats, so reading new stats would only cost a round trip.
 func (f *Feeder) canReuseStats() (reuse bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -74,7 +74,7 @@ func (f *Feeder) readStats(ctx context.Context) ([]localretry.Stats, error) {
 	return stats, nil
 }
 
-// scheduled returns how many of a subscription's entries are delayed messages. Their count is older than s.
+// scheduled returns how many of a subscription's entries are delayed messages. The count may be stale.
 func (f *Feeder) scheduled(s *localretry.Stats) int {
 	if f.Delayed == nil {
 		return 0

@@ -14,20 +14,20 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// probePatience is how long unanswered entries can keep their group's limit from growing. Until then
-// a probe is alone, in case it breaks the connection.
+// probePatience is how long a group waits for results from its claimed entries before it doubles its
+// limit anyway. Until then the probe runs alone, in case it breaks the connection.
 const probePatience = 10 * time.Second
 
-// waitGroup paces the claims of the entries that wait for one destination. It starts with the
-// oldest entry alone, as a probe. Each entry that leaves the group admits two more, and one that
-// comes back starts it again. The feeder's lock guards it.
+// waitGroup paces the claims of the entries that wait for one destination. It starts with the oldest
+// entry alone, as a probe. Each entry that leaves the group admits two more, and an entry that has to wait
+// again resets the limit to one. The feeder's lock guards it.
 type waitGroup struct {
 	awaits core.Destination
 	usage
-	failing  bool      // its destination
-	limit    int       // on the claimed entries
+	failing  bool      // the destination is failing
+	limit    int       // the most entries that may be claimed at once
 	grown    time.Time // when the limit last changed
-	returned time.Time // when an entry last came back
+	returned time.Time // when an entry last had to wait again
 }
 
 // usage is a number of claimed entries, with the total size of their messages.
@@ -43,7 +43,7 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, past *stream.Past) {
 	}
 	g.entries++
 	g.bytes += int64(e.Message.Size())
-	if !g.failing && past.Publishes.InFlight() { // it sends nothing, and the next one's receipt may be waiting
+	if !g.failing && past.Publishes.InFlight() { // this entry only collects a receipt, so admit the next one too
 		g.grow(1, time.Now())
 	}
 }
@@ -69,7 +69,7 @@ func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+
 // room returns how much of the group may be claimed now. The groups share half of the subscription's
 // limits, so that a slow link leaves room for other retries.
 //
-// budgeted is the subscription's share of the memory budget. Its waiting bytes do not count against that.
+// budgeted is the subscription's share of the memory budget. The waiting bytes do not count against it.
 func (g *waitGroup) room(groups int, budgeted, waiting int64) usage {
 	parts := 2 * groups
 	bytes := min(max(budgeted/int64(parts), 1)+waiting, int64(maxBytes/parts))
@@ -98,7 +98,7 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 
 // dueGroups returns the groups to claim from now, and when the next of the others is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
-	// Backward, because a chosen topic's oldest entries are in a group of its own if it has one.
+	// Go backward, so that a topic's own group, which has its oldest entries, precedes its endpoint's group.
 	for _, w := range slices.Backward(stored.Waits(*s)) {
 		if !w.Ready {
 			continue

@@ -29,9 +29,9 @@ const (
 	retryInterval = time.Second
 	// minValidity lets a replica spread a batch of permits over two query intervals.
 	minValidity = 100 * time.Millisecond
-	// maxValidity keeps the deliveries of a slow limit apart.
+	// maxValidity keeps a low rate's permits from being used close together.
 	maxValidity = time.Second
-	// exactOver is the period over which the rate and the burst hold.
+	// exactOver is the period over which the rate and the burst are guaranteed.
 	exactOver = 10 * time.Second
 )
 
@@ -45,17 +45,17 @@ type limit struct {
 	bucket   shared.Bucket
 	validity time.Duration  // of a permit
 	store    shared.Buckets // nil if the limit is for this host alone
-	local    *rate.Limiter  // takes the place of store
+	local    *rate.Limiter  // used instead of store if that is nil, or fails during shutdown
 	log      *slog.Logger
 	wake     chan struct{} // a pacer has begun to wait
 	stopping atomic.Bool
 
-	roundTrip time.Duration // of the previous query; only reserve uses it
+	roundTrip time.Duration // the duration of the previous query; only reserve uses it
 
 	mu        sync.Mutex
 	spare     []permit // earliest first
 	waiting   []*Pacer // in the order in which they get permits
-	used      int      // permits, since the previous call of demand
+	used      int      // permits used since the previous call of demand
 	lastUse   time.Time
 	nextQuery time.Time // in the past while a pacer waits for a running query
 	err       error     // of the latest query
@@ -129,8 +129,8 @@ func (l *limit) enqueue(p *Pacer, now time.Time) time.Duration {
 	return min(now.Sub(l.nextQuery)/2+time.Millisecond, minValidity/4) // less often while the query is slow
 }
 
-// run reserves permits whenever they are needed, until ctx ends. After a failure it queries
-// without a need too, to notice the recovery.
+// run reserves permits whenever they are needed, until ctx ends. After a failure it keeps querying
+// even without demand, to detect the recovery.
 func (l *limit) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		n, hasSpare := l.demand()

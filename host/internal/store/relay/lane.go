@@ -16,8 +16,8 @@ import (
 // parkDelay is when a parked message is tried again.
 const parkDelay = 5 * time.Second
 
-// lane publishes the messages of one read from a lane, until an outage stops it. Only a message
-// that is itself at fault is parked.
+// lane publishes the messages of one read from an outbox lane (see shared.Outbox), until an outage stops
+// it. A message is parked only if the failure is its own fault.
 type lane struct {
 	p      *pump
 	term   *term
@@ -37,7 +37,8 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 	dedups := l.p.Caps.Dedups
 	for i := range messages {
 		m := &messages[i]
-		// If the broker may store a message twice, it must not discard the repeats of later ones.
+		// A message without a token can be stored twice. The later messages then lose their tokens too, so that
+		// the broker keeps their repeats and the duplicate does not end up last.
 		dedups = dedups && m.Token != ""
 		if !dedups {
 			m.Token = ""
@@ -48,7 +49,7 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 		pending[i] = m
 	}
 	switch {
-	case shared.IsKeyLane(l.id): // a destination has only one chain at a time, so keys cannot use them
+	case shared.IsKeyLane(l.id): // a destination allows one chain at a time, so key lanes cannot use chains
 		l.publishSerially(pending)
 	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
 		l.publishChains(pending)
@@ -60,8 +61,8 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 	return result{lane: l.id, tenure: l.term.tenure, done: l.done, blocked: l.blocked, outage: l.outage, backlog: isLargeRead(messages)}
 }
 
-// isLargeRead reports whether a read may have reached a limit. Stored sizes are somewhat larger
-// than the ones known here.
+// isLargeRead reports whether a read may have reached its limit. It allows for stored sizes being
+// larger than Message.Size.
 func isLargeRead(messages []stored.Outgoing) bool {
 	return len(messages) >= shared.MaxLaneMessages || sizeOf(messages) >= shared.MaxLaneBytes/2
 }
@@ -73,15 +74,15 @@ func sizeOf(messages []stored.Outgoing) (n int64) {
 	return n
 }
 
-// isDelayed reports whether the journal must keep m until it is due. It still leaves the outbox only
-// in its turn, or it could overtake a message that waits for an outage to end.
+// isDelayed reports whether the journal must keep m until it is due. Even so, m leaves the outbox only
+// in order, or it could overtake a message that waits for an outage to end.
 func isDelayed(m *stored.Outgoing) bool { return m.Due.After(time.Now()) }
 
-// stopsLane reports whether a message that was not published stays in the outbox, with the later
-// ones behind it. Window.Blame decides what is an outage.
+// stopsLane reports whether an unpublished message stays in the outbox and blocks the later ones.
+// Window.Blame decides what counts as an outage.
 func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
 
-// publishSerially has one message in flight.
+// publishSerially publishes the messages one at a time.
 func (l *lane) publishSerially(messages []*stored.Outgoing) {
 	for _, m := range messages {
 		if isDelayed(m) {
@@ -100,7 +101,7 @@ func (l *lane) publishSerially(messages []*stored.Outgoing) {
 	}
 }
 
-// publishByKey has one message of each key in flight.
+// publishByKey publishes different keys concurrently, and the messages of each key one at a time.
 func (l *lane) publishByKey(messages []*stored.Outgoing) {
 	byKey := make(map[string][]*stored.Outgoing, len(messages))
 	keys := make(chan string, len(messages))
@@ -123,7 +124,7 @@ func (l *lane) publishByKey(messages []*stored.Outgoing) {
 	senders.Wait()
 }
 
-// publishChains has one chain in flight. A refusal within a chain may be another message's fault,
+// publishChains publishes one chain at a time. A refusal within a chain may be another message's fault,
 // so the refused messages are then tried one at a time.
 func (l *lane) publishChains(messages []*stored.Outgoing) {
 	var refused []*stored.Outgoing
@@ -169,7 +170,7 @@ func (l *lane) park(m *stored.Outgoing, cause *core.Fault) {
 		"message_id", m.Copy.Message.ID(), "destination", to.String(), "error", m.Reason, "then", core.ActPark.String())
 }
 
-// finish lets m leave the outbox. Unless due is zero, the journal publishes it at that time.
+// finish marks m for removal from the outbox. Unless due is zero, m becomes a copy that is due then.
 func (l *lane) finish(m *stored.Outgoing, due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

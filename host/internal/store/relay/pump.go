@@ -20,23 +20,23 @@ const (
 	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
 	// Only a backlog is read more often, because a read costs much more than a message does.
 	pollInterval = 40 * time.Millisecond
-	// A write that follows quietGap without another one is looked for after firstLook, and then at
-	// doubling intervals, because its commit is not reported. Busier writers share the usual polls.
+	// The journal reports a write, but not its commit. After a write that follows quietGap of silence, the pump
+	// polls after firstLook and then at doubling intervals. Busier writers share the usual polls.
 	quietGap  = 10 * time.Millisecond
 	firstLook = time.Millisecond
-	// idleInterval is how often a replica that is not the relay looks whether it has become it.
+	// idleInterval is how often a replica that is not the relay checks whether it has become the relay.
 	idleInterval  = 200 * time.Millisecond
 	errorInterval = time.Second
 	storeTimeout  = 30 * time.Second
 	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
 	stopTimeout = 5 * time.Second
-	// maxLanes is how many lanes of an endpoint are published side by side.
+	// maxLanes is how many lanes of an endpoint are published concurrently.
 	maxLanes = 64
-	// maxRetried is how many of those may be failing ones, which can take long to fail again.
+	// maxRetried is how many of those may be retries of failing lanes, which can take long to fail again.
 	maxRetried = maxLanes - maxLanes/4
-	// maxBusy also counts the lanes of keys whose receipt is overdue.
+	// maxBusy bounds all busy lanes, including key lanes whose receipt is overdue.
 	maxBusy = 8 * maxLanes
-	// maxBytes is the share of the memory budget at which only maxLanes limits an endpoint.
+	// maxBytes is the largest share of the memory budget. With that much, only maxLanes limits an endpoint.
 	maxBytes = maxLanes * largeLane
 	// largeLane is the size that is assumed for a lane before any was read.
 	largeLane = 1 << 20
@@ -60,20 +60,20 @@ type pump struct {
 
 	// Used by run alone.
 	busy      map[int64]load // lanes that are being published or recorded
-	finished  []result       // of those, the ones to record
+	finished  []result       // the busy lanes whose results must be recorded
 	resting   rests
 	nextRead  time.Time // zero if messages are probably waiting
-	awaited   time.Time // of a write that no read has found yet, or zero
+	awaited   time.Time // the time of a write that no read has found yet, or zero
 	term      *term     // of the current round
 	laneBytes int64     // the expected size of the next lane
 
-	// The keys of one destination that does not answer could fill all lanes. Lanes whose receipt is
-	// overdue therefore take no room, and further keys rest while their destination is silent.
+	// One silent destination could fill all lanes with its keys. So lanes with an overdue receipt do not
+	// count against maxLanes, and other key lanes rest while their destination is silent.
 	overdue map[int64]bool
 	silent  map[string]bool
 }
 
-// load is what was read from a busy lane.
+// load is the size and start time of a busy lane's read.
 type load struct {
 	bytes int64
 	since time.Time
@@ -168,7 +168,7 @@ func (p *pump) round() (time.Duration, error) {
 	p.active.Store(!moving || len(p.busy) > 0)
 	p.term = p.role.lead()
 	if p.term == nil || !p.Ready() || moving {
-		p.resting.clear() // the next relay reports them, or the endpoint reports its outage or move
+		p.resting.clear() // the next relay reports these lanes, or the endpoint reports its outage or move
 		return idleInterval, nil
 	}
 	if down, _ := p.Window.Outage(); down {
@@ -189,11 +189,12 @@ func (p *pump) round() (time.Duration, error) {
 	return min(time.Until(p.nextRead), pollInterval), err
 }
 
-// moving reports whether no publish may start. Those in flight finish, so that none is repeated at the new broker.
+// moving reports whether a move between brokers forbids new publishes. Those in flight finish, so that
+// none is repeated at the new broker.
 func (p *pump) moving() bool { return p.r.Moving(p.Name) }
 
-// record deletes the messages that the finished lanes have published. It keeps those of an earlier
-// tenure: another relay may have repeated only the first of them, so the rest must follow again.
+// record deletes the messages that the finished lanes have published. It keeps those from an earlier
+// tenure: another relay may have resent only the first few, so the rest must be resent to stay in order.
 func (p *pump) record(ctx context.Context) error {
 	var done []stored.Outgoing
 	for _, r := range p.finished {
@@ -219,8 +220,8 @@ func (p *pump) room() int {
 	return max(min(lanes, p.lanesInBudget()), 0)
 }
 
-// lanesInBudget returns how many more lanes the memory budget allows. Lanes that fail or are slow to
-// finish leave room for another.
+// lanesInBudget returns how many more lanes the memory budget allows. Lanes that are failing or overdue
+// count as waiting, so that they leave room for another.
 func (p *pump) lanesInBudget() int {
 	var held, waiting int64
 	now := time.Now()

@@ -3,7 +3,7 @@
 // Package relay publishes the messages that transactions have committed to a shared journal's
 // outbox, and then deletes them. One replica at a time does so for each endpoint.
 //
-// Of the messages that must keep their order, one is in flight. With more, a transport could refuse
+// Messages that must keep their order are published one at a time. Otherwise a transport could refuse
 // one and accept the next. The exception is a transport that declares Publishing.Chains.
 package relay
 
@@ -35,7 +35,7 @@ type Endpoint struct {
 	Caps   core.Publishing
 	// Ready reports whether the endpoint can publish now.
 	Ready func() bool
-	// AbortPublishes keeps the publishes that the plugin has from reaching the broker later.
+	// AbortPublishes makes sure that the plugin's unconfirmed publishes cannot reach the broker later.
 	AbortPublishes func(context.Context) error
 }
 
@@ -102,7 +102,7 @@ func (r *Relay) pump(endpoint string) *pump {
 	return r.pumps[slices.IndexFunc(r.pumps, func(p *pump) bool { return p.Name == endpoint })]
 }
 
-// Expect notes that this host has added to the outbox, which the latest heartbeat has not counted.
+// Expect notes that this host has added outbox messages that the latest heartbeat has not counted.
 func (r *Relay) Expect() {
 	if r != nil {
 		r.expected.Store(new(time.Now()))

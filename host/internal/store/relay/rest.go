@@ -14,20 +14,20 @@ import (
 )
 
 // maxResting bounds the memory of the lanes that wait for their destination, at about 1 KB each.
-// Further ones are tried again whenever a read finds them.
+// Any further lanes are tried again whenever a read finds them.
 const maxResting = 100_000
 
 // restDelays spaces out the tries of a lane whose destination is failing.
 var restDelays = backoff.Sequence{First: 100 * time.Millisecond, Limit: 5 * time.Second, Jitter: 0.25}
 
-// rests has the lanes that an outage has stopped. Their messages wait in the journal, and the
+// rests holds the lanes that an outage has stopped. Their messages wait in the journal, and the
 // publish window says when each may be tried again. Only the pump's goroutine may call its methods.
 type rests struct {
 	window *publish.Window
 	lanes  map[int64]*rest
 
 	mu  sync.Mutex
-	due []*rest // their turn has come
+	due []*rest // the rests whose turn to retry has come
 }
 
 // rest is the wait of one lane. It lasts until a message leaves the lane.
@@ -51,7 +51,7 @@ func (rs *rests) note(tried result) {
 		return
 	}
 	m, r := &tried.blocked.Copy.Message, rs.lanes[tried.lane]
-	if r != nil && r.name != m.Name { // an operator has moved or removed a key's message
+	if r != nil && r.name != m.Name { // an operator has redirected or removed the key's blocked message
 		rs.end(r.lane, false)
 		r = nil
 	}
@@ -83,7 +83,7 @@ func (rs *rests) takeDue(n int) (lanes []int64) {
 	rs.mu.Unlock()
 	for _, r := range due {
 		switch {
-		case rs.lanes[r.lane] != r: // it has ended
+		case rs.lanes[r.lane] != r: // the rest has ended meanwhile
 		case len(lanes) < n:
 			lanes = append(lanes, r.lane)
 		default:

@@ -21,7 +21,7 @@ const abortTimeout = 8 * time.Second
 
 // role decides when this replica may publish an endpoint's outbox, and when another may take over.
 //
-// A publish without a receipt can still arrive, behind the newer messages of the next relay. Such
+// A publish without a receipt can still arrive, after the newer messages of the next relay. Such
 // publishes are therefore aborted before the replica resigns, and as soon as its lease runs out.
 // The other replicas wait two seconds longer than the lease.
 type role struct {
@@ -29,7 +29,7 @@ type role struct {
 	r *Relay
 
 	mu           sync.Mutex
-	term         *term // nil unless publishes of this replica may be on their way
+	term         *term // nil unless publishes of this replica may be in flight
 	resignations int
 	resignedAt   time.Time
 }
@@ -61,7 +61,7 @@ func (ro *role) lead() *term {
 	}
 	ro.mu.Lock()
 	defer ro.mu.Unlock()
-	// A resignation may have been committed even if its heartbeat failed, so only a later one counts.
+	// A resignation may have been committed even if its heartbeat failed, so wait for a later heartbeat.
 	if ro.term == nil && view.At.After(ro.resignedAt) {
 		t := newTerm(tenure{view.Lease.Owner, ro.resignations})
 		ro.term = t
@@ -93,7 +93,7 @@ func (ro *role) tenure() tenure {
 	return tenure{owner, ro.resignations}
 }
 
-// watch ends t once it no longer lasts. The pump cannot do that, because its journal call may hang.
+// watch ends t once the replica may no longer publish. The pump cannot, because its journal call may hang.
 func (ro *role) watch(t *term) {
 	for ro.lasts(t) {
 		if !backoff.Sleep(ro.r.watching, idleInterval) {

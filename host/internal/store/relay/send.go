@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// errSilent is why a key waits without a try.
+// errSilent is the fault of a key lane that is not tried, because its destination does not answer.
 var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the destination has not confirmed earlier messages yet"}
 
 // send publishes one message, or several as a chain, and returns their outcomes. It tries until an

@@ -7,7 +7,7 @@ import (
 	"context"
 )
 
-// WriteError is a failure of the journal, which says nothing about the message.
+// WriteError is a failure of the journal, not a problem with the message.
 type WriteError struct {
 	Err          error
 	MaybeApplied bool
@@ -16,7 +16,7 @@ type WriteError struct {
 func (e *WriteError) Error() string { return e.Err.Error() }
 func (e *WriteError) Unwrap() error { return e.Err }
 
-// Pending is the changes of one call of Writer.Begin.
+// Pending holds the results of the changes from one call of Writer.Begin.
 type Pending struct {
 	results chan result // has room for each change
 }

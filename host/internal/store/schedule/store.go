@@ -2,7 +2,7 @@
 
 // Package schedule keeps the messages that have a name, by which they can be replaced or cancelled.
 //
-// They wait apart from the journal's copies. When one is due and its endpoint can publish, a claim
+// They are stored apart from the journal's copies. When one is due and its endpoint can publish, a claim
 // turns it into a copy, in one transaction. From then on it has no name and is published like any
 // copy. A cancel therefore either finds the message, which is then never sent, or finds nothing.
 package schedule
@@ -32,7 +32,7 @@ type Store interface {
 	Count(ctx context.Context) (map[string]int, error)
 }
 
-// Change stores a message under a name, in place of any other.
+// Change stores a message under a name, replacing any message with that name.
 type Change struct {
 	Name    string
 	Message *stored.Outgoing // nil to cancel

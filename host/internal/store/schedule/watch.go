@@ -29,7 +29,7 @@ type WatchOptions struct {
 }
 
 // Watch finds out when named messages are due. It polls on a goroutine of its own, so that the
-// journal's other work goes on if that fails. It is safe for concurrent use.
+// journal's other work continues if polling fails. It is safe for concurrent use.
 type Watch struct {
 	o         WatchOptions
 	open      context.Context
@@ -39,8 +39,8 @@ type Watch struct {
 
 	mu       sync.Mutex
 	waiting  bool                 // the latest poll found messages
-	polled   time.Time            // when it began
-	expected time.Time            // only a poll that begins later can show that nothing waits
+	polled   time.Time            // when that poll began
+	expected time.Time            // only a poll that begins after this can show that no message waits
 	due      map[string]time.Time // see Due
 	stuck    map[string]time.Time // the due time of a message that a claim did not get
 }
@@ -72,7 +72,7 @@ func (w *Watch) Start(endpoints []string) {
 // Close stops polling, and waits for the journal until ctx ends.
 func (w *Watch) Close(ctx context.Context) {
 	w.cancel()
-	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // stop waiting for a journal that ignores its context
 }
 
 // Expect notes that this host has stored a message that is due at the given time.

@@ -94,7 +94,7 @@ func (w *Writer) Close(ctx context.Context) {
 	w.queue, w.closed = nil, true
 	w.mu.Unlock()
 	fail(queue, &WriteError{Err: errClosed})
-	_ = monitor.Join(ctx, w.goroutine.Wait) // a journal that ignores its context is left behind
+	_ = monitor.Join(ctx, w.goroutine.Wait) // stop waiting for a journal that ignores its context
 }
 
 func (w *Writer) enqueue(r *request) {
@@ -145,7 +145,7 @@ func (w *Writer) takeQueued() []*request {
 	return taken
 }
 
-// takeLocked returns the requests of one name whose turn has come, because each try can take a while.
+// takeLocked returns the requests of one locked name that is due, and only one, because a try can be slow.
 func (w *Writer) takeLocked() []*request {
 	if len(w.locked) == 0 || time.Now().Before(w.locked[0].nextTry) {
 		return nil
@@ -170,7 +170,7 @@ func withoutExpired(requests []*request, cause error) []*request {
 	})
 }
 
-// write commits requests. If a name is locked, it finds that name by trying them in halves.
+// write commits requests. If one of their names is locked, it finds that name by bisection.
 func (w *Writer) write(requests []*request) {
 	requests = slices.DeleteFunc(requests, w.queueBehindLocked)
 	if len(requests) == 0 {
@@ -192,7 +192,7 @@ func (w *Writer) write(requests []*request) {
 	}
 }
 
-// queueBehindLocked reports whether r has joined earlier requests that wait for its name.
+// queueBehindLocked queues r behind earlier requests for the same locked name, and reports whether it did.
 func (w *Writer) queueBehindLocked(r *request) bool {
 	for _, l := range w.locked {
 		if l.requests[0].Name == r.Name {

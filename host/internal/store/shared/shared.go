@@ -20,8 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// ErrUnavailable marks a failure of the database or the connection, which says nothing about a
-// message.
+// ErrUnavailable marks a failure of the database or the connection, as opposed to a problem with a message.
 var ErrUnavailable = errors.New("the database is unavailable")
 
 // ErrDisconnected accompanies ErrUnavailable if an inbox transaction has lost its connection
@@ -42,7 +41,7 @@ type Store interface {
 	Outbox
 	Buckets
 	Clock
-	// BlockedAmong returns those of a subscription's order keys that have a line in the journal.
+	// BlockedAmong returns those of a subscription's order keys that have entries in the journal.
 	BlockedAmong(ctx context.Context, at core.Destination, keys []string) ([]string, error)
 	// BeginInbox starts a transaction and inserts or locks marks, in order. It waits for any other
 	// transaction with one of them, so the marks must be distinct and sorted to prevent deadlocks.
@@ -57,7 +56,7 @@ type Store interface {
 
 // Clock is the clock that decides when a journal's messages are due.
 type Clock interface {
-	// ClockLag returns how far it is behind this process's clock, or 0 if it is not.
+	// ClockLag returns how far the journal's clock is behind this process's, or 0 if it is not behind.
 	ClockLag() time.Duration
 }
 
@@ -92,18 +91,18 @@ type Member struct {
 	Changed func(*View)
 }
 
-// Served returns the subscriptions that a heartbeat announces. Replays go to a replica that serves theirs.
+// Served returns the subscriptions that a heartbeat announces. A replay runs on a replica that serves it.
 func (m *Member) Served() []core.Destination {
 	return slices.DeleteFunc(slices.Clone(m.Subscriptions), func(at core.Destination) bool { return m.Retired != nil && m.Retired(at.Endpoint) })
 }
 
-// View is what a replica knows after a heartbeat.
+// View is the state of the service as of a replica's heartbeat.
 type View struct {
 	At       time.Time // when the heartbeat began
 	Lease    Lease
 	Replicas []Replica // the live ones, oldest first
 	Pauses   map[core.Destination]Pause
-	// Sources has the moves. It is nil if the schema has no record of sources.
+	// Sources is the record of sources, which includes the moves. It is nil if the schema has none.
 	Sources *sources.Record
 	// Relays lists the endpoints whose outbox this replica publishes.
 	Relays []string
@@ -114,7 +113,7 @@ type View struct {
 	Overlooked int64
 	// Crashes counts the crash marks of replicas that were taken over, or have been silent for
 	// three heartbeats. A key's count is its highest stored count, or the number of those replicas
-	// that have it if that is higher. It shows what to look out for; CrashCount decides.
+	// that have it if that is higher. It is only a hint; CrashCount is authoritative.
 	Crashes map[string]int
 	// TableBytes has the sizes of the journal's tables, by name. It is nil until they are known.
 	TableBytes map[string]int64
@@ -155,7 +154,7 @@ type Replica struct {
 	Problems      []byte // see Member
 }
 
-// Live returns replicas as the record of sources needs them.
+// Live converts replicas to the type that the record of sources uses.
 func Live(replicas []Replica) (live []sources.Replica) {
 	for _, r := range replicas {
 		live = append(live, sources.Replica{ID: r.ID, Name: r.Name, Endpoints: r.Endpoints, Subscriptions: r.Subscriptions})
@@ -171,7 +170,7 @@ type Mover interface {
 	Adopt(ctx context.Context, entries []localretry.Entry, copies []string) error
 }
 
-// DelayCounter is the optional part of a Store that tells delayed messages from local retries.
+// DelayCounter is the optional part of a Store that distinguishes delayed messages from local retries.
 type DelayCounter interface {
 	// CountDelayed returns how many local entries of each subscription are delayed messages that a move
 	// has stored. It may read all entries.
@@ -204,7 +203,7 @@ type Outbox interface {
 	// ReadOutboxLanes returns the first messages of the given lanes, except those that are empty.
 	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error)
 	// SettleOutbox deletes messages. Those with a Due time become ordinary copies. It deletes
-	// nothing unless the replica is their relay, because the next one must repeat all or none.
+	// nothing unless the replica is their relay, because the next relay must repeat all of them or none.
 	SettleOutbox(ctx context.Context, done []stored.Outgoing) error
 }
 
@@ -254,7 +253,7 @@ func NewKeys() func() string {
 // GeneratedKey begins each key from NewKeys.
 const GeneratedKey = "~"
 
-// OutboxWrites has the functions of Outbox.WatchOutbox. The zero value is ready to use.
+// OutboxWrites holds the callbacks of Outbox.WatchOutbox. The zero value is ready to use.
 type OutboxWrites struct{ byEndpoint sync.Map }
 
 // Watch sets an endpoint's function.

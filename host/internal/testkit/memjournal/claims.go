@@ -67,8 +67,8 @@ func (j *Journal) writeFenced(ctx context.Context, call Call, ids []string, writ
 	})
 }
 
-// awaitsResult reports whether the host will still write a result for an ended claim on e. That
-// result would wrongly be applied to a new claim.
+// awaitsResult reports whether the host will still write the result of an earlier claim on e. If e were
+// claimed again, that result would wrongly be applied to the new claim.
 func (j *Journal) awaitsResult(e *entry, owner int64) bool {
 	c, ok := j.claims[e.id]
 	return ok && (c.owner != owner || c.writeFailed)
@@ -107,8 +107,8 @@ func (j *Journal) claimEntries(ctx context.Context, choose func(owner int64) []*
 	return taken, nil
 }
 
-// earliest sorts entries by due time, and returns the first n, up to a total size. It also
-// returns how much of that size is left.
+// earliest sorts entries by due time, and returns the first n, up to a total size of bytes. It also
+// returns how many of those bytes are left.
 func earliest(entries []*entry, n int, bytes int64) ([]*entry, int64) {
 	slices.SortStableFunc(entries, func(a, b *entry) int { return a.due.Compare(b.due) })
 	return leading(entries, n, bytes)

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// insertLetter adds a dead letter, unless its non-empty key is already stored. The stored letter
-// then holds the new one's line.
+// insertLetter adds a dead letter. If a letter with the same non-empty key is already stored, it only
+// copies the new letter's HoldKey to that one.
 func (d *Database) insertLetter(replica string, l localretry.DeadLetter) {
 	for i := range d.letters {
 		if old := &d.letters[i]; l.Key != "" && old.Key == l.Key {

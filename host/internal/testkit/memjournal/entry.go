@@ -35,9 +35,9 @@ type entry struct {
 	lease     time.Time // when the claim of a copy expires
 	recovered bool
 
-	copied host.JournalEntry // unless it is local
-	retry  localretry.Entry  // if it is local
-	awaits core.Destination  // not in retry, because claims need not return it
+	copied host.JournalEntry // set for a copy
+	retry  localretry.Entry  // set for a local retry
+	awaits core.Destination  // separate from retry, because claims need not return it
 }
 
 func (e *entry) message() core.Message {
@@ -49,14 +49,14 @@ func (e *entry) message() core.Message {
 
 func (e *entry) release() { e.owner, e.lease = 0, time.Time{} }
 
-// asCopy returns the entry in memory of its own.
+// asCopy returns a deep copy of the entry as a host.JournalEntry.
 func (e *entry) asCopy() host.JournalEntry {
 	c := e.copied
 	c.ID, c.Due, c.Copy = stored.FormatID(e.id), e.due, cloneCopy(&c.Copy)
 	return c
 }
 
-// asRetry returns the entry in memory of its own.
+// asRetry returns a deep copy of the entry as a localretry.Entry.
 func (e *entry) asRetry() localretry.Entry {
 	r := cloneRetry(&e.retry)
 	r.ID, r.Due, r.Recovered = stored.FormatID(e.id), e.due, e.recovered
@@ -64,13 +64,13 @@ func (e *entry) asRetry() localretry.Entry {
 }
 
 func cloneCopy(c *host.Copy) host.Copy {
-	clone, _ := stored.DecodeCopy(stored.AppendCopy(nil, c)) // what was just encoded is intact
+	clone, _ := stored.DecodeCopy(stored.AppendCopy(nil, c)) // decoding what was just encoded cannot fail
 	clone.To.Endpoint, clone.Subscription = c.To.Endpoint, c.Subscription
 	return clone
 }
 
 func cloneRetry(e *localretry.Entry) localretry.Entry {
-	clone, _ := stored.DecodeLocal(stored.AppendLocal(nil, e)) // what was just encoded is intact
+	clone, _ := stored.DecodeLocal(stored.AppendLocal(nil, e)) // decoding what was just encoded cannot fail
 	clone.Endpoint, clone.Subscription, clone.Key, clone.OrderKey = e.Endpoint, e.Subscription, e.Key, e.OrderKey
 	return clone
 }

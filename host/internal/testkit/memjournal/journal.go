@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// Address stands for the connection string of every [Database].
+// Address is the fake connection string of every [Database].
 const Address = "memory://journal"
 
 var errClosed = errors.New("the journal is closed")

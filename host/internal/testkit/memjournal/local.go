@@ -75,8 +75,8 @@ func (j *Journal) applyLocal(f fence, b *localretry.Batch) {
 	}
 }
 
-// hasPassed reports whether an earlier try of the same batch has stored r, which shows in a later
-// entry of its line that is still stored. Adding r again would put it behind that entry.
+// hasPassed reports whether an earlier try of the same batch has already stored r. That is so if a later
+// entry of the batch with r's order key is stored. Adding r again would put it behind that entry.
 func (d *Database) hasPassed(r *localretry.Entry, later []localretry.Entry) bool {
 	q := localQueue(r.Endpoint, r.Subscription)
 	for i := range later {
@@ -104,7 +104,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localre
 }
 
 // chooseLocal returns the entries of a claim that are first in their lines, and then their followers.
-// Each line gets an equal share of the followers, and what it leaves goes to the later lines.
+// Each line gets an equal share of the followers, and its unused share goes to the later lines.
 func (d *Database) chooseLocal(c *localretry.Claim, free func(*entry) bool) []*entry {
 	q := localQueue(c.Endpoint, c.Subscription)
 	all := d.linesOf(q)

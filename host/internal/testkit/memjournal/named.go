@@ -97,7 +97,7 @@ func (d *Database) namedByDue() []stored.Outgoing {
 	})
 }
 
-// cloneChange returns c in memory of its own, because publishers reuse their buffers.
+// cloneChange returns a deep copy of c, because publishers reuse their buffers.
 func cloneChange(c schedule.Change) schedule.Change {
 	if c.Message != nil {
 		c.Message = new(cloneOutgoing(c.Message))

@@ -86,8 +86,8 @@ func (d *Database) addOutgoing(o *stored.Outgoing) {
 	d.outbox = append(d.outbox, added)
 }
 
-// leaseRelays gives a replica each connected endpoint that has no relay, and takes away its
-// disconnected ones. It returns the endpoints that the replica has then. An endpoint needs no
+// leaseRelays makes a replica the relay of each connected endpoint that has none, and ends that role for
+// its disconnected endpoints. It returns the endpoints that the replica now relays. An endpoint needs no
 // relay before its first message.
 func (d *Database) leaseRelays(owner int64, connected []string) (leased []string) {
 	for endpoint, relay := range d.relays {
