@@ -12,11 +12,11 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// abortInterval is how often an abort is repeated while its publishes are on their way to the transport.
+// abortInterval is how often an abort is repeated until the transport has received all publishes that it covers.
 const abortInterval = 20 * time.Millisecond
 
-// AbortPublishes keeps the publishes up to an ID from reaching the broker later. It cannot simply wait
-// until the transport has them all, because Publish may be blocked on a dead connection.
+// AbortPublishes stops the publishes up to an ID from reaching the broker late. It aborts repeatedly, and
+// does not first wait until the transport has them all, because Publish may be blocked on a dead connection.
 func (s *server) AbortPublishes(ctx context.Context, r *transportpb.AbortPublishesRequest) (*transportpb.AbortPublishesResponse, error) {
 	const call = "abort publishes"
 	d, conn, err := s.requireConn(call)

@@ -55,7 +55,7 @@ func (s *server) ListQueues(ctx context.Context, _ *transportpb.ListQueuesReques
 	return response, callQueues(ctx, s, "list queues", func(ctx context.Context, l QueueLister) error {
 		queues, err := l.Queues(ctx)
 		for _, q := range queues {
-			if utf8.ValidString(q.Name) && utf8.ValidString(q.Group) { // no service can use another name
+			if utf8.ValidString(q.Name) && utf8.ValidString(q.Group) { // services can use only UTF-8 names
 				response.Queues = append(response.Queues, &transportpb.Queue{Name: q.Name, Group: q.Group})
 			}
 		}
@@ -108,7 +108,7 @@ func (q *QueueQuery) matches(m *QueuedMessage) bool {
 		(len(q.IDs) == 0 || slices.Contains(q.IDs, m.ID))
 }
 
-// ChangeQueued has the transport delete queued messages, or make them due.
+// ChangeQueued asks the transport to delete queued messages, or to make them due now.
 func (s *server) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRequest) (*transportpb.ChangeQueuedResponse, error) {
 	response := new(transportpb.ChangeQueuedResponse)
 	return response, callQueues(ctx, s, "change queued messages", func(ctx context.Context, c QueueChanger) (err error) {
@@ -127,7 +127,7 @@ func (s *server) ChangeQueued(ctx context.Context, r *transportpb.ChangeQueuedRe
 
 func queueFromProto(q *transportpb.Queue) Queue { return Queue{Name: q.GetName(), Group: q.GetGroup()} }
 
-// nanosOrZero saturates, so that a delay of centuries does not wrap into the past.
+// nanosOrZero returns t in Unix nanoseconds, or 0 for the zero time. Unlike UnixNano, it saturates on overflow.
 func nanosOrZero(t time.Time) int64 {
 	if t.IsZero() {
 		return 0

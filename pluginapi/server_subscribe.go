@@ -50,7 +50,7 @@ type subscription struct {
 	profiles []core.Capabilities
 	label    string // names the subscription in faults that blame the transport
 	features features
-	paused   bool // what the Pauser was last told; used only by the goroutine that reads requests
+	paused   bool // the last state set on the Pauser; used only by the goroutine that reads requests
 	canSeek  bool
 
 	acceptsHandover bool // the host acts on a Handover message

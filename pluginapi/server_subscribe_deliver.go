@@ -193,9 +193,9 @@ func (r *receiver) fillFrame(ds []Delivery, ref *memoryRef) (n int, full bool) {
 	return len(ds), sub.frameBuilder.full()
 }
 
-// fits reports whether d may be sent now. A delivery on a lease may also use the window that it was
-// received in, as if the smaller window had arrived later. The host then extends its lease, which
-// would otherwise run out during a pause. The caller holds sub.mu.
+// fits reports whether d may be sent now. If the window has shrunk since Receive was called, a delivery
+// with an extendable lease may still use the old window. The host then extends the lease, which would
+// otherwise expire during a pause. The caller holds sub.mu.
 func (r *receiver) fits(d *Delivery) bool {
 	sub := r.sub
 	return sub.room().Messages > 0 || sub.profiles[d.Profile].Extend && sub.roomIn(r.receiveWindow).Messages > 0

@@ -52,7 +52,7 @@ func (h *subscriptionHealth) pollStats(ctx context.Context, source StatsReporter
 			return
 		}
 		var stats Stats
-		_ = guard.Transport(s.log, "Stats", func() { stats = source.Stats() }) // after a panic, the figures are unknown
+		_ = guard.Transport(s.log, "Stats", func() { stats = source.Stats() }) // a panic leaves stats empty
 		s.mu.Lock()
 		h.set(stats, h.problem)
 		s.mu.Unlock()
@@ -69,7 +69,7 @@ func (h *subscriptionHealth) reportProblem(err error) {
 	h.set(h.stats, problem)
 }
 
-// close clears what the host knows, and ignores later reports.
+// close clears the stats and problem that the host shows, and ignores later reports.
 func (h *subscriptionHealth) close() {
 	h.supervision.mu.Lock()
 	defer h.supervision.mu.Unlock()

@@ -18,8 +18,8 @@ import (
 const (
 	// defaultHandoverTimeout applies to a handover whose context has no deadline.
 	defaultHandoverTimeout = time.Minute
-	// blindHandoverTimeout limits a handover if the host cannot be told of it. Such a
-	// host keeps starting the scopes' messages, so a longer wait would gain little.
+	// blindHandoverTimeout limits a handover if the host does not accept Handover messages. Such a host
+	// keeps starting messages from the revoked scopes, so a longer wait would gain little.
 	blindHandoverTimeout = time.Second
 	// confirmTimeout limits a call of ConfirmOwnership.
 	confirmTimeout = 5 * time.Second

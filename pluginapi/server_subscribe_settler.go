@@ -279,7 +279,7 @@ func (s *settler) collectResults(settled, lateResults []Result) {
 				}
 			}
 			out.status, out.fault = resultToWire(r)
-			// The host counts a delivery until its void or verdict, even if an extension was stale.
+			// A stale extension frees no credit: the host counts the delivery until it is voided or settled.
 			if !voided && out.kind != core.VerdictExtend {
 				sub.ledger.Remove(out.id)
 			}

@@ -85,7 +85,7 @@ func (s *supervision) queueLinkState() {
 	s.signal()
 }
 
-// reasonText makes a transport's reason fit to send to the host.
+// reasonText truncates a transport's reason and makes it valid UTF-8, as the protocol requires.
 func reasonText(reason string) string { return convert.ValidUTF8(truncate(reason, maxFieldText)) }
 
 func (s *supervision) reportResumeState(resume []byte) {

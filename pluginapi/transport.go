@@ -313,9 +313,9 @@ type Outgoing struct {
 	// Chain identifies publishes to one destination that keep their order through failures, and
 	// ChainIndex counts them from 0. Both are 0 unless the transport declares Publishing.Chains.
 	//
-	// The broker must never store such a message ahead of an earlier one of its chain and partition,
-	// unless that one is itself at fault. Refuse it with FaultCanceled if the previous one has
-	// failed, or did not come through this connection. A new chain may end the previous one.
+	// The broker must never store a chained message ahead of an earlier one of the same chain and partition,
+	// unless the earlier one is itself invalid. Refuse a message with FaultCanceled if its predecessor
+	// failed or was not published on this connection. A new chain may end the previous chain.
 	Chain, ChainIndex uint64
 }
 
@@ -436,7 +436,7 @@ const (
 	ResultFailed                   // could not be applied; see Fault
 
 	// resultDeferred means that [Held] is at its limit of delayed requeues, and will
-	// report the result later through [deferredAccepter].
+	// report the result later through [resultDeferrer].
 	resultDeferred ResultStatus = 255
 )
 

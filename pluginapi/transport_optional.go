@@ -153,8 +153,8 @@ type SchemaFinder interface {
 	FindSchema(ctx context.Context, reference string) (format, definition string, err error)
 }
 
-// PublishAborter is a [Conn] that can keep unconfirmed publishes from arriving late. The host uses
-// it before another replica takes over the outbox, whose newer messages they would otherwise follow.
+// PublishAborter is a [Conn] that can stop unconfirmed publishes from arriving late. The host calls it
+// before another replica takes over the outbox, so that old messages cannot arrive after newer ones.
 //
 // Once AbortPublishes has returned nil, neither the client library nor the kernel may send any more
 // of the earlier publishes, including those with an unknown receipt. Usually that means closing a

@@ -36,22 +36,22 @@ type QueueChanger interface {
 	QueueLister
 	// DeleteQueued deletes messages, and releases their keys as an ack does.
 	DeleteQueued(ctx context.Context, q Queue, ids []string) ([]string, error)
-	// RunQueued makes delayed and retrying messages due. They must not overtake their key's first.
+	// RunQueued makes delayed and retrying messages due now. None may overtake an earlier message of its key.
 	RunQueued(ctx context.Context, q Queue, ids []string) ([]string, error)
 }
 
 // Queue is the messages that one consumer group has not finished.
 type Queue struct {
 	Name string // as in [Registration]
-	// Group is as in [RegistrationReport]. If a broker has groups, an empty one stands for the
-	// messages that wait for a first group.
+	// Group is as in [RegistrationReport]. On a broker with groups, "" selects the messages that are kept
+	// until the first group is created.
 	Group string
 }
 
 // QueueQuery selects a page of a queue.
 type QueueQuery struct {
 	Queue Queue
-	// Before, if set, selects the messages older than the one with this ID, which may have left.
+	// Before, if set, selects the messages older than this ID. That message may no longer be in the queue.
 	Before string
 	// A page should end at Limit messages, or once it has reached MaxBytes. The SDK cuts a longer one.
 	// Never shorten a message to fit.

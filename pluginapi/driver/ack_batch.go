@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// ackLinger is how long an incomplete batch waits for its next ack. Batches fill from ten messages a second.
+// ackLinger is how long an incomplete batch waits for another ack. Above ten acks a second, batches fill up.
 const ackLinger = 100 * time.Millisecond
 
 // BatchAcks makes acks wait until size of them can go to Settle together, without holding up the host.
@@ -52,13 +52,13 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 	}
 	acks := buf.takeUnsentLocked()
 	joining := l.unsettled - len(vs)
-	if l.ordersKeys { // their waiting acks still count as unsettled
+	if l.ordersKeys { // with ordersKeys, queued acks still count as unsettled
 		joining -= len(acks)
 	}
 	for _, v := range vs {
 		e := v.Handle.(*entry)
 		v.Handle = e.handle
-		if !e.expired { // an earlier ack of its key may just have been dropped
+		if !e.expired { // e expires if takeUnsentLocked has just dropped an earlier ack of its key
 			acks = append(acks, l.deferAck(e, v))
 		}
 	}
@@ -74,7 +74,7 @@ func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []uns
 // flushIdleAcks sends each batch that has stopped growing, and the last one when Read's context ends.
 func (s *Subscription) flushIdleAcks() {
 	buf := s.reader.buffer
-	// The host extends a lease when half is left, so a whole batch may take a quarter.
+	// The host extends a lease at half time, so filling a batch may use at most a quarter of the lease.
 	linger := min(ackLinger, buf.caps.MaxHold/time.Duration(4*s.ackBatch))
 	idle := time.NewTimer(linger)
 	defer idle.Stop()

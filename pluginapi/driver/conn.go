@@ -92,8 +92,7 @@ func (c *conn) Subscribe(ctx context.Context, r pluginapi.Registration) (plugina
 	return sub, nil
 }
 
-// Publish refuses each invalid message alone. It sends consecutive valid messages
-// together.
+// Publish refuses invalid messages individually, and sends each run of valid messages as one batch.
 func (c *conn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, done func(int, pluginapi.Receipt)) {
 	var (
 		caps    core.Publishing
@@ -176,7 +175,7 @@ func (c *conn) FindSource(ctx context.Context, source pluginapi.Registration) er
 func ask[Optional any](ctx context.Context, l *link, what string, f func(context.Context, Optional) error) error {
 	s, err := l.acquire()
 	if err != nil {
-		return toFault(errors.New(err.Error())) // a NotFound fault from Dial is not about this name
+		return toFault(errors.New(err.Error())) // hide the code: NotFound from Dial does not refer to this request
 	}
 	defer s.release()
 	optional, ok := s.Session.(Optional)
@@ -189,7 +188,7 @@ func ask[Optional any](ctx context.Context, l *link, what string, f func(context
 	return f(ctx, optional)
 }
 
-// AbortPublishes also reaches a session that has failed, because it may not have closed yet.
+// AbortPublishes uses the latest session even if it has failed, because its socket may still be open.
 func (c *conn) AbortPublishes(ctx context.Context) error {
 	aborter, ok := c.link.latestSession().(pluginapi.PublishAborter)
 	if !ok {

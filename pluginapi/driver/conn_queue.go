@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// These methods implement pluginapi.QueueChanger, for a session that does.
+// These methods implement pluginapi.QueueChanger by forwarding to the session, if it supports them.
 
 func (c *conn) QueueStore() string {
 	if lister, ok := c.link.latestSession().(pluginapi.QueueLister); ok {

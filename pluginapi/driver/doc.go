@@ -48,14 +48,14 @@
 //
 // # Leases
 //
-// Declaring UnsettledOnTimeout thus says that handles survive a reconnect. An ack or reject that
-// fails with a plain error, a timeout or a Transient fault is passed to Settle again, up to ten times
-// and even after its lease. If a message with its Identity is redelivered anyway, that gets the same
-// verdict without reaching the host. Other sources never get an ack twice.
+// Declare UnsettledOnTimeout only if handles survive a reconnect. An ack or reject that fails with a
+// plain error, a timeout or a Transient fault is passed to Settle again, up to ten times and even after
+// its lease has ended. If a message with the same Identity is redelivered anyway, it gets the same verdict
+// without reaching the host. Sources without leases never get an ack twice.
 //
-// With OrdersKeys, an ack is instead passed to Settle only within its lease, and waits for the earlier
-// ones of its key. If it never succeeds, its message and the key's later ones run again. Another
-// replica may have repeated an older message by then, so a late ack could leave a wrong final value.
+// With OrdersKeys, an ack is passed to Settle only during its lease, and only after the earlier acks of its
+// key. If it never succeeds, its message and the key's later messages run again. Another replica may have
+// repeated an older message by then, so a late ack could leave a wrong final value.
 //
 // With Refunds, a failed refund is also passed to Settle again. A void delivery that is still leased is
 // refunded with a short Delay, so that its key does not wait for the lease.
@@ -70,7 +70,7 @@
 // UnsettledOnTimeout, listening addresses and stdio need the interfaces of [pluginapi]. So do resume
 // state, reused buffers and [pluginapi.SchemaFinder].
 //
-// With cumulative acks, one slow message holds back the commits behind it. To limit the duplicates
+// With cumulative acks, one slow message holds back all later commits. To limit the duplicates
 // after a crash, reading pauses at 4,096 uncommitted messages, or four times the host's largest
 // window if that is more. The pause affects all of the subscription's partitions, because the
 // driver cannot pause just one.

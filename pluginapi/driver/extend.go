@@ -12,13 +12,13 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// extensionsPerLease is how often in a lease a buffered delivery is extended. The host assumes that
-// a lease starts when it receives the delivery, and first extends it when half has passed.
+// extensionsPerLease is how many times per lease a buffered delivery is extended. Its lease must stay almost
+// full, because the host assumes that it starts on receipt and first extends it at half time.
 const extensionsPerLease = 10
 
-// extendBuffered extends the leases of the deliveries that the host has had no room for, until ctx
-// ends. A pause would otherwise cost each a delivery, which may be its last. If the source refunds
-// deliveries, it returns them instead, well before the host returns the earlier ones of their keys.
+// extendBuffered extends the leases of deliveries that are waiting for room at the host, until ctx ends.
+// Otherwise a pause would cost each message an attempt, possibly its last. If the source supports refunds,
+// it refunds the deliveries instead, well before the host returns earlier messages with the same keys.
 func (r *reader) extendBuffered(ctx context.Context) {
 	buf, s := r.buffer, &stream{reader: r}
 	interval := max(buf.caps.MaxHold/extensionsPerLease, time.Millisecond)
@@ -74,7 +74,7 @@ func refund(handle any) pluginapi.Verdict {
 	return pluginapi.Verdict{Handle: handle, Kind: core.VerdictRequeue, Refund: true}
 }
 
-// extendAll makes up for the extensions that failed in an outage. The host's next ones could be too late.
+// extendAll extends all active leases after an outage, because the host's next extensions could be too late.
 func (r *reader) extendAll(ctx context.Context) {
 	buf := r.buffer
 	buf.settling.Lock()
@@ -91,7 +91,7 @@ func (r *reader) extendAll(ctx context.Context) {
 	(&stream{reader: r}).settle(ctx, verdicts)
 }
 
-// warnOfExtension logs a failed extension, at most once in a lease. buf.settling is held.
+// warnOfExtension logs a failed extension, at most once per lease period. buf.settling is held.
 func (buf *receiveBuffer) warnOfExtension(err error) {
 	if time.Since(buf.extensionWarnedAt) >= buf.caps.MaxHold {
 		buf.extensionWarnedAt = time.Now()

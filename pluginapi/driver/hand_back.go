@@ -22,8 +22,8 @@ func (s *Subscription) OnHandBack(handBack func(ctx context.Context, handles []a
 
 var _ pluginapi.Finisher = leasedStream{}
 
-// Finish sends the unsent acks, and then hands back the other deliveries. Those in held keep their
-// leases, which stand in for their retry delays.
+// Finish sends the unsent acks, and then hands back the other deliveries. Deliveries in held are waiting
+// for a retry, so they are left to their leases, which act as the retry delay.
 func (s leasedStream) Finish(ctx context.Context, held []any) {
 	session, err := s.link.acquire()
 	if err != nil {
@@ -66,12 +66,12 @@ func (buf *receiveBuffer) takeUnsettled(held []any) (handles []any, refunds []pl
 		buf.ledger.finish(e)
 	}
 	buf.warnOfLastDeliveries()
-	buf.next.Deliveries = nil // or extendBuffered would lease them again
+	buf.next.Deliveries = nil // otherwise extendBuffered would extend their leases again
 	return handles, refunds
 }
 
-// warnOfLastDeliveries logs the buffered messages that the source will not deliver again. The host
-// has never seen them, so it can neither store them nor warn. buf.mu is held.
+// warnOfLastDeliveries logs how many buffered messages have reached the broker's delivery limit. The host
+// has never seen them, so it can neither store them nor log a warning. buf.mu is held.
 func (buf *receiveBuffer) warnOfLastDeliveries() {
 	limit, count := buf.caps.MaxDeliveries, 0
 	for i := range buf.next.Deliveries {

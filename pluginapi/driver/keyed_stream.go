@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// transitShare allows for a tenth of a lease to have passed at the broker before Put.
+// transitShare is a safety margin: up to a tenth of a lease may have passed at the broker before Put.
 const transitShare = 10
 
 // cancelTime lets the host cancel the handler of a void delivery before another replica gets its key.
@@ -45,7 +45,7 @@ func (s keyedStream) ConfirmOwnership(context.Context) (time.Duration, error) {
 	return validFor, nil
 }
 
-// sureTime returns how long a new delivery's lease is sure to last.
+// sureTime returns the guaranteed remaining time of a new delivery's lease.
 func (l *ledger) sureTime() time.Duration { return l.leaseTime - l.leaseTime/transitShare }
 
 // linkKeys links each new delivery to the previous unsettled one of its key.
@@ -71,13 +71,13 @@ func (l *ledger) expireFollowers(e *entry) {
 			if time.Now().Before(next.lease.sureUntil) {
 				l.onOrphan(next)
 			}
-			l.expireEntry(next) // which continues with the rest
+			l.expireEntry(next) // expireEntry calls expireFollowers for the remaining deliveries
 			return
 		}
 	}
 }
 
-// refundOrphan returns a void delivery, whose lease would keep its key idle. buf.mu is held.
+// refundOrphan refunds a void delivery whose lease would otherwise keep its key blocked. buf.mu is held.
 func (buf *receiveBuffer) refundOrphan(e *entry) {
 	if buf.caps.Refunds && buf.caps.Requeue == core.RequeueDelayed {
 		v := refund(e.handle)
@@ -86,7 +86,7 @@ func (buf *receiveBuffer) refundOrphan(e *entry) {
 	}
 }
 
-// stillOwns reports whether e's lease is sure to last. If it is not, it voids e.
+// stillOwns reports whether e's lease is certainly still valid. If it is not, stillOwns voids e.
 func (l *ledger) stillOwns(e *entry) bool {
 	if e.lease != nil && time.Now().After(e.lease.sureUntil) {
 		l.expireEntry(e)
@@ -94,8 +94,8 @@ func (l *ledger) stillOwns(e *entry) bool {
 	return e.lease != nil
 }
 
-// withholdAcks removes the acks from s.verdicts that could leave an older message as the last of
-// its key. Those behind an unsent ack of their key wait for it. vs is the SDK's list.
+// withholdAcks removes the acks from s.verdicts that could break key order. An ack whose lease may have ended
+// is stale. An ack whose key has an earlier unsent ack is queued after that one. vs is the SDK's list.
 func (s *stream) withholdAcks(vs []pluginapi.Verdict) {
 	buf := s.buffer
 	buf.mu.Lock()

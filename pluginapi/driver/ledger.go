@@ -16,12 +16,12 @@ import (
 // it.
 type ledger struct {
 	cumulative bool
-	ordered    bool          // see Subscription.OnUnacked
+	ordered    bool          // the subscription restores order; see Subscription.OnUnacked
 	ordersKeys bool          // the source locks a key while its messages are leased
-	locksKeys  bool          // the host relies on that; see keyedStream
+	locksKeys  bool          // the host relies on those key locks; see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
-	onOrphan   func(*entry)  // gets a void delivery that is still leased at the broker
+	onOrphan   func(*entry)  // called for a void delivery that is still leased at the broker
 
 	scopes     map[string]*scope   // scopes that have unsettled deliveries, by name
 	unsettled  int                 // deliveries that are not yet settled at the broker
@@ -56,9 +56,9 @@ type entry struct {
 	nextOfKey     *entry
 	serial        uint64 // position among all deliveries
 	taken         bool   // Receive has returned it
-	released      bool   // it gets no verdict, but can be handed back while its lease lasts
-	acking        bool   // with ordersKeys, its ack is unsent, so it stays on its lease
-	rewound       bool   // it must run again, because an earlier message will
+	released      bool   // the host released it without a verdict; it can be handed back while leased
+	acking        bool   // with ordersKeys: its ack is waiting to be sent, so it stays on its lease
+	rewound       bool   // it must run again, because an earlier message's lease expired
 	expired       bool
 	revokesBefore int // the value of ledger.revokes when the entry expired
 }
@@ -67,7 +67,7 @@ type entry struct {
 // delivery gets its own.
 type lease struct {
 	timer     *time.Timer
-	sureUntil time.Time // the broker started its clock before the timer, but does not end the lease before this
+	sureUntil time.Time // the earliest that the broker can end the lease; its clock started before timer
 	entries   []*entry  // includes entries that were settled or extended since
 	unsettled int
 }
@@ -83,18 +83,18 @@ func newLedger(caps core.Capabilities, onExpiry func(*lease), onOrphan func(*ent
 
 func (e *entry) void() bool { return e.expired || e.scope.revoked }
 
-// inWork reports whether the host may still start or settle a delivery that is on a lease.
+// inWork reports whether the host may still start or settle this leased delivery.
 func (e *entry) inWork() bool { return !e.released && !e.acking }
 
-// accepts reports whether a verdict may go to the broker. An ack may go even after the
-// lease has expired, since it can prevent a redelivery, unless that is needed for key order.
-// After a revoke it may not, because its handle could now refer to another message.
+// accepts reports whether a verdict may be sent to the broker. An ack is sent even after the lease has
+// expired, to prevent a redelivery, unless key order needs that redelivery. Nothing is sent after a
+// revoke, because the handle could now refer to another message.
 func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
 	return !l.revoked(e) && (!e.expired || kind == core.VerdictAck && !e.rewound && !l.ordersKeys)
 }
 
 func (l *ledger) revoked(e *entry) bool {
-	if e.expired { // its scope may have been forgotten
+	if e.expired { // revoke no longer marks its scope if that has left l.scopes
 		return e.revokesBefore != l.revokes
 	}
 	return e.scope.revoked
@@ -127,7 +127,7 @@ func (l *ledger) add(deliveries []pluginapi.Delivery) {
 		l.join(&entries[i], shared)
 		l.identify(&entries[i], string(deliveries[i].Identity))
 	}
-	if l.ordersKeys { // after identify, so that no redelivery follows the delivery that it voids
+	if l.ordersKeys { // after identify, so that a redelivery is not linked to the delivery that it replaces
 		l.linkKeys(deliveries)
 	}
 }
@@ -153,7 +153,7 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sen
 	switch {
 	case e.scope.revoked, e.acking:
 	case l.ordersKeys && isFinal(v.Kind) && !done && e.lease != nil:
-		l.expireEntry(e) // it will run again, so the later messages of its key must too
+		l.expireEntry(e) // the ack failed, so this message and the later ones of its key must run again
 	case status == pluginapi.ResultFailed: // the delivery stays unsettled until Read restarts or its lease expires
 	case e.expired:
 		if newer := l.identities[e.identity]; done && isFinal(v.Kind) && newer != nil {
@@ -298,7 +298,7 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	e.expired, e.revokesBefore = true, l.revokes
-	if !e.acking { // otherwise the host is done with it
+	if !e.acking { // the host has already settled an acking entry, and needs no void
 		l.expired = append(l.expired, e)
 	}
 	l.expireFollowers(e)

@@ -16,42 +16,42 @@ import (
 
 const (
 	resendInterval = time.Second
-	// maxResends ends the resends of an ack whose handle no longer works, unless its lease does
-	// that. The time without a session uses none.
+	// maxResends limits how often a failing ack is resent. Time without a session does not count. With
+	// OrdersKeys, the lease is the limit instead.
 	maxResends = 10
-	// minRemembered is at least how many acks are remembered. It is several windows.
+	// minRemembered is the minimum number of recent acks to remember. It covers several prefetch windows.
 	minRemembered = 1 << 14
 )
 
-// lostAcks keeps a finished message from running again, after later ones of its key, because its
-// ack was lost. Rejects count as acks. It serves only sources with leases, whose handles outlive a
-// session. Other sources redeliver the later messages too.
+// lostAcks resends and remembers acks and rejects that may have been lost. Otherwise a finished message
+// would run again, after later messages of its key. Only sources with leases need this, because their
+// handles outlive a session. Other sources redeliver the later messages too.
 //
-// If the source orders keys, another replica may repeat an older message once a lease has ended, and
-// the later ones must then run again. Such an ack lasts only as long as its lease.
+// If the source orders keys, an ack is resent only until its lease ends. After that, another replica may
+// have repeated an older message of the key, so the later messages must run again.
 //
-// Refunds are sent again too, since a lost one costs its message an attempt and its place.
+// Refunds are resent too, because a lost refund costs its message an attempt and its place in the order.
 //
 // The mutex of the receiveBuffer guards it.
 type lostAcks struct {
 	unsent []unsentAck // oldest first; bounded because nothing is fetched without a session
 	// recent and older hold the acks that may not have arrived, by Delivery.Identity.
 	recent, older map[string]pluginapi.Verdict
-	forgetful     bool // nothing is remembered
+	forgetful     bool // do not remember acks; see NeverAckUnseen
 }
 
 type unsentAck struct {
 	verdict pluginapi.Verdict // with the driver's handle
-	entry   *entry            // nil unless it is acking
-	failed  bool              // it has been sent, and may have arrived
+	entry   *entry            // set only while entry.acking is true
+	failed  bool              // an earlier try failed, but may have reached the broker
 	resends int
-	counted time.Time // when resends last grew
-	revokes int       // of the ledger; after another revoke, the handle could refer to another message
+	counted time.Time // when resends was last incremented
+	revokes int       // ledger.revokes when queued; after a later revoke, the handle may be another message's
 }
 
-// NeverAckUnseen passes every redelivery to the host, even if the host has finished its message and
-// only the ack was lost. Use it if the broker can refuse an ack so that a message runs again. OrdersKeys
-// implies it. Call it before Poll.
+// NeverAckUnseen passes every redelivery to the host. By default, the driver acks a redelivery itself if the
+// host has finished the message and only the ack was lost. Use it if the broker can refuse an ack so that a
+// message runs again. OrdersKeys implies it. Call it before Poll.
 func (s *Subscription) NeverAckUnseen() { s.neverAckUnseen = true }
 
 func isFinal(kind core.VerdictKind) bool {
@@ -76,7 +76,7 @@ func (a *lostAcks) remember(identity string, v pluginapi.Verdict) {
 
 // recall returns the ack that an earlier delivery of d's message got.
 func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) {
-	if d.Attempt == 1 { // if it is known, the source has been rewound or recreated
+	if d.Attempt == 1 { // a first delivery with a known identity means the source was rewound or recreated
 		delete(a.recent, string(d.Identity))
 		delete(a.older, string(d.Identity))
 		return v, false
@@ -88,12 +88,12 @@ func (a *lostAcks) recall(d *pluginapi.Delivery) (v pluginapi.Verdict, ok bool) 
 	return v, ok
 }
 
-// hasUnsent reports whether an ack of a key is waiting.
+// hasUnsent reports whether an ack for a message with this key is waiting to be sent.
 func (a *lostAcks) hasUnsent(key string) bool {
 	return key != "" && slices.ContainsFunc(a.unsent, func(u unsentAck) bool { return u.entry != nil && u.entry.key == key })
 }
 
-// deferAck takes over the ack of e from the host. v has the driver's handle.
+// deferAck records that the driver will send e's ack later, and returns the item to queue. v has the driver's handle.
 func (l *ledger) deferAck(e *entry, v pluginapi.Verdict) unsentAck {
 	a := unsentAck{verdict: v, revokes: l.revokes}
 	if v.Refund {
@@ -189,12 +189,12 @@ func (buf *receiveBuffer) recordResends(acks []unsentAck, errs []error) (abandon
 	l := &buf.ledger
 	var left []unsentAck
 	for i, a := range acks {
-		if time.Since(a.counted) >= resendInterval { // every Settle resends too, and must not use them up
+		if time.Since(a.counted) >= resendInterval { // every Settle also resends, so count one resend per interval
 			a.resends++
 			a.counted = time.Now()
 		}
-		// Nobody else can have the message within its lease, so a stale resend had arrived before.
-		// A stale refund has nothing left to return.
+		// No other consumer can settle the message during its lease, so a stale resend means that an earlier
+		// try arrived. A stale refund needs no resend either, because the broker already has the message back.
 		arrived := errs[i] == nil || (a.verdict.Refund || a.entry != nil && a.failed) && errors.Is(errs[i], ErrStale)
 		switch {
 		case arrived && a.entry != nil:

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// maxGapWait and maxHeldBack bound the wait for missing messages, since it stops all keys.
+	// maxGapWait and maxHeldBack limit the wait for missing messages, because it blocks all keys.
 	maxGapWait  = time.Minute
 	maxHeldBack = 1 << 14
-	// probeInterval is the time between fetches that bring no missing message. Each may bring a new
-	// message instead, which has to be held back.
+	// probeInterval is the time between fetches while no missing message arrives. Each such fetch may
+	// return a new message instead, which must be held back.
 	probeInterval = 500 * time.Millisecond
-	// lastProbes is how many of those fetches follow the wait, in case the broker's timer is late.
+	// lastProbes is the number of extra fetches after the wait has ended, in case the broker's timer is late.
 	lastProbes = 4
 	// sharedFor is how long a source counts as shared after another consumer got one of its messages.
 	sharedFor = time.Minute
@@ -31,9 +31,9 @@ const (
 // sends newer messages meanwhile. count asks the broker how many messages it has delivered to the
 // group that are still unacked. Its error ends Poll. Call OnUnacked before Poll, in every Read.
 //
-// After a start, a reconnect or an expired lease, deliveries are then held back until the
-// subscription has all of those messages, and are sorted. That takes up to one lease, and is given up
-// after a minute. One expired lease voids all of the host's deliveries.
+// At startup, after a reconnect and after an expired lease, the subscription then holds deliveries back
+// until it has received all unacked messages, and sorts them. That takes up to one lease, with a timeout
+// of one minute. One expired lease voids all of the host's deliveries.
 //
 // The broker must send due redeliveries before new messages. Deliveries need an Attempt, and an
 // Identity that sorts bytewise in the source's order. OnUnacked has an effect only with
@@ -42,10 +42,10 @@ func (s *Subscription) OnUnacked(count func(ctx context.Context) (int, error)) {
 	s.countUnacked = count
 }
 
-// Skipped reports that the broker has made deliveries that this consumer did not get. Call it
-// during Poll, before passing later ones to Put. If they may have been lost, the subscription waits
-// for them; see [Subscription.OnUnacked]. Otherwise another consumer has them. Order cannot be kept
-// then, so nothing waits until Skipped has not been called for a minute.
+// Skipped reports that the broker has made deliveries that this consumer did not get. Call it during
+// Poll, before passing later deliveries to Put. If mayBeLost is true, the subscription waits for their
+// redelivery; see [Subscription.OnUnacked]. False means that another consumer has them. Order cannot be
+// kept then, so the subscription waits for no missing messages until a minute after the last call.
 func (s *Subscription) Skipped(mayBeLost bool) {
 	if s.reader.current.Load() != s {
 		return
@@ -68,8 +68,8 @@ func (s *Subscription) restoresOrder() bool {
 type gap struct {
 	suspected   int       // counts the calls of suspectGap
 	due         time.Time // when the missing messages must be ready for redelivery
-	missing     int       // at the latest count
-	redelivered int       // messages since that count
+	missing     int       // the number of missing messages at the latest count
+	redelivered int       // redeliveries since that count
 	streak      int       // redeliveries since the last new message
 	probes      int       // fetches that brought no missing message
 	lateProbes  int       // how many of those came after due
@@ -105,8 +105,8 @@ func (buf *receiveBuffer) suspectGap() {
 	buf.gap.lateProbes = 0
 }
 
-// rewindIfExpired keeps later messages from overtaking one whose lease has expired. before is the
-// earlier length of ledger.expired. buf.mu is held.
+// rewindIfExpired keeps later messages from overtaking a message whose lease has just expired. before is
+// the length of ledger.expired before the expiry. buf.mu is held.
 func (buf *receiveBuffer) rewindIfExpired(before int) {
 	l := &buf.ledger
 	if !l.ordered || len(l.expired) == before || buf.shared() {
@@ -149,11 +149,11 @@ func (s *Subscription) searchGap(g *gap, fetch fetchFunc) error {
 	return err
 }
 
-// measureGap counts the missing messages, and returns how many to fetch. That is 0 if it has ended
-// the search. fruitless means that the previous fetch brought none of them.
+// measureGap counts the missing messages, and returns how many to fetch, or 0 if the search has ended.
+// fruitless means that the previous fetch returned no missing message.
 func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) {
 	buf := s.reader.buffer
-	buf.settling.Lock() // an ack would change one count before the other
+	buf.settling.Lock() // a concurrent ack would make the broker's count and the ledger's disagree
 	defer buf.settling.Unlock()
 	buf.resendAcks(s.ctx, s.session)
 	buf.mu.Lock()
@@ -176,8 +176,8 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 	switch {
 	case buf.shared():
 	case g.missing <= 0 && moreDue && len(buf.next.Deliveries) < maxHeldBack:
-		// A held-back message may be due too, if it was long on its way. Once the host has it,
-		// its redelivery would make all later messages run again.
+		// Keep fetching: a held-back message that was slow to arrive may be due for redelivery too. If the
+		// host already had it, that redelivery would make all later messages run again.
 		return g.streak, false, nil
 	case g.missing <= 0 && g.suspected == suspected:
 	case g.lateProbes > lastProbes, len(buf.next.Deliveries) >= maxHeldBack:
@@ -194,7 +194,7 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 	return 0, false, nil
 }
 
-// advance records a count of the missing messages, and reports whether none has arrived since the last.
+// advance records the number of missing messages, and reports whether none has arrived since the last call.
 func (g *gap) advance(missing int) (fruitless bool) {
 	fruitless = g.missing > 0 && missing >= g.missing && g.redelivered == 0
 	g.missing, g.redelivered = missing, 0

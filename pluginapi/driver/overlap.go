@@ -17,8 +17,8 @@ const maxFetches = 16
 // messages. Use it if the broker returns only that many for a request. Call it before Poll. Fetches
 // overlap only while they come back full, and together they stay within the host's room.
 //
-// Overlapping fetches can return in any order. They therefore still run one at a time with cumulative
-// acks, an Order or Registration.KeepOrder. OrdersKeys lifts the last of these, so the broker must then
+// Overlapping fetches can return in any order, so they still run one at a time with cumulative acks, an
+// Order or Registration.KeepOrder. With OrdersKeys they overlap despite KeepOrder. The broker must then
 // withhold a key from all other fetches while one of its messages is unacked.
 func (s *Subscription) OverlapFetches(limit int) { s.fetchLimit = limit }
 

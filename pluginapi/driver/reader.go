@@ -152,7 +152,7 @@ func (r *reader) attach(sub *Subscription) (detach func()) {
 }
 
 // readFailed records that a Read has ended and will start again. fault is nil if the connection
-// was to blame. An earlier problem then stays until the next Read has recovered.
+// failed. In that case, any earlier problem is reported until the next Read has recovered.
 func (r *reader) readFailed(fault error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

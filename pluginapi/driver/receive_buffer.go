@@ -42,7 +42,7 @@ type receiveBuffer struct {
 	mu     sync.Mutex
 	ledger ledger
 	next   pluginapi.Batch      // deliveries and reports that Receive has not returned yet
-	memory []pluginapi.Delivery // the start of next.Deliveries' array, to reuse once that is empty
+	memory []pluginapi.Delivery // the backing array of next.Deliveries, reused when that becomes empty
 	taken  []pluginapi.Delivery // the batch that Receive returned last
 	err    error                // the error that ends the subscription once the buffer is empty
 	demand pluginapi.Room       // the room of the Receive call that is waiting; zero if none is
@@ -141,8 +141,8 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	return b, ok, err
 }
 
-// awaitDemand waits until the host has room, or until it pauses after it had wanted messages. It
-// returns whether the host wants messages. ok is false if ctx ends first.
+// awaitDemand waits until the host has room, and returns wanted = true. If had is true, it also returns
+// when the host pauses, with wanted = false. ok is false if ctx ends first.
 func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok bool) {
 	for ctx.Err() == nil {
 		buf.mu.Lock()
@@ -284,7 +284,7 @@ func (buf *receiveBuffer) markCaughtUp() { buf.update(func() { buf.next.CaughtUp
 func (buf *receiveBuffer) end(err error) {
 	buf.update(func() {
 		buf.err = err
-		if buf.gap != nil { // nothing will close it now
+		if buf.gap != nil { // the search cannot finish now, so drop the held-back deliveries
 			buf.next.Deliveries = nil
 		}
 	})

@@ -113,7 +113,7 @@ func (s *stream) apply(ctx context.Context, vs []pluginapi.Verdict) {
 	if s.batchAcks(ctx, session, vs) {
 		return
 	}
-	s.buffer.resendAcks(ctx, session) // first, so that a crash cannot leave only the earlier messages unacked
+	s.buffer.resendAcks(ctx, session) // older acks first, so that a crash cannot leave only older messages unacked
 	if s.buffer.ledger.ordersKeys {
 		s.withholdAcks(vs)
 	}
@@ -170,7 +170,7 @@ func (s *stream) failure(kind core.VerdictKind, err error) pluginapi.Result {
 func (s *stream) recoverFrom(err error, session *session) {
 	switch sub, cause := s.current.Load(), toFault(err); {
 	case errors.Is(err, ErrStale), s.ctx.Err() != nil:
-	case s.leased(): // do nothing: the lease brings it back, and the handle may be from an earlier session
+	case s.leased(): // lease expiry redelivers the message, and the handle may be from an earlier session
 	case !isFault(err):
 		session.fail(err)
 	case cause.Transient && s.buffer.caps.Ack == core.AckCumulative && time.Since(s.failingSince) < commitGrace:
@@ -236,7 +236,7 @@ func (s *stream) Close(ctx context.Context) error {
 	return err
 }
 
-// leasedStream also takes acks for deliveries whose lease has expired.
+// leasedStream is a stream that also accepts acks for deliveries whose lease has expired.
 type leasedStream struct{ *stream }
 
 func (s leasedStream) AckLate(ctx context.Context, handles []any) []pluginapi.Result {

@@ -20,12 +20,12 @@ const (
 	emptyFetchInterval = 5 * time.Millisecond
 	// recoveryTime is how long Poll must last before an idle subscription counts as healthy again.
 	recoveryTime = 500 * time.Millisecond
-	// silencePoll is the time between looks at a host that has gone silent.
+	// silencePoll is how often Poll checks whether an unresponsive host has come back.
 	silencePoll = 250 * time.Millisecond
 	// backlogInterval is the time between requests for the backlog, and the timeout of each.
 	backlogInterval = 5 * time.Second
-	// backlogLifetime is how long a backlog stays known. By then the next request has outlasted its
-	// timeout, as it does in a client that takes no context.
+	// backlogLifetime is how long a backlog count stays valid. It matters if the next request overruns its
+	// timeout, which happens with clients that take no context.
 	backlogLifetime = 2 * backlogInterval
 )
 
@@ -83,7 +83,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	if r.buffer != nil {
 		// The host planned its retries with the capabilities of the first Read.
 		if field := r.buffer.caps.Wider(s.Capabilities); field != "" {
-			s.flushAcks(s.ctx) // the next subscription does not know them
+			s.flushAcks(s.ctx) // the next subscription will not know about the unsent acks
 			return fmt.Errorf("%w (%s)", errNarrowed, field)
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	}
 	buf := r.buffer
 	if r.leased() {
-		s.flushAcks(s.ctx) // before a fetch brings their messages back
+		s.flushAcks(s.ctx) // before a fetch can redeliver the acked messages
 		watcher.Go(s.keepResending)
 	}
 	if s.batchesAcks() {
@@ -118,7 +118,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 		if err := s.setDemand(wanted); err != nil {
 			return err
 		}
-		if r.leased() && r.hostSilent() { // its expired leases make room, which would only be filled again
+		if r.leased() && r.hostSilent() { // fetching for an unresponsive host would only expire more leases
 			backoff.Sleep(s.ctx, silencePoll)
 			continue
 		}
