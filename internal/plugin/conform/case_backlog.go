@@ -19,13 +19,13 @@ type backlogWatch struct {
 	t     *Trial
 	sub   *Sub
 	stats *transportpb.SubscriptionStats // the latest count with counted_at
-	slow  bool                           // only a new process gives a current count in time
+	slow  bool                           // the plugin must be restarted to get a fresh count in time
 	// mayBeDeadLettered means that expired leases may have used up the broker's delivery limit.
 	mayBeDeadLettered bool
 }
 
-// caseBacklogIsComplete takes one message through each state in which a move must wait for it. It
-// accepts any count above zero, because some brokers only estimate.
+// caseBacklogIsComplete checks that the backlog includes a message in each state that longshore move
+// must wait for. It accepts any count above zero, because some brokers only estimate.
 func caseBacklogIsComplete(t *Trial) {
 	w := t.watchEmptyBacklog()
 	keys := t.Feed(w.sub.p, 1)
@@ -61,7 +61,7 @@ func totalOf(stats *transportpb.SubscriptionStats) uint64 {
 
 func hasMessages(stats *transportpb.SubscriptionStats) bool { return totalOf(stats) > 0 }
 
-// watchEmptyBacklog acks a message and waits for a count of zero. Without one, higher counts prove nothing.
+// watchEmptyBacklog acks a message and waits for a backlog of zero, the baseline for the later counts.
 func (t *Trial) watchEmptyBacklog() *backlogWatch {
 	_, s := t.startSubscribed()
 	s.settleUntilDone(s.feedAndTake(1)[0], frame.VerdictRun{Kind: core.VerdictAck})
@@ -93,8 +93,8 @@ func (w *backlogWatch) checkRetry(d *Delivery) {
 	w.expectCounted("a waiting retry", w.recount, hasMessages)
 }
 
-// expectCounted calls refresh, and ends the case unless a count then includes the message. Like a
-// move, it believes a count without the message only if counted_at is recent enough.
+// expectCounted calls refresh, and ends the case unless the backlog then includes the message. Like
+// longshore move, it trusts a count that omits the message only if counted_at is recent enough.
 func (w *backlogWatch) expectCounted(what string, refresh func(), includes func(*transportpb.SubscriptionStats) bool) {
 	since := time.Now()
 	refresh()
@@ -109,7 +109,7 @@ func (w *backlogWatch) expectCounted(what string, refresh func(), includes func(
 	}
 }
 
-// recount makes sure that the plugin's latest count, if it has one, began after this call.
+// recount waits for a backlog count that began after this call, and restarts the plugin if none comes.
 func (w *backlogWatch) recount() {
 	since := time.Now()
 	if !w.slow && w.await(w.timeout(), func() bool { return w.countedAfter(since) }) {

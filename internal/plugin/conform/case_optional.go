@@ -113,13 +113,13 @@ func caseFindSource(t *Trial) {
 		t.mustCreate(nil)
 	case answer != nil:
 		t.Skipf("%s%s", cannot, faultSuffix(answer))
-	case t.Info.Loopback: // some brokers create a topic only for a publish
+	case t.Info.Loopback: // some brokers create a topic only on the first publish
 		pub := p.Publisher()
 		pub.answeredWithin(t.Subject.Late, pub.Publish(Outgoing(t.Messages(t.Destination(), 1, 0)...)...))
 	}
 	s := p.Open(t.registration())
 	t.mustCreate(nil)                   // the destination may have another name
-	keys := t.feedAfterDisconnect(p, 3) // it retries until the broker knows a new destination
+	keys := t.feedAfterDisconnect(p, 3) // this helper retries until the broker accepts the new destination
 	if answer := ask(); isNotFound(answer) {
 		t.Fatalf("FindDestination answered NOT_FOUND for the source of an open subscription%s", faultSuffix(answer))
 	}

@@ -40,7 +40,7 @@ func orderCases() []Case {
 // caseKeyOrderAcrossOutage loses one ack in flight, and sends another during the outage. If only
 // the acks after those take effect, the broker redelivers old messages last.
 func caseKeyOrderAcrossOutage(t *Trial) {
-	const quietPeriods = 6 // by default, the outage is longer than a plugin hides a reconnect
+	const quietPeriods = 6 // by default, longer than a plugin waits before it reports an outage
 	k := t.startKey()
 	outage := quietPeriods * t.Subject.Quiet
 	if k.lease > 0 {

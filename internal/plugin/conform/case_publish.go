@@ -259,7 +259,7 @@ func caseStalledDestination(t *Trial) {
 		t.Notef("the destination %s confirmed all messages: it does not stall", stalled)
 	}
 	c.Stop()
-	p.closeWithin(scaleByLoad(t.Subject.Quiet)) // the stalled messages use up the limit, and get the receipt UNKNOWN
+	p.closeWithin(scaleByLoad(t.Subject.Quiet)) // Close times out on the stalled messages, which get UNKNOWN receipts
 }
 
 // caseInvalidDestinationName publishes to names that most brokers reject. Valid
@@ -420,7 +420,7 @@ func caseDelayedPublish(t *Trial) {
 	}
 	p := t.StartConnected()
 	c := t.Collect(p)
-	// A busy broker may stall until both messages are due. A plugin that blocks does so at any delay.
+	// Retry with a longer delay in case the broker was just slow. A plugin that blocks fails with both.
 	longer := min(t.Subject.Late, t.Subject.Wait/2, t.Info.Publishing.MaxDelay/2)
 	if !p.delayedMessageIsOvertaken(c, delay) && !p.delayedMessageIsOvertaken(c, max(longer, delay)) {
 		t.Errorf("a message without deliver_after was held up by an earlier delayed message; it must arrive first")

@@ -11,7 +11,7 @@ func ifChains(info *PluginInfo) string {
 	return ""
 }
 
-// caseChains leaves out a message, as happens when a plugin restarts in the middle of a chain.
+// caseChains publishes a chain with one message missing, as happens when a plugin restarts in mid-chain.
 func caseChains(t *Trial) {
 	const total, missing = 6, 3
 	p := t.StartConnected()

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// failingBatch is how many messages are published together into a failure.
+// failingBatch is the number of messages in a batch that is published during a failure.
 const failingBatch = 10
 
 func publishFailureCases() []Case {
@@ -125,7 +125,7 @@ func keysOfConfirmed(answered []*SentMessage) (keys []string) {
 	return keys
 }
 
-// checkHostWouldWait ends the case if a receipt blames a valid message for an outage.
+// checkHostWouldWait ends the case if a receipt would make the host dead-letter a message during an outage.
 func (t *Trial) checkHostWouldWait(answered []*SentMessage, when string) {
 	for _, s := range answered {
 		if r := s.Receipt; r.Status != frame.ReceiptConfirmed && !isOutage(r.Fault) {

@@ -48,7 +48,7 @@ func casePublishToMissing(t *Trial) {
 	if accepted && isNotFound(p.findDestination()) {
 		t.Fatalf("%d messages were confirmed, but FindDestination reports that their destination does not exist", len(sent))
 	}
-	if !accepted { // otherwise the destination must work without being created
+	if !accepted { // a broker that accepted the messages must deliver them without this step
 		t.mustCreate(nil)
 	}
 	c := t.Collect(p)
@@ -57,7 +57,7 @@ func casePublishToMissing(t *Trial) {
 	after := t.Messages(t.Destination(), 1, 0)
 	pub.publishUntilConfirmed(after, "the destination was created")
 	keys := Keys(after)
-	if t.Subject.Collect == nil { // an external collector need not see earlier messages
+	if t.Subject.Collect == nil { // an external collector may miss messages from before it started
 		keys = append(keys, keysOfStored(sent)...)
 	}
 	c.Await(keys)

@@ -21,7 +21,7 @@ const (
 )
 
 const (
-	// largeListedPayload exceeds the size of a page, which must not make a plugin cut the message.
+	// largeListedPayload is larger than a page. The plugin must still list the whole message.
 	largeListedPayload = 5 << 20
 	// dueTolerance allows for the broker's clock.
 	dueTolerance = time.Minute
@@ -83,7 +83,7 @@ func caseListQueued(t *Trial) {
 	t.FeedMessages(q.p, ms)
 	keys := Keys(ms)
 	q.expectListed(nil, keys)
-	for key, m := range q.expectListed(nil, keys) { // the second list shows what the first has changed
+	for key, m := range q.expectListed(nil, keys) { // list again, to see whether listing changed any message
 		if m.GetState() == queuedLeased || m.GetAttempts() > 0 {
 			t.Fatalf("%s has the state %v and %d attempts, but it has only been listed", key, m.GetState(), m.GetAttempts())
 		}
@@ -116,7 +116,7 @@ func caseListQueued(t *Trial) {
 	q.p.Close()
 }
 
-// checkLargePayload lists a large message. It ignores older ones, which a late ack may have left.
+// checkLargePayload lists a large message. It ignores older messages, whose acks may still be pending.
 func (q *trialQueue) checkLargePayload() {
 	t := q.p.t
 	size := t.clampSize(largeListedPayload)
@@ -218,7 +218,7 @@ func caseQueuedKeyOrder(t *Trial) {
 	due := q.requeue(k.sub, k.next())
 	k.feed(3)
 	k.sub = q.p.Subscribe()
-	k.handleFor(t.Subject.Quiet) // the broker may put the messages behind their key only now
+	k.handleFor(t.Subject.Quiet) // some brokers mark the later messages as held only during a fetch
 	q.expectListed(nil, k.keys)
 	q.change(runQueued, k.keys[3])
 	q.change(deleteQueued, k.keys[2])

@@ -111,8 +111,8 @@ func caseCanceledSubscribe(t *Trial) {
 		}
 		p.cancelAndResubscribe(s, fmt.Sprintf("after %v", after))
 	}
-	// On a busy machine, every cancellation above can overtake its call, so that the plugin
-	// never opens a consumer. This one cannot.
+	// On a busy machine, every stream above may be cancelled before the plugin opens a consumer.
+	// So also cancel a stream that has certainly started.
 	p.cancelAndResubscribe(p.Open(t.registration()), "after it had started")
 	p.Close()
 }

@@ -32,8 +32,8 @@ func ownershipCases() []Case {
 	}
 }
 
-// ifKeysCanMove limits a case to sources that can give a key to another consumer while this one
-// still has messages of it.
+// ifKeysCanMove limits a case to sources that can move a key to another consumer while the first
+// consumer still has unacked messages with that key.
 func ifKeysCanMove(info *PluginInfo) string {
 	shared := func(c core.Capabilities) bool {
 		return redelivers(c) && !c.Exclusive && !c.OrdersKeys && !info.OrdersKeys
@@ -71,7 +71,7 @@ func caseConfirmsOwnership(t *Trial) {
 	s.p.Close()
 }
 
-// awaitOwnership asks until the plugin confirms ownership. Single faults are allowed,
+// awaitOwnership repeats ConfirmOwnership until it succeeds. Faults are allowed until the timeout,
 // because the consumer's group may still be rebalancing.
 func (s *Sub) awaitOwnership(when string) {
 	const retryDelay = 200 * time.Millisecond
@@ -216,7 +216,7 @@ func (s *Sub) awaitMoved(other *Sub, ds []*Delivery) {
 			}
 		}
 		if len(missing) == 0 {
-			backoff.Sleep(s.t.Ctx, s.t.Subject.Quiet) // for acked messages that arrive late
+			backoff.Sleep(s.t.Ctx, s.t.Subject.Quiet) // leave time for wrong redeliveries of acked messages
 			return
 		}
 		if !more() {

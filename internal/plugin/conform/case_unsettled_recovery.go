@@ -109,7 +109,7 @@ func caseRedeliveryThroughSmallWindow(t *Trial) {
 	s.expectAllAgain(ds, "a kill")
 }
 
-// caseLateAck acks the oldest delivery, because a cumulative ack of another would cover it.
+// caseLateAck acks a void delivery. It picks the oldest, so that a cumulative ack covers no other message.
 func caseLateAck(t *Trial) {
 	p, s := t.startSubscribed()
 	ds := s.feedAndTake(4)
@@ -118,7 +118,7 @@ func caseLateAck(t *Trial) {
 	if !s.isVoid(ds[0]) {
 		t.Skipf("no delivery was voided by a disconnect or lease expiry")
 	}
-	s.awaitDelivery(t.redeliveryTimeout(ds)) // so that the plugin is connected again
+	s.awaitDelivery(t.redeliveryTimeout(ds)) // a redelivery shows that the plugin has reconnected
 	t.Notef("the ACK returned %s", statusName(s.SettleStatus(ds[0], core.VerdictAck)))
 	s.End()
 	p.Close()

@@ -193,7 +193,7 @@ func (s *Sub) provokeVoid(ds []*Delivery) {
 	case !t.Info.All(survivesReconnect):
 		t.disconnect(s.p)
 		s.awaitVoid(ds, t.Subject.Wait)
-	case t.proxy != nil: // these deliveries may stay valid until the group's session expires
+	case t.proxy != nil: // deliveries survive a reconnect, so stay down until the group's session expires
 		t.proxy.Cut()
 		s.awaitVoid(ds, scaleByLoad(t.Subject.Late))
 		t.proxy.Restore()

@@ -15,8 +15,8 @@ type keyHandler struct {
 	t   *Trial
 	sub *Sub // a case replaces it after a restart
 
-	lease   time.Duration // 0 unless unacked messages wait for a timeout
-	fedAt   time.Time     // the leases of unfinished messages began after this
+	lease   time.Duration // the ack timeout; 0 if the source has none
+	fedAt   time.Time     // when the backlog was published; its leases all began later
 	keys    []string      // identify the messages, in publish order
 	handled []int         // indexes into keys, in the order handled
 }
@@ -92,7 +92,7 @@ func (k *keyHandler) handleAll() {
 
 // handleUpTo handles deliveries until it has handled the message with the given key.
 func (k *keyHandler) handleUpTo(key string) {
-	timeout := 2 * (k.lease + k.t.Subject.Wait) // earlier messages may need a lease of their own
+	timeout := 2 * (k.lease + k.t.Subject.Wait) // earlier messages may first have to wait out a lease
 	for until := time.Now().Add(timeout); time.Now().Before(until); {
 		d := k.next()
 		k.handle(d)

@@ -87,8 +87,8 @@ func (t *Trial) disconnect(p *Process) {
 	}
 }
 
-// loseInFlight calls send, discards what the plugin then writes, and takes the broker down.
-// Cutting first would test less, because a plugin that knows of an outage sends nothing.
+// loseInFlight calls send, discards what the plugin then writes, and takes the broker down. The
+// connection stays up until then, because a plugin that has noticed an outage sends nothing.
 func (t *Trial) loseInFlight(send func(), timeout time.Duration) {
 	t.proxy.Drop()
 	send()

@@ -39,7 +39,7 @@ type Process struct {
 
 	exitTimeout time.Duration // time between closing stdin and sending SIGKILL
 
-	// These make subscriptions accept handovers and problems. Set them before the first one opens.
+	// These flags are sent in each SubscribeStart. Set them before the first subscription opens.
 	acceptsHandover, acceptsProblem bool
 
 	connection *transportpb.ConnectResponse
@@ -53,7 +53,7 @@ type Process struct {
 	publisher  *Publisher
 	subs       []*Sub
 	linkStates []*transportpb.LinkState
-	stats      *transportpb.SubscriptionStats // the latest, of any subscription
+	stats      *transportpb.SubscriptionStats // the latest stats from any subscription
 	changed    chan struct{}                  // closed when a link state or stats arrive
 	stopping   bool                           // the trial has begun to stop the process
 }

@@ -18,7 +18,7 @@ const (
 	// counts as hung. It matches a real host's timeout. The suite extends it on a busy
 	// machine.
 	heartbeatTimeout = 5 * time.Second
-	// statsDelay allows for a second count of the backlog, which package driver makes after five seconds.
+	// statsDelay is long enough for package driver's second backlog count, which comes after five seconds.
 	statsDelay = 8 * time.Second
 )
 

@@ -36,7 +36,7 @@ type Options struct {
 	// that program to simulate a host crash. If Host is nil, cases that need it are not
 	// run.
 	Host func() (command []string, err error)
-	// NoChecksum leaves the plugin's checksum out of the report. It costs more than most cases do.
+	// NoChecksum leaves the plugin's checksum out of the report. Computing it takes longer than most cases.
 	NoChecksum bool
 }
 

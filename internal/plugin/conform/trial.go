@@ -141,7 +141,7 @@ func (t *Trial) stepContext() (context.Context, context.CancelFunc) {
 func (t *Trial) callHook(ctx context.Context, hook func() error) error {
 	result := make(chan error, 1)
 	go func() {
-		err := errors.New("it ended its goroutine") // as testing.T.Fatal does
+		err := errors.New("it ended its goroutine") // kept if hook calls runtime.Goexit, as T.Fatal does
 		defer func() { result <- err }()
 		err = hook()
 	}()

@@ -28,14 +28,14 @@ func (p *Process) publishDelayed(delay time.Duration) core.Message {
 	return out.Message
 }
 
-// startBeforeRestart starts a subscribed plugin. It also returns a delay that should outlast its restart.
+// startBeforeRestart starts a plugin and subscribes. It also returns a delay that should outlast a restart.
 func (t *Trial) startBeforeRestart() (*Sub, time.Duration) {
 	began := time.Now()
 	_, s := t.startSubscribed()
 	return s, min(2*time.Second+2*time.Since(began), t.Subject.Wait/2)
 }
 
-// restartBefore replaces the plugin gracefully, while a message waits until due.
+// restartBefore restarts the plugin gracefully. It adds a note if the restart finishes after due.
 func (s *Sub) restartBefore(due time.Time) *Sub {
 	s.End()
 	s.p.Close()
@@ -46,8 +46,8 @@ func (s *Sub) restartBefore(due time.Time) *Sub {
 	return next
 }
 
-// checkRetrySurvivesRestart returns the new process's subscription. The retry may arrive early,
-// because a plugin may keep its delay in memory.
+// checkRetrySurvivesRestart checks that a delayed requeue is redelivered after a restart, and returns the
+// new subscription. The retry may arrive early, because a plugin may keep the delay only in memory.
 func (s *Sub) checkRetrySurvivesRestart(delay time.Duration) *Sub {
 	t := s.t
 	ms := t.messagesWithHeaders(1)

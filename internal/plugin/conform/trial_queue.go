@@ -19,7 +19,7 @@ const fixListing = "List each message exactly as it would be delivered. longshor
 
 const fixLastError = "Store a requeue's last_error unchanged, keep it if a later one is empty, and both list and deliver it. Or ignore the field."
 
-// awkwardError has the maximum length, and characters that a text column or a header may refuse.
+// awkwardError is an error text of the maximum length, with characters that a database or header may reject.
 var awkwardError = strings.Repeat("\x00'\"\\\n失", core.MaxReasonBytes/8)
 
 // trialQueue is the queue of a case's subscription.
@@ -51,8 +51,8 @@ func (q *trialQueue) exists() bool {
 	})
 }
 
-// expectListed reads the queue in small pages, with the filters of r if that is not nil. It ends the
-// case unless the pages have the wanted keys in reverse. It returns the messages seen so far.
+// expectListed reads the queue in small pages, with the filters of r, which may be nil. It ends the case
+// unless it gets exactly the keys in want, newest first. It returns all messages listed so far.
 func (q *trialQueue) expectListed(r *transportpb.ListQueuedRequest, want []string) map[string]*transportpb.QueuedMessage {
 	r = cmp.Or(r, new(transportpb.ListQueuedRequest))
 	got := q.list(r, len(want)+1)
@@ -133,7 +133,7 @@ func (q *trialQueue) expectLastError(key, when string) {
 	}
 }
 
-// expectDeleted deletes the queue's only message, which waits for its time.
+// expectDeleted deletes the queue's only message, which is not due yet, and checks that the queue is empty.
 func (q *trialQueue) expectDeleted(key string) {
 	if !q.change(deleteQueued, key) {
 		q.p.t.failf("Delete any message that is not leased.", "deleting a message in the state %v reported no change", q.seen[key].GetState())
@@ -164,7 +164,7 @@ func (q *trialQueue) change(action transportpb.QueuedAction, key string) bool {
 	return slices.Equal(r.GetIds(), q.ids(key))
 }
 
-// requeue gives d a long delay, and ends the subscription. It returns when d is due.
+// requeue stops the subscription and requeues d with a long delay. It returns the time when d is due.
 func (q *trialQueue) requeue(s *Sub, d *Delivery) time.Time {
 	delay := longDelay(d.Caps.MaxDelay)
 	due := time.Now().Add(delay)

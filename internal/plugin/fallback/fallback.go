@@ -30,7 +30,7 @@ type Transport struct {
 	report          func(d *transportpb.DescribeResponse, options []byte, r *transportpb.RegistrationReport)
 }
 
-// Env returns the variables that the user has allowed by choosing these settings.
+// Env returns the environment variables that these settings implicitly pass to the plugin.
 func (t Transport) Env(settings []byte) []string {
 	if t.env == nil {
 		return nil
@@ -54,7 +54,7 @@ func Description(d *transportpb.DescribeResponse) *transportpb.DescribeResponse 
 // HasFalseDuplicates reports whether an old plugin can confirm a resend as a duplicate although the
 // broker has refused the first try. d must be the plugin's own description.
 func HasFalseDuplicates(d *transportpb.DescribeResponse) bool {
-	return For(d.GetName()).falseDuplicates && d.GetTools() == nil // the release that added Tools has the fix
+	return For(d.GetName()).falseDuplicates && d.GetTools() == nil // the bug was fixed in the release that added Tools
 }
 
 // CompleteReport adds the fields that an old plugin omits to the report on a subscription with the

@@ -8,7 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// own is hosttest.Own, which a service must not link.
+// own repeats hosttest.Own, because services must not link that test package.
 const own = "own"
 
 // Group is a stream file that a consumer group reads.

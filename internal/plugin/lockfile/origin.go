@@ -8,7 +8,7 @@ import "cmp"
 type Origin struct {
 	URL    string `json:"url,omitempty"`    // without credentials or a query
 	File   string `json:"file,omitempty"`   // the name of a local file, without its directory
-	SHA256 string `json:"sha256,omitempty"` // of the download or the file, which may be an archive
+	SHA256 string `json:"sha256,omitempty"` // checksum of the download or file, which may be an archive
 
 	Package string `json:"package,omitempty"` // the published PACKAGE@VERSION
 	Go      string `json:"go,omitempty"`      // the version of Go that built it, with -trimpath and without cgo
@@ -20,8 +20,8 @@ type Origin struct {
 // Remote reports whether another machine can fetch the build.
 func (o Origin) Remote() bool { return o.URL != "" || o.Package != "" }
 
-// Or returns the first of two origins of one build that is remote. If both are local, it completes o
-// with fallback.
+// Or merges two origins of the same build. It returns the first that is remote. If both are local, it
+// fills the empty fields of o from fallback.
 func (o Origin) Or(fallback Origin) Origin {
 	switch {
 	case o.Remote():

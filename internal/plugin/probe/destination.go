@@ -17,11 +17,11 @@ import (
 // maxConcurrent limits the requests in flight, since each may take a channel at the broker.
 const maxConcurrent = 8
 
-// Fixed is a destination or a source that the configuration names.
+// Fixed is a destination or source whose name is fixed in the configuration.
 type Fixed struct {
 	To     core.Destination
 	Target *transportpb.Target
-	Source *transportpb.Registration // in place of Target
+	Source *transportpb.Registration // set instead of Target for a source
 	Uses   []Use
 	// Subscribed reports that the service also subscribes to the destination.
 	Subscribed bool
@@ -33,7 +33,7 @@ type Use struct {
 	Places                         []string
 }
 
-// Result is what a plugin has found out about a destination.
+// Result is the outcome of a plugin's check of one destination.
 type Result struct {
 	Fixed
 	// Missing reports that the destination does not exist and a publish would not create it, or
@@ -43,7 +43,7 @@ type Result struct {
 	Doubtful bool
 	// Message and Fix describe a missing or doubtful destination.
 	Message, Fix string
-	// Err is why the plugin cannot tell.
+	// Err is set if the plugin could not check the destination.
 	Err error
 }
 
@@ -89,7 +89,7 @@ func find(ctx context.Context, plugin link.Link, d Fixed) Result {
 	case r.GetWarning() != nil:
 		result.Doubtful, result.Message, result.Fix = true, r.GetWarning().GetMessage(), r.GetWarning().GetFix()
 	}
-	if result.Message != "" && d.Source == nil { // the use of a source names it
+	if result.Message != "" && d.Source == nil { // for a source, Uses already gives the name
 		result.Message = d.To.String() + ": " + result.Message
 	}
 	return result

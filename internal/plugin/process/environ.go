@@ -32,8 +32,8 @@ func Inherited(allowed []string) []string {
 // EnvProblem is a likely mistake in the variables that the user has allowed a plugin to inherit.
 type EnvProblem struct{ Message, Fix string }
 
-// CheckEnv returns a problem for each pattern in listed that passes nothing, and one if the plugin
-// asks for variables that are set but withheld. implied are allowed without being listed.
+// CheckEnv returns a problem for each pattern in listed that matches no variable, and one if variables in
+// asked are set but not passed to the plugin. Variables in implied are passed without being listed.
 func CheckEnv(listed, implied, asked []string) (problems []EnvProblem) {
 	add := func(message, fix string) { problems = append(problems, EnvProblem{message, fix}) }
 	for _, pattern := range listed {

@@ -32,8 +32,8 @@ func LocateBuild(name, checksum string) string {
 	return p.path
 }
 
-// openBuild opens the installed build with the given checksum, or returns nil. The stored copy
-// comes last, because a script may need the files beside its original.
+// openBuild opens the installed build with the given checksum, or returns nil. It tries the stored copy
+// last, because a script may need files in the directory of the original.
 func openBuild(name, checksum string) *program {
 	if !ValidName(name) || !ValidChecksum(checksum) {
 		return nil

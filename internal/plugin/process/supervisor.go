@@ -55,7 +55,7 @@ type Hooks struct {
 	Resume func(g Generation, resume []byte)
 	// Lost reports the total number of messages that the generation has discarded.
 	Lost func(g Generation, total uint64)
-	// Stats forwards the latest figures of a subscription.
+	// Stats receives a subscription's latest statistics.
 	Stats func(*transportpb.SubscriptionStats)
 }
 
@@ -64,8 +64,8 @@ type Supervisor struct {
 	// EndContext bounds the wait for a generation to end. Once it is done, a process is
 	// killed and an in-process transport is abandoned. Set it before calling Run.
 	EndContext context.Context
-	// AnswersStartup reports whether the host's startup receives the error of g's Up hook. By
-	// default, it receives that of the first generation. Set it before calling Run.
+	// AnswersStartup reports whether the host's startup is waiting for the result of g's Up hook. By
+	// default, that is true only of the first generation. Set it before calling Run.
 	AnswersStartup func(g Generation) bool
 
 	start   func(ctx context.Context, generation uint64) (Generation, error)
@@ -239,8 +239,8 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *supervi
 	return &failure{cause: err, stderr: g.Stderr()}
 }
 
-// isOutage reports whether an error from Up calls for waiting for the broker. A plugin that has never
-// been up waits only if it is Optional. A permanent fault is still left to fail a startup that waits for it.
+// isOutage reports whether to wait for the broker after an error from Up. A plugin that has never been up
+// waits only if it is Optional, and even then a permanent fault fails a startup that is waiting for g.
 func (s *Supervisor) isOutage(g Generation, err error) bool {
 	optional := s.breaker.policy.Optional
 	fault, isFault := errors.AsType[*core.Fault](err)

@@ -19,7 +19,7 @@ type supervision struct {
 	cancel      context.CancelFunc
 	tasks       sync.WaitGroup
 	streamEnded chan struct{} // closed when the stream has ended
-	err         error         // the stream's error; valid once lost is closed
+	err         error         // the stream's error; valid once streamEnded is closed
 	updated     chan struct{} // signals a new report
 
 	lastAnsweredBeat atomic.Uint64
@@ -163,7 +163,7 @@ func (m *supervision) waitForExit(g Generation) {
 	}
 }
 
-// maxStats bounds the figures that wait for the supervisor, whatever ids a faulty plugin sends.
+// maxStats limits the registration IDs whose stats are kept, so that a faulty plugin cannot exhaust memory.
 const maxStats = 1 << 16
 
 func (m *supervision) putStats(stats *transportpb.SubscriptionStats) {
