@@ -14,7 +14,7 @@ import (
 // defaultPartition is the partition of messages that have no scope.
 const defaultPartition = "default"
 
-// GroupChange is a step in the move of a partition.
+// GroupChange records one step of moving a partition between group members.
 type GroupChange struct {
 	Step      GroupStep
 	Partition string
@@ -33,8 +33,8 @@ const (
 	Expired    GroupStep = "expired"
 )
 
-// group is the subscriptions with one name that have a session timeout. Each scope is a
-// partition, which one member owns at a time. Broker.mu guards its fields.
+// group is a consumer group: the subscriptions that share a name and have a session timeout. Each
+// scope is a partition, which one member owns at a time. Broker.mu guards its fields.
 type group struct {
 	members    []*consumer  // in order of joining; a disconnected one stays until it expires
 	partitions []*partition // in order of their first messages
@@ -78,8 +78,8 @@ func (b *Broker) group(name string) *group {
 
 func partitionOf(r *record) string { return cmp.Or(r.msg.Scope, defaultPartition) }
 
-// mayRead reports whether a record's partition, if c has a group, is open to c. It creates the
-// partition if that is new.
+// mayRead reports whether c may receive from r's partition, which is always true outside a group. It
+// creates the partition on first use.
 func (b *Broker) mayRead(c *consumer, r *record) bool {
 	if c.membership == nil {
 		return true
@@ -132,8 +132,7 @@ func (b *Broker) renewSession(c *consumer) {
 	m.expiry = b.after(m.timeout, func() { b.leave(c, Expired) })
 }
 
-// leave ends c's membership, if it has one. The plugin is not told: it finds out with its next
-// heartbeat.
+// leave removes c from its group, if it has one. The plugin is not notified until its next heartbeat.
 func (b *Broker) leave(c *consumer, step GroupStep) {
 	m := c.membership
 	if m == nil || m.expiry == nil {

@@ -56,8 +56,8 @@ func (b *Broker) handlePublish(p *peer, f *wire.Frame) {
 	b.dispatch()
 }
 
-// followChain returns the fault of a publish, or nil. Like Kafka's plugin, it refuses a chained
-// publish unless the previous one has succeeded on this connection.
+// followChain returns the fault for a publish, or nil. Like the Kafka plugin, it refuses a chained
+// publish unless the chain's previous message succeeded on this connection.
 func (p *peer) followChain(q *queue, link wire.Link, injected *PublishFault) *PublishFault {
 	switch {
 	case link.Chain == 0:

@@ -7,8 +7,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/wire"
 )
 
-// This file lets a test read a queue as a JetStream pull consumer does. Its deliveries belong to no
-// connection, and nobody is told when their ack timeout expires.
+// This file lets a test read a queue as a JetStream pull consumer does. Pulled deliveries are not tied
+// to a connection, and their ack timeouts expire without any notification.
 
 // Pull delivers up to n ready messages, oldest first.
 func (b *Broker) Pull(queue string, profile core.Capabilities, n int) []wire.Item {
@@ -26,7 +26,7 @@ func (b *Broker) Pull(queue string, profile core.Capabilities, n int) []wire.Ite
 	return items
 }
 
-// SettlePulled applies a verdict to the message with the item's Identity, whichever delivery it is for.
+// SettlePulled applies a verdict to the unacked message with verdict.Identity, even after a redelivery.
 func (b *Broker) SettlePulled(queue string, profile core.Capabilities, verdict wire.Item) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

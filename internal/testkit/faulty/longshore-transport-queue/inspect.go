@@ -71,7 +71,7 @@ func (s *session) lastError(m *queuebroker.Message) (last string) {
 		}
 	}
 	switch s.Defect {
-	case "stores-no-errors": // which is allowed
+	case "stores-no-errors": // the protocol allows this
 		return ""
 	case "cuts-errors":
 		return last[:len(last)/2]
@@ -99,7 +99,7 @@ func (s *session) RunQueued(_ context.Context, q pluginapi.Queue, ids []string) 
 	return s.change("Release", q, ids)
 }
 
-// change calls a method of the broker for those of the messages that are not leased.
+// change calls a broker method for the messages in ids that are not leased, and returns their IDs.
 func (s *session) change(method string, q pluginapi.Queue, ids []string) (changed []string, _ error) {
 	r := queuebroker.Request{Queue: q.Name}
 	reply, err := s.call("List", r)

@@ -35,9 +35,9 @@ type Message struct {
 	Headers  core.Headers
 	Due      time.Time // when its delay ends
 	Attempts uint32
-	Consumer int      // of the latest delivery, unless that was released
-	Leased   bool     // from List
-	Errors   []string // one for each release
+	Consumer int      // the consumer that received it last; 0 after a release
+	Leased   bool     // set only in the reply to List
+	Errors   []string // the error text of each release
 
 	leasedUntil time.Time
 	deleted     bool

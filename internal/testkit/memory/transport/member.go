@@ -97,7 +97,7 @@ func (m *member) expire() {
 	m.voids = append(m.voids, voidAll())
 }
 
-// epoch changes whenever the member has lost all its partitions. The caller holds m.mu.
+// epoch counts the times that the member has lost all its partitions. The caller holds m.mu.
 func (m *member) epoch() int { return m.expiries + m.disconnects }
 
 // revoke begins to hand over the partitions in a Revoke frame. The caller holds m.mu.
@@ -120,13 +120,13 @@ func (m *member) revoke(f *wire.Frame) {
 			}
 		}
 		if m.voidScopes(scopes, epoch) {
-			_ = m.link.send(&wire.Frame{Kind: wire.HandOver, Sub: m.id, Num: f.Num, Items: f.Items}) // otherwise the session expires
+			_ = m.link.send(&wire.Frame{Kind: wire.HandOver, Sub: m.id, Num: f.Num, Items: f.Items}) // if this fails, the session expires instead
 		}
 	})
 }
 
-// voidScopes voids the deliveries of partitions. It returns false if the member has lost the
-// partitions since epoch, because it may have got them back.
+// voidScopes voids the deliveries of the given partitions. If the epoch has changed, it does nothing
+// and returns false, because the partitions may have been assigned to the member again.
 func (m *member) voidScopes(scopes []string, epoch int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -259,7 +259,7 @@ func (s *subscription) void(f *wire.Frame) {
 	if len(v.Handles) == 0 {
 		return
 	}
-	// Only the broker knows whether any delivery is left, because an ack's result may be on its way.
+	// The broker sets Flag if no delivery is left. s.unsettled may still list some whose acks are in flight.
 	if v.Returns && f.Flag && s.hasCumulativeAcks() {
 		clear(s.unsettled)
 		v = voidAll()

@@ -44,7 +44,7 @@ func Match(match func(subscription, name string) bool) Option {
 // to the host.
 func ReportHandoffs() Option { return func(t *Transport) { t.reportsHandoffs = true } }
 
-// SubscribeWith makes the transport open its subscriptions with subscribe, and only publish by itself.
+// SubscribeWith replaces the transport's subscriptions with those from subscribe. Publishing is unchanged.
 func SubscribeWith(subscribe func(context.Context, pluginapi.Registration) (pluginapi.Subscription, error)) Option {
 	return func(t *Transport) { t.subscribe = subscribe }
 }

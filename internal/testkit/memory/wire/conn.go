@@ -14,7 +14,7 @@ type Conn struct {
 	decoder *gob.Decoder
 }
 
-// envelope keeps an empty payload or header value from arriving as nil, as it would with gob alone.
+// envelope records which byte slices of a frame are empty, because gob would decode them as nil.
 type envelope struct {
 	Frame Frame
 	Empty []int // indexes into the result of byteSlices

@@ -30,7 +30,7 @@ const (
 	Handoff           // Sub; Num: deliveries passed to the host; Flag: intake has stopped; not answered
 	Released          // Sub; Items: released deliveries; not answered
 	Heartbeat         // Sub; answered by Reply; an expired member gets Expired first, and joins again
-	HandOver          // Sub, Num, Items: those of the Revoke that it answers
+	HandOver          // answers Revoke; Sub, Num, Items: copied from it
 )
 
 // The frames that a broker sends. The comments list the fields that each one uses.
