@@ -12,22 +12,22 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// ErrBytesRemain is wrapped by the error of a [Store.Scrub] that something has kept from finishing.
+// ErrBytesRemain is wrapped by the error of a [Store.Scrub] that could not finish.
 var ErrBytesRemain = errors.New("deleted data may remain in the journal's files")
 
 // ErasedReason replaces the reason of a replay that quoted personal data.
 const ErasedReason = "(erased)"
 
-// Row is a message to delete, as it has just been read.
+// Row identifies a message to delete, in the version that the caller has just read.
 type Row struct {
 	ID string
 	// The fields below identify one version of a named message or a dead letter.
-	Message []byte    // the column, or nil if it is damaged
+	Message []byte    // the message column, or nil if it is damaged
 	Due     time.Time // of a named message
 	Error   string    // of a dead letter
 }
 
-// RowOf returns the version of a message that was read.
+// RowOf returns the Row that identifies this version of m.
 func RowOf(m *stored.Message) Row {
 	r := Row{ID: m.ID}
 	switch m.Table {
@@ -46,21 +46,21 @@ func RowOf(m *stored.Message) Row {
 	return r
 }
 
-// Split takes publishes out of a local retry.
+// Split describes how to move the pending publishes of a local retry into entries of their own.
 type Split struct {
 	ID     string
-	Body   []byte                     // as it has just been read
+	Body   []byte                     // the retry's body, as the caller has just read it
 	Rest   []byte                     // the new body, or nil to delete the retry
-	Copies []journaltype.JournalEntry // to add
+	Copies []journaltype.JournalEntry // the entries to add
 }
 
-// Traces selects what the journal has recorded about messages, outside their own rows.
+// Traces selects the data that the journal keeps about messages outside their own rows.
 type Traces struct {
 	Mark   func(key string) bool      // reports whether to delete a crash mark
 	Replay func(id, text string) bool // reports whether to clear a replay's reason or error
 }
 
-// Store is a journal's part of an erasure.
+// Store is the interface that a journal implements to support erasure.
 type Store interface {
 	// Last returns the highest ID among the entries, and the last name of a scheduled message.
 	Last(ctx context.Context) (entry int64, name string, err error)
@@ -72,7 +72,7 @@ type Store interface {
 	Split(ctx context.Context, s Split) (ids []string, done bool, err error)
 	// ClearTraces removes the selected traces, and the errors of all replays that have ended.
 	ClearTraces(ctx context.Context, t Traces) error
-	// Scrub overwrites what deleted rows have left in the database's files, if it can write to them.
+	// Scrub overwrites the remains of deleted rows in the database's files, if it can write to them.
 	Scrub(ctx context.Context) error
 }
 

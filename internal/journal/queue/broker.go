@@ -16,18 +16,18 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Broker is an endpoint of a service, as a tool sees it. The zero value stands for unknown endpoints.
+// Broker is a tool's view of one endpoint of a service. The zero value means that the endpoints are unknown.
 type Broker struct {
 	stored.Source
 	Subscriptions []stored.Source
-	Destinations  []string  // those that the service has declared, if a host has described the endpoint
-	Unknown       bool      // Err has kept the tool from learning whether it is Searchable
+	Destinations  []string  // the destinations that the service has declared, if a host described the endpoint
+	Unknown       bool      // Searchable is unknown, because of Err
 	Changeable    bool      // the transport can change queued messages
 	Link          link.Link // nil without a connection
-	Err           error     // why there is none; it ends with the fix
+	Err           error     // why Link is nil; its message ends with the fix
 }
 
-// ErrNoConnection is the Err of a broker that only the journal knows.
+// ErrNoConnection is the Err of a broker that appears only in the journal's record.
 var ErrNoConnection = errors.New("this program has no connection to it: use the longshore command, or erase.Queues with a host that has it; " +
 	`if it is gone, run "longshore queue forget"`)
 
@@ -45,8 +45,8 @@ func RequestOf(ctx context.Context) *[]Broker {
 	return into
 }
 
-// Recorded returns the brokers of a journal's record, without connections. An endpoint has one for each
-// transport and store that it has had.
+// Recorded returns the brokers in a journal's record, without connections. An endpoint yields one
+// broker for each transport and store that it has used.
 func Recorded(sources []stored.Source) (all []Broker) {
 	for _, s := range sources {
 		i := slices.IndexFunc(all, func(b Broker) bool { return b.Endpoint == s.Endpoint && b.SameBroker(&s) })
@@ -61,7 +61,7 @@ func Recorded(sources []stored.Source) (all []Broker) {
 	return all
 }
 
-// Merge returns a host's brokers, with the endpoints and subscriptions that only the record has.
+// Merge returns the live brokers, plus the endpoints and subscriptions that appear only in the record.
 func Merge(live, recorded []Broker) []Broker {
 	for _, r := range recorded {
 		i := slices.IndexFunc(live, func(b Broker) bool { return b.Endpoint == r.Endpoint && b.SameBroker(&r.Source) })
@@ -85,7 +85,7 @@ func (b *Broker) subscription(name string) *stored.Source {
 	return nil
 }
 
-// Status says how far a tool has looked into a Place. Its values are part of the JSON output.
+// Status says whether a tool has searched a Place. Its values are part of the JSON output.
 type Status string
 
 // The statuses.
@@ -93,11 +93,11 @@ const (
 	Searched    Status = "searched"
 	Pending     Status = "pending"     // a later page covers it
 	Skipped     Status = "skipped"     // the request leaves it out
-	Unreachable Status = "unreachable" // it can be searched, but that has failed
+	Unreachable Status = "unreachable" // the search failed
 	Unsupported Status = "unsupported" // no tool can search it
 )
 
-// Place is somewhere that a message can wait.
+// Place is a location where messages can wait, such as a queue or a journal.
 type Place struct {
 	Name   string `json:"name"`
 	Status Status `json:"status"`
@@ -115,7 +115,7 @@ func (p Place) String() string {
 	return p.Name
 }
 
-// LeftOut returns b as a place where a tool does not look. advice says how to look there, if that is possible.
+// LeftOut returns b as a Place that was not searched. advice explains how to search it, if that is possible.
 func (b *Broker) LeftOut(advice string) Place {
 	p := Place{Name: "endpoint " + b.Endpoint + " (" + b.Transport + ")", Status: Skipped, Note: advice, endpoint: b.Endpoint}
 	switch {
@@ -166,11 +166,11 @@ func (s *Set) addQueues(ctx context.Context, b *Broker) error {
 	earlier := len(s.Queues)
 	for _, listed := range r.GetQueues() {
 		q := newQueue(b, listed)
-		if slices.ContainsFunc(s.Queues[:earlier], func(other *Queue) bool { return other.QueueName == q.QueueName }) { // their IDs would be ambiguous
+		if slices.ContainsFunc(s.Queues[:earlier], func(other *Queue) bool { return other.QueueName == q.QueueName }) { // a repeated name would make message IDs ambiguous
 			return errors.New("another transport or store of the endpoint has queues of the same names: " +
 				`give only the journal's URL, or run "longshore queue forget" once the former one is empty`)
 		}
-		// Two endpoints can share a broker. A queue then belongs to the one that reads it.
+		// Two endpoints can share a broker. A queue is then listed under the endpoint that reads it.
 		switch i := slices.IndexFunc(s.Queues[:earlier], q.sameAs); {
 		case i < 0:
 			s.Queues = append(s.Queues, q)
@@ -181,7 +181,7 @@ func (s *Set) addQueues(ctx context.Context, b *Broker) error {
 	return err
 }
 
-// Lacks reports whether the service is known to lack an endpoint, or its subscription unless that is empty.
+// Lacks reports whether the service certainly lacks the endpoint or, if one is given, the subscription.
 func (s *Set) Lacks(endpoint, subscription string) bool {
 	return !slices.ContainsFunc(s.brokers, func(b Broker) bool {
 		// An endpoint from a service file has no subscriptions if the journal has no record.
@@ -189,7 +189,7 @@ func (s *Set) Lacks(endpoint, subscription string) bool {
 	})
 }
 
-// Find returns a queue by its name. Its error matches stored.ErrNotFound if there is certainly none.
+// Find returns a queue by its name. Its error matches stored.ErrNotFound if the queue certainly does not exist.
 func (s *Set) Find(name stored.QueueName) (*Queue, error) {
 	if i := slices.IndexFunc(s.Queues, func(q *Queue) bool { return q.QueueName == name }); i >= 0 {
 		return s.Queues[i], nil
@@ -198,7 +198,7 @@ func (s *Set) Find(name stored.QueueName) (*Queue, error) {
 	return nil, cmp.Or(Failure(missed), fmt.Errorf(`%w: there is no queue %q: see "longshore queue list"`, stored.ErrNotFound, name))
 }
 
-// ErrUnreachable means that a queue which can be searched was not.
+// ErrUnreachable means that a searchable queue could not be reached.
 var ErrUnreachable = errors.New("a queue could not be reached")
 
 // Failure returns an error for the first unreachable place, or nil. It leaves out the broker's own

@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// callTimeout keeps a broker that hangs from holding up the other places.
+	// callTimeout keeps an unresponsive broker from delaying the search of other places.
 	callTimeout = 15 * time.Second
 	// pageSize is the protocol's limit. The tools' batches fit in one call, so they keep their order.
 	pageSize = stored.PageEntries
 )
 
-// Queue is the messages of one consumer group. Its methods take and return the IDs of stored.QueuedID.
+// Queue gives access to the messages of one consumer group. Its methods use IDs made by stored.QueuedID.
 type Queue struct {
 	stored.QueueName
-	Own      bool // the service reads it
+	Own      bool // the service consumes this queue
 	OwnTopic bool // the service reads its topic, or has declared it as a destination
 	KeyFunc  bool // see stored.Source
 
@@ -53,7 +53,7 @@ func (q *Queue) sameAs(other *Queue) bool {
 	return a.Store != "" && a.Store == b.Store && a.Transport == b.Transport && q.Topic == other.Topic && q.Group == other.Group
 }
 
-// SortKey puts queues in a fixed order, in which a search can be continued.
+// SortKey returns a key that orders the queues, so that a paged search can resume.
 func (q *Queue) SortKey() string { return stored.QueuedID(q.QueueName, "") }
 
 // Filter selects the queued messages that match all of its non-empty fields.
@@ -64,7 +64,7 @@ type Filter struct {
 	Key   string
 }
 
-// Select returns the queues that f selects, and the other places where a message with its names could wait.
+// Select returns the queues that f selects, and the unsearched places that could also hold a matching message.
 func (s *Set) Select(f Filter) (queues []*Queue, others []Place) {
 	allows := func(wanted, name string) bool { return wanted == "" || wanted == name }
 	for _, p := range s.Missed {
@@ -85,7 +85,7 @@ func (s *Set) Select(f Filter) (queues []*Queue, others []Place) {
 	return queues, others
 }
 
-// ComputedKeys names those of the queues of f where a search by key sees only the header.
+// ComputedKeys returns a Place for each queue of f that uses ByKeyFunc. A search cannot see those keys.
 func (s *Set) ComputedKeys(f Filter) (places []Place) {
 	queues, _ := s.Select(f)
 	for _, q := range queues {
@@ -96,7 +96,7 @@ func (s *Set) ComputedKeys(f Filter) (places []Place) {
 	return places
 }
 
-// States has the state of an entry for each state of the protocol, after the empty one.
+// States maps each QueuedState of the protocol to an entry's state. Index 0 is the empty state.
 var States = []journaltype.State{
 	transportpb.QueuedState_QUEUED_STATE_READY:    stored.StateReady,
 	transportpb.QueuedState_QUEUED_STATE_DELAYED:  journaltype.StateScheduled,
@@ -120,13 +120,13 @@ type Page struct {
 	Skipped  int               // the messages that a filter has left out
 }
 
-// Read returns the messages with the state and the key of f that follow an ID, newest first.
+// Read returns a page of the messages that match f's State and Key, newest first, starting after the given ID.
 func (q *Queue) Read(ctx context.Context, f Filter, after string) (Page, error) {
 	state := slices.Index(States, f.State)
 	if state < 0 {
 		return Page{}, nil
 	}
-	return q.list(ctx, &transportpb.ListQueuedRequest{State: transportpb.QueuedState(state), Key: []byte(f.Key)}, after) //nolint:gosec // one of six
+	return q.list(ctx, &transportpb.ListQueuedRequest{State: transportpb.QueuedState(state), Key: []byte(f.Key)}, after) //nolint:gosec // an index into States
 }
 
 func (q *Queue) list(ctx context.Context, r *transportpb.ListQueuedRequest, after string) (p Page, _ error) {
@@ -166,7 +166,7 @@ func (q *Queue) entry(m *transportpb.QueuedMessage) *journaltype.Entry {
 	return e
 }
 
-// EachPage visits all messages that follow an ID, newest first.
+// EachPage visits all messages, newest first, starting after the given ID.
 func (q *Queue) EachPage(ctx context.Context, after string, visit func([]*stored.Message) error) error {
 	return q.eachPage(ctx, nil, after, visit)
 }
@@ -232,7 +232,7 @@ func (q *Queue) Change(ctx context.Context, action Action, ids []string) (change
 	return changed, nil
 }
 
-// Apply is like Change, but counts the messages as a journal does.
+// Apply is like Change, but adds its counts to total, in the same way as a journal's methods.
 func (q *Queue) Apply(ctx context.Context, action Action, ids []string, total *journaltype.Result) error {
 	changed, err := q.Change(ctx, action, ids)
 	total.Changed += len(changed)
@@ -248,13 +248,13 @@ func (q *Queue) Apply(ctx context.Context, action Action, ids []string, total *j
 		if m.InUse || action == Delete {
 			total.Publishing++
 		} else {
-			total.Changed++ // it has no delay to end
+			total.Changed++ // the message was already due, so RunNow had nothing to do
 		}
 	})
 }
 
-// Purge deletes the message newest and all older ones, or every message if newest is empty. It starts
-// with the newest, because deleting a key's first message would let the next one run.
+// Purge deletes the message with the ID newest and all older ones, or all messages if newest is empty.
+// It starts with the newest, because deleting a key's first message would let the next one run.
 func (q *Queue) Purge(ctx context.Context, newest string) (total journaltype.Result, err error) {
 	if newest != "" {
 		if err := q.Apply(ctx, Delete, []string{newest}, &total); err != nil {

@@ -13,11 +13,11 @@ import (
 	"unicode/utf8"
 )
 
-// base64Runs decodes each run of base64 characters that stands for at least size bytes.
+// base64Runs decodes each run of base64 characters that encodes at least size bytes.
 //
-// A run continues over line breaks. A slash, a hyphen or a line break may also be where the data
-// starts, as in a URL's path. A run is therefore decoded from each alignment that they offer, and its
-// lines and segments are decoded alone too.
+// A run continues over line breaks. The encoded data may also start after a slash, a hyphen or a line
+// break, as in a URL's path. Each run is therefore decoded at every alignment that those positions
+// allow, and each of its lines and path segments is decoded separately too.
 func base64Runs(data []byte, size int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		var r base64Run
@@ -44,8 +44,8 @@ var isBase64 = func() (table [256]bool) {
 	return table
 }()
 
-// skipShortRuns returns data from the first run that may stand for size bytes. It only saves time:
-// each word of ordinary text is a run, and reading it would take most of a search.
+// skipShortRuns advances data to the first run that is long enough to encode size bytes. It is an
+// optimization: every word of ordinary text is a run, and decoding them all would dominate a search.
 func skipShortRuns(data []byte, size int) []byte {
 	start, digits := 0, base64.RawStdEncoding.EncodedLen(size)
 	for i, c := range data {
@@ -67,7 +67,7 @@ type base64Run struct {
 	segments [][2]int // the ranges between slashes and line breaks
 }
 
-// read takes the run at the start of data, which may be empty. It returns what follows the next byte.
+// read loads the possibly empty run at the start of data. It returns the data after the byte that ends it.
 func (r *base64Run) read(data []byte) (rest []byte) {
 	r.digits, r.starts, r.segments = r.digits[:0], append(r.starts[:0], 0), append(r.segments[:0], [2]int{})
 	for len(data) > 0 {
@@ -123,8 +123,8 @@ func isAlphanumeric(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 }
 
-// textRuns yields the runs of valid UTF-8 that have at least size bytes. Most of what looks like base64
-// is not, and decodes to noise that would be slow to search.
+// textRuns yields the runs of valid UTF-8 that have at least size bytes. Most strings that look like
+// base64 decode to binary noise, which would be slow to search.
 func textRuns(data []byte, size int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for run := range bytes.FieldsFuncSeq(data, func(r rune) bool { return r == utf8.RuneError }) {
@@ -135,20 +135,20 @@ func textRuns(data []byte, size int) iter.Seq[[]byte] {
 	}
 }
 
-// signatures start data in the formats zstd, zip, xz, LZ4 and Snappy.
+// signatures are the magic numbers of zstd, zip, xz, LZ4 and Snappy.
 var signatures = []string{"\x28\xb5\x2f\xfd", "PK\x03\x04", "\xfd7zXZ", "\x04\x22\x4d\x18", "\xff\x06\x00\x00sNaPpY"}
 
 // maxInflated is how much of a zlib stream must be valid.
 const maxInflated = 64 << 10
 
-// isCompressed reports whether data starts like compressed data. The signatures of gzip and zlib are
-// so short that they occur by chance, so it checks more of those.
+// isCompressed reports whether data starts like compressed data. The magic numbers of gzip, bzip2 and
+// zlib are short enough to occur by chance, so it also checks the bytes that follow them.
 func isCompressed(data []byte) bool {
 	switch {
 	case bytes.HasPrefix(data, []byte("\x1f\x8b\x08")):
 		return len(data) > 3 && data[3] < 0x20 // the other flags are reserved
 	case bytes.HasPrefix(data, []byte("BZh")):
-		return len(data) > 4 && bytes.HasPrefix(data[4:], []byte("1AY")) // after bzip2's level
+		return len(data) > 4 && bytes.HasPrefix(data[4:], []byte("1AY")) // the block header follows the one-byte compression level
 	case bytes.HasPrefix(data, []byte("\x78")):
 		r, err := zlib.NewReader(bytes.NewReader(data))
 		if err == nil {

@@ -26,15 +26,15 @@ type Match struct {
 	Endpoint  string            `json:"endpoint"`
 	Name      string            `json:"name"` // of the subscription, or else of the destination
 	Group     string            `json:"group,omitempty"`
-	Foreign   bool              `json:"foreign,omitempty"` // it is in a queue that the service does not read
+	Foreign   bool              `json:"foreign,omitempty"` // the message is in a queue that the service does not read
 	MessageID string            `json:"message_id,omitempty"`
 	Field     string            `json:"field,omitempty"` // the first part that matches
 
 	Where string    `json:"where"`
 	Why   string    `json:"why"`
-	Since time.Time `json:"since,omitzero"` // zero if that is not stored
+	Since time.Time `json:"since,omitzero"` // when the message began to wait; zero if unknown
 	Next  string    `json:"next"`
-	Due   time.Time `json:"due,omitzero"` // of Next
+	Due   time.Time `json:"due,omitzero"` // when Next happens
 
 	Attempts uint64        `json:"attempts"`
 	Error    string        `json:"error,omitempty"`
@@ -85,7 +85,7 @@ func (d *Match) explain(why, next string) { d.Why, d.Next = why, next }
 // explainUntimed is like explain, for a next step that has no due time.
 func (d *Match) explainUntimed(why, next string) { d.Why, d.Next, d.Due = why, next, time.Time{} }
 
-// explainHolds names the move or the pause that must end before the next step.
+// explainHolds adds to Next any broker move or pause that must end first.
 func (d *Match) explainHolds(m *stored.Message, holds *operator.Holds) {
 	isQueued := m.Kind == stored.KindQueued
 	if m.Entry == nil || d.Foreign || m.InUse && !isQueued {
@@ -95,12 +95,12 @@ func (d *Match) explainHolds(m *stored.Message, holds *operator.Holds) {
 	if holds.Moving(m.At.Endpoint) {
 		conditions = append(conditions, "the move of "+m.At.Endpoint+" has ended")
 	}
-	if (isQueued || m.Entry.Local) && holds.Paused(m.At) { // a pause holds up no publish
+	if (isQueued || m.Entry.Local) && holds.Paused(m.At) { // a pause does not delay publishes
 		conditions = append(conditions, "the paused subscription "+m.At.String()+" is resumed")
 	}
 	switch condition := strings.Join(conditions, " and "); {
 	case condition == "":
-	case m.InUse: // a replica may only have prefetched it
+	case m.InUse: // a replica may have prefetched the message without starting its handler
 		d.Next = "unless its handler has started, it waits until " + condition
 	case d.Due.After(time.Now()):
 		d.Next += " if " + condition

@@ -59,8 +59,7 @@ func isText(data []byte) bool {
 	return utf8.Valid(data)
 }
 
-// fold returns text in a form that is the same for all letter cases and Unicode spellings. The result
-// may use the memory of buffer.
+// fold normalizes the letter case and Unicode form of text. The result may share memory with buffer.
 func fold(buffer, text []byte) []byte {
 	lower := append(buffer[:0], text...)
 	for i, c := range lower {
@@ -82,7 +81,7 @@ func foldUnicode(text []byte) []byte {
 	return norm.NFC.Bytes(cases.Fold().Bytes(bytes.ToLower(norm.NFKC.Bytes(text))))
 }
 
-// escapings undo the encodings that leave most text as it is. Each returns its argument if it finds nothing.
+// escapings decode the encodings that escape only some characters. Each returns other data unchanged.
 var escapings = []func([]byte) []byte{unescapeJSON, unescapePercent, unescapeForm, unescapeHTML, unescapeQuotedPrintable, decodeMailWords}
 
 // unescapeJSON replaces the escapes of JSON strings wherever they are, so data need not be valid JSON.
@@ -140,8 +139,8 @@ func unescapeHTML(data []byte) []byte {
 	return []byte(html.UnescapeString(string(data)))
 }
 
-// unescapeQuotedPrintable leaves the codes of letters and digits as they are. No encoder writes them,
-// and total=411234 would otherwise match the customer A1234.
+// unescapeQuotedPrintable does not decode escapes of letters and digits, which no encoder writes.
+// Otherwise total=411234 would match a search for A1234.
 func unescapeQuotedPrintable(data []byte) []byte {
 	return unescape(data, '=', func(plain, rest []byte) ([]byte, int) {
 		for _, softBreak := range []string{"=\n", "=\r\n"} {
@@ -169,8 +168,8 @@ func decodeMailWords(data []byte) []byte {
 	return []byte(plain)
 }
 
-// unescape replaces the escapes that start with a marker. decode gets at least two bytes. It appends
-// what the escape at their start stands for, and returns the escape's length, or 0 if there is none.
+// unescape replaces the escapes that start with marker. decode gets at least two bytes, starting at a
+// marker. It appends the decoded escape and returns its length, or 0 if it is not a valid escape.
 func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte, int)) []byte {
 	if bytes.IndexByte(data, marker) < 0 {
 		return data
@@ -192,7 +191,7 @@ func unescape(data []byte, marker byte, decode func(plain, rest []byte) ([]byte,
 	return plain
 }
 
-// fromWindows1252 converts the bytes that are not UTF-8. Escapes such as =FC name no character set.
+// fromWindows1252 decodes invalid UTF-8 bytes as Windows-1252, because escapes such as =FC name no charset.
 func fromWindows1252(data []byte) (text []byte) {
 	for len(data) > 0 {
 		r, n := utf8.DecodeRune(data)

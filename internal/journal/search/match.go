@@ -17,13 +17,13 @@ import (
 type Hit struct {
 	Field   string // empty if the message does not match
 	Excerpt string
-	Binary  bool // a payload may hide the text
+	Binary  bool // a binary payload could contain the text in a form that cannot be searched
 }
 
 // Matcher decides which messages a search finds. It is not safe for concurrent use.
 type Matcher interface {
 	Match(c *stored.Content) Hit
-	// Mentions reports whether a string outside any message, such as an error, has what is sought.
+	// Mentions reports whether a string outside any message, such as an error, contains the search term.
 	Mentions(s string) bool
 }
 
@@ -57,7 +57,7 @@ func (k keyMatcher) isKeyOf(m *core.Message) bool {
 	if stored.KeyOf(m) == string(k) {
 		return true
 	}
-	// A copy for a destination that cannot carry the header has it encoded.
+	// If its destination cannot carry the key header, a copy has the key inside core.EncodedHeader.
 	if !m.Headers.Has(core.EncodedHeader) {
 		return false
 	}
@@ -82,7 +82,7 @@ func (k keyMatcher) Mentions(s string) bool {
 func ByText(text string) Matcher { return newTextMatcher(text, false) }
 
 type textMatcher struct {
-	text []byte // the result of fold
+	text []byte // the search text, normalized by fold
 	// visibleOnly leaves out the parts that the tools hide. A user could otherwise guess them byte by byte.
 	visibleOnly bool
 	hidden      map[string]bool // caches isHidden, which would take half of a search's time
@@ -157,13 +157,12 @@ func (t textMatcher) matchMessage(m *core.Message) Hit {
 func (t textMatcher) Mentions(s string) bool { return t.find([]byte(s)) != "" }
 
 const (
-	// maxEncodings is how many encodings may lie on top of each other, as when base64 holds JSON
-	// with a string that holds more JSON.
+	// maxEncodings limits the depth of nested encodings, such as JSON in a JSON string in base64.
 	maxEncodings = 3
 	// excerptMargin is how many bytes an excerpt has on each side of the text.
 	excerptMargin = 16
-	// minBinaryMatch is the length of the shortest text that is unlikely to occur by chance, when
-	// something that only looks like base64 is decoded.
+	// minBinaryMatch is the length of the shortest search text that is unlikely to occur by chance in
+	// the noise from decoding a string that only looks like base64.
 	minBinaryMatch = 6
 )
 

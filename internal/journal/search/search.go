@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package search answers where a message waits, for "longshore find" and the console. Its matchers
+// Package search finds where a message is waiting, for "longshore find" and the console. Its matchers
 // also decide what package erase deletes.
 package search
 
@@ -47,9 +47,9 @@ func Queued(f queue.Filter) Query { return Query{Scope: operator.Scope{QueuesOnl
 type Page struct {
 	Items     []Match       `json:"items"`
 	Inbox     []InboxAnswer `json:"inbox,omitempty"` // on the last page, if the query has a message ID
-	Places    []queue.Place `json:"places"`          // without those that earlier pages have finished
+	Places    []queue.Place `json:"places"`          // omits the places that earlier pages finished searching
 	Examined  int           `json:"examined"`
-	Opaque    int           `json:"opaque,omitempty"` // the examined messages that could match unnoticed
+	Opaque    int           `json:"opaque,omitempty"` // the number of binary or damaged messages that could hide a match
 	NextAfter string        `json:"next_after,omitempty"`
 }
 
@@ -109,14 +109,14 @@ func Find(ctx context.Context, j *operator.Journal, q Query, after string, limit
 			return Page{}, err
 		}
 	}
-	// The inbox comes last, so that it has a message which was handled during the search.
+	// Check the inbox last, so that it includes a message that was handled during the search.
 	if scanner.Done() && q.MessageID != "" && !q.QueuesOnly {
 		p.Inbox, err = askInbox(ctx, j, q.MessageID)
 	}
 	return p, err
 }
 
-// addOtherServices names the journals that share the database, so that nobody takes them as searched.
+// addOtherServices lists the other journals in the database as skipped, so that users know to search them.
 func (p *Page) addOtherServices(ctx context.Context, j *operator.Journal) error {
 	services, err := j.OtherServices(ctx)
 	for _, name := range services {
@@ -128,7 +128,7 @@ func (p *Page) addOtherServices(ctx context.Context, j *operator.Journal) error 
 	return err
 }
 
-// narrowed returns the scope, with what lets a broker or an index skip messages.
+// narrowed returns q's scope, with the key or message ID added so that a broker or an index can filter.
 func (q *Query) narrowed() operator.Scope {
 	s := q.Scope
 	s.LetterID, s.OnlyLetterID = q.MessageID, q.Key+q.Text == ""
@@ -166,7 +166,7 @@ var hashedIDLength = len(core.Message{}.ID())
 func hasID(m *stored.Message, id string) bool {
 	inHeader := func(c stored.Content) bool { return c.Message.Headers.Value(core.IDHeader) == id }
 	if m.Letter == nil && len(id) != hashedIDLength && !slices.ContainsFunc(m.Contents, inHeader) {
-		return false // without hashing the payload
+		return false // no ID can match, so avoid hashing the payload
 	}
 	return m.MessageID() == id || slices.ContainsFunc(m.Publishes(), func(p stored.Outgoing) bool { return p.Copy.Message.ID() == id })
 }
@@ -191,7 +191,7 @@ func askInbox(ctx context.Context, j *operator.Journal, id string) (answers []In
 			case handled:
 				a.Answer = "handled"
 			}
-			if !slices.Contains(answers, a) { // an endpoint can have had several transports
+			if !slices.Contains(answers, a) { // an endpoint appears once for each transport that it has used
 				answers = append(answers, a)
 			}
 		}

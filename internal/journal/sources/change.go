@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// plannedReplica is the ID of a replica that has not started.
+// plannedReplica is the ID of the imaginary replica that ChangesWith adds.
 const plannedReplica = -1
 
 // Notice tells an operator that a source may have messages which nothing reads. It is part of the JSON output.
@@ -20,10 +20,10 @@ type Notice struct {
 	Subscription string `json:"subscription"`
 	Headline     string `json:"headline"`
 	Advice       string `json:"advice"`
-	Count        Count  `json:"count,omitzero"` // the source's last
-	Risk         bool   `json:"risk,omitempty"` // it fails doctor --strict
+	Count        Count  `json:"count,omitzero"` // the source's last message count
+	Risk         bool   `json:"risk,omitempty"` // the notice makes doctor --strict fail
 
-	from, to *Source // to is nil if the source is only unread
+	from, to *Source // to is nil for a notice from Unread
 }
 
 // Changes returns the sources whose transport, group or store has changed outside a move, and those on
@@ -34,7 +34,7 @@ func (s *State) Changes() (all []Notice) {
 			continue
 		}
 		switch to := s.successor(from); {
-		case to == nil, to.Old && s.inUse(from): // a move can lead back to an earlier source
+		case to == nil, to.Old && s.inUse(from): // no change, or a move is returning to this earlier source
 		case !s.inUse(from):
 			all = append(all, describeChange(from, to))
 		case from.Subscription != "":
@@ -46,7 +46,7 @@ func (s *State) Changes() (all []Notice) {
 	return all
 }
 
-// Unread returns the sources that keep messages and that no replica reads, apart from those of Changes.
+// Unread returns a Notice for each durable source that no replica reads, unless Changes reports it.
 func (s *State) Unread() (all []Notice) {
 	for _, source := range s.Sources {
 		if !source.keepsMessages() || !s.isReportable(source) || source.UnreadDismissed || s.isRead(source) {
@@ -73,14 +73,14 @@ func (s *State) isReportable(source *Source) bool {
 
 // isRead reports whether a live replica reads a source, on an endpoint of any name.
 func (s *State) isRead(source *Source) bool {
-	// A replica of an earlier release reports only its names.
+	// A replica of an earlier release reports only the names of its subscriptions, so compare names.
 	mayRead := func(r Replica) bool { return s.Members[r.ID] == nil && slices.Contains(r.Subscriptions, source.at()) }
 	return slices.ContainsFunc(s.Live, mayRead) ||
 		s.first(func(other *Source) bool { return other.readsSame(&source.Source) && s.inUse(other) }) != nil
 }
 
-// splitOutbox describes an endpoint on which replicas disagree, unless one of its subscriptions shows that.
-// The outbox may then go to a broker that no subscription reads.
+// splitOutbox reports that replicas use different brokers for an endpoint, so the outbox may go to a
+// broker that nobody reads. It returns nil if a subscription of the endpoint already gets that notice.
 func (s *State) splitOutbox(from, to *Source) []Notice {
 	read := s.all(func(other *Source) bool {
 		return other.Endpoint == from.Endpoint && other.keepsMessages() && s.inUse(other)
@@ -97,7 +97,7 @@ func (s *State) ChangesWith(planned []stored.Source) []Notice {
 	for _, source := range planned {
 		r.Readings = append(r.Readings, Reading{Source: source})
 	}
-	// A journal that is not shared has room for one host.
+	// An unshared journal has only one host, with ID 0, which the planned replica replaces.
 	s.Live = slices.DeleteFunc(s.Live, func(r Replica) bool { return r.ID == 0 })
 	s.Live = append(s.Live, Replica{ID: plannedReplica})
 	s.Apply(&r)
@@ -107,7 +107,7 @@ func (s *State) ChangesWith(planned []stored.Source) []Notice {
 		switch j := slices.IndexFunc(actual, func(other Notice) bool { return other.from == c.from && other.to == c.to }); {
 		case j >= 0:
 			all[i] = actual[j]
-		case s.Members[plannedReplica].has(c.from): // it returns to an earlier source
+		case s.Members[plannedReplica].has(c.from): // the plan returns to an earlier source
 			all[i] = describePlan(c.to, c.from)
 		default:
 			all[i] = describePlan(c.from, c.to)
@@ -118,7 +118,7 @@ func (s *State) ChangesWith(planned []stored.Source) []Notice {
 
 // successor returns the source that has replaced the given one, or nil.
 func (s *State) successor(source *Source) *Source {
-	// An earlier release ignores stores, so it can make two sources equal.
+	// An earlier release ignores stores, so the record can contain two entries for the same source.
 	if current := s.current(source); !current.readsSame(&source.Source) {
 		return current
 	}
@@ -136,8 +136,8 @@ func (s *State) rival(source *Source) *Source {
 	return s.first(func(other *Source) bool { return other != source && other.at() == source.at() && s.inUse(other) })
 }
 
-// Dismiss ends the notices that match the non-empty fields of at, and returns their headlines. If at names a
-// subscription that has not changed, it dismisses the next change too.
+// Dismiss suppresses the notices that match the non-empty fields of at, and returns their headlines.
+// If at names a subscription that has not changed, it suppresses the notice of its next change too.
 func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 	s.removeGone()
 	var changed bool
@@ -152,7 +152,7 @@ func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 		default:
 			n.from.assumeDrained(s.Now())
 			n.from.Watched = false
-			n.to.Dismissed = false // an intended disagreement is over
+			n.to.Dismissed = false // the disagreement has ended, so report any later change
 		}
 		changed = changed || s.successor(n.from) != nil
 		dismissed = append(dismissed, n.Headline)
@@ -170,8 +170,8 @@ func (s *State) Dismiss(at core.Destination) (dismissed []string, _ error) {
 	return append(dismissed, fmt.Sprintf("A change of %s in the next deploy", nameOf(at))), nil
 }
 
-// assumeDrained records an operator's word as a count of zero. Every release understands that, and the next
-// use of the source undoes it.
+// assumeDrained records a count of zero because an operator has confirmed that the source is empty.
+// Earlier releases understand such a count too, and the next use of the source replaces it.
 func (s *Source) assumeDrained(now time.Time) {
 	s.Count, s.ActiveAt = Count{At: now}, time.Time{}
 }
@@ -187,7 +187,7 @@ func (s *State) Forget(at core.Destination) error {
 	}
 	served := s.first(func(source *Source) bool { return source.at() == at && s.inUse(source) }) != nil
 	former := s.all(func(source *Source) bool {
-		// A subscription that has no successor may belong to a program that is stopped.
+		// Keep a subscription that has not been replaced, because it may belong to a stopped program.
 		return source.matches(at) && !s.inUse(source) && (!served || s.successor(source) != nil || !s.usesTransportOf(source))
 	})
 	switch {

@@ -72,13 +72,13 @@ func (s *State) describeUnread(source *Source) Notice {
 	return n
 }
 
-// recovery says how to read a former source. A replica with the old settings would send the outbox and the
-// timers to the old broker.
+// recovery returns advice on reading a former source. It recommends a second endpoint, because a
+// replica with the old settings would send the outbox and the timers to the old broker.
 func (s *Source) recovery() string {
 	return fmt.Sprintf("To read what is left, subscribe to that source on a second endpoint, and keep all destinations on %q.", s.Endpoint)
 }
 
-// lastCount returns a sentence, or "" for an endpoint.
+// lastCount describes the source's last message count, or returns "" if it keeps no messages.
 func (s *Source) lastCount() string {
 	switch c := s.Count; {
 	case !s.keepsMessages():
@@ -103,7 +103,7 @@ func (c Count) figures() string {
 	return text
 }
 
-// sharingWarning returns "" unless other services could take the source's messages.
+// sharingWarning returns a warning if other services could consume the source's messages, or else "".
 func (s *Source) sharingWarning() string {
 	if !s.SharedQueue {
 		return ""
@@ -124,7 +124,7 @@ func (s *Source) place() string {
 	return fmt.Sprintf("%s (group %q)", printable(s.Transport), s.Group)
 }
 
-// placeBeside is like place, and adds the store if that tells s from other.
+// placeBeside is like place, but adds the store if that is needed to distinguish s from other.
 func (s *Source) placeBeside(other *Source) string {
 	if s.Transport != other.Transport || s.SameBroker(&other.Source) {
 		return s.place()
@@ -146,7 +146,7 @@ func sentences(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), " ")
 }
 
-// printable removes control characters, which only a forged record has.
+// printable removes control characters, which a tampered record could contain.
 func printable(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ")
 }

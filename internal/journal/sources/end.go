@@ -10,17 +10,17 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// End is the result of an endpoint's latest move. It tells a replica that was cut off whether to resume.
+// End is the result of an endpoint's latest move. A disconnected replica uses it to decide whether to resume.
 type End struct {
 	At time.Time `json:"at"`
-	// Finished is the Began of the latest move that was not aborted.
+	// Finished is the start time (Move.Began) of the latest move that was not aborted.
 	Finished time.Time `json:"finished,omitzero"`
-	Sources  []int     `json:"sources"`          // those with which the service went on
-	Forced   []int64   `json:"forced,omitempty"` // the replicas that resume whatever their settings
+	Sources  []int     `json:"sources"`          // the IDs of the sources that the service uses after the move
+	Forced   []int64   `json:"forced,omitempty"` // the replicas that may resume regardless of their settings
 }
 
-// AssumeDrained takes an operator's word for the drains whose state is Unknown, once their replicas have
-// stopped. It returns the subscriptions' names.
+// AssumeDrained marks the old sources with an unknown count as empty, on an operator's confirmation.
+// It skips sources that a replica still reads, and returns the names of those that it marked.
 func (s *State) AssumeDrained(endpoint string) (names []string) {
 	s.removeGone()
 	for _, source := range s.oldSources(endpoint) {
@@ -44,7 +44,7 @@ func (s *State) Finish(endpoint string, force bool) error {
 	var kept []*Source
 	for _, source := range s.all(func(source *Source) bool { return source.Endpoint == endpoint }) {
 		if source.Old && s.rival(source) != nil {
-			source.Watched = false // it is now reported only if it was not drained
+			source.Watched = false // from now on, report the old source only if it was not drained
 		} else if s.inUse(source) {
 			kept = append(kept, source)
 		}
@@ -88,23 +88,23 @@ func (s *State) end(endpoint string, kept []*Source, finished time.Time, force b
 	}
 }
 
-// Follower is what one process remembers of an endpoint's moves.
+// Follower tracks an endpoint's moves for one process, to detect a move that the process has missed.
 type Follower struct {
 	started   bool
-	startedIn time.Time // the Began of the move during which the process started, if any
+	startedIn time.Time // Move.Began of the move during which the process started, if any
 	seen      End
 	missed    bool
 }
 
-// Missed reports whether a move has ended with other settings than this process's, which then must not
-// resume. Call it with each record that the process reads. r may be nil.
+// Missed reports whether a move has ended with settings that differ from this process's. The process
+// must then not resume. Call it with each record that the process reads. r may be nil.
 func (f *Follower) Missed(r *Record, endpoint string, replica int64, own []stored.Source) bool {
 	if r == nil || f.missed {
 		return f.missed
 	}
 	end := r.Ends[endpoint]
 	switch {
-	case !f.started: // a start with earlier settings may be deliberate
+	case !f.started: // the first call never reports a miss: starting with old settings may be deliberate
 		f.started = true
 		if m := r.Moves[endpoint]; m != nil {
 			f.startedIn = m.Began
@@ -112,7 +112,7 @@ func (f *Follower) Missed(r *Record, endpoint string, replica int64, own []store
 	case !end.At.After(f.seen.At):
 		return false
 	case !slices.Contains(end.Forced, replica):
-		// A process from before a finished move may have an old address, even if its sources have stayed.
+		// A process that started before a finished move may have the old broker address, even with unchanged sources.
 		isOlder := end.Finished.After(f.seen.Finished) && !end.Finished.Equal(f.startedIn)
 		f.missed = isOlder || slices.ContainsFunc(own, func(source stored.Source) bool { return r.replaces(&end, &source) })
 	}
@@ -120,7 +120,7 @@ func (f *Follower) Missed(r *Record, endpoint string, replica int64, own []store
 	return f.missed
 }
 
-// replaces reports whether the service went on with another source of the same name.
+// replaces reports whether the move replaced source with another one of the same name.
 func (r *Record) replaces(end *End, source *stored.Source) bool {
 	return r.first(func(kept *Source) bool {
 		return kept.Subscription == source.Subscription && slices.Contains(end.Sources, kept.ID) && !kept.readsSame(source)

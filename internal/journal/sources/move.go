@@ -24,22 +24,22 @@ const (
 // publishes wait, and replicas store the messages of its Old sources as local retries.
 type Move struct {
 	Began time.Time `json:"began"`
-	Limit int       `json:"limit"` // of the endpoint's local retries
-	// Replicas were live when it began. They must go even if their sources stay, because they may have an old address.
+	Limit int       `json:"limit"` // the most local retries that the endpoint may store
+	// Replicas were running when the move began. All must stop, because they may have the old broker address.
 	Replicas []int64 `json:"replicas"`
-	// Direct counts the publishes that have bypassed the outbox, by destination. An empty name stands for further ones.
+	// Direct counts publishes that bypassed the outbox, by destination. Names beyond MaxListed are counted under "".
 	Direct map[string]int `json:"direct,omitempty"`
 
 	Check          Check     `json:"check,omitzero"`
 	CheckRequested time.Time `json:"check_requested,omitzero"`
 }
 
-// Check is what a new replica has found among the endpoint's stored publishes.
+// Check is the result of a new replica's validation of the endpoint's stored publishes.
 type Check struct {
-	At       time.Time `json:"at"` // when it began; zero if there was none
+	At       time.Time `json:"at"` // when the check began; zero if none has run
 	Refused  int       `json:"refused"`
 	Refusals []Refusal `json:"refusals,omitempty"` // the first few
-	// Destinations lists all that the service is known to publish to, in order. An empty name stands for further ones.
+	// Destinations is the sorted list of the service's known destinations. "" stands for names beyond MaxListed.
 	Destinations []string `json:"other_destinations,omitempty"`
 }
 
@@ -62,29 +62,29 @@ type Refusal struct {
 	Reason      string `json:"reason"`
 }
 
-// Part is a replica's part in a move.
+// Part is the state of one replica during a move.
 type Part struct {
-	Halted   bool `json:"halted,omitempty"`   // its last handlers and stored publishes have ended
-	Reserved int  `json:"reserved,omitempty"` // how many messages it may add to the journal
+	Halted   bool `json:"halted,omitempty"`   // the replica has finished its handlers and stored publishes
+	Reserved int  `json:"reserved,omitempty"` // how many messages the replica may add to the journal
 }
 
 // PartReport is what a replica adds to its Report for each move.
 type PartReport struct {
 	Halted       bool
-	PublishedAt  time.Time      // it has published nothing after this that a subscription could receive
-	Direct       map[string]int // since its previous report
-	Destinations []string       // those that it has declared
-	Storing      int            // the messages that are on their way to the journal
-	WantsRoom    bool           // it has more to store
+	PublishedAt  time.Time      // the time of the replica's last publish that a subscription could receive
+	Direct       map[string]int // publishes that bypassed the outbox since the previous report
+	Destinations []string       // the destinations that the replica has declared
+	Storing      int            // the number of messages that are being written to the journal
+	WantsRoom    bool           // the replica has more messages to store
 }
 
-// Checked reports whether Check is as recent as was requested.
+// Checked reports whether a Check has begun since CheckRequested.
 func (m *Move) Checked() bool { return m.Check.At.After(m.CheckRequested) }
 
 // Moving reports whether an endpoint has a move. r may be nil.
 func (r *Record) Moving(endpoint string) bool { return r != nil && r.Moves[endpoint] != nil }
 
-// Drains reports whether a move stores the messages of a source.
+// Drains reports whether a move is draining the source's messages into the journal.
 func (r *Record) Drains(source *stored.Source) bool {
 	return r.first(func(s *Source) bool { return s.Old && s.keepsMessages() && s.is(source) }) != nil
 }
@@ -99,7 +99,7 @@ func (s *State) IsOldAddress(endpoint, name string) bool {
 	return slices.ContainsFunc(s.oldSources(endpoint), func(old *Source) bool { return old.Address == name && s.rival(old) != nil })
 }
 
-// CountDirect adds to a map like Move.Direct.
+// CountDirect adds n to the count of name, in a map with the format of Move.Direct.
 func CountDirect(counts *map[string]int, name string, n int) {
 	if (*counts)[name] == 0 && len(*counts) >= MaxListed {
 		name = ""
@@ -117,7 +117,7 @@ func (s *State) Begin(endpoint string, limit int) error {
 		return fmt.Errorf("replicas %q would ignore the move: upgrade them, or wait until they have started", names)
 	}
 	old := s.all(func(source *Source) bool {
-		// A program that is stopped has messages to drain too, even if its report was dismissed.
+		// Drain the subscriptions of stopped programs too, even if their Unread notice was dismissed.
 		abandoned := source.Dismissed && !source.UnreadDismissed
 		stopped := s.usesTransportOf(source) && source.keepsMessages() && !abandoned && s.current(source) == source
 		return source.Endpoint == endpoint && (s.inUse(source) || stopped)
@@ -140,7 +140,7 @@ func (s *State) Begin(endpoint string, limit int) error {
 	return nil
 }
 
-// ignoring returns the live replicas that may have an endpoint, and have not reported their sources.
+// ignoring names the live replicas that would ignore a move of the endpoint: they have reported no sources.
 func (s *State) ignoring(endpoint string) (names []string) {
 	for _, r := range s.Live {
 		if s.Members[r.ID] == nil && (len(r.Endpoints) == 0 || slices.Contains(r.Endpoints, endpoint)) {
@@ -150,8 +150,8 @@ func (s *State) ignoring(endpoint string) (names []string) {
 	return names
 }
 
-// ApplyPart follows Apply during a move, and returns how many more messages the replica may store.
-// It takes half of what no replica has reserved, so that the others can go on.
+// ApplyPart records a replica's PartReport, after Apply. It returns how many more messages the replica
+// may store, which is half of the unreserved room, so that other replicas can continue too.
 func (s *State) ApplyPart(replica int64, endpoint string, r *PartReport) (room int) {
 	m, member := s.Moves[endpoint], s.Members[replica]
 	for name, n := range r.Direct {
@@ -161,7 +161,7 @@ func (s *State) ApplyPart(replica int64, endpoint string, r *PartReport) (room i
 	if !slices.Contains(m.Replicas, replica) {
 		m.Check.AddDestinations(r.Destinations...)
 	}
-	if !s.IsNew(replica, endpoint) { // its publishes also reach the subscriptions of other programs
+	if !s.IsNew(replica, endpoint) { // an old replica's publishes can reach any old source, also those of other programs
 		for _, source := range s.oldSources(endpoint) {
 			source.noteActivity(s.journalTime(r.PublishedAt))
 		}

@@ -32,11 +32,11 @@ type Progress struct {
 	Check         Check          `json:"stored_publishes,omitzero"`
 	// Blockers says why the move cannot finish, in the order in which to deal with them.
 	Blockers []string `json:"blockers"`
-	// Warnings says what the operator must judge before finishing.
+	// Warnings lists the risks that the operator should review before finishing.
 	Warnings []string `json:"warnings,omitempty"`
 
 	Deployed bool `json:"-"` // only the check of stored publishes can still block the move
-	Checked  bool `json:"-"` // Check is as recent as was requested
+	Checked  bool `json:"-"` // see Move.Checked
 }
 
 // Drain is the state of one subscription.
@@ -46,13 +46,13 @@ type Drain struct {
 	To       string `json:"to,omitempty"`
 	State    string `json:"state"`
 	Count    Count  `json:"count,omitzero"`
-	NewCount Count  `json:"new_count,omitzero"` // of the new source
+	NewCount Count  `json:"new_count,omitzero"` // the message count of the new source
 }
 
 // AllProgress returns the state of each move, by endpoint.
 func (s *State) AllProgress() (all []*Progress) {
 	for _, endpoint := range slices.Sorted(maps.Keys(s.Moves)) {
-		p, _ := s.Progress(endpoint) // it has a move
+		p, _ := s.Progress(endpoint) // cannot fail, because the endpoint has a move
 		all = append(all, p)
 	}
 	return all
@@ -138,7 +138,7 @@ func (p *Progress) block(format string, args ...any) {
 	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
 }
 
-// leaving returns the old sources that a move must drain. A deploy that renames some groups keeps the others.
+// leaving returns the old sources that a move must drain. If only some groups change, it omits the others.
 func (s *State) leaving(endpoint string) []*Source {
 	old := s.oldSources(endpoint)
 	replaced := slices.DeleteFunc(slices.Clone(old), func(source *Source) bool { return s.rival(source) == nil })

@@ -31,16 +31,16 @@ var ErrDamaged = errors.New("the journal's record of queues is damaged: delete t
 
 // Store is where a built-in journal keeps the record.
 type Store interface {
-	// Read returns the encoded record, or nil if there is none. It reads the facts afterwards.
+	// Read returns the encoded record, or nil if there is none. It reads the Facts after the record.
 	Read(ctx context.Context) ([]byte, Facts, error)
 	// Swap replaces the record if that still equals old, and reports whether it did.
 	Swap(ctx context.Context, old, record []byte) (bool, error)
 }
 
-// Facts are what a journal knows apart from the record.
+// Facts are the journal's current data that is not part of the record.
 type Facts struct {
-	Live   []Replica      // the one host of a journal that is not shared has the ID 0
-	Stored map[string]int // the local retries of each endpoint
+	Live   []Replica      // in an unshared journal, the only host has the ID 0
+	Stored map[string]int // the number of local retries, by endpoint
 	Skew   time.Duration  // the journal's clock minus this process's
 }
 
@@ -52,8 +52,8 @@ type Replica struct {
 	Subscriptions []core.Destination
 }
 
-// Record is a stored format, whose times are by the journal's clock. A replica drops the fields that it
-// does not know, so a new field must be safe to lose.
+// Record is the stored JSON document. Its times use the journal's clock. A replica drops unknown
+// fields when it rewrites the record, so a new field must be safe to lose.
 type Record struct {
 	Sources []*Source         `json:"sources"` // in the order in which they were added
 	LastID  int               `json:"last_id"`
@@ -67,16 +67,16 @@ type Source struct {
 	stored.Source
 	ID    int       `json:"id"`
 	Added time.Time `json:"added"`
-	Seen  time.Time `json:"seen"` // when it was last known to be the current one of its name
+	Seen  time.Time `json:"seen"` // when this was last known to be the current source for its name
 
-	// Watched means that leaving it is reported even if it is empty. Use outside a move sets it, and a finished
-	// move or a dismissal clears it. An endpoint that only reads lacks it, as do the sources of earlier releases.
+	// Watched means that replacing the source is reported even if it is empty. Use outside a move sets it, and
+	// a finished move or a dismissal clears it. It is unset for read-only endpoints and by earlier releases.
 	Watched bool `json:"watched,omitempty"`
-	Old     bool `json:"old,omitempty"`    // it was in use when its endpoint's move began
-	Target  bool `json:"target,omitempty"` // it was opened during a move, and has not been used outside it
+	Old     bool `json:"old,omitempty"`    // the source was in use when its endpoint's move began
+	Target  bool `json:"target,omitempty"` // the source was opened during a move, and has not been used outside one
 
-	Dismissed       bool `json:"dismissed,omitempty"`        // a disagreement on it, or its next change, is intended
-	UnreadDismissed bool `json:"unread_dismissed,omitempty"` // until a replica reads it again
+	Dismissed       bool `json:"dismissed,omitempty"`        // an operator has approved a disagreement or the next change
+	UnreadDismissed bool `json:"unread_dismissed,omitempty"` // Unread omits the source until a replica reads it again
 
 	// Replicas record these when they stop, and throughout a move.
 	Count    Count     `json:"count,omitzero"`
@@ -92,15 +92,15 @@ type Count struct {
 	Partial bool      `json:"partial,omitempty"` // there may be more
 }
 
-// Member is what a replica has reported. One of an earlier release has none.
+// Member is the latest report of a replica. Replicas of earlier releases have none.
 type Member struct {
-	Sources []int           `json:"sources"`         // without those of an endpoint whose move it has missed
-	Open    []int           `json:"open,omitempty"`  // those that can receive messages, during a move
+	Sources []int           `json:"sources"`         // source IDs, except for endpoints whose move the replica missed
+	Open    []int           `json:"open,omitempty"`  // during a move, the sources that can receive messages
 	Parts   map[string]Part `json:"parts,omitempty"` // by endpoint
-	Left    bool            `json:"left,omitempty"`  // this was its last report
+	Left    bool            `json:"left,omitempty"`  // the replica has shut down gracefully
 }
 
-// State is a record, with the facts that are needed to understand it.
+// State combines a Record with the Facts that are needed to interpret it.
 type State struct {
 	*Record
 	Facts
@@ -193,7 +193,7 @@ func (s *State) List() (all []stored.Source) {
 	return all
 }
 
-// Find returns the record of a source, or nil. An unknown store or group stands for the most current one.
+// Find returns the record of a source, or nil. If the store or group is unknown, the most current match wins.
 func (s *State) Find(source *stored.Source) *Source {
 	matching := s.all(func(other *Source) bool { return other.is(source) })
 	if len(matching) == 0 {
@@ -225,7 +225,7 @@ func (s *State) readers(source *Source) []Replica {
 
 func (s *State) inUse(source *Source) bool { return len(s.readers(source)) > 0 }
 
-// compareUse is positive if a is more current than b.
+// compareUse is positive if a is more current than b. Sources in use come first, then the more recent ones.
 func (s *State) compareUse(a, b *Source) int {
 	switch usesA, usesB := s.inUse(a), s.inUse(b); {
 	case usesA && usesB:
@@ -266,14 +266,14 @@ func (s *Source) at() core.Destination {
 // keepsMessages reports whether messages can be left behind in the source.
 func (s *Source) keepsMessages() bool { return s.Subscription != "" && !s.Temporary }
 
-// drained reports whether the broker has counted no messages since the last one was seen.
+// drained reports whether the broker gave a complete count of zero after the source's last activity.
 func (s *Source) drained() bool {
 	return s.Count.total() == 0 && !s.Count.Partial && s.Count.At.After(s.ActiveAt)
 }
 
 func (c Count) total() int { return c.Unread + c.Unacked + c.Delayed }
 
-// unknown reports whether the count shows neither that messages remain nor that none do.
+// unknown reports whether the count is missing, or is a partial count of zero.
 func (c Count) unknown() bool { return c.At.IsZero() || c.Partial && c.total() == 0 }
 
 // put sets an element of a map that may be nil.

@@ -11,14 +11,14 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// maxFormer bounds the sources that no replica has, in case a service generates its names.
+// maxFormer limits how many unused sources the record keeps, in case a service generates its names.
 const maxFormer = 1000
 
-// maxCountAge is when a running replica's count shows that the broker has stopped answering. A transport
-// may count only once a minute, and date its count back by another.
+// maxCountAge is the age at which a count is treated as partial, because the broker has stopped
+// answering. A transport may count only once a minute, and that count may already be a minute old.
 const maxCountAge = 4 * time.Minute
 
-// Report is what a replica knows about its sources. Its times are by the replica's clock.
+// Report is a replica's description of its sources. Its times use the replica's clock.
 type Report struct {
 	Replica           int64
 	Starting, Leaving bool
@@ -28,7 +28,7 @@ type Report struct {
 // Reading is the state of one source. See [Source] and [Member] for the fields.
 type Reading struct {
 	stored.Source
-	Publishes bool // it is an endpoint that does more than read
+	Publishes bool // the source is an endpoint that is used for more than reading
 	Open      bool
 	Count     Count
 	ActiveAt  time.Time
@@ -37,7 +37,7 @@ type Reading struct {
 // needsWatch reports whether a change of the source could leave messages behind.
 func (r *Reading) needsWatch() bool { return r.Publishes || r.Subscription != "" && !r.Temporary }
 
-// Has reports whether Apply would add nothing, outside a move.
+// Has reports whether the record already reflects r, so that Apply can be skipped outside a move.
 func (s *State) Has(r *Report) bool {
 	m := s.Members[r.Replica]
 	return m != nil && !slices.ContainsFunc(r.Readings, func(reading Reading) bool {
@@ -88,9 +88,9 @@ func (s *State) findOrAdd(reading *Reading) *Source {
 
 func (s *State) noteUse(source *Source, r *Report, reading *Reading) {
 	switch rival := s.rival(source); {
-	case r.Leaving && rival != nil: // it stays the current one even if its replicas crash
+	case r.Leaving && rival != nil: // the rival must stay the current source even if its replicas crash
 		rival.Seen = s.Now()
-	case r.Starting && rival == nil: // it is in ordinary use again
+	case r.Starting && rival == nil: // the source is in normal use again, so an earlier dismissal ends
 		source.Seen, source.Dismissed = s.Now(), false
 	case r.Starting, r.Leaving:
 		source.Seen = s.Now()
@@ -106,11 +106,11 @@ func (s *State) noteUse(source *Source, r *Report, reading *Reading) {
 
 func (s *State) noteCount(source *Source, r *Report, reading *Reading) {
 	if !r.Leaving && !s.Moving(source.Endpoint) {
-		source.Count = Count{} // it would be out of date after a crash
+		source.Count = Count{} // a running replica's count would be out of date after a crash
 		return
 	}
 	if r.Starting && !source.Old {
-		source.Count = Count{} // it may date from an aborted move
+		source.Count = Count{} // the count may be left over from an aborted move
 	}
 	source.noteActivity(s.journalTime(reading.ActiveAt))
 	if at := s.journalTime(reading.Count.At); at.After(source.Count.At) {
@@ -138,8 +138,8 @@ func (s *State) removeGone() {
 	maps.DeleteFunc(s.Members, func(id int64, _ *Member) bool { return s.isGone(id) })
 }
 
-// hasCrashedPublisher reports whether a member has crashed before a move could halt it. It may have
-// published to source until now, so only a count after its removal is valid.
+// hasCrashedPublisher reports whether a replica crashed before a move could halt it. It may have
+// published to source at any time, so only a count taken after it is removed from the record is valid.
 func (s *State) hasCrashedPublisher(source *Source) bool {
 	for id, m := range s.Members {
 		if !s.isGone(id) || m.Left || m.Parts[source.Endpoint].Halted {

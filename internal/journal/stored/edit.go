@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// hostHeaders describe one delivery, so a stored letter has none of them.
+// hostHeaders describe a single delivery, so they are removed from stored letters.
 var hostHeaders = []string{core.CountHeader, core.FirstFailureHeader, core.JournalHeader}
 
 var startsJSONObject = regexp.MustCompile(`^\s*\{\s*["}]`)
@@ -30,7 +30,7 @@ func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) err
 	}
 	headers = headers.Without(hostHeaders...)
 	if !slices.EqualFunc(headers, l.Message.Headers, func(a, b core.Header) bool { return a.Name == b.Name && bytes.Equal(a.Value, b.Value) }) {
-		l.Carry = nil // it can repeat old values, such as a key, and would put them on replies
+		l.Carry = nil // Carry can contain old header values, such as a key, which would end up on replies
 	}
 	if schemaIsStale(l.Message, headers, payload) {
 		headers = headers.Without(core.SchemaHeader)
@@ -40,8 +40,8 @@ func Edit(l *dlq.Letter, damage error, headers core.Headers, payload []byte) err
 	return nil
 }
 
-// schemaIsStale reports whether an edit leaves the schema of the old payload on one that it may not
-// describe. JSON names its own fields, so it cannot be misread. The old JSON may be malformed.
+// schemaIsStale reports whether an edit changes the payload but keeps a schema header that may no longer
+// fit. JSON is exempt, even if the old payload was malformed, because it names its own fields.
 func schemaIsStale(old core.Message, headers core.Headers, payload []byte) bool {
 	if bytes.Equal(payload, old.Payload) || headers.Value(core.SchemaHeader) != old.Headers.Value(core.SchemaHeader) {
 		return false
@@ -54,10 +54,9 @@ func NotEdited(id string) error {
 	return fmt.Errorf("edit dead letter %s: %w: it is being replayed: wait for the replay to end, or cancel it", id, fs.ErrInvalid)
 }
 
-// Imports returns the letters to insert for an import. It omits those that were exported from
-// this journal: present has the message ID and time of each stored letter whose ID is among the
-// letters', and the times may differ by tolerance. The others get a key that recognizes them in
-// a second import.
+// Imports returns the letters to insert for an import, each with a Key that detects a repeated import.
+// It omits letters that were exported from this journal, which match an entry of present by ID, message
+// ID and time. The times may differ by tolerance.
 func Imports(letters []dlq.Letter, present map[string]dlq.Letter, tolerance time.Duration) (fresh []dlq.Letter) {
 	for _, l := range letters {
 		l.Message.Headers = l.Message.Headers.Without(hostHeaders...)

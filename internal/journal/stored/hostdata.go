@@ -43,7 +43,7 @@ func (d *HostData) Encode() []byte {
 	if d.Publishes.Empty() && d.KeyWhenDue == "" {
 		return b
 	}
-	// A release that does not know the publishes runs the handler again.
+	// A release that cannot read the publishes ignores them, and runs the handler again.
 	b = protowire.AppendBytes(b, d.Publishes.encoded)
 	b = protowire.AppendBytes(b, appendTime(nil, d.Publishes.delaysFrom))
 	b = protowire.AppendString(b, d.KeyWhenDue)
@@ -75,7 +75,7 @@ func DecodeHostData(b []byte) HostData {
 	return d
 }
 
-// wireReader reads protobuf's varints and length-prefixed fields. After a failure they are empty.
+// wireReader reads protobuf's varints and length-prefixed fields. After a failure it returns zero values.
 type wireReader struct {
 	rest   []byte
 	failed bool

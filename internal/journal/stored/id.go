@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Table is a part of a journal, or the queues at the brokers. Each has IDs of its own. Within the
-// journal, a message only ever moves to a later table.
+// Table is a part of a journal, or the queues at the brokers. Each table has its own IDs. Within the
+// journal, a message only ever moves to a table that is later in the list below.
 type Table int
 
 // The tables.
@@ -31,7 +31,7 @@ const (
 	queuedPrefix = "queue:"
 )
 
-// TableOf returns the table that an entry's ID is meant for.
+// TableOf returns the table that an entry's ID refers to.
 func TableOf(id string) Table {
 	switch {
 	case strings.HasPrefix(id, OutboxPrefix):

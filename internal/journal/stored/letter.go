@@ -16,16 +16,16 @@ import (
 )
 
 const (
-	// MaxGroups bounds the groups of one subscription, for errors that contain free text.
-	// Further patterns share the group OtherErrors.
+	// MaxGroups limits the number of error groups of one subscription, because errors can contain free
+	// text. Further patterns share the group OtherErrors.
 	MaxGroups = 200
 	// OtherErrors is the pattern of the group that takes all errors beyond MaxGroups.
 	OtherErrors = "(other errors)"
 	// editTimeBytes is the length of the time that starts the original column.
 	editTimeBytes = 8
-	// numbered is a word that contains a digit.
+	// numbered matches a word that contains a digit.
 	numbered = `[\pL_+-]*\d[\pL\w+-]*`
-	// status is an HTTP or exit status. It tells an outage from a bad message, so it is kept.
+	// status matches an HTTP or exit status. Patterns keep it, because it distinguishes outages from bad messages.
 	status = `\b(?:HTTP|status|status code) \d{1,3}\b`
 )
 
@@ -58,7 +58,7 @@ func LetterMessage(l *dlq.Letter) []byte {
 
 // LetterOriginal returns a value for a dead letter's original column: the time of the latest
 // edit as 8 bytes of Unix nanoseconds, then the original message. It is nil without an original.
-// The column is apart from the details, which a host rewrites after a failed replay.
+// The original is stored separately from the details, which a host rewrites after a failed replay.
 func LetterOriginal(l *dlq.Letter) []byte {
 	if l.Original == nil {
 		return nil
@@ -66,7 +66,7 @@ func LetterOriginal(l *dlq.Letter) []byte {
 	return AppendCopy(binary.BigEndian.AppendUint64(nil, uint64(Nanos(l.Edited))), &journaltype.Copy{Message: *l.Original})
 }
 
-// LetterSize returns what a dead letter counts towards the size of a page.
+// LetterSize returns the number of bytes that a dead letter adds to a page.
 func LetterSize(l *dlq.Letter) int {
 	return l.Message.Size() + cmp.Or(l.Original, &core.Message{}).Size()
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
-// One step of a search covers this much at most, which takes a few milliseconds.
+// These limit one step of a search to a few milliseconds.
 const (
 	stepLetters = 2048
 	stepBytes   = 4 << 20
@@ -26,7 +26,7 @@ const (
 type LetterSearch struct {
 	Low, High  int64 // the IDs that are left to search, inclusive
 	Descending bool
-	Text       string // the filter's
+	Text       string // the filter's Text
 
 	// Span returns the lowest and highest ID, and the total size, of the next n letters that
 	// an index yields for the filter. The IDs are 0 if there are none.
@@ -42,12 +42,12 @@ type Hit struct {
 	Group string
 	Time  time.Time
 	Error string
-	// Message and Original are the columns. They are needed only if the search has a Text.
+	// Message and Original are the raw columns. They are needed only if the search has a Text.
 	Message, Original []byte
 }
 
-// has reports whether text is in a part of the letter that users can see. Otherwise they could
-// guess a hidden header byte by byte.
+// has reports whether text is in a part of the letter that users can see. It skips the values of hidden
+// headers, which users could otherwise guess byte by byte.
 func (h *Hit) has(text string) bool {
 	return strings.Contains(h.Error, text) || messageHas(h.Message, text) ||
 		len(h.Original) > editTimeBytes && messageHas(h.Original[editTimeBytes:], text)
@@ -82,7 +82,7 @@ func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
 				visit(h)
 				limit--
 				if limit == 0 {
-					low, high = h.ID, h.ID // the next call continues behind it
+					low, high = h.ID, h.ID // the next call continues after this letter
 				}
 			}
 		}); err != nil {
@@ -96,7 +96,7 @@ func (s *LetterSearch) each(limit int, visit func(*Hit)) error {
 	return nil
 }
 
-// pass makes the search continue behind a range of IDs.
+// pass advances the search past a range of IDs.
 func (s *LetterSearch) pass(low, high int64) {
 	if s.Descending {
 		s.High = low - 1
@@ -134,8 +134,8 @@ func SplitsGroups(f journaltype.DeadLetterFilter) bool {
 	return len(f.IDs) > 0 || f.MessageID+f.Error+f.Text != "" || !f.Since.IsZero() || !f.Until.IsZero()
 }
 
-// Recount returns those of the groups that have matches, largest first, describing only their
-// matches. The search must be ascending.
+// Recount recomputes the groups from the matching letters only, and returns the non-empty ones, largest
+// first. The search must be ascending.
 func (s *LetterSearch) Recount(groups []journaltype.DeadLetterGroup) ([]journaltype.DeadLetterGroup, error) {
 	byID := make(map[string]*journaltype.DeadLetterGroup, len(groups))
 	for i := range groups {
@@ -162,7 +162,7 @@ func (s *LetterSearch) Recount(groups []journaltype.DeadLetterGroup) ([]journalt
 	return slices.DeleteFunc(groups, func(g journaltype.DeadLetterGroup) bool { return g.Count == 0 }), nil
 }
 
-// After makes the search start behind the last ID of a page, unless that is empty.
+// After makes the search start after the given ID, unless it is empty.
 func (s *LetterSearch) After(id string) *LetterSearch {
 	if !s.Descending {
 		s.Low = max(s.Low, min(ParseID(id), s.High)+1)

@@ -55,9 +55,9 @@ func (l Listing) Resolve(ctx context.Context, f journaltype.Filter) (Selection, 
 	}
 }
 
-// search returns up to limit entries with the MessageID of s. It reads all other matches, because
-// storing message IDs would slow down every write. The result comes from one page of them, which
-// bounds its size, so only an empty result marks the end.
+// search returns up to limit entries with the MessageID of s. It scans all entries that match the rest
+// of s, because storing message IDs would slow down every write. It stops at the first page with a match,
+// so only an empty result marks the end.
 func (l Listing) search(ctx context.Context, s Selection, after string, limit int) (found []journaltype.Entry, _ error) {
 	for len(found) == 0 {
 		page, err := l.read(ctx, s, after, PageEntries)
@@ -83,7 +83,7 @@ func (l Listing) read(ctx context.Context, s Selection, after string, limit int)
 	if !s.Named || len(page) == limit {
 		return page, nil
 	}
-	if len(page) > 0 { // it may have ended at its byte limit
+	if len(page) > 0 { // the page may have ended at its byte limit, before the last numbered entry
 		if more, err := l.Numbered(ctx, s, ParseID(page[len(page)-1].ID), 1); err != nil || len(more) > 0 {
 			return page, err
 		}

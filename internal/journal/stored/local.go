@@ -56,7 +56,7 @@ func (r *fieldReader) history() (history []dlq.Attempt) {
 	return history
 }
 
-// ShowLocal decodes a body into e, which is the form in which a local retry is listed among copies.
+// ShowLocal decodes the body of a local retry into e, so that it can be listed together with copies.
 func ShowLocal(e *journaltype.Entry, endpoint, subscription string, body []byte) {
 	saved, err := DecodeLocal(body)
 	if err != nil {
@@ -89,7 +89,7 @@ func Waits(s localretry.Stats) []localretry.Wait {
 	return *s.Waits
 }
 
-// EntrySize returns what an entry counts towards the size of a page.
+// EntrySize returns the number of bytes that an entry adds to a page.
 func EntrySize(e *journaltype.Entry) int { return e.Copy.Message.Size() + len(e.HostData) }
 
 // maxOrderKey is the longest ordering key, in bytes, that is stored unchanged. The journal

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package stored is the model of a stored message. A [Message] is one of any kind, as the tools see
-// it, and an [Outgoing] is one that waits to be published.
+// Package stored defines the model of stored messages. [Message] is the tools' view of any stored
+// message, and [Outgoing] is a message that waits to be published.
 //
-// The package also has what the SQLite and PostgreSQL journals share apart from SQL: the encoding of
-// messages, IDs and times, the selection of entries, and the grouping of errors. The encodings are
+// The package also holds the non-SQL code that the SQLite and PostgreSQL journals share: the encoding
+// of messages, IDs and times, the selection of entries, and the grouping of errors. The encodings are
 // stored formats.
 package stored
 
@@ -36,14 +36,14 @@ type Message struct {
 	Table   Table
 	Kind    Kind
 	At      core.Destination // the subscription, or else the destination
-	InUse   bool             // a host or a running replay is using it
-	Damaged bool             // some of it cannot be read
+	InUse   bool             // a host or a running replay is using the message
+	Damaged bool             // a part of the message cannot be decoded
 	History []dlq.Attempt
 
-	// Contents are the messages inside it, beginning with its own.
+	// Contents holds the message itself, followed by its pending publishes or its original.
 	Contents []Content
 
-	// It was made from one of these.
+	// Exactly one of these is set: the value that the Message was built from.
 	Entry  *journaltype.Entry
 	Letter *journaltype.DeadLetter
 }
@@ -160,7 +160,7 @@ func IDs(messages []*Message) []string {
 	return ids
 }
 
-// Size returns what the message counts towards the size of a page.
+// Size returns the number of bytes that the message adds to a page.
 func (m *Message) Size() int {
 	if m.Letter != nil {
 		return LetterSize(&m.Letter.Letter)
@@ -168,7 +168,7 @@ func (m *Message) Size() int {
 	return EntrySize(m.Entry)
 }
 
-// MessageID returns the ID that logs and spans have for the message. It is empty if that is damaged.
+// MessageID returns the message's ID as logs and spans show it, or "" if the message is damaged.
 func (m *Message) MessageID() string {
 	switch {
 	case m.Letter != nil:

@@ -36,8 +36,8 @@ func MovedEntry(m *Message, localRetries bool) localretry.Entry {
 	return e
 }
 
-// QueuedHistory returns the history of a retry that the journal takes from its source, or nil if that
-// has stored no error. Its time is the present, because the source does not store one.
+// QueuedHistory returns the history for a retry that moves from its source into the journal, or nil if
+// the source stored no error. It uses the current time, because the source does not store the failure's.
 func QueuedHistory(attempts uint64, lastError string) []dlq.Attempt {
 	if lastError == "" {
 		return nil

@@ -18,8 +18,8 @@ type Outgoing struct {
 	Due  time.Time // zero unless it is delayed or parked
 	Name string    // the schedule name, if it has one
 
-	// Only Publishes keep these fields.
-	Chosen bool // the message chose its topic, so a refusal may be its own fault
+	// These two fields are stored only as part of Publishes.
+	Chosen bool // the topic was chosen per message, so a refusal may be the message's fault
 	Tries  Tries
 
 	// The outbox sets the remaining fields.
@@ -31,7 +31,7 @@ type Outgoing struct {
 	Token string
 }
 
-// NewOutgoing returns the stored form of a message for an endpoint, which shares its memory.
+// NewOutgoing returns the stored form of a message for an endpoint. The result shares memory with out.
 func NewOutgoing(endpoint string, out *frame.Outgoing) Outgoing {
 	o := Outgoing{Copy: CopyOf(endpoint, out), Name: out.ScheduleName()}
 	if out.Schedule != nil {

@@ -18,7 +18,7 @@ const (
 	PageEntries = 1000
 )
 
-// What to tell a user about an unknown ID.
+// Hints for the error about an unknown ID.
 const (
 	HintEntry  = "it may have been retried or cancelled"
 	HintOutbox = "it may have been published, parked or cancelled"
@@ -48,8 +48,8 @@ func CheckReplay(o *dlq.ReplayOptions) error {
 	return nil
 }
 
-// ShowWaiting corrects what a replay's row says about waiting letters. They wait in the memory of
-// a host, so the row is out of date unless a live one is running the replay.
+// ShowWaiting corrects a replay's fields about waiting letters. Those letters wait in a host's memory,
+// so the stored values are out of date unless a live host is running the replay.
 func ShowWaiting(r *dlq.Replay, live bool) {
 	r.Waiting, r.Due = min(r.Waiting, r.Pending), r.Due.UTC()
 	if r.Waiting == 0 || !live || r.State != dlq.ReplayRunning {

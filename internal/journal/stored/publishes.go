@@ -28,14 +28,14 @@ type Publishes struct {
 	waits []byte
 }
 
-// Tries describes the unconfirmed tries of a publish.
+// Tries describes the unconfirmed attempts to send a publish.
 type Tries struct {
-	Suspicion uint8  // grows with each that may have broken its connection
-	Flight    uint64 // identifies the one that is in flight, to the process that sent it; or 0
+	Suspicion uint8  // grows with each attempt that may have broken the connection
+	Flight    uint64 // identifies the attempt in flight to the process that sent it; 0 if there is none
 }
 
-// EncodePublishes returns publishes that share no memory with all. Of a message's Carry, it keeps
-// only whether there is one, because that is the retry's own.
+// EncodePublishes encodes all into new memory. It stores only whether each message has a Carry,
+// because the retry already stores the value.
 func EncodePublishes(all []Outgoing) Publishes {
 	now := time.Now()
 	var b, waits []byte
@@ -59,7 +59,7 @@ func EncodePublishes(all []Outgoing) Publishes {
 	return Publishes{b, now, waits}
 }
 
-// appendFlagged keeps nil apart from empty, because a nil payload is a tombstone on Kafka.
+// appendFlagged appends v with a flag that distinguishes nil from empty. On Kafka, a nil payload is a tombstone.
 func appendFlagged(b, v []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendVarint(b, protowire.EncodeBool(v == nil)), v)
 }
@@ -67,7 +67,7 @@ func appendFlagged(b, v []byte) []byte {
 // Empty reports whether there are no publishes.
 func (p Publishes) Empty() bool { return len(p.encoded) == 0 }
 
-// InFlight reports whether a publish was in flight when they were stored.
+// InFlight reports whether any of the publishes was in flight when p was stored.
 func (p Publishes) InFlight() bool {
 	for r := (wireReader{rest: p.waits}); len(r.rest) > 0; {
 		if _, tries := r.wait(); tries.Flight != 0 {
@@ -83,7 +83,7 @@ func (r *wireReader) wait() (chosen bool, _ Tries) {
 	return chosen, Tries{Suspicion: uint8(r.number()), Flight: r.number()}
 }
 
-// Decode reverses EncodePublishes. carry is that of the retry. The result shares memory with p.
+// Decode reverses EncodePublishes, given the retry's Carry. The result shares memory with p.
 func (p Publishes) Decode(carry []byte) (all []Outgoing, _ error) {
 	r, waits := wireReader{rest: p.encoded}, wireReader{rest: p.waits}
 	for len(r.rest) > 0 {

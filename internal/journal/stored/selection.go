@@ -10,7 +10,7 @@ import (
 
 // Selection is a valid filter, with the kinds of entries that it can match.
 type Selection struct {
-	// Filter has no State if it asks for scheduled messages, which may also be publishing.
+	// Filter.State is cleared for a request for scheduled messages, because those can also be publishing.
 	journaltype.Filter
 
 	Retries bool // the local entries and copies that are not Unnamed

@@ -12,19 +12,19 @@ type Source struct {
 	Transport  string `json:"transport"`
 	Searchable bool   `json:"searchable,omitempty"` // the transport can list its queues
 	Store      string `json:"store,omitempty"`      // see pluginapi.QueueLister
-	Unmovable  string `json:"unmovable,omitempty"`  // why a move could lose its messages, and the fix
+	Unmovable  string `json:"unmovable,omitempty"`  // why a move could lose messages of this source, and the fix
 
 	Group        string `json:"group,omitempty"`
-	GroupUnknown bool   `json:"group_unknown,omitempty"` // the plugin is too old to report it
-	Address      string `json:"address,omitempty"`       // the destination of its retry copies
-	Temporary    bool   `json:"temporary,omitempty"`     // the broker keeps nothing for it while the service is down
+	GroupUnknown bool   `json:"group_unknown,omitempty"` // the plugin is too old to report the group
+	Address      string `json:"address,omitempty"`       // the destination of the subscription's retry copies
+	Temporary    bool   `json:"temporary,omitempty"`     // the broker keeps no messages while the service is down
 	SharedQueue  bool   `json:"shared_queue,omitempty"`  // all services that read this name compete for its messages
 	Inbox        bool   `json:"inbox,omitempty"`
 	KeyFunc      bool   `json:"key_func,omitempty"` // only the service can compute a message's key
 }
 
-// SameBroker reports whether s and other may be on the same broker. An unknown store does not tell them
-// apart. Addresses do not count either, because one broker can have many.
+// SameBroker reports whether s and other may be on the same broker. An unknown store matches any store.
+// Addresses are ignored, because one broker can have many.
 func (s *Source) SameBroker(other *Source) bool {
 	return s.Transport == other.Transport && (s.Store == other.Store || s.Store == "" || other.Store == "")
 }
