@@ -18,7 +18,7 @@ type Rules struct {
 	MaxSnoozeTime  time.Duration
 	PublishTimeout time.Duration
 	Journal        bool // a journal keeps local retries
-	LocalRetries   bool // the host counts the attempts, and never leaves giving up to the source
+	LocalRetries   bool // the host counts attempts and decides when to give up, not the source
 	RetriesInPlace bool // a message stays unacked between its attempts
 }
 
@@ -28,25 +28,25 @@ type Origin uint8
 // The origins.
 const (
 	FromBroker  Origin = iota
-	FromJournal        // it is a stored retry
-	FromReplay         // it is a stored dead letter
+	FromJournal        // a stored retry
+	FromReplay         // a replayed dead letter
 )
 
-// Source is what the source of a delivery can do.
+// Source describes how the source of a delivery behaves.
 type Source struct {
 	Origin        Origin
-	Redelivers    bool          // it redelivers the message if that gets no verdict
-	DropsOverflow bool          // it discards new messages if the host is slow to take them
+	Redelivers    bool          // the source redelivers a message that gets no verdict
+	DropsOverflow bool          // the source discards new messages if the host is slow to read them
 	AckTimeout    time.Duration // 0 if there is none, or if the host extends it
-	MaxDeliveries uint32        // it discards a message after this many; 0 for no limit
-	CountsReturn  bool          // this delivery counts even if it goes back unhandled
+	MaxDeliveries uint32        // the source discards a message after this many deliveries; 0 for no limit
+	CountsReturn  bool          // this delivery counts toward MaxDeliveries even if it is returned unhandled
 	OwnAddress    bool          // a message can be published to this subscription alone
 }
 
 // Blame is the cause of a failure.
 type Blame uint8
 
-// The causes. The last three are outages, which are no fault of the message.
+// The causes of a failure. The last three are outages, which are not the message's fault.
 const (
 	BlameMessage     Blame = iota // another attempt may succeed
 	BlamePermanent                // the handler or an OnError rule has ruled out another attempt
@@ -64,30 +64,30 @@ type Case struct {
 	Age        time.Duration // since this delivery arrived
 	Deliveries uint32        // the source's own count
 
-	Delay      time.Duration // that the handler has asked for, with BlameNobody
+	Delay      time.Duration // the snooze that the handler requested, with BlameNobody
 	Snoozes    int
-	SnoozeTime time.Duration // the total of those snoozes
+	SnoozeTime time.Duration // the total duration of the earlier snoozes
 
 	Outage   time.Duration // how long the outage has lasted, if that is known
 	Refused  time.Duration // how long the destination has accepted nothing, with BlameDestination
 	Handled  bool          // the handler has succeeded, so only its publishes are left
 	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
-	Renewing bool          // the publish that waits is that of WaitInQueue
-	Probe    bool          // it tests an open circuit breaker, and would stay unacked after failing
+	Renewing bool          // the waiting publish is the one that WaitInQueue started
+	Probe    bool          // the delivery tests an open circuit breaker, and stays unacked if it fails
 }
 
 // Action is what happens to the message.
 type Action uint8
 
-// The actions. Those from Snooze on use no attempt.
+// The actions. Snooze and all later ones do not use an attempt.
 const (
 	None          Action = iota // nothing has failed; Decide never returns it
 	Retry                       // use an attempt
-	GiveUp                      // dead-letter, reject or drop it
+	GiveUp                      // dead-letter, reject or drop the message
 	Snooze                      // wait unacked, within the snooze limits
 	WaitUnacked                 // wait unacked for an outage to end
-	WaitInJournal               // store it and ack it, or return it to the journal
-	WaitInQueue                 // publish it to its own address and ack it, which restarts the source's count
+	WaitInJournal               // store and ack the message, or return a stored one to the journal
+	WaitInQueue                 // republish the message to its subscription and ack it, which resets its delivery count
 	WaitAtSource                // send no verdict, so that the source redelivers it
 )
 
@@ -100,7 +100,7 @@ type Reason uint8
 // The reasons.
 const (
 	NotGivenUp   Reason = iota
-	NeverRetried        // the failure is permanent, or it is that of a replay that no limit would end
+	NeverRetried        // the failure is permanent, or a replayed message failed and there is no limit
 	TimeLimit
 	AttemptLimit
 	NoRetries // the policy has a dead-letter destination and no limit, so it dead-letters every failure
@@ -109,7 +109,7 @@ const (
 // Fate is the result of Decide.
 type Fate struct {
 	Action Action
-	Reason Reason        // with GiveUp
+	Reason Reason        // set if Action is GiveUp
 	Delay  time.Duration // until the next try, if the message waits
 	// Refuge is where the message must wait once its outage has lasted for Patience. It is None if
 	// the message stays unacked however long the outage lasts.
@@ -132,7 +132,8 @@ func Decide(r *Rules, s *Source, c *Case) Fate {
 		return Fate{Action: GiveUp, Reason: reason}
 	}
 	if r.RetriesInPlace && c.Deliveries > 1 && !c.Handled && nearDeliveryLimit(s, c) {
-		// The same holds for a long series of retries. A first delivery stays, or it would skip every delay.
+		// A long series of retries can also reach the delivery limit. A first delivery is not republished,
+		// because the message would then skip every retry delay.
 		return Fate{Action: WaitInQueue}
 	}
 	return Fate{Action: Retry}

@@ -5,18 +5,18 @@ package fate
 import "time"
 
 const (
-	// destinationPatience is how long a destination may fail before its publishes move to the
-	// journal. A failover is over sooner, and a message that moves loses its place in the order.
+	// destinationPatience is how long a destination may fail before its publishes are stored in the
+	// journal. It outlasts a failover, because a stored message loses its place in the order.
 	destinationPatience = time.Minute
 	// OverflowPatience is how long an outage or a slow link may delay a source that drops its overflow.
 	OverflowPatience = time.Second
-	// spareDeliveries is how many deliveries before a source's limit a message goes back to its
-	// queue. A timeout can cost it one more while it is in the prefetch.
+	// spareDeliveries is the safety margin below a source's delivery limit, at which a message is
+	// republished. A prefetched message can lose one more delivery to an ack timeout.
 	spareDeliveries = 2
 )
 
-// UsableAckTimeout returns how much of an ack timeout that cannot be extended may be spent. The
-// rest is for the verdict to arrive.
+// UsableAckTimeout returns the part of a fixed ack timeout that the host may use. The rest leaves
+// time for the verdict to reach the broker.
 func UsableAckTimeout(timeout time.Duration) time.Duration { return timeout - timeout/20 }
 
 // wait returns where the message waits without using an attempt, or the zero Fate if it cannot.
@@ -26,7 +26,7 @@ func wait(r *Rules, s *Source, c *Case) Fate {
 		return Fate{}
 	case c.Leaving && s.Redelivers && needsRescue(r, s, c):
 		return Fate{Action: WaitInJournal}
-	case c.Leaving && s.Redelivers: // this ends the wait at once, so no limit applies
+	case c.Leaving && s.Redelivers: // the delivery leaves at once, so the snooze limits do not apply
 		return Fate{Action: WaitAtSource}
 	case c.Blame == BlameNobody:
 		return snooze(r, s, c, max(c.Delay, 0))
@@ -43,7 +43,7 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 	return Fate{Action: Snooze, Delay: delay}
 }
 
-// waitOutOutage keeps a message unacked for as long as that does no harm, and then moves it.
+// waitOutOutage keeps a message unacked while that is safe, and then sends it to its refuge.
 func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	waited := c.Outage
 	if !c.Handled { // the delivery has been snoozed since the outage began, or since it arrived
@@ -60,13 +60,13 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 		return snooze(r, s, c, f.Delay)
 	case f.Refuge == None:
 		return f
-	case s.Origin == FromJournal: // at once, because a claimed entry keeps others out and cannot be cancelled
-	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // at once, because no publish is in flight
+	case s.Origin == FromJournal: // no patience: a claimed entry blocks other entries and cannot be cancelled
+	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // no patience: there is no publish in flight to wait for
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)
-	case s.AckTimeout > 0: // the messages in the plugin's prefetch age too, so most of it is left to them
+	case s.AckTimeout > 0: // leave most of the ack timeout for the prefetched messages, which are aging too
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, s.AckTimeout/4)
-	case c.Blame == BlameDestination: // unacked messages would stop those that do not need it
+	case c.Blame == BlameDestination: // unacked messages would block those that do not need this destination
 		f.Patience, waited = destinationPatience, c.Refused
 	default:
 		f.Refuge = None
@@ -92,13 +92,13 @@ func refuge(r *Rules, s *Source, c *Case) Action {
 }
 
 // needsRescue reports whether a few more restarts would make the source discard the message, and the
-// journal can take it. It cannot if only the source has a place for the dead letter.
+// journal can store it instead. The journal cannot if dead-lettering is left to the source.
 func needsRescue(r *Rules, s *Source, c *Case) bool {
 	return s.CountsReturn && hasFewDeliveries(s, c) && r.Journal && (r.LocalRetries || r.DeadLetter)
 }
 
 // nearDeliveryLimit reports whether a few more ack timeouts would make the source discard the
-// message, which a new copy at its own address would prevent.
+// message, and republishing it to its subscription can prevent that.
 func nearDeliveryLimit(s *Source, c *Case) bool {
 	return s.OwnAddress && s.AckTimeout > 0 && hasFewDeliveries(s, c)
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// A page is one transaction. It is small, because the service's writes wait for it.
+	// Each page is added in one transaction. Pages are small, because they block the service's writes.
 	pageLetters = 250
 	pageBytes   = 4 << 20
 
@@ -112,5 +112,5 @@ func parse(record []byte) (dlq.Letter, error) {
 	return l.decode()
 }
 
-// jsonPath removes the embedded Go types from the name of a field.
+// jsonPath removes the names of embedded Go types from a field's path.
 var jsonPath = strings.NewReplacer("Summary.", "", "Details.", "", "Content.", "")

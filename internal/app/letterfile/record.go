@@ -14,7 +14,7 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// maxRecord fits the largest message and its original, each as text and as base64.
+// maxRecord is large enough for the largest message and its original, each as both text and base64.
 const maxRecord = 512 << 20
 
 var (
@@ -27,7 +27,7 @@ var (
 // recordReader splits its input into JSON objects. Each is on one line, or is indented as by jq:
 // it then runs from a line "{" to the next line that starts with "}".
 //
-// It does not use a bufio.Scanner, which searches a line from its start again after each read.
+// It avoids bufio.Scanner, which rescans a long line from its start after each read.
 type recordReader struct {
 	in   *bufio.Reader
 	line int // the number of the line that is read next
@@ -39,7 +39,7 @@ func newRecordReader(r io.Reader) *recordReader {
 	return &recordReader{in: bufio.NewReader(decoded), line: 1}
 }
 
-// next returns an object and its first line, or nil at the end.
+// next returns the next object and its starting line number, or nil at the end.
 func (r *recordReader) next() (record []byte, first int, err error) {
 	err = r.findObject()
 	first = r.line
@@ -67,7 +67,7 @@ func (r *recordReader) findObject() error {
 			return r.in.UnreadRune()
 		case c == '\n':
 			r.line++
-		case unicode.IsSpace(c), c == '\ufeff': // joined files have one byte order mark each
+		case unicode.IsSpace(c), c == '\ufeff': // concatenated files can each start with a byte order mark
 		case c == '[':
 			return &lineError{r.line, errArray}
 		case unicode.IsControl(c) || r.isBinaryAhead():
@@ -79,7 +79,7 @@ func (r *recordReader) findObject() error {
 }
 
 func (r *recordReader) isBinaryAhead() bool {
-	ahead, _ := r.in.Peek(r.in.Buffered()) // buffered bytes need no read
+	ahead, _ := r.in.Peek(r.in.Buffered()) // cannot fail, because the bytes are already buffered
 	return bytes.IndexByte(ahead, 0) >= 0
 }
 

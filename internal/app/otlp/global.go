@@ -12,8 +12,8 @@ import (
 	traceapi "go.opentelemetry.io/otel/trace"
 )
 
-// These types mark the globals that an Exporter has set, so that a later one does not take them
-// for the program's.
+// These types mark the globals that an Exporter has set, so that a later Exporter does not mistake them
+// for the program's own.
 type (
 	serviceTracers    struct{ *trace.TracerProvider }
 	serviceMeters     struct{ *metric.MeterProvider }
@@ -41,8 +41,8 @@ func readGlobals() (p program) {
 // hasProvider reports whether the program runs an SDK of its own.
 func (p program) hasProvider() bool { return p.tracers != nil || p.hasMeters }
 
-// isSetByProgram reports whether a global is neither a placeholder of package otel nor an
-// Exporter's. The placeholders' types are internal, so only their package identifies them.
+// isSetByProgram reports whether a global was set by the program, and is not otel's placeholder or an
+// Exporter's value. The placeholders' types are internal, so only their package identifies them.
 func isSetByProgram(global any) bool {
 	switch global.(type) {
 	case nil, serviceTracers, serviceMeters, servicePropagator:

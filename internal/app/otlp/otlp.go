@@ -32,13 +32,13 @@ import (
 // Options describes the service. The OTEL_* variables override Name and Version.
 type Options struct {
 	Name, Version string
-	// Global shares package otel with the program. The host then uses the program's tracer provider
-	// and propagator, and the globals that the program has not set are set to the Exporter's.
+	// Global makes the host use the program's global tracer provider and propagator from package otel.
+	// The Exporter sets any globals that the program has left unset.
 	Global bool
 }
 
-// Exporter sends telemetry to a collector. Create it with [New], give its Metrics and Tracer to a
-// host, and call Start before that runs.
+// Exporter sends telemetry to a collector. Create it with [New], pass its Metrics and Tracer to a
+// host, and call Start before running the host.
 type Exporter struct {
 	Metrics *telemetry.Metrics     // nil unless metrics are exported
 	Tracer  host.PropagatingTracer // nil unless the environment asks for traces
@@ -54,7 +54,7 @@ type Exporter struct {
 	resource func() *resource.Resource
 	// redirectLogs changes the SDK's global state, so it runs only if something is exported.
 	redirectLogs func()
-	shutdown     []func(context.Context) error // of the Exporter's own providers
+	shutdown     []func(context.Context) error // shut down the providers that the Exporter created
 }
 
 // New returns an exporter for the signals that the environment asks for, if any.
@@ -84,7 +84,7 @@ func (e *Exporter) Start(ctx context.Context) {
 	}
 	e.resource = sync.OnceValue(func() *resource.Resource { return e.newResource(ctx) })
 	e.redirectLogs = sync.OnceFunc(func() {
-		if !e.program.hasProvider() { // otherwise the SDK's errors are the program's to handle
+		if !e.program.hasProvider() { // a program with its own provider handles the SDK's errors itself
 			redirectLogs(e.log)
 		}
 	})

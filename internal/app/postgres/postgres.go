@@ -18,10 +18,10 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
-// openTimeout ends the wait for a server that accepts connections but does not answer.
+// openTimeout limits the wait for a server that accepts connections but does not answer.
 const openTimeout = time.Minute
 
-// poolCloseTimeout ends the wait for a connection that is never released, or whose server is frozen.
+// poolCloseTimeout limits the wait for a connection that is never released, or whose server is frozen.
 const poolCloseTimeout = 500 * time.Millisecond
 
 // Journal is a PostgreSQL journal that owns its connection pool.
@@ -65,14 +65,14 @@ func (j *Journal) Close() error {
 		defer cancel()
 		j.pool.Close()
 	}()
-	err := j.Journal.Close(context.Background()) // it has its own timeout
+	err := j.Journal.Close(context.Background()) // Close has its own timeout
 	<-poolClosed.Done()
 	return err
 }
 
-// Services is like that of [operator.Replicated]. It ignores c.Service, and does not change the schema.
+// Services lists the services in the database, as in [operator.Replicated]. It ignores c.Service, and never migrates.
 func Services(ctx context.Context, c storage.Config) (names, others []string, err error) {
-	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // for its checks of the server, schema and role
+	j, err := Open(ctx, storage.Config{Postgres: c.Postgres, Service: "any"}) // checks the server, schema and role, for any service
 	if errors.Is(err, pgjournal.ErrNeedsMigration) {
 		return nil, nil, fmt.Errorf("%w, or start the service", err)
 	}
@@ -102,7 +102,7 @@ type Schema interface {
 	MigrationSQL(from, to int) (string, error)
 }
 
-// KnownSchema returns the schema of this program.
+// KnownSchema returns the journal schema that this program was built with.
 func KnownSchema() Schema { return (*pgjournal.Journal)(nil).Shared().(Schema) }
 
 // CheckMigration checks, without changing anything, that the role may create the journal's tables.

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/internal/client/deadpeer"
 )
 
-// The variables that hold the admin tokens. Flags would show them in the process list.
+// The admin tokens come from environment variables, because flags would show them in the process list.
 const (
 	TokenVariable     = "LONGSHORE_ADMIN_TOKEN"
 	ReadTokenVariable = "LONGSHORE_ADMIN_READ_TOKEN"
@@ -35,7 +35,7 @@ const (
 	AdminHostHelp = "allow console requests for this DNS `name` (repeatable)"
 )
 
-// FlagSet is what the flag sets of package flag and of the CLI have in common.
+// FlagSet is the interface shared by flag.FlagSet and the CLI's flag sets.
 type FlagSet interface {
 	Func(name, usage string, set func(string) error)
 	StringVar(p *string, name, value, usage string)

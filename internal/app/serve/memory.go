@@ -27,7 +27,7 @@ func WithMemoryLimits(ctx context.Context, log *slog.Logger) context.Context {
 		log.Info("cannot read the container's memory limit; if there is one, set the memory budget to it", "error", err)
 	}
 	if os.Getenv(memlimit.Variable) != "" {
-		e.PerProcess = debug.SetMemoryLimit(-1) // the runtime has parsed it, and a negative argument changes nothing
+		e.PerProcess = debug.SetMemoryLimit(-1) // -1 only reads the limit, as parsed from GOMEMLIMIT
 	}
 	return memlimit.WithEnvironment(ctx, e)
 }

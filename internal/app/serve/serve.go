@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Config describes a process.
+// Config holds the settings of [Run].
 type Config struct {
 	Journal storage.Config
 	Admin   Admin
@@ -29,7 +29,7 @@ type Config struct {
 	DelayExport bool
 }
 
-// Parts are what [Run] has prepared for the host. An unused part is the zero value.
+// Parts are the components that [Run] has prepared for the host. An unused part is the zero value.
 type Parts struct {
 	Journal, Meter host.Option
 	Tracer         host.PropagatingTracer

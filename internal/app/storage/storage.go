@@ -31,7 +31,7 @@ type Config struct {
 // Its errors do not quote location, which may hold a password.
 func Parse(location, service string) (Config, error) {
 	likeAddress := stored.IsAddress(location) || hasServerKeyword.MatchString(location) || pgclient.MayHoldPassword(location)
-	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file may have any name
+	if _, err := os.Stat(location); err == nil || !likeAddress { // an existing file is a path, even if its name looks like an address
 		return Config{Path: location}, nil
 	}
 	if problem, fix := pgclient.CheckForm(location); problem != "" {

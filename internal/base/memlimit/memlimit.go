@@ -15,10 +15,10 @@ const Variable = "GOMEMLIMIT"
 
 const (
 	mebibyte = 1 << 20
-	// processBytes is about what a process needs without messages.
+	// processBytes is the approximate memory use of an idle process.
 	processBytes = 16 * mebibyte
-	// copiesPerMessage is how much memory a message takes for each of its bytes. A client library, gRPC
-	// and a decoder each copy it, and garbage doubles that. Large messages also overshoot a limit.
+	// copiesPerMessage is the memory used per byte of a message. A client library, gRPC and a decoder each
+	// copy it, and uncollected garbage doubles that. The rest is headroom for large messages.
 	copiesPerMessage = 16
 	// goPercent leaves room for memory that Go does not count, such as code and SQLite's cache.
 	goPercent = 85
@@ -32,10 +32,10 @@ type Environment struct {
 	PerProcess int64 // from Variable
 }
 
-// Budget is the memory of a host and its plugins.
+// Budget is the memory limit that a host and its plugins share.
 type Budget struct {
 	Total     int64  // 0 if there is no budget
-	Source    string // where a default comes from, in words
+	Source    string // describes where a default Total came from
 	Processes int
 }
 
@@ -47,7 +47,7 @@ func WithEnvironment(ctx context.Context, e Environment) context.Context {
 }
 
 // Choose returns the budget of a host with the given number of plugin processes. If setting is nil,
-// it is the default of ctx's Environment.
+// the total comes from ctx's Environment.
 func Choose(ctx context.Context, setting *int64, plugins int) Budget {
 	e, _ := ctx.Value(environmentKey{}).(Environment)
 	b := Budget{Processes: 1 + plugins}
@@ -62,7 +62,7 @@ func Choose(ctx context.Context, setting *int64, plugins int) Budget {
 	return b
 }
 
-// Idle returns about how much the processes need without messages.
+// Idle returns the approximate memory use of the processes when they hold no messages.
 func (b Budget) Idle() int64 { return processBytes * int64(b.Processes) }
 
 // Messages returns the total size of the messages that the host may hold, or 0 if there is no limit.
@@ -73,7 +73,7 @@ func (b Budget) Messages() int64 {
 	spare := max(b.Total-b.Idle(), b.Total/4) // Idle is only an estimate
 	n := max(spare/copiesPerMessage, 1)
 	if n > mebibyte {
-		n -= n % mebibyte // so that it reads well
+		n -= n % mebibyte // round down to whole MiB for display
 	}
 	return n
 }

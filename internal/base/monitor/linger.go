@@ -10,8 +10,8 @@ import (
 // LingerTime is how long a Linger delays a signal. Keep it below dispatch.ReadAhead.
 const LingerTime = 4 * time.Millisecond
 
-// Linger wakes a writer late, so that it sends several things at once. A call to a plugin
-// costs more than many handlers do. The zero value is ready; callers hold a lock.
+// Linger delays waking a writer, so that it can send a batch. That saves calls to a plugin, which cost
+// more than many handlers do. The zero value is ready to use. Callers must hold a lock.
 type Linger struct {
 	timer *time.Timer
 	armed atomic.Bool

@@ -58,7 +58,7 @@ func Watch(conn net.Conn) {
 		return
 	}
 	if hasDefaultKeepAlive(socket) {
-		_ = tcp.SetKeepAliveConfig(KeepAlive()) // see setOption
+		_ = tcp.SetKeepAliveConfig(KeepAlive()) // the error is ignored, for the same reason as in setOption
 	}
 	if option(socket, userTimeout) == 0 {
 		limitRetransmission(socket, Timeout)
@@ -88,7 +88,7 @@ func (l listener) Accept() (net.Conn, error) {
 	return conn, err
 }
 
-// hasDefaultKeepAlive reports whether socket has the settings of package net, which take 150 s.
+// hasDefaultKeepAlive reports whether socket has package net's keepalive settings, which time out after 150 s.
 func hasDefaultKeepAlive(socket syscall.RawConn) bool {
 	return option(socket, keepAliveIdle) == 15 && option(socket, unix.TCP_KEEPINTVL) == 15 && option(socket, unix.TCP_KEEPCNT) == 9
 }

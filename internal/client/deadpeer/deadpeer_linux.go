@@ -13,7 +13,7 @@ const (
 	keepAliveIdle = unix.TCP_KEEPIDLE
 	userTimeout   = unix.TCP_USER_TIMEOUT // in milliseconds
 
-	// checksPerTimeout is enough to set the user timeout before the last retransmission within it.
+	// checksPerTimeout makes the checks frequent enough to set the user timeout before the last retransmission.
 	checksPerTimeout = 6
 )
 

@@ -13,11 +13,11 @@ import (
 	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
-// tlsRefusal ends pgx's line for a server without TLS. The error has no type of its own.
+// tlsRefusal is the end of pgx's error message for a server without TLS. That error has no type to match.
 const tlsRefusal = "server refused TLS connection"
 
-// HidePassword replaces an error of connecting to url if it may quote a part of the password. It also
-// names white space around a refused password.
+// HidePassword replaces an error from connecting to url if it may quote a part of the password. If a
+// refused password has leading or trailing white space, the new error points that out.
 func HidePassword(url string, err error) error {
 	const undefinedObject, invalidName, invalidPassword = "42704", "42602", "28P01"
 	var code string
@@ -38,9 +38,8 @@ func HidePassword(url string, err error) error {
 	return err
 }
 
-// OneLine wraps an error of a connection with the configuration c, so that its message has one line.
-// pgx writes a line for each attempt to connect, and by default it tries each address twice: with TLS
-// and without.
+// OneLine wraps an error from connecting with c, so that its message has one line. pgx writes a line
+// for each attempt, and by default it tries each address twice: with TLS and without.
 func OneLine(c *pgconn.Config, err error) error {
 	return oneLineError{err, slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool {
 		return f.TLSConfig == nil && !strings.HasPrefix(f.Host, "/") // a Unix socket never has TLS
@@ -49,7 +48,7 @@ func OneLine(c *pgconn.Config, err error) error {
 
 type oneLineError struct {
 	error
-	isTLSOptional bool // a server without TLS is then not the cause
+	isTLSOptional bool // if set, a server's refusal of TLS is not the cause of the failure
 }
 
 func (e oneLineError) Error() string {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pgclient has what the PostgreSQL journal and the PostgreSQL transport do alike as clients.
-// Both accept the same connection strings, and no error shows a part of the password.
+// Package pgclient holds the client code that the PostgreSQL journal and transport share. Both accept
+// the same connection strings, and no error shows a part of the password.
 package pgclient
 
 import (
@@ -20,7 +20,7 @@ import (
 
 const quotingAdvice = "percent-encode special characters in a URL, and put values with spaces in single quotes in a keyword/value string"
 
-// minDescriptionCache is what the mode cache_describe needs for our own statements.
+// minDescriptionCache is the cache size that longshore's statements need in the mode cache_describe.
 const minDescriptionCache = 128
 
 // ParseError reports an invalid connection string, without quoting it.
@@ -45,7 +45,7 @@ func Parse(url string) (*pgxpool.Config, error) {
 			"separate settings with ? and & in a URL, or else with spaces, and leave none empty",
 		}
 	}
-	// pgx takes stray text for a name, which the server would quote. It can be part of a password.
+	// pgx treats stray text as a setting's name, which the server's error would quote. It may be part of a password.
 	for name := range conn.RuntimeParams {
 		if strings.ContainsAny(name, ":@/ ") {
 			return nil, &ParseError{"it has text that is not a setting", quotingAdvice}
@@ -70,8 +70,8 @@ func ReserveDescriptionCache(c *pgx.ConnConfig) {
 	c.DescriptionCacheCapacity = max(c.DescriptionCacheCapacity, minDescriptionCache)
 }
 
-// Setting returns a setting of pgx or its pool in a valid connection string, or "". In the result of
-// Parse, a setting looks the same as its default.
+// Setting returns a setting of pgx or its pool from a valid connection string, or "" if it is absent.
+// The result of Parse cannot show whether a value was given or is the default.
 func Setting(url, name string) string {
 	c, err := pgconn.ParseConfig(Trim(url))
 	if err != nil {

@@ -2,7 +2,7 @@
 
 package pgclient
 
-// ServerStartSQL identifies one start of one server.
+// ServerStartSQL is an expression for the server's start time, which changes at each restart or failover.
 const ServerStartSQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1000000)::bigint"
 
 // FlushCommitSQL makes a transaction wait for the disk even if synchronous_commit is off. It adds no

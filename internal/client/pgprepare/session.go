@@ -17,15 +17,15 @@ const sessionKey = "longshore.prepared"
 // PostgreSQL would keep the plan for an empty table until the table is next analyzed.
 const replanInterval = 1000
 
-// session has the statements of one direct connection, as SQL.
+// session tracks the prepared statements of one direct connection, by their SQL.
 type session struct {
 	conn     *pgx.Conn
-	capacity int             // limits known
-	known    map[string]bool // pending, prepared, or refused by the server
+	capacity int             // the maximum size of known
+	known    map[string]bool // statements that are pending, prepared, or refused by the server
 	running  []string        // the plain writes of the current query or batch
-	pending  []string        // to prepare when the transaction has ended
-	stale    []string        // to deallocate before the next query
-	queries  int             // since the plans were last discarded
+	pending  []string        // statements to prepare after the transaction
+	stale    []string        // statements to deallocate before the next query
+	queries  int             // the number of queries since the plans were last discarded
 }
 
 func attachSession(conn *pgx.Conn) {
@@ -33,13 +33,13 @@ func attachSession(conn *pgx.Conn) {
 	conn.PgConn().CustomData()[sessionKey] = s
 }
 
-// sessionOf returns nil for a connection that prepares nothing.
+// sessionOf returns conn's session, or nil if conn does not prepare statements.
 func sessionOf(conn *pgx.Conn) *session {
 	s, _ := conn.PgConn().CustomData()[sessionKey].(*session)
 	return s
 }
 
-// Replans reports whether conn is direct, and regularly plans its prepared statements again.
+// Replans reports whether conn is a direct connection, which regularly discards its cached plans.
 func Replans(conn *pgx.Conn) bool { return sessionOf(conn) != nil }
 
 func (s *session) rememberRunning() {
@@ -72,15 +72,15 @@ func (s *session) forget(sql string) {
 	}
 }
 
-// deallocateStale also works in an aborted transaction.
+// deallocateStale deallocates the stale statements. It also works in an aborted transaction.
 func (s *session) deallocateStale(ctx context.Context) {
-	for len(s.stale) > 0 && s.conn.Deallocate(ctx, s.stale[0]) == nil { // after an error, the caller's query fails too
+	for len(s.stale) > 0 && s.conn.Deallocate(ctx, s.stale[0]) == nil { // on error, the caller's query fails too
 		s.stale = s.stale[1:]
 	}
 }
 
-// maintain follows a successful query. It prepares the pending statements and discards old plans,
-// but not within the application's transaction, which an error would abort.
+// maintain runs after a successful query. It prepares the pending statements and discards old plans.
+// It skips both inside the application's transaction, which an error would abort.
 func (s *session) maintain(ctx context.Context) error {
 	const idle = 'I'
 	s.queries++
@@ -102,8 +102,8 @@ func (s *session) maintain(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// prepare does not wait for a locked table, because the application's own statement has finished.
-// A prepared statement outlasts the rollback.
+// prepare prepares sql in a transaction with a tiny lock timeout, so that a locked table cannot block
+// the application, whose own statement has finished. The prepared statement survives the rollback.
 func (s *session) prepare(ctx context.Context, sql string) error {
 	raw := s.conn.PgConn()
 	err := raw.Exec(ctx, "BEGIN; SET LOCAL lock_timeout = '1ms'").Close()

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pgprepare makes a pgx pool in the mode cache_describe prepare those statements that
-// cannot fail because of it: INSERT, UPDATE and DELETE without RETURNING, on a direct connection.
+// Package pgprepare makes a pgx pool in the mode cache_describe prepare the statements for which that
+// is safe: INSERT, UPDATE and DELETE without RETURNING, on a direct connection.
 //
 // The mode cache_statement would also prepare statements that return rows. PostgreSQL refuses
-// those once a migration has changed the type of a result, if only to a longer varchar. That
-// aborts the application's transaction, which nobody else can repeat.
+// those once a migration has changed the type of a result, even to a longer varchar. That aborts
+// the application's transaction, which only the application could retry.
 package pgprepare
 
 import (
@@ -78,7 +78,7 @@ func (t *Tracer) TraceBatchEnd(ctx context.Context, conn *pgx.Conn, data pgx.Tra
 
 func (t *Tracer) start(ctx context.Context, conn *pgx.Conn, queries ...*pgx.QueuedQuery) {
 	s := sessionOf(conn)
-	if s == nil || conn.PgConn().IsBusy() { // pgx refuses the call, and an earlier one is still running
+	if s == nil || conn.PgConn().IsBusy() { // an earlier query is still running, so pgx will refuse this one
 		return
 	}
 	s.running = s.running[:0]
@@ -106,7 +106,7 @@ func (t *Tracer) end(ctx context.Context, conn *pgx.Conn, err error) {
 		s.rememberRunning()
 		err = s.maintain(ctx)
 	case !hasCode(err, constraintViolation, serializationFailure):
-		s.forgetRunning() // a migration may have changed the types of their parameters
+		s.forgetRunning() // a migration may have changed the statements' parameter types
 	}
 	if hasCode(err, missingStatement, duplicateStatement) {
 		t.stopped.Store(true)

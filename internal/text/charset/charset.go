@@ -3,8 +3,8 @@
 // Package charset converts JSON and text payloads to UTF-8. It reads UTF-8, UTF-16, ISO-8859-1 and
 // Windows-1252. Every service links it, so it does not use the tables of golang.org/x/text.
 //
-// A byte order mark overrides the declared charset. So does valid UTF-8, which is often mislabelled,
-// and which text in a one-byte charset is unlikely to be.
+// A byte order mark overrides the declared charset. So does valid UTF-8: it is often mislabelled, and
+// text in a one-byte charset is rarely valid UTF-8 by accident.
 package charset
 
 import (
@@ -80,8 +80,8 @@ func fromUnmarked(data []byte, charset string) ([]byte, error) {
 	}
 }
 
-// fromLatin converts ISO-8859-1. extra holds any characters for the bytes 0x80 to 0x9f. Without
-// one, such a byte is refused, because it means that the text is in another charset.
+// fromLatin converts ISO-8859-1. extra, which may be nil, maps the bytes 0x80 to 0x9f. An unmapped byte
+// in that range is an error, because it means that the text is in another charset.
 func fromLatin(data []byte, charset string, extra []rune) ([]byte, error) {
 	text := make([]byte, 0, len(data)+len(data)/4)
 	for _, b := range data {

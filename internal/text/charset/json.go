@@ -13,8 +13,8 @@ import (
 // JSON returns a JSON payload as UTF-8 without a byte order mark. contentType may be empty. The
 // result may share memory with data.
 //
-// After an error it returns the unconverted text, parts of which may still be usable. Binary data
-// without a charset is no error, so that its parser can refuse it or a custom codec can read it.
+// On error it returns the unconverted text, parts of which may still be usable. Binary data without a
+// charset is returned without an error, so that the JSON parser can reject it or a custom codec can read it.
 func JSON(data []byte, contentType string) ([]byte, error) {
 	if hasMark(data) {
 		return fromMarked(data)
@@ -43,7 +43,7 @@ func Unmarshal(data []byte, contentType string, v any, unmarshal func([]byte, an
 	if t == nil || t.Kind() != reflect.Pointer {
 		return err
 	}
-	// The invalid bytes do not matter if two readings of them give the same value.
+	// Decode twice, replacing the invalid bytes differently. Equal results mean that v does not use them.
 	other := reflect.New(t.Elem()).Interface()
 	if unmarshal(bytes.ToValidUTF8(text, []byte("?")), other) != nil || unmarshal(invalidAsLatin1(text), v) != nil || !reflect.DeepEqual(v, other) {
 		return err
@@ -54,8 +54,8 @@ func Unmarshal(data []byte, contentType string, v any, unmarshal func([]byte, an
 // IsUTF16 reports whether data starts like JSON in UTF-16 without a byte order mark.
 func IsUTF16(data []byte) bool { return utf16Order(data) != nil }
 
-// utf16Order returns the byte order of JSON in UTF-16, or nil. JSON starts with an ASCII character
-// and has no zero bytes, so the order shows whatever the declared charset is.
+// utf16Order returns the byte order of JSON in UTF-16, or nil. JSON starts with ASCII and contains no
+// NUL characters, so the position of the zero bytes gives the order, regardless of the declared charset.
 func utf16Order(data []byte) binary.ByteOrder {
 	switch {
 	case len(data) < 4:

@@ -25,7 +25,7 @@ func Text(data []byte, contentType string) ([]byte, error) {
 		return fromUTF16(data, binary.BigEndian)
 	case charset == "utf-16" && IsUTF16(data):
 		return fromUTF16(data, utf16Order(data))
-	case charset == "utf-16": // the standard assumes one byte order, and Windows the other
+	case charset == "utf-16": // ambiguous: the standard assumes big-endian, and Windows little-endian
 		return nil, errors.New("the UTF-16 text has no byte order mark; have its producer declare utf-16le or utf-16be")
 	case !ExtendsASCII(contentType):
 		return nil, unsupported(charset)

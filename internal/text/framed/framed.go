@@ -100,6 +100,6 @@ func protobufFields(body []byte) []byte {
 	if proto.Unmarshal(r.Bytes(), &unknown) != nil {
 		return nil
 	}
-	fields, _ := prototext.MarshalOptions{EmitUnknown: true}.Marshal(&unknown) // only known fields can fail
+	fields, _ := prototext.MarshalOptions{EmitUnknown: true}.Marshal(&unknown) // cannot fail, because all fields are unknown
 	return fields
 }

@@ -44,7 +44,7 @@ func address(text string) string {
 func Login(text string) string {
 	at, query := strings.LastIndexByte(text, '@'), strings.IndexByte(text, '?')
 	switch {
-	case query >= 0 && query < at: // either may be part of the other
+	case query >= 0 && query < at: // ambiguous: a ? in the password, or an @ in the query
 		return placeholder
 	case query >= 0:
 		text = text[:query+1] + placeholder

@@ -28,7 +28,7 @@ func ValidUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
 // LastError returns an error's text as the protocol carries it: UTF-8 of at most core.MaxReasonBytes.
 func LastError(text string) string {
-	if text == "" { // as for almost every delivery and verdict
+	if text == "" { // fast path for almost every delivery and verdict
 		return ""
 	}
 	// Replacing invalid bytes can make the text longer, so it is cut again, between two characters.

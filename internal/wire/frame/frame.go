@@ -119,7 +119,7 @@ type Outgoing struct {
 
 // Schedule is the time at which the application wants a message to be sent.
 type Schedule struct {
-	Name string // by which it can be replaced or cancelled; may be empty
+	Name string // optional; used to replace or cancel the message
 	At   time.Time
 }
 

@@ -54,7 +54,7 @@ func readPlaceholder(p string, data []byte) (value string, size int) {
 		n, width := binary.Varint(data)
 		return strconv.FormatInt(n, 10), max(width, 0)
 	}
-	size, _ = strconv.Atoi(parts[2]) // it is one digit
+	size, _ = strconv.Atoi(parts[2]) // cannot fail: the pattern matches one digit
 	if size > len(data) {
 		return "", 0
 	}
