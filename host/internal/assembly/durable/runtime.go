@@ -61,7 +61,7 @@ type Subscription struct {
 	LetterReservesKey bool
 	// Memory, if set, limits its claimed retries.
 	Memory *budget.Budget
-	// Collects is set if the subscription only moves messages into the dead-letter store. It
+	// Collects is set if the subscription only stores messages as dead letters. It
 	// then takes no replays, and is not announced to the other replicas.
 	Collects bool
 	Replays  replay.Target

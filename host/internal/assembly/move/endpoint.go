@@ -59,7 +59,7 @@ type Endpoint struct {
 // Subscription is what a move needs of a host's subscription.
 type Subscription struct {
 	Consumer *engine.Consumer
-	// Collects means that it only moves messages into the dead-letter store, which a move need not stop.
+	// Collects means that it only stores messages as dead letters, which a move need not stop.
 	Collects     bool
 	LocalRetries bool // the broker's deliveries do not count as attempts
 	// OrderKey returns the ordering key of a message, or "" unless its order is kept.

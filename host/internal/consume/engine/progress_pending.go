@@ -34,7 +34,7 @@ type pendingGroup struct {
 	oldest    cohort
 	advanced  time.Time // the earliest Pending.Advanced
 	successes uint64
-	moves     uint64
+	progress  uint64
 }
 
 // cohort is the set of unfinished waits that first appeared in the same sample.
@@ -57,10 +57,10 @@ func (w *pendingWatch) sample(c *Consumer, pending []settlement.Pending, finishe
 			}
 		}
 		if before := earlier[g.groupKey]; before != nil {
-			g.moves = before.moves
+			g.progress = before.progress
 			advanced := g.err == nil && g.advanced.After(before.advanced)
 			if (g.oldest != before.oldest || advanced) && g.successes != before.successes {
-				g.moves++
+				g.progress++
 			}
 		}
 		waits = append(waits, g.wait(c.place(), outage))
@@ -111,7 +111,7 @@ func (g *pendingGroup) add(firstSeen uint64, p *settlement.Pending) {
 
 // wait describes the group. outage means that the endpoint of its destination is not connected.
 func (g *pendingGroup) wait(from stall.Place, outage bool) stall.Wait {
-	w := stall.Wait{Place: from, Check: fmt.Sprint(from, g.awaited), Progress: g.moves}
+	w := stall.Wait{Place: from, Check: fmt.Sprint(from, g.awaited), Progress: g.progress}
 	var what string
 	switch g.awaited {
 	case settlement.AwaitsAnswer:

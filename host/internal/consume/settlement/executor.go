@@ -13,7 +13,7 @@
 // - attempt gathers the facts about the delivery that decide its fate.
 //   - planner makes the plan, and run records its progress.
 //   - waiter has the current wait. Each kind of wait is a type in a file wait_*.go.
-//   - mover takes a message to where it waits out an outage.
+//   - transfer sends a message to the journal or its queue, to wait out an outage.
 //   - ending counts the delivery and releases it.
 package settlement
 

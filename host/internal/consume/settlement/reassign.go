@@ -15,7 +15,7 @@ import (
 
 // The methods in this file need the lock, except CancelIfReassigned and onOwnershipAlarm.
 
-// ErrReassigned is the cause with which a handler is cancelled when its message is moving to
+// ErrReassigned is the cause with which a handler is cancelled when its message is being reassigned to
 // another replica.
 var ErrReassigned = errors.New("the message is being reassigned")
 
@@ -65,7 +65,7 @@ func (e *Executor) onOwnershipAlarm() {
 	e.StopReassigned()
 }
 
-// StopReassigned cancels the handlers, and ends the waits, of deliveries that are moving to
+// StopReassigned cancels the handlers, and ends the waits, of deliveries that are being reassigned to
 // another replica.
 func (e *Executor) StopReassigned() {
 	var cancelled int

@@ -124,7 +124,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 		if r.asksForRetry() { // report it now, or a successful republish would count as the handler's success
 			s.Report(&s.run.result)
 		}
-		return mover{s}.move(nil)
+		return transfer{s}.start(nil)
 	case len(r.Publishes) > 0:
 		sendAll(s)
 		return false
@@ -140,7 +140,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	if !s.e.rules.Journal {
 		// It has not run, so the broker's count must not make the plan give it up.
 		s.admission, s.decision.Attempt = passing, core.Attempt{Native: 1}
-		mover{s}.renew()
+		transfer{s}.renew()
 		return false
 	}
 	past := &stream.Past{Due: due}
@@ -151,7 +151,7 @@ func (s *Settlement) Divert(due time.Time) (reusable bool) {
 		past.Attempts = max(s.Delivery.Number, 1) - 1
 	}
 	past.History = stored.QueuedHistory(past.Attempts, convert.LastError(s.item.Delivery().LastError))
-	return mover{s}.store(past)
+	return transfer{s}.store(past)
 }
 
 // Report passes a result to Executor.OnResult. Callers of Settle need not call it.

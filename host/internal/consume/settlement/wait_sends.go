@@ -16,7 +16,7 @@ import (
 )
 
 // sends waits for the publishes that a handler's result depends on. It is not pooled,
-// because a receipt can arrive after the settlement has moved on.
+// because a receipt can arrive after the wait has ended.
 //
 // The publishes wait out an outage of their endpoint or destination, which is no fault of the message.
 type sends struct {
@@ -40,18 +40,18 @@ type sends struct {
 type sendsState uint8
 
 const (
-	sendsWaiting    sendsState = iota
-	sendsMoving                // the delivery must wait elsewhere; its decision says where
-	sendsReassigned            // the message is moving to another replica
+	sendsWaiting      sendsState = iota
+	sendsTransferring            // the delivery must wait elsewhere; its decision says where
+	sendsReassigned              // the message is being reassigned to another replica
 )
 
 type send struct {
 	publish.Item
-	to       core.Destination
-	window   *publish.Window
-	movable  bool // it can wait elsewhere for an outage to end
-	answered bool
-	receipt  frame.Receipt
+	to           core.Destination
+	window       *publish.Window
+	transferable bool // it can wait elsewhere for an outage to end
+	answered     bool
+	receipt      frame.Receipt
 }
 
 func (one *send) confirmed() bool {
@@ -72,9 +72,9 @@ func sendAll(s *Settlement) {
 	for i := range publishes {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
-	if ok && d.inOutage.Urgent && d.mustMove(d.outage()) {
+	if ok && d.inOutage.Urgent && d.mustTransfer(d.outage()) {
 		e.outages.check() // earlier deliveries go first
-		mover{s}.move(publishes)
+		transfer{s}.start(publishes)
 		return
 	}
 	probes := ok && s.stored() && d.outage().blame == fate.BlameDestination
@@ -115,8 +115,8 @@ func (d *sends) prepare(i int, p *Publish) bool {
 	one := &d.all[i]
 	one.Kind, one.Receiver, one.Token, one.to = publish.KindHandler, d, uint64(i), p.To
 	one.Waits, one.ResendUnknown = true, !d.assumesSent()
-	one.movable = d.inOutage.Action.Waits() && (p.Fixed || p.Purpose != uint8(transportpb.Purpose_PURPOSE_REPLY))
-	one.Fixed, one.Tries = p.Fixed && one.movable, p.Tries
+	one.transferable = d.inOutage.Action.Waits() && (p.Fixed || p.Purpose != uint8(transportpb.Purpose_PURPOSE_REPLY))
+	one.Fixed, one.Tries = p.Fixed && one.transferable, p.Tries
 	one.Out, one.Caps = p.Frame(d.s.item.Delivery().Carry), p.Caps
 	if p.LacksSchema {
 		d.s.e.log.droppedSchema(&d.s.Delivery, p.To)
@@ -243,7 +243,7 @@ func (d *sends) cancel() {
 	for i := range d.all {
 		switch one := &d.all[i]; {
 		case one.answered:
-		case d.state == sendsMoving && d.inOutage.Refuge == fate.WaitInJournal:
+		case d.state == sendsTransferring && d.inOutage.Refuge == fate.WaitInJournal:
 			one.answered, one.receipt = true, one.window.Leave(&one.Item)
 		default:
 			one.answered, one.receipt = true, publish.TimeoutReceipt(one.window.Cancel(&one.Item))

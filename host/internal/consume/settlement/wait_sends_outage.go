@@ -21,16 +21,16 @@ const (
 	probeCheck = 20 * time.Millisecond
 )
 
-// outageWatch finds the deliveries whose publishes have waited for too long, and moves them in the
+// outageWatch finds the deliveries whose publishes have waited for too long, and transfers them in the
 // order of their arrival. The subscription's lock guards it.
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm
 	due        time.Time // of the next check, or zero
 	congestion congestion
-	// moving is held until the deliveries of a check are queued for the journal, so that a newer one
+	// transferring is held until the deliveries of a check are queued for the journal, so that a newer one
 	// cannot get there first. It is taken before the subscription's lock.
-	moving sync.Mutex
+	transferring sync.Mutex
 }
 
 // start makes sure that a check follows. The lock is held.
@@ -54,13 +54,13 @@ func (w *outageWatch) checkIn(d time.Duration) {
 
 func (w *outageWatch) onAlarm() {
 	e := w.e
-	w.moving.Lock()
-	defer w.moving.Unlock()
+	w.transferring.Lock()
+	defer w.transferring.Unlock()
 	e.Lock.Lock()
 	defer e.Lock.Unlock()
 	probing := w.endStuckProbe()
 	w.congestion.update(e)
-	waiting := w.moveOverdue(true) || probing
+	waiting := w.transferOverdue(true) || probing
 	e.backlogs.review()
 	w.due = time.Time{}
 	if waiting {
@@ -86,17 +86,17 @@ func (w *outageWatch) endStuckProbe() (waiting bool) {
 	return waiting
 }
 
-// check moves the overdue deliveries of the source now. The caller does not hold the lock.
+// check transfers the overdue deliveries of the source now. The caller does not hold the lock.
 func (w *outageWatch) check() {
-	w.moving.Lock()
-	defer w.moving.Unlock()
+	w.transferring.Lock()
+	defer w.transferring.Unlock()
 	w.e.Lock.Lock()
 	defer w.e.Lock.Unlock()
-	w.moveOverdue(false)
+	w.transferOverdue(false)
 }
 
-// moveOverdue reports whether there were any deliveries that may have to move. The lock is held.
-func (w *outageWatch) moveOverdue(storedToo bool) (waiting bool) {
+// transferOverdue transfers the overdue deliveries, and reports whether any were waiting. The lock is held.
+func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 	var overdue []*sends
 	for _, s := range w.e.active {
 		if d, ok := s.waiter.current.(*sends); ok && d.inOutage.Refuge != fate.None {
@@ -105,7 +105,7 @@ func (w *outageWatch) moveOverdue(storedToo bool) (waiting bool) {
 			case !d.queued.Load(), !storedToo && s.stored():
 			case d.state == sendsReassigned: // its publish was in flight, and may have got stuck since
 				d.release()
-			case d.mustMove(d.outage()):
+			case d.mustTransfer(d.outage()):
 				overdue = append(overdue, d)
 			}
 		}
@@ -137,9 +137,9 @@ func (d *sends) fateOf(c fate.Case) fate.Fate {
 	return d.s.fateOf(c)
 }
 
-// mustMove reports whether the delivery can no longer wait where it is. If so, its decision says
+// mustTransfer reports whether the delivery can no longer wait where it is. If so, its decision says
 // where it goes.
-func (d *sends) mustMove(o outage) bool {
+func (d *sends) mustTransfer(o outage) bool {
 	s := d.s
 	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
 		return false
@@ -155,7 +155,7 @@ func (d *sends) mustMove(o outage) bool {
 	if f.Action != f.Refuge {
 		return false
 	}
-	d.state, s.decision.fate, s.decision.outage = sendsMoving, f, o
+	d.state, s.decision.fate, s.decision.outage = sendsTransferring, f, o
 	return true
 }
 
@@ -169,7 +169,7 @@ func (d *sends) outage() (longest outage) {
 		if one.confirmed() {
 			continue
 		}
-		if !one.movable {
+		if !one.transferable {
 			return outage{}
 		}
 		o := d.s.e.outageOf(one.to, one.Fixed)
@@ -209,7 +209,7 @@ func (d *sends) lastExcused() time.Time {
 			return time.Now()
 		}
 		times = append(times, reconnected, one.window.Advanced(&one.Item))
-		unlimited := one.Fixed || one.movable && d.inOutage.Refuge == fate.WaitInJournal
+		unlimited := one.Fixed || one.transferable && d.inOutage.Refuge == fate.WaitInJournal
 		limited = limited || !unlimited && !one.confirmed()
 	}
 	if !limited {

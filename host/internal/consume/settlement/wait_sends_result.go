@@ -47,7 +47,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 	case cutShort, takenBack, outage && (s.leaving() || state == sendsReassigned):
 		s.decision.outage = noPublishOutage
 		s.decision.fate = d.fateOf(fate.Case{Blame: fate.BlameDependency, Leaving: true})
-	case !outage || state != sendsMoving:
+	case !outage || state != sendsTransferring:
 		s.decision.fate = fate.Fate{}
 	}
 	switch s.decision.fate.Action {
@@ -57,7 +57,7 @@ func (d *sends) fail(unsent []int, outage bool) {
 			publishes[n] = r.result.Publishes[i]
 			publishes[n].Tries = d.all[i].window.Tries(&d.all[i].Item)
 		}
-		mover{s}.move(publishes)
+		transfer{s}.start(publishes)
 	case fate.WaitAtSource:
 		r.result = d.failedResult(unsent[0])
 		d.leaveToSource(cutShort || s.e.Phase() >= Draining, handover)
@@ -133,7 +133,7 @@ func (d *sends) failedResult(i int) HandlerResult {
 
 // blameless reports whether an interrupted publish failed only because of an outage, and so may wait elsewhere.
 func (one *send) blameless() bool {
-	if !one.movable || publish.Suspect(one.window.Tries(&one.Item)) {
+	if !one.transferable || publish.Suspect(one.window.Tries(&one.Item)) {
 		return false
 	}
 	blame := one.window.Blame(one.receipt)

@@ -40,9 +40,9 @@ type Intake struct {
 	known  bool // the broker has reported a backlog at some time
 	latest Reading
 	// The remaining fields start over with each delivery, and each time the backlog shrinks.
-	moves  uint64
-	lowest uint64 // the backlog at that time
-	quiet  int    // samples since the last delivery
+	progress uint64
+	lowest   uint64 // the backlog at that time
+	quiet    int    // samples since the last delivery
 }
 
 // Pause notes a sample in which the subscription could not take deliveries.
@@ -53,7 +53,7 @@ func (in *Intake) Pause() {
 // Sample returns what the subscription waits for, if anything. Its Place is unset.
 func (in *Intake) Sample(r Reading) (w Wait, waits bool) {
 	in.note(r)
-	w = Wait{For: Broker, Progress: in.moves}
+	w = Wait{For: Broker, Progress: in.progress}
 	switch {
 	case r.Withheld != "": // no progress value, because redeliveries must not count as progress
 		w.Check, w.Reason, w.Err, w.Progress = "withheld", "new messages are held back", Reported(r.Withheld), nil
@@ -89,7 +89,7 @@ func (in *Intake) note(r Reading) {
 		in.quiet = 0
 	}
 	if delivered || r.Backlog != nil && (before.Backlog == nil || *r.Backlog < *before.Backlog) {
-		in.moves++
+		in.progress++
 		if r.Backlog != nil {
 			in.lowest = *r.Backlog
 		}

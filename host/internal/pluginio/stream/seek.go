@@ -15,8 +15,8 @@ import (
 
 // seek is a request to change the read position that the plugin has not answered yet.
 type seek struct {
-	to      *transportpb.Seek
-	onMoved func()
+	to        *transportpb.Seek
+	onSuccess func()
 
 	ended      bool // the caller has its result or has given up
 	maybeMoved bool
@@ -26,15 +26,15 @@ type seek struct {
 // Seeking reports whether a caller of Seek is waiting. No handler should start then.
 func (s *Source) Seeking() bool { return s.conn != nil && s.conn.seek != nil && !s.conn.seek.ended }
 
-// Seek moves the read position, voids all earlier deliveries, and calls onMoved with
+// Seek moves the read position, voids all earlier deliveries, and calls onSuccess with
 // the lock held. Seeks run one at a time. With an error, maybeMoved reports that the
 // position may have changed anyway. The caller does not hold the lock.
 //
 // A seek is sent after the earlier verdicts, because a late ack could remove a message that the seek should
 // redeliver. It does not wait for handlers, so a handler can call it. It is not repeated after a
 // plugin restart.
-func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onMoved func()) (maybeMoved bool, err error) {
-	k := &seek{to: to, onMoved: onMoved, maybeMoved: true}
+func (s *Source) Seek(ctx context.Context, to *transportpb.Seek, onSuccess func()) (maybeMoved bool, err error) {
+	k := &seek{to: to, onSuccess: onSuccess, maybeMoved: true}
 	var c *conn
 	waitErr := s.o.Lock.Wait(ctx, func() bool {
 		if err = s.unseekable(); err == nil && s.conn.seek == nil {
@@ -96,7 +96,7 @@ func (c *conn) onSought(a *transportpb.Sought) error {
 		return c.violation("answered a seek with delivery %d behind delivery %d", next, c.lastID)
 	default:
 		c.voidBefore(next, k.to.GetKind() == transportpb.PositionKind_POSITION_KIND_BEGINNING)
-		k.onMoved()
+		k.onSuccess()
 		c.endSeek(nil)
 	}
 	c.seek = nil

@@ -97,7 +97,7 @@ func TestSurvivorSuspectsRedeliveriesAndTheFirstMessagesOfEachPartition(t *testi
 		time.Sleep(10 * time.Minute)
 		b.wantSuspects(t, crash.Delivery{Scope: "its own"}, 0)
 		b.wantSuspects(t, crash.Delivery{Scope: "its own", Redelivered: true}, 2000)
-		b.wantSuspects(t, crash.Delivery{Scope: "moved"}, 1024)
+		b.wantSuspects(t, crash.Delivery{Scope: "reassigned"}, 1024)
 		time.Sleep(10 * time.Minute)
 		b.wantSuspects(t, crash.Delivery{Redelivered: true}, 0)
 	})
@@ -117,7 +117,7 @@ func TestNewPartitionIsSuspectedUntilTheOtherReplicasProveToBeAlive(t *testing.T
 		a.journal.Kill()
 		time.Sleep(time.Second)
 		b.wantSuspects(t, from("its own"), 0)
-		b.wantSuspects(t, from("moved"), 2000)
+		b.wantSuspects(t, from("reassigned"), 2000)
 	})
 }
 

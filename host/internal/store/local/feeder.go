@@ -210,7 +210,7 @@ func (f *Feeder) round(ctx context.Context) (wait time.Duration, err error) {
 		}
 	}
 	for _, q := range f.queues {
-		q.noticeMovedKeys()
+		q.noticeForeignEntries()
 		err = cmp.Or(err, q.correctKeys(ctx))
 	}
 	return wait, cmp.Or(writeErr, err)

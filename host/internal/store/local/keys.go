@@ -38,9 +38,9 @@ func (c *keyCounts) add(key string, n int) {
 	}
 }
 
-// noticeMovedKeys triggers a reload of the key counts if the journal has gained entries that this host
+// noticeForeignEntries triggers a reload of the key counts if the journal has gained entries that this host
 // did not store, as after "longshore retries move". The queue's stats must include all committed writes.
-func (q *Queue) noticeMovedKeys() {
+func (q *Queue) noticeForeignEntries() {
 	if !q.keepOrder || q.f.shared != nil {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // Lookup asks a shared journal which of the ordering keys of new messages are blocked. A replica
-// cannot track that in memory, because the broker can move a key from one replica to another.
+// cannot track that in memory, because the broker can reassign a key to another replica.
 type Lookup struct {
 	queue *Queue
 	round uint64

@@ -81,7 +81,7 @@ func (r *replica) claim() []localretry.Entry {
 	return entries
 }
 
-func TestTakeoverMovesClaimsAndFencesTheOldOwner(t *testing.T) {
+func TestTakeoverReleasesClaimsAndFencesTheOldOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := memjournal.New()
 		a, b := join(t, db), join(t, db)
@@ -105,7 +105,7 @@ func TestTakeoverMovesClaimsAndFencesTheOldOwner(t *testing.T) {
 	})
 }
 
-func TestTakeoverMovesTheRelay(t *testing.T) {
+func TestTakeoverReassignsTheRelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		db := memjournal.New()
 		if err := host.PublishTx(t.Context(), db, core.Destination{Endpoint: "e", Name: "events"}, "m"); err != nil {

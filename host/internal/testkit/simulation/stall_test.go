@@ -176,7 +176,7 @@ func (v *watcher) checkStall(stalls []host.Stall, still time.Duration) {
 	named := slices.ContainsFunc(stalls, func(s host.Stall) bool { return w.breaks(s.Destination) })
 	switch {
 	case len(stalls) == 0:
-		v.fail(first.Message, "nothing has moved for %v while %s waits %s, and no host reports a stall", still, first.Message, first.Text)
+		v.fail(first.Message, "nothing has progressed for %v while %s waits %s, and no host reports a stall", still, first.Message, first.Text)
 	case w.onlyWaits() && !named:
 		v.fail(first.Message, "no stall names a broken destination: %+v", stalls)
 	}

@@ -30,7 +30,7 @@ const (
 	checkOwner       check = "only a partition's owner runs it"
 	checkHandover    check = "no new start during a handover"
 	checkDeliveries  check = "waits stay within the delivery limit"
-	checkUnrelated   check = "others move during an endless fault"
+	checkUnrelated   check = "others progress during an endless fault"
 	checkStall       check = "a stall or hung handler is reported"
 	checkFalseStalls check = "no stall without a fault"
 	checkTimes       check = "no scheduled message is early or lost"

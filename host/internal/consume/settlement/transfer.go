@@ -18,19 +18,19 @@ import (
 
 var errRenewed = errors.New("an outage has outlasted the broker's delivery limit, so the message goes back to its queue")
 
-// mover takes a delivery to where it waits, at no cost in attempts. Its methods return what Settle
-// does.
-type mover struct{ s *Settlement }
+// transfer sends a delivery to wait in the journal or its queue, without using an attempt. Its methods
+// return the same result as Settle.
+type transfer struct{ s *Settlement }
 
-// move follows the settlement's fate. unsent are the publishes that are left if the handler has
+// start carries out the settlement's fate. unsent are the publishes that are left if the handler has
 // succeeded.
-func (m mover) move(unsent []Publish) (reusable bool) {
-	s := m.s
+func (t transfer) start(unsent []Publish) (reusable bool) {
+	s := t.s
 	switch s.decision.fate.Action {
 	case fate.WaitInJournal:
-		return m.store(m.pastInOutage(unsent))
+		return t.store(t.pastInOutage(unsent))
 	case fate.WaitInQueue:
-		m.renew()
+		t.renew()
 		return false
 	default:
 		return ending{s}.yield()
@@ -38,8 +38,8 @@ func (m mover) move(unsent []Publish) (reusable bool) {
 }
 
 // store puts the delivery in the journal as a local retry, or returns it there.
-func (m mover) store(past *stream.Past) (reusable bool) {
-	s := m.s
+func (t transfer) store(past *stream.Past) (reusable bool) {
+	s := t.s
 	s.run.purpose, s.item.Past = diverting, past
 	planner{&s.attempt, &s.decision, &s.run}.planStorage()
 	return s.advance(core.ResultDone)
@@ -49,8 +49,8 @@ func (m mover) store(past *stream.Past) (reusable bool) {
 //
 // Storing the publishes with a local retry keeps key order and crash safety without a second store.
 // A replica of an older release that claims the entry just runs the handler again.
-func (m mover) pastInOutage(unsent []Publish) *stream.Past {
-	s, past := m.s, m.s.item.Past // a stored retry shares its Past with the local queue
+func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
+	s, past := t.s, t.s.item.Past // a stored retry shares its Past with the local queue
 	if !s.stored() {
 		past = &stream.Past{Attempts: max(s.Delivery.Number, 1) - 1, Span: s.Delivery.Span()}
 	}
@@ -122,8 +122,8 @@ func (e *Executor) NearDeliveryLimit(item *stream.Item) bool {
 
 // renew publishes the message to the subscription's own address and then acks it, which starts
 // the broker's count of deliveries again.
-func (m mover) renew() {
-	s, r := m.s, &m.s.run
+func (t transfer) renew() {
+	s, r := t.s, &t.s.run
 	if r.result.Failed != nil { // the handler will run again, so report this run as failed
 		r.result.Failed(&s.Delivery, errRenewed)
 	}
