@@ -60,7 +60,7 @@ func (q *queue) offer(k *key) {
 	}
 }
 
-// popPassing returns a job to divert. The key's next job follows once the worker has called release.
+// popPassing returns a job that may pass its key's owner. The key's next job waits until release is called.
 func (q *queue) popPassing(o *ownedKeys) (job, bool) {
 	for q.passable.len() > 0 {
 		k := q.passable.pop()

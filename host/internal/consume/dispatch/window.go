@@ -106,7 +106,7 @@ func (d *Dispatcher) resize() {
 		d.pace.ahead = 0 // the handlers are fast, but their messages get stuck afterwards
 	}
 	concurrency, ahead := d.c.Concurrency(), d.pace.ahead
-	if d.breaker.state != CircuitClosed { // probes run one by one, and other messages would only age
+	if d.breaker.state != CircuitClosed { // probes run one at a time, so other prefetched messages would only wait
 		concurrency, ahead = max(d.pace.running-d.breaker.probing, 0)+1, d.breaker.spareProbes()
 	}
 	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)

@@ -274,7 +274,7 @@ func (s storm) earlyAcks(all []*plugin) (early int) {
 		for _, o := range p.outgoing() {
 			key := string(o.Payload)
 			if !strings.HasPrefix(o.Name, "next") {
-				left[key] += s.sends // a copy
+				left[key] += s.sends // a retry copy or dead letter counts for all of the message's publishes
 			} else if seen := o.Name + key; left[seen] == 0 {
 				left[seen]++
 				left[key]++

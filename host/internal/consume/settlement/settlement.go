@@ -95,8 +95,8 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	return d.fate
 }
 
-// Postpone replaces the fate from Decide with a wait, because an outage has kept the caller from preparing
-// for it. It replaces r too.
+// Postpone replaces the fate from Decide, and the result r, with a wait for an outage. Call it if an
+// outage prevents the work that must precede that fate, such as recording a give-up in the inbox.
 func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
 	*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter}, Err: cause, Snooze: true, Outage: true}
 	s.decision.fate, s.decision.outage = s.fateOfResult(r, false)

@@ -126,7 +126,7 @@ func TestEveryPairOfCauses(t *testing.T) {
 			if other.critical() && !cause.critical() {
 				t.Errorf("the warning %+v hides the critical %+v", cause, other)
 			}
-			// None of these findings has HoldsUp, so only a journal problem may hide one at another place.
+			// These findings have no HoldsUp, so only a journal problem may hide a finding at another place.
 			isJournal := cause.place() == core.Destination{} && other.Subscription == "" || cause.Kind == Journal && kindOf(other.Kind).serviceWide
 			if cause.place() != other.place() && !isJournal {
 				t.Errorf("%+v hides %+v, which it does not hold up", cause, other)

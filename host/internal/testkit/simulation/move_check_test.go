@@ -98,7 +98,7 @@ func (w *world) checkMovedRuns(x *excuses) {
 			if a.from < m.at+m.delay {
 				w.fail(name, fmt.Sprintf("%s is due at %v, but ran at %v", name, m.at+m.delay, a.from))
 			}
-			// An inbox batch in flight is halved and run again after a failure.
+			// Inbox batches are exempt: after a failure, a batch in flight is split and run again.
 			if x.isDuringMove(a.from) && (!w.Inbox || w.Batch == 0) {
 				w.fail(name, fmt.Sprintf("%s started at %v, during a move", name, a.from))
 			}
