@@ -94,7 +94,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 					done(i, Receipt{})
 				}
 				mu.Lock()
-				next++ // count the message last, so that the slice later is complete once all are counted
+				next++ // count last, so that all delayed calls of done are recorded once the count is complete
 				mu.Unlock()
 			}
 		}

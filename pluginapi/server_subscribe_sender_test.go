@@ -114,7 +114,7 @@ func (sub *subscription) waitUntilGone(t *testing.T, id uint64) {
 	})
 }
 
-// receiveOne returns the deliveries that are ready one at a time.
+// receiveOne is a Receive hook that returns at most one delivery per call.
 func receiveOne(ctx context.Context, q *queue, room Room) (Batch, error) {
 	room.Messages = min(room.Messages, 1)
 	return q.take(ctx, room)

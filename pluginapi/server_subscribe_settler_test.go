@@ -97,7 +97,7 @@ func TestUnsupportedVerdicts(t *testing.T) {
 		name string
 		c    core.Capabilities
 		run  frame.VerdictRun
-		want bool // supported
+		want bool // whether the verdict is supported
 	}{
 		{"ack without acks", none, frame.VerdictRun{Kind: core.VerdictAck}, false},
 		{"ack", now, frame.VerdictRun{Kind: core.VerdictAck}, true},

@@ -292,7 +292,7 @@ func TestSeekAndVerdictsTakeTurns(t *testing.T) {
 	st.settle(frame.VerdictRun{First: 2, Count: 1, Kind: core.VerdictAck, WantResult: true})
 	st.send(&frame.SubscribeRequest{Seek: &transportpb.Seek{Kind: transportpb.PositionKind_POSITION_KIND_BEGINNING}})
 	close(settling)
-	close(<-slow.settles) // the second ack, which was sent before the seek
+	close(<-slow.settles) // let the second ack finish; it was sent before the seek
 	seeking := <-slow.seeks
 	st.settle(frame.VerdictRun{First: 3, Count: 1, Kind: core.VerdictAck, WantResult: true})
 	close(seeking)

@@ -39,7 +39,7 @@ func TestSettingsRoundTrip(t *testing.T) {
 	if got.URL != "u" || got.Token.Reveal() != "s3cret" || got.Wait != core.Duration(time.Second) {
 		t.Errorf("bound %+v", got)
 	}
-	// Options without a schema bind as well.
+	// Bind also works on Options that have no schema.
 	if err := NewOptions(raw).Bind(&got); err != nil {
 		t.Error(err)
 	}

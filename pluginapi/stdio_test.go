@@ -211,7 +211,7 @@ func TestCancelledStdioWriteReturnsTheBytesWritten(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			defer cancel()
-			_, _ = s.In.Read(t.Context(), make([]byte, 1)) // the write has begun
+			_, _ = s.In.Read(t.Context(), make([]byte, 1)) // wait until the write has begun
 		}()
 		n, err := s.Out.Write(ctx, make([]byte, 1<<20))
 		if !errors.Is(err, context.Canceled) || n == 0 || n >= 1<<20 {

@@ -20,7 +20,7 @@ func TestDemandBeginsWithRoomAndEndsOnlyWithAPause(t *testing.T) {
 		b.wantCalls()
 		b.deliver("a1")
 		b.wantCalls("wanted true")
-		b.wantReceive(pluginapi.Room{}) // a full window
+		b.wantReceive(pluginapi.Room{}) // no room: the host's window is full
 		b.wantCalls()
 
 		b.setPaused(true)

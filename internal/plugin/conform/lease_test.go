@@ -27,7 +27,7 @@ func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// skip is the number of injections that void nothing. settle/beside needs 2, because it begins without credit.
+	// The first skip calls of Inject void nothing. settle/beside skips two, because it starts without credit.
 	for id, skip := range map[string]int{"credit/release": 0, "settle/release": 0, "settle/identity": 0, "settle/beside": 2, "unsettled/after-close": 0} {
 		t.Run(id, func(t *testing.T) {
 			trial := newTrial(t.Context(), subject, Options{}, unsafeNameChars.ReplaceAllString(id, "-"))

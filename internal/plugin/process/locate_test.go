@@ -281,7 +281,7 @@ func FuzzParseHandshake(f *testing.F) {
 	})
 }
 
-// The error names a directory on PATH only if its reason is something other than a missing file.
+// The error lists a directory on PATH only if the search failed there for a reason other than a missing file.
 func TestLocateErrorNamesWhatMatters(t *testing.T) {
 	const none = "no such file"
 	for want, places := range map[string][]Candidate{

@@ -26,7 +26,7 @@ const matrixWorkers = 6
 // slots is a semaphore that limits concurrent test cases.
 type slots chan struct{}
 
-// idle gives up the caller's slot while f waits.
+// idle releases the caller's slot while f runs, so that another case can run meanwhile.
 func (s slots) idle(f func()) {
 	<-s
 	defer func() { s <- struct{}{} }()
@@ -174,7 +174,7 @@ func signalHost(t *testing.T, setup hostSetup, others slots, step string, signal
 		release()
 	case syscall.SIGSTOP:
 		others.idle(func() {
-			time.Sleep((defaultMaxMissed + 1) * defaultHeartbeat) // longer than heartbeats may be missed
+			time.Sleep((defaultMaxMissed + 1) * defaultHeartbeat) // longer than the heartbeat timeout
 			if !alive(pid) {
 				t.Error("the plugin died")
 			}
