@@ -69,7 +69,7 @@ type Case struct {
 	SnoozeTime time.Duration // the total duration of the earlier snoozes
 
 	Outage   time.Duration // how long the outage has lasted, if that is known
-	Refused  time.Duration // how long the destination has accepted nothing, with BlameDestination
+	Refused  time.Duration // with BlameDestination: how long the destination has been refusing messages
 	Handled  bool          // the handler has succeeded, so only its publishes are left
 	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
 	Renewing bool          // the waiting publish is the one that WaitInQueue started

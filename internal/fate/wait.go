@@ -43,7 +43,7 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 	return Fate{Action: Snooze, Delay: delay}
 }
 
-// waitOutOutage keeps a message unacked while that is safe, and then sends it to its refuge.
+// waitOutOutage keeps a message unacked during an outage while that is safe, and then applies Fate.Refuge.
 func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	waited := c.Outage
 	if !c.Handled { // the delivery has been snoozed since the outage began, or since it arrived
@@ -60,13 +60,13 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 		return snooze(r, s, c, f.Delay)
 	case f.Refuge == None:
 		return f
-	case s.Origin == FromJournal: // no patience: a claimed entry blocks other entries and cannot be cancelled
-	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // no patience: there is no publish in flight to wait for
+	case s.Origin == FromJournal: // move at once: a claimed entry blocks other entries and cannot be cancelled
+	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // move at once: there is no publish in flight to wait for
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)
 	case s.AckTimeout > 0: // leave most of the ack timeout for the prefetched messages, which are aging too
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, s.AckTimeout/4)
-	case c.Blame == BlameDestination: // unacked messages would block those that do not need this destination
+	case c.Blame == BlameDestination: // unacked messages would block messages for other destinations
 		f.Patience, waited = destinationPatience, c.Refused
 	default:
 		f.Refuge = None

@@ -16,8 +16,8 @@ import (
 // tlsRefusal is the end of pgx's error message for a server without TLS. That error has no type to match.
 const tlsRefusal = "server refused TLS connection"
 
-// HidePassword replaces an error from connecting to url if it may quote a part of the password. If a
-// refused password has leading or trailing white space, the new error points that out.
+// HidePassword replaces a connection error if its text might contain part of url's password. If the server
+// rejected a password that has leading or trailing white space, the new error mentions the white space.
 func HidePassword(url string, err error) error {
 	const undefinedObject, invalidName, invalidPassword = "42704", "42602", "28P01"
 	var code string

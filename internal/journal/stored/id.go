@@ -74,7 +74,7 @@ func Nanos(t time.Time) int64 { return int64(t.Sub(time.Unix(0, 0))) }
 // FormatID returns the public form of a row ID.
 func FormatID(id int64) string { return strconv.FormatInt(id, 10) }
 
-// ParseID returns 0, which no entry has, for a string that is not an ID.
+// ParseID parses a row ID. For an invalid string it returns 0, which no entry has.
 func ParseID(s string) int64 {
 	id, err := strconv.ParseInt(s, 10, 64)
 	if err != nil || s[0] < '1' {
@@ -92,10 +92,10 @@ func ParseIDs(ids []string) []int64 {
 	return numbers
 }
 
-// MarkPrefix returns the start of a subscription's inbox marks. It is a stored format.
+// MarkPrefix returns the prefix of a subscription's keys in the inbox. It is stored, so it must not change.
 func MarkPrefix(endpoint, subscription string) []byte {
 	return slices.Clip(fmt.Appendf(nil, "%q %q ", endpoint, subscription))
 }
 
-// IDMark returns the inbox mark of the message with an ID. It is a stored format.
+// IDMark returns the inbox key for a message ID. It is stored, so it must not change.
 func IDMark(prefix []byte, id string) []byte { return fmt.Appendf(prefix, "id %s", id) }

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queue's message. Without
-// attempts or a history, such an entry is a delayed message. It is a stored format.
+// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queued message. Without
+// attempts or a history, such an entry is a delayed message. The prefix is stored, so it must not change.
 const DelayedKeyPrefix = "moved " + queuedPrefix
 
 // MovedEntry returns the local entry that a move makes from m, without its State and OrderKey.

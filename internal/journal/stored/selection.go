@@ -10,7 +10,7 @@ import (
 
 // Selection is a valid filter, with the kinds of entries that it can match.
 type Selection struct {
-	// Filter.State is cleared for a request for scheduled messages, because those can also be publishing.
+	// If the filter asks for scheduled messages, its State is cleared so that those being published match too.
 	journaltype.Filter
 
 	Retries bool // the local entries and copies that are not Unnamed

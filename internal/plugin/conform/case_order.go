@@ -37,8 +37,8 @@ func orderCases() []Case {
 	}
 }
 
-// caseKeyOrderAcrossOutage loses one ack in flight, and sends another during the outage. If only
-// the acks after those take effect, the broker redelivers old messages last.
+// caseKeyOrderAcrossOutage drops one ack in flight, and sends another during the outage. If both are
+// lost while later acks succeed, the broker redelivers the two older messages out of order.
 func caseKeyOrderAcrossOutage(t *Trial) {
 	const quietPeriods = 6 // by default, longer than a plugin waits before it reports an outage
 	k := t.startKey()

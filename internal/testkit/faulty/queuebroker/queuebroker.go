@@ -56,7 +56,7 @@ type Request struct {
 
 // Reply is the result of every call.
 type Reply struct {
-	Queues   []string  // from Queues
+	Queues   []string  // the result of the Queues call
 	Failed   []int     // from Send: the indexes of the payloads that were too large
 	Messages []Message // from Receive and List
 }
