@@ -117,7 +117,7 @@ func register(api router, h *host.Host, o Options, hidden redaction) {
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
 	j := operator.Of(o.Inspector)
-	j.Connect, j.Confined = operator.Through(h), true // a token for this service must not open the others' topics
+	j.Connect, j.Confined = operator.Through(h), true // this service's token must not give access to other services' topics
 	j.Health = h.Health
 	findAPI{j, hidden, audit}.register(api)
 	if o.Inspector != nil {

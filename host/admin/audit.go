@@ -25,8 +25,8 @@ func (a auditLog) wrap(action string, change changeHandler) jsonHandler {
 	}
 }
 
-// record skips a refused request, which has changed nothing. One that failed in the journal
-// may be partly done.
+// record logs a change. It skips a rejected request, which changed nothing, but logs a request that failed
+// in the journal, which may be partly done.
 func (a auditLog) record(r *http.Request, action string, attrs []any, err error) {
 	if err != nil {
 		if statusCode(err) < http.StatusInternalServerError {

@@ -66,7 +66,7 @@ func (s *sampler) tick() {
 	}
 }
 
-// list ends with a sample of this moment, by which a client can align its clock.
+// list returns the samples, followed by one taken now. A client can use that last one to align its clock.
 func (s *sampler) list(*http.Request) (any, error) {
 	s.mu.Lock()
 	all := slices.Clone(s.samples)

@@ -144,7 +144,7 @@ func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLe
 	for _, l := range letters {
 		size += stored.LetterSize(&l.Letter)
 	}
-	// Large messages end a page early. The margin allows for PostgreSQL, which counts their stored size.
+	// Large messages end a page early. Compare with half the limit, because PostgreSQL counts the stored size.
 	if len(letters) > q.limit || size >= stored.PageBytes/2 {
 		p.NextAfter = p.Items[len(p.Items)-1].ID
 	}

@@ -17,7 +17,7 @@ import (
 // maxEditBytes leaves room for the largest payload that the API shows, with JSON's escapes.
 const maxEditBytes = 1 << 20
 
-// patch names only what changes, because a client sees some values redacted or truncated.
+// patch is the body of an edit. It has only the changes, because clients see some values redacted or truncated.
 type patch struct {
 	Payload *excerpt            `json:"payload"`
 	Headers map[string]*excerpt `json:"headers"` // nil removes a header

@@ -58,7 +58,7 @@ func (a findAPI) find(r *http.Request) (any, error) {
 	return page, asBadRequest(err)
 }
 
-// visible returns the query for a term of any kind, without the searches that redaction refuses.
+// visible returns a query that looks for term everywhere, except in redacted parts. leftOut lists those parts.
 func (a findAPI) visible(term string) (q search.Query, leftOut []queue.Place) {
 	q = search.Anything(term)
 	leaveOut := func(parameter string, field *string) {

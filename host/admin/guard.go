@@ -108,7 +108,7 @@ func (g *guard) authorize(next http.Handler) http.Handler {
 	})
 }
 
-// hasToken looks in both headers, because a proxy may add a token beside the client's.
+// hasToken checks both token headers, because a proxy may add its own token next to the client's.
 func hasToken(r *http.Request, want string) bool {
 	matches := func(token string) bool {
 		return want != "" && subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1
@@ -118,8 +118,8 @@ func hasToken(r *http.Request, want string) bool {
 }
 
 // askForToken refuses a missing or wrong token. A client that uses tokenHeader gets 403, because
-// 401 makes a browser forget the password that it has sent to a proxy. WWW-Authenticate tells
-// this 403 from the others.
+// 401 makes a browser forget the password that it has sent to a proxy. The WWW-Authenticate header
+// distinguishes this 403 from other ones.
 func askForToken(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("WWW-Authenticate", `Bearer realm="longshore"`)
 	if len(r.Header.Values(tokenHeader)) > 0 {

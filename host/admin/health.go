@@ -29,7 +29,7 @@ type Status struct {
 	Name     string   `json:"name,omitempty"`      // [Options.Name]
 	ReadOnly bool     `json:"read_only,omitempty"` // true if the request used [Options.ReadToken]
 	Redacted []string `json:"redacted,omitempty"`  // [Options.Redact]
-	User     string   `json:"user,omitempty"`      // who has sent the request, if one of [Options.Proxies] says so
+	User     string   `json:"user,omitempty"`      // the user who sent the request, as named by one of [Options.Proxies]
 }
 
 // livez returns the liveness handler. It ignores plugins and brokers, because
@@ -59,13 +59,13 @@ func readyz(h *host.Host, hidden redaction) http.HandlerFunc {
 	}
 }
 
-// withoutToken returns what anyone may see of a problem. A handler's error can quote a message, so
-// only the kinds whose errors also appear among the reasons keep theirs.
+// withoutToken returns the parts of a problem that may be shown without a token. A handler's error can
+// quote a message, so Error is kept only for the kinds of problem whose errors /readyz shows anyway.
 func withoutToken(p host.Problem) host.Problem {
 	switch diagnosis.Kind(p.Kind) {
 	case diagnosis.Journal, diagnosis.JournalStalled, diagnosis.Pool, diagnosis.Plugin, diagnosis.Broker, diagnosis.BrokerStalled,
 		diagnosis.SubscriptionDown, diagnosis.Destination, diagnosis.Registry, diagnosis.Stopping:
-	case diagnosis.Lock: // it names another program's session and table
+	case diagnosis.Lock: // its details name another program's session and table
 		p.Impact, p.Advice = "Messages wait for the lock.", "Use the admin token to see the lock and its holder."
 	default:
 		p.Error = ""

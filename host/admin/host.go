@@ -47,7 +47,7 @@ func (a hostAPI) status(r *http.Request) (any, error) {
 func (a hostAPI) endpoints(r *http.Request) (any, error) {
 	all := []endpoint{}
 	described := a.host.Describe()
-	brokers := operator.BrokersOf(r.Context(), a.host) // in the same order
+	brokers := operator.BrokersOf(r.Context(), a.host) // in the same order as the endpoints
 	for i, d := range described {
 		if a.reword != nil {
 			d.Tables = a.reword(d.Tables)

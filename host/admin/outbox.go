@@ -15,7 +15,7 @@ func (a retryAPI) listOutbox(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The cursor of a list is a number, so it lacks the prefix.
+	// The page cursor is a plain number, so add the outbox ID prefix to it.
 	return readPage(q, func(after string, limit int) ([]retry, error) {
 		f := operator.OutboxFilter{Endpoint: q.Get("endpoint"), Destination: q.Get("destination"), After: stored.OutboxPrefix + after}
 		entries, err := a.journal.Replicated.ListOutbox(r.Context(), f, limit)

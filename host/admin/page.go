@@ -21,7 +21,7 @@ const (
 type page[T any] struct {
 	Items     []T           `json:"items"`
 	NextAfter string        `json:"next_after,omitempty"` // set if there are more items
-	LeftOut   []queue.Place `json:"left_out,omitempty"`   // where else such items can wait
+	LeftOut   []queue.Place `json:"left_out,omitempty"`   // places that may hold such items, but that this list omits
 }
 
 // listQuery is the query string of a list request.

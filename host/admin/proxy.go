@@ -21,7 +21,7 @@ const defaultUserHeader = "X-Forwarded-User"
 
 var validHeaderName = regexp.MustCompile(`^[\w-]+$`)
 
-// loginProxy learns from a trusted reverse proxy who has sent a request.
+// loginProxy reads the user's name from a header set by a trusted reverse proxy.
 type loginProxy struct {
 	trusted []netip.Prefix
 	header  string
@@ -69,7 +69,7 @@ func (p *loginProxy) identify(next http.Handler) http.Handler {
 		switch names := r.Header.Values(p.header); {
 		case len(names) == 0 || !p.trusts(r):
 			next.ServeHTTP(w, r)
-		case len(names) > 1: // one of them may be the client's own
+		case len(names) > 1: // one of the values may have been forged by the client
 			writeError(w, errorf(http.StatusBadRequest, "the request names %d users: make the proxy replace the %s header instead of adding to it", len(names), p.header))
 		default:
 			name := strings.TrimSpace(errtext.OneLine(names[0], errtext.Short))
@@ -78,7 +78,7 @@ func (p *loginProxy) identify(next http.Handler) http.Handler {
 	})
 }
 
-// trusts looks only at the connection's peer, because a client can set X-Forwarded-For.
+// trusts reports whether the peer is a trusted proxy. It ignores X-Forwarded-For, which a client can forge.
 func (p *loginProxy) trusts(r *http.Request) bool {
 	peer, err := netip.ParseAddrPort(r.RemoteAddr)
 	address := peer.Addr().WithZone("").Unmap()

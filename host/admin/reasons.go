@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// maxListed bounds the stalls, and each endpoint's failing destinations, that get a line.
+	// maxListed limits the lines about stalls, and the lines about each endpoint's failing destinations.
 	maxListed = 10
-	// longHandler is the running time from which a handler gets a line.
+	// longHandler is how long a handler must have been running before it is listed.
 	longHandler = time.Minute
 )
 
 // reasonList collects one line for each problem of a host.
 type reasonList struct {
 	hidden redaction
-	stalls []host.Stall // those that are listed
+	stalls []host.Stall // the stalls that have a line
 	lines  []string
 }
 
@@ -86,7 +86,7 @@ func (l *reasonList) awaitsBroker(endpoint, subscription string) bool {
 	})
 }
 
-// add adds a line. Only its details can quote an error.
+// add adds a line. Pass any error text in details, so that it can be redacted.
 func (l *reasonList) add(line string, details ...string) {
 	details = slices.DeleteFunc(details, func(d string) bool { return d == "" })
 	if len(details) > 0 && l.hidden.has(hideErrors) {

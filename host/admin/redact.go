@@ -15,7 +15,7 @@ import (
 const (
 	redactedText     = "[redacted]"
 	redactedEncoding = "redacted"
-	// hostHeaderPrefix starts the headers in which the host copies errors, types and other headers.
+	// hostHeaderPrefix is the prefix of the headers into which the host copies errors, types and other headers.
 	hostHeaderPrefix = "x-longshore-"
 )
 
@@ -38,9 +38,9 @@ var partNames = []string{"payloads", "headers", "errors"}
 // searches lists the query parameters whose matches would reveal a part.
 var searches = map[string]redaction{"text": hideAny, "error": hideErrors, "key": hideContent}
 
-// refusedActions maps the last segment of a POST route to the command that does the same. An
-// export or a move takes messages to where they can be read. An edit or an import could test a
-// guess, by the error or the group that it leads to.
+// refusedActions lists the POST routes that redaction disables, by their last path segment, with the CLI
+// command to use instead. An export or a move sends messages to where they can be read. An edit or an import
+// could confirm a guess about hidden content, through the resulting error or group.
 var refusedActions = map[string]string{"export": "dlq export", "move": "retries move", "edit": "dlq edit", "import": "dlq import"}
 
 func parseRedaction(names []string) (redaction, error) {
@@ -93,7 +93,8 @@ func (r redaction) filter(next http.Handler) http.Handler {
 	})
 }
 
-// check runs before the journal is read, so neither its result nor its duration depends on a message.
+// check rejects a request that could reveal a hidden part. It runs before the journal is read, so neither its
+// result nor its timing depends on a message.
 func (r redaction) check(request *http.Request) error {
 	action := path.Base(request.URL.Path)
 	if command := refusedActions[action]; command != "" && request.Method == http.MethodPost {
@@ -176,7 +177,7 @@ type bufferedResponse struct {
 func (b *bufferedResponse) Header() http.Header  { return b.header }
 func (b *bufferedResponse) WriteHeader(code int) { b.code = code }
 
-// decode returns the body. It reports false unless that is JSON.
+// decode parses the body as JSON. ok is false if the body is not JSON.
 func (b *bufferedResponse) decode() (body any, ok bool) {
 	d := json.NewDecoder(b)
 	d.UseNumber() // a float64 would round large counters

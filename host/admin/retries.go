@@ -34,9 +34,9 @@ type retry struct {
 	Local        bool          `json:"local,omitempty"`    // a local retry, which is not published to Destination
 	Key          excerpt       `json:"key,omitzero"`
 	MessageID    string        `json:"message_id,omitempty"`
-	Name         string        `json:"name,omitempty"`    // of a scheduled message
+	Name         string        `json:"name,omitempty"`    // the schedule name of a scheduled message
 	History      []dlq.Attempt `json:"history,omitempty"` // not in lists
-	// Publishes are what the handler of a local retry has published. A list has only the first.
+	// Publishes are the messages that a local retry's handler published. Lists show only the first.
 	Publishes        []publish `json:"publishes,omitempty"`
 	OmittedPublishes int       `json:"omitted_publishes,omitempty"`
 	Awaits           string    `json:"awaits,omitempty"` // if it is set, Due does not apply
@@ -58,7 +58,7 @@ type heldKey struct {
 	Retry        string    `json:"retry,omitempty"`
 	Due          time.Time `json:"due,omitzero"` // when Retry is due
 	DeadLetter   string    `json:"dead_letter,omitempty"`
-	Awaits       string    `json:"awaits,omitempty"` // that of Retry
+	Awaits       string    `json:"awaits,omitempty"` // the destination that Retry waits for
 }
 
 // waitTotal counts the retries of one subscription that await the same destination.

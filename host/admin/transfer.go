@@ -45,7 +45,7 @@ func (a deadLetterAPI) importLetters(w http.ResponseWriter, r *http.Request) {
 	writeResult(w, map[string]int{"added": added, "skipped": skipped}, err)
 }
 
-// export is a POST route, which keeps its unredacted headers from the read-only token.
+// export is a POST route so that the read-only token cannot use it, because an export has unredacted headers.
 func (a deadLetterAPI) export(w http.ResponseWriter, r *http.Request) {
 	r, cancel := allowTransfer(w, r)
 	defer cancel()
@@ -72,6 +72,6 @@ func (a deadLetterAPI) export(w http.ResponseWriter, r *http.Request) {
 	case err != nil && n == 0:
 		writeError(w, err)
 	case err != nil:
-		panic(http.ErrAbortHandler) // breaks the response, so that a part cannot pass for the whole
+		panic(http.ErrAbortHandler) // abort the response, so that a partial export does not look complete
 	}
 }
