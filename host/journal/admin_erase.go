@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Erasure gives the tools access to the file. Do not call it. A type that wraps the Admin
-// must embed the *Admin, so that it keeps this method.
+// Erasure gives package erase access to the file. Applications should not call it. A type that wraps an
+// Admin must embed the *Admin, so that it keeps this method.
 func (a *Admin) Erasure() erasure.Store { return eraser{a, maxOnlineVacuum} }
 
 // eraser implements erasure.Store.
@@ -78,7 +78,7 @@ func (e eraser) Delete(ctx context.Context, t stored.Table, rows []erasure.Row) 
 	return deleted, nil
 }
 
-// write runs f in a transaction that overwrites what it deletes.
+// write runs f in a transaction with secure_delete, so that deleted data is overwritten.
 func (e eraser) write(ctx context.Context, f func(w *database) error) error {
 	return e.withWriter(func(w *database) error {
 		return w.write(ctx, synced, func() error {
@@ -152,7 +152,7 @@ func (d *database) clearMarks(t erasure.Traces) error {
 	return err
 }
 
-// clearReplays replaces a column in the replays that t or the SQL condition also selects.
+// clearReplays overwrites a column of the replays that match t, or that match the SQL condition in also.
 func (d *database) clearReplays(t erasure.Traces, column, replacement, also string) error {
 	var id, text string
 	var ids []string

@@ -36,7 +36,7 @@ func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, err
 	return m.Moved, nil
 }
 
-// mover is one call of Move.
+// mover holds the state of one Move call.
 type mover struct {
 	Moved
 	d        *database
@@ -68,7 +68,7 @@ func (m *mover) run() error {
 	return nil
 }
 
-// checkUnused refuses to move what a host has in memory under the old name.
+// checkUnused returns an error if a running host or replay is still using messages under the old name.
 func (m *mover) checkUnused() error {
 	running, err := hostRunning(m.d.path)
 	if err != nil {
@@ -90,11 +90,11 @@ func (m *mover) checkUnused() error {
 	return stored.CheckReplays(replays, m.from)
 }
 
-// newLineSQL is the ID of the line in the queue ?2 that has the same key as the column line.
+// newLineSQL maps a row's line, which is the ID of an order key, to the ID of the same key in the queue ?2.
 const newLineSQL = "(SELECT b.id FROM local_lines a CROSS JOIN local_lines b ON b.queue = ?2 AND b.key = a.key WHERE a.id = line)"
 
-// moveLocalSQL moves the queue ?1 into the queue ?2. All entries of the merged lines become held.
-// The change of the counts then fires the trigger that releases the oldest one.
+// moveLocalSQL moves the queue ?1 into the queue ?2. It marks all entries of the merged order keys as held.
+// Updating the counts then fires the trigger that releases each key's oldest entry.
 var moveLocalSQL = [...]string{
 	"INSERT OR IGNORE INTO local_lines (queue, key) SELECT ?2, key FROM local_lines WHERE queue = ?1",
 	"UPDATE local_entries SET held = TRUE WHERE NOT held AND line IN (SELECT id FROM local_lines WHERE queue = ?2 AND key IN (SELECT key FROM local_lines WHERE queue = ?1))",
@@ -106,7 +106,7 @@ var moveLocalSQL = [...]string{
 	"UPDATE local_queues SET waiting = 0 WHERE id = ?1",
 }
 
-// moveWaitsSQL follows moveLocalSQL, and gives the moved entries waits of their new queue.
+// moveWaitsSQL runs after moveLocalSQL. It recreates the moved entries' awaited destinations in the new queue.
 var moveWaitsSQL = [...]string{
 	"INSERT OR IGNORE INTO local_waits (queue, endpoint, name) SELECT ?2, endpoint, name FROM local_waits WHERE queue = ?1",
 	`UPDATE local_entries SET wait = (SELECT b.id FROM local_waits a JOIN local_waits b USING (endpoint, name) WHERE a.id = wait AND b.queue = ?2)

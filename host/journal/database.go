@@ -118,7 +118,7 @@ func (d *database) write(ctx context.Context, level durability, f func() error) 
 	return d.writeLeaving(ctx, level, forAdding, f)
 }
 
-// writeLeaving is like write, and leaves the given share of the reserve.
+// writeLeaving is like write, but leaves the given share of the reserved disk space unused.
 func (d *database) writeLeaving(ctx context.Context, level durability, share logShare, f func() error) error {
 	return d.read(ctx, func() error {
 		if d.reserve == nil {

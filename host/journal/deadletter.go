@@ -15,7 +15,7 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = `(SELECT r.id FROM replay_queue q JOIN replays r ON r.id = q.replay WHERE q.letter = l.id AND r.ended IS NULL)`
 
-// heldLineSQL ends a subquery for the line k that the letter with the alias l holds.
+// heldLineSQL is the FROM clause of a subquery for the order key (alias k) that the letter with alias l holds.
 const heldLineSQL = " FROM local_lines k WHERE k.id = (SELECT min(line) FROM local_holds WHERE letter = l.id)"
 
 // ExpireDeadLetters implements [dlq.Store].
@@ -37,8 +37,8 @@ func (d *database) addLetters(letters []dlq.Letter) error {
 	return err
 }
 
-// insertLetters returns how many of the letters were no duplicates. If imported is not zero,
-// their retention counts from then.
+// insertLetters inserts letters, skips duplicates, and returns the number inserted. If imported is not zero,
+// their retention period starts at that time.
 func (d *database) insertLetters(letters []dlq.Letter, imported time.Time) (total int, err error) {
 	groups, added, last := make(map[groupKey]int64), make(map[int64]int64), make(map[int64]int64)
 	for i := range letters {

@@ -26,8 +26,8 @@ func indexCondition(f DeadLetterFilter, version int) (c condition) {
 	return c
 }
 
-// fullCondition adds the rest of the filter to indexCondition. Each + keeps SQLite from using
-// another index.
+// fullCondition adds the rest of the filter to indexCondition. A unary + before a column stops SQLite from
+// choosing that column's index.
 func fullCondition(f DeadLetterFilter, version int) condition {
 	c, g := indexCondition(f, version), groupCondition(f)
 	text := []byte(f.Text)

@@ -49,8 +49,8 @@ func direction(descending bool) string {
 	return "ASC"
 }
 
-// step runs one statement of a search, and then keeps the connection idle for half as long as a
-// slow one took. SQLite can restart its write-ahead log only at a moment when nobody reads.
+// step runs one statement of a search. After a slow one, it pauses for half the time that the statement took,
+// because SQLite can restart its write-ahead log only while there are no readers.
 func (a *Admin) step(ctx context.Context, f func() error) error {
 	return a.db.read(ctx, func() error {
 		start := time.Now()
@@ -62,7 +62,7 @@ func (a *Admin) step(ctx context.Context, f func() error) error {
 	})
 }
 
-// The pauses of a search. An indexed search is too quick for one.
+// These control the pauses between search steps. An indexed search is fast enough to need none.
 const (
 	minPause = time.Millisecond
 	maxPause = 20 * time.Millisecond

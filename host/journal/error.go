@@ -29,7 +29,7 @@ var (
 // failure describes a SQLite error that an operator can fix.
 type failure struct {
 	headline, fix string
-	replacement   error // for SQLite's own message, if that would mislead
+	replacement   error // replaces SQLite's own message, if that would mislead
 }
 
 var (

@@ -72,7 +72,7 @@ func open(path string) (*Journal, error) {
 	}
 	j := &Journal{claims: make(claims), lock: lock}
 	// Both calls of PostProblems only tidy up, so they may fail.
-	_ = j.PostProblems(nil) // those of a host that has crashed
+	_ = j.PostProblems(nil) // clear the problems that a crashed host left behind
 	j.unlock = sync.OnceValue(func() error {
 		_ = j.PostProblems(nil)
 		return unlock(lock)
@@ -95,7 +95,7 @@ func (j *Journal) initialize() error {
 	if err := j.db.execScript("PRAGMA journal_mode = WAL"); err != nil {
 		return err
 	}
-	// A crash frees the space that was reserved for this checkpoint. The journal may work without it.
+	// Checkpoint now, because a crash frees the disk space reserved for it. A failure here is not fatal.
 	_ = j.db.execScript("PRAGMA wal_checkpoint(PASSIVE)")
 	return j.db.transact(synced, func() (err error) {
 		if err := j.db.migrate(); err != nil {

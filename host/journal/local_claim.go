@@ -80,7 +80,7 @@ type claimer struct {
 	localretry.Claim
 	db    *database
 	queue localQueue // the queue's state before this claim
-	wait  int64      // the ID of the wait that Awaits selects, or 0
+	wait  int64      // the ID in the local_waits table for c.Awaits, or 0
 
 	entries []localretry.Entry
 	ids     []int64
@@ -117,7 +117,7 @@ func (c *claimer) run(all claims) error {
 // full reports whether the byte limit is reached. The first entry always fits.
 func (c *claimer) full() bool { return len(c.ids) > 0 && c.size >= c.Bytes }
 
-// findFirsts returns the IDs of the entries to claim, without followers.
+// findFirsts returns the IDs of the entries to claim, excluding those held behind another of their key.
 func (c *claimer) findFirsts() ([]int64, error) {
 	if c.wait != 0 {
 		return c.db.findWaiting(c.queue, c.wait, "ASC", c.Messages)
@@ -187,8 +187,8 @@ func (c *claimer) take(id int64, e *localretry.Entry) bool {
 	return !c.full()
 }
 
-// read calls next for the rows of a FROM clause, until it returns false. It stops at an entry of
-// another wait. A damaged entry is nil.
+// read calls next for the rows of a FROM clause, until it returns false. It stops at an entry that awaits
+// a different destination. For a damaged entry, it passes nil.
 func (c *claimer) read(from string, args []any, next func(id int64, e *localretry.Entry) bool) error {
 	var (
 		e             localretry.Entry

@@ -7,7 +7,7 @@ const localVersion = 3
 
 // localSchema is the migration to localVersion. Inserting or deleting an entry fires no
 // trigger, because triggers are slow. Instead, the Go code updates the counts once per
-// batch for each queue and line.
+// batch for each queue and order key.
 const localSchema = `
 -- A queue is the local retries of one subscription. Its row is never deleted.
 CREATE TABLE local_queues (

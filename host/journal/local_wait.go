@@ -7,7 +7,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// waitVersion is the first schema version that stores what a local entry awaits.
+// waitVersion is the first schema version that stores the destination that a local entry waits for.
 const waitVersion = 6
 
 // waitSchema is the migration to waitVersion. As in localSchema, the Go code counts inserts and
@@ -55,8 +55,8 @@ func awaitsColumns(version int) string {
 	return "coalesce((SELECT endpoint FROM local_waits WHERE id = e.wait), ''), coalesce((SELECT name FROM local_waits WHERE id = e.wait), '')"
 }
 
-// waitID finds or creates a wait. The caller must then call countWaiting, so that a trigger deletes
-// the wait if it stays empty.
+// waitID finds or creates a wait: the group of a queue's entries that await one destination. The caller must
+// then call countWaiting, so that a trigger deletes the wait if it stays empty.
 func (d *database) waitID(queue int64, awaits core.Destination) (int64, error) {
 	const insert = "INSERT INTO local_waits (queue, endpoint, name) VALUES (?, ?, ?) RETURNING id"
 	return d.findOrInsert(waitByName, insert, queue, awaits.Endpoint, awaits.Name)
@@ -75,10 +75,10 @@ func (d *database) countWaiting(changes map[int64]int64) error {
 	return nil
 }
 
-// setAwaits changes what entries await. If awaits is zero, the caller must call rewindCursors too.
+// setAwaits sets the destination that entries wait for. If that is zero, also call rewindCursors.
 func (d *database) setAwaits(ids []int64, awaits core.Destination) error {
 	if awaits.IsZero() {
-		var anyWaits bool // if not, ordinary retries are spared a lookup of each entry
+		var anyWaits bool // if false, skip the per-entry lookups, which ordinary retries do not need
 		if err := d.queryRow("SELECT EXISTS (SELECT * FROM local_waits)", nil, &anyWaits); err != nil || !anyWaits {
 			return err
 		}
@@ -102,8 +102,8 @@ func (d *database) stopWaiting(ids []int64) error {
 	return d.rewindCursors(ids)
 }
 
-// findWaiting returns the IDs of n entries of a wait that are neither held nor claimed. order is
-// ASC for the oldest and DESC for the newest.
+// findWaiting returns the IDs of n entries that await one destination and are neither held nor claimed.
+// order is ASC for the oldest and DESC for the newest.
 func (d *database) findWaiting(q localQueue, wait int64, order string, n int) (ids []int64, err error) {
 	var id int64
 	err = d.eachRow("SELECT id FROM local_entries WHERE wait = ? AND NOT held ORDER BY id "+order, []any{wait}, []any{&id}, func() bool {
@@ -115,7 +115,7 @@ func (d *database) findWaiting(q localQueue, wait int64, order string, n int) (i
 	return ids, err
 }
 
-// waitStats describes the waits of a queue. It returns nil if there are none.
+// waitStats counts a queue's entries by the destination that they await. It returns nil if none awaits one.
 func (d *database) waitStats(q localQueue) (*[]localretry.Wait, error) {
 	var (
 		id    int64

@@ -60,7 +60,7 @@ type rankedEntry struct {
 // the same Awaits. Entries on one database page are then claimed and deleted together,
 // which saves most of the I/O when delays are random.
 func groupAndSort(entries []localretry.Entry) (groups [][]rankedEntry) {
-	// A sequence is a line or a wait.
+	// A sequence is a set of entries that must stay in order: those with one order key, or with one Awaits.
 	type sequence struct {
 		group  int
 		key    string

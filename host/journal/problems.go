@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
-// A host's problems are in its lock file, which works while the database does not, and keeps
-// handlers' errors out of the database and its backups.
+// A host writes its problem list to the lock file. That still works when the database does not, and it keeps
+// handler errors out of the database and its backups.
 
 // PostProblems is for use by package host only. It stores what [Admin.Problems] reads.
 func (j *Journal) PostProblems(encoded []byte) error {
@@ -22,8 +22,8 @@ func (j *Journal) PostProblems(encoded []byte) error {
 	return j.lock.Truncate(int64(len(encoded)))
 }
 
-// Problems returns the worst few problems of the running host, about 5 s late, or none if no host
-// is running. It leaves out those that the journal's contents show, such as dead letters.
+// Problems returns the running host's most severe problems, with a delay of about 5 s, or none if no host is
+// running. It omits problems that are visible from the journal's contents, such as dead letters.
 func (a *Admin) Problems(context.Context) ([]host.Problem, error) {
 	if running, err := a.HostRunning(); err != nil || !running {
 		return nil, err

@@ -10,12 +10,12 @@ import (
 	sqlite3 "modernc.org/sqlite/lib"
 )
 
-// maxLogRoom is the most space that is reserved for the write-ahead log, in bytes. It has two pages
-// for each entry that a subscription can claim. A smaller database reserves its own size.
+// maxLogRoom is the maximum disk space reserved for the write-ahead log, in bytes. That is two pages for each
+// entry that a subscription can claim. A database smaller than this reserves only its own size.
 const maxLogRoom = 16 << 20
 
-// logShare is the percentage of the log's room that a transaction must leave if it grows the
-// database. New messages are refused first, so that the stored ones can still finish.
+// logShare is the percentage of the log's reserved space that a transaction must leave free if it grows the
+// database. New messages are refused first, so that stored ones can still be processed and removed.
 type logShare int64
 
 const (
@@ -24,7 +24,7 @@ const (
 	forDraining logShare = 0
 )
 
-// shareFor returns the share of a transaction that adds and updates these numbers of messages.
+// shareFor returns the logShare for a transaction that adds and updates the given numbers of messages.
 func shareFor(added, updated int) logShare {
 	switch {
 	case added > 0:
@@ -47,7 +47,7 @@ type reserve struct {
 	// cannot be opened to allocate it there: see create.
 	growth   *os.File
 	pageSize int64
-	size     int64 // of the database after the latest commit, in bytes
+	size     int64 // the database's size after the latest commit, in bytes
 }
 
 // openReserve starts to reserve space. The write-ahead log must exist.
@@ -56,7 +56,7 @@ func (d *database) openReserve() (err error) {
 	if err := d.queryRow("SELECT page_size, page_size * page_count FROM pragma_page_size, pragma_page_count", nil, &r.pageSize, &r.size); err != nil {
 		return err
 	}
-	if r.log, err = os.OpenFile(d.path+"-wal", os.O_WRONLY, 0); err != nil { // SQLite has no locks on this file
+	if r.log, err = os.OpenFile(d.path+"-wal", os.O_WRONLY, 0); err != nil { // safe to open, because SQLite holds no locks on this file
 		return err
 	}
 	if r.growth, err = os.CreateTemp(filepath.Dir(d.path), ".reserve"); err != nil {
@@ -77,7 +77,7 @@ func (r *reserve) close() error {
 // transactWithReserve is like transact. If the disk is full, it calls f again with the reserved space.
 func (d *database) transactWithReserve(level durability, share logShare, f func() error) error {
 	err := d.transactIfRoom(level, share, f)
-	if code := resultCode(err); code != sqlite3.SQLITE_FULL && code != sqlite3.SQLITE_IOERR { // a quota causes the latter
+	if code := resultCode(err); code != sqlite3.SQLITE_FULL && code != sqlite3.SQLITE_IOERR { // an exceeded disk quota is reported as SQLITE_IOERR
 		return err
 	}
 	d.releaseReserve()
@@ -88,7 +88,7 @@ func (d *database) transactWithReserve(level durability, share logShare, f func(
 	return err
 }
 
-// transactIfRoom is like transact, but fails if the database grows and the reserve cannot.
+// transactIfRoom is like transact, but fails if the database grows and no space can be reserved for that growth.
 func (d *database) transactIfRoom(level durability, share logShare, f func() error) error {
 	r := d.reserve
 	var pages int64

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// allocateStep is small, because a step that does not fit may allocate nothing.
+	// allocateStep is the size of one fallocate call. It is small: an oversized call may allocate nothing.
 	allocateStep = 64 << 10
 	// statBlockSize is the unit of Stat_t.Blocks.
 	statBlockSize = 512

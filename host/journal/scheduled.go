@@ -62,7 +62,7 @@ func (s scheduleStore) NextDue(ctx context.Context, endpoints []string) (map[str
 	return next, err
 }
 
-// Claim syncs to disk. If a power failure undid it, a cancel could win after the publish.
+// Claim syncs to disk. If a power failure undid a claim, an already published message could still be cancelled.
 func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.db
 	var entries []host.JournalEntry
@@ -106,7 +106,7 @@ func (d *database) moveDue(c host.JournalClaim) error {
 	return d.countAdded(sharedColumns{endpoint: c.Endpoint}, int64(len(rows)))
 }
 
-// Count finds nothing in an older file, which [Admin] may have open.
+// Count returns no counts for a file with an older schema, which [Admin] may have opened.
 func (s scheduleStore) Count(ctx context.Context) (map[string]int, error) {
 	var endpoint string
 	var n int

@@ -158,7 +158,7 @@ const (
 // applications' databases and newer journals.
 func (d *database) version() (int, error) {
 	if d.migrated {
-		return schemaVersion, nil // the query costs more than the polls that need it
+		return schemaVersion, nil // skip the query, which would cost more than the polls that call this
 	}
 	var id, version, objects int
 	err := d.queryRow(`SELECT application_id, user_version, (SELECT count(*) FROM sqlite_schema)
@@ -187,7 +187,7 @@ func (d *database) ifVersionAtLeast(version int, f func() error) error {
 	return f()
 }
 
-// editColumns returns columns that editVersion added, or what stands in for them in an older file.
+// editColumns returns the columns that editVersion added, or their substitutes if the file is older.
 func editColumns(version int, columns, older string) string {
 	if version < editVersion {
 		return older

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/erasure"
 )
 
-// maxOnlineVacuum is the most data, in bytes, that is rewritten while a host is running. The host
-// cannot write meanwhile, and this much takes a small part of its busyTimeout.
+// maxOnlineVacuum is the largest database, in bytes, that is vacuumed while a host is running. The host cannot
+// write meanwhile, but vacuuming this much takes only a small part of its busyTimeout.
 const maxOnlineVacuum = 64 << 20
 
 // checkpointPoll is how often a scrub tries to empty the write-ahead log while it is in use.
@@ -24,8 +24,8 @@ var errTooLargeToRewrite = fmt.Errorf("%w: the deleted messages are overwritten,
 
 // Scrub rewrites the file, and then empties the write-ahead log.
 //
-// secure_delete has already overwritten the erased rows. It would not be enough even if hosts used
-// it too, because it misses the copies that page splits leave, and what earlier releases deleted.
+// secure_delete has already overwritten the erased rows. That would not be enough even if hosts enabled it
+// too, because it misses copies left by page splits, and rows that earlier releases deleted.
 func (e eraser) Scrub(ctx context.Context) error {
 	return e.withWriter(func(w *database) error {
 		err := w.read(ctx, func() error { return w.vacuum(e.onlineLimit) })

@@ -8,7 +8,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/sources"
 )
 
-// sourcesSchema is not a migration. Earlier releases ignore the table, so they can still open the file.
+// sourcesSchema is applied outside the migrations, so that earlier releases, which ignore the table, can still
+// open the file.
 const sourcesSchema = `CREATE TABLE IF NOT EXISTS sources (
 	id     INTEGER PRIMARY KEY CHECK (id = 1),
 	record BLOB NOT NULL -- sources.Record as JSON
@@ -18,10 +19,10 @@ const sourcesSchema = `CREATE TABLE IF NOT EXISTS sources (
 // for applications.
 func (j *Journal) Sources() sources.Store { return sourceStore{j.db} }
 
-// Sources gives the tools the host's record. Like [Admin.Erasure], it is not for applications.
+// Sources gives the CLI the host's record of its endpoints and subscriptions. It is not for applications.
 func (a *Admin) Sources() sources.Store { return adminSourceStore{a} }
 
-// sourceStore is the store of the host that has the journal open, and so is its one live replica.
+// sourceStore implements sources.Store for the host that has the journal open, which is the only live replica.
 type sourceStore struct{ db *database }
 
 func (s sourceStore) Read(ctx context.Context) (record []byte, _ sources.Facts, err error) {
@@ -51,7 +52,7 @@ func (s sourceStore) swap(ctx context.Context, level durability, old, record []b
 	return swapped, err
 }
 
-// adminSourceStore is the store of a tool, whose own connection is read-only.
+// adminSourceStore implements sources.Store for an Admin, whose own connection is read-only.
 type adminSourceStore struct{ a *Admin }
 
 func (s adminSourceStore) Read(ctx context.Context) ([]byte, sources.Facts, error) {
