@@ -11,22 +11,22 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// lateArrival is how long after its connection broke a transaction may still reach the server. pgx
-// keeps the socket open for 15 s.
+// lateArrival is how long a transaction may still reach the server after its connection broke. pgx keeps the
+// socket open for 15 s.
 const lateArrival = 20 * time.Second
 
-// txTag is the key of an advisory lock by which a transaction can be found on the server. A process
-// ID would not do, because a pooler hides it.
+// txTag is the key of an advisory lock that identifies a transaction on the server. A process ID would not
+// work, because a connection pooler hides it.
 type txTag int64
 
 func newTxTag() txTag { return txTag(rand.Int64()) }
 
-// abandonedTxs has the transactions whose connections have broken. The server or a pooler may not
-// notice that for hours, and their locks would block other work meanwhile. They cannot pile up
-// during an outage, when no connection opens.
+// abandonedTxs tracks transactions whose connections broke. The server or a pooler may not notice for hours,
+// and their locks would block other work meanwhile. The set cannot grow during an outage, because no new
+// connection opens.
 type abandonedTxs struct{ brokenAt sync.Map }
 
-// addIfBroken must be called after a transaction's last statement.
+// addIfBroken records the transaction if its connection broke. Call it after the transaction's last statement.
 func (a *abandonedTxs) addIfBroken(tag txTag, conn *pgconn.PgConn) {
 	if conn.IsClosed() {
 		a.brokenAt.Store(tag, time.Now())

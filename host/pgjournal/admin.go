@@ -30,7 +30,7 @@ var (
 const (
 	// isUnnamed is a SQL condition for the entries that are scheduled messages.
 	isUnnamed = "(NOT local AND subscription = '' AND failures = 0 OR " + isDelayed + ")"
-	// countUnnamed counts them in the queue q, by reading all entries.
+	// countUnnamed counts the unnamed scheduled messages in the queue q. It reads all of the queue's entries.
 	countUnnamed = "(SELECT count(*) FROM longshore.entries WHERE queue = q.id AND " + isUnnamed + ")"
 )
 
@@ -121,8 +121,8 @@ func queueCondition(c *condition, endpoint, subscription string) string {
 	return "queue = ANY(ARRAY(" + queues + "))"
 }
 
-// lineCondition returns a SQL condition for the matching rows of the lines table. An empty
-// argument matches all.
+// lineCondition returns a SQL condition for the matching rows of the lines table, which has one row per order
+// key. An empty argument matches all.
 func lineCondition(c *condition, endpoint, subscription, key string) string {
 	term := queueCondition(c, endpoint, subscription)
 	if key != "" {
@@ -146,8 +146,8 @@ func (a admin) entriesQuery(s stored.Selection, columns string, from int64, desc
 		c.andIf(true, isUnnamed+" = ?", s.Unnamed)
 	}
 	page := " ORDER BY " + id + direction + " LIMIT " + c.arg(limit)
-	// Read at most one page from each matching line, using its index. Otherwise every
-	// page would sort a whole line.
+	// Read at most one page for each matching order key, using its index. Otherwise every page would
+	// sort all of the key's entries.
 	if s.OrderKey != "" {
 		c.terms = []string{"id = ANY(ARRAY(SELECT unnest(ARRAY(SELECT id FROM longshore.entries WHERE line = l.id AND " + c.String() + page +
 			")) FROM longshore.lines l WHERE " + lineCondition(c, s.Endpoint, s.Subscription, s.OrderKey) + "))"}
@@ -233,7 +233,7 @@ func (a admin) RunNow(ctx context.Context, f journal.Filter) (journal.Result, er
 	named := func(c *condition) string {
 		return "UPDATE longshore.scheduled SET due = least(due, " + c.arg(now) + ")"
 	}
-	// A trigger makes the entries that await a destination ordinary.
+	// For entries that await a destination, this update fires a trigger that ends the wait.
 	return a.change(ctx, f, named, "UPDATE longshore.entries SET damaged = false, due = least(due, $3)", now)
 }
 

@@ -48,7 +48,7 @@ func (a admin) moveNamed(ctx context.Context, from, to string) (moved int, err e
 	return r.Changed, err
 }
 
-// mover is one call of Move.
+// mover holds the state of one Move call.
 type mover struct {
 	journal.Moved
 	d        *database
@@ -62,7 +62,7 @@ type sourceQueue struct {
 	local        bool
 	subscription string
 	entries      int
-	scheduled    int // the part of entries that are scheduled messages
+	scheduled    int // how many of the entries are scheduled messages
 }
 
 func (m *mover) send(ctx context.Context, queue func(b *pgx.Batch)) error {
@@ -90,7 +90,7 @@ func (m *mover) run(ctx context.Context) error {
 	if r := servedBy(live, m.from); r != nil {
 		return stored.NotMoved("the replica %q still uses the old name: stop it first", r.Name)
 	}
-	replays, err := m.d.readReplays(ctx, "state = $2", "running") // they cannot change while the transaction has the lock
+	replays, err := m.d.readReplays(ctx, "state = $2", "running") // replays cannot change while this transaction holds the lock
 	if err != nil {
 		return err
 	}
@@ -105,12 +105,12 @@ func (m *mover) run(ctx context.Context) error {
 	return nil
 }
 
-// moveQueue leaves the claims of dead replicas in place. Their takeover finds them in the new queue.
+// moveQueue leaves dead replicas' claims in place. A later takeover finds them in the new queue.
 func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 	subscription := cmp.Or(m.to.Name, source.subscription)
 	queues := m.d.newQueueSet()
 	target := queues.id(source.local, m.to.Endpoint, subscription)
-	hasCounter, err := m.d.hasSchedule(ctx) // a migration waits for this transaction, which has read the queues
+	hasCounter, err := m.d.hasSchedule(ctx) // safe: this transaction has read the queues, so a migration must wait for it
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 		b.Queue("UPDATE longshore.queues t SET (entries, parked) = (SELECT t.entries + entries, t.parked + parked FROM longshore.queues WHERE id = $1) WHERE id = $2", source.id, target)
 		b.Queue("UPDATE longshore.queues SET entries = 0, parked = 0 WHERE id = $1", source.id)
 		if hasCounter && !source.local {
-			// Count again, because the moves of older programs do not update this column.
+			// Recount, because older releases do not update this column when they move entries.
 			b.Queue("UPDATE longshore.queues q SET scheduled = "+countUnnamed+" WHERE id IN ($1, $2)", source.id, target)
 		}
 		b.Queue(`WITH groups AS MATERIALIZED (
@@ -137,10 +137,10 @@ func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 	return m.moveLines(ctx, source.id, target, subscription)
 }
 
-// moveLines moves the lines of a queue, a page at a time. A line's ID is a hash that includes the
-// names, so its entries and reservations need the new one.
+// moveLines moves a queue's lines (the entries of one order key), a page at a time. A line's ID is a
+// hash that includes the queue's names, so its entries and reservations must get the new ID.
 func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) error {
-	// Each page continues in the index, so that it does not scan the rows that earlier ones deleted.
+	// Each page starts after the previous page's last key, to skip the rows that were already deleted.
 	const page = "SELECT id, key, sha256(key) FROM longshore.lines WHERE queue = $1 AND sha256(key) > $2 ORDER BY sha256(key) LIMIT $3"
 	last := []byte{}
 	for {
@@ -162,7 +162,7 @@ func (m *mover) moveLines(ctx context.Context, source, target int64, subscriptio
 	}
 }
 
-// mergeLines adds each old line to the new one at the same index, which is in the queue target.
+// mergeLines merges the line oldIDs[i] into the line newIDs[i], which belongs to the queue target.
 func (m *mover) mergeLines(ctx context.Context, oldIDs, newIDs []int64, target int64) error {
 	const pairs = " FROM unnest($1::bigint[], $2::bigint[]) u (before, after)"
 	return m.send(ctx, func(b *pgx.Batch) {

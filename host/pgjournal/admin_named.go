@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// namedQuery returns a query for one page of the matching named messages that follow a name.
+// namedQuery returns a query for one page of matching named messages, starting after the given name.
 func (a admin) namedQuery(s stored.Selection, columns, after string, limit int) (string, *condition) {
 	c := a.d.newCondition()
 	if len(s.Names) == 0 {

@@ -18,22 +18,22 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// The limits of OutboxBacklogs.
+// Limits on the result of OutboxBacklogs.
 const (
-	shownDestinations = 10   // of each endpoint
-	shownLanes        = 1000 // in all
+	shownDestinations = 10   // per endpoint
+	shownLanes        = 1000 // in total
 	previewBytes      = 256
 )
 
-// keyLaneDestination is the destination of a message in a key's lane, and NULL for other messages. In
-// the format of stored.AppendCopy, the name follows one byte and a varint of its length plus one.
+// keyLaneDestination is SQL for a message's destination if its lane is chosen by key, and else NULL.
+// In the stored.AppendCopy format, the name comes after one byte and a varint of its length plus one.
 var keyLaneDestination = fmt.Sprintf(`CASE WHEN lane < %d AND octet_length(message) > 3 THEN CASE
 	WHEN get_byte(message, 1) < 128 THEN substr(message, 3, greatest(get_byte(message, 1) - 1, 0))
 	ELSE substr(message, 4, greatest(get_byte(message, 1) - 128 + get_byte(message, 2) * 128 - 1, 0)) END END`, int64(shared.KeyLanes))
 
-// readBacklogs counts the messages for each destination of the service $1 and of unknown services. It
-// skips from service to service in the index, so it does not read the outboxes of the others. It
-// counts a destination's own lane apart from its messages in the lanes of keys.
+// readBacklogs counts outbox messages per destination, for the service $1 and for unknown services. It
+// skips through the index, so it does not read other services' messages. A destination's messages in
+// per-key lanes are counted separately from those in its own lane.
 var readBacklogs = `
 WITH RECURSIVE services (name) AS (
 	SELECT min(service) FROM longshore.outbox
@@ -162,8 +162,8 @@ func (a admin) MoveOutbox(ctx context.Context, f operator.OutboxFilter, to core.
 	return a.changeOutbox(ctx, "UPDATE longshore.outbox SET "+a.setOwner(c, to.Endpoint)+" WHERE "+c.String(), c)
 }
 
-// setOwner returns the assignments that give messages to the journal's service, and to an endpoint
-// unless that is empty.
+// setOwner returns SQL assignments that set the service column to the journal's service, and the
+// endpoint column to endpoint unless that is empty.
 func (a admin) setOwner(c *condition, endpoint string) string {
 	set := "service = " + c.arg(a.d.service)
 	if endpoint != "" {
@@ -172,9 +172,9 @@ func (a admin) setOwner(c *condition, endpoint string) string {
 	return set
 }
 
-// redirectOutbox moves messages to another destination. Those in the lane of a key stay there.
+// redirectOutbox moves messages to another destination. Messages in a per-key lane keep their lane.
 func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (total int, err error) {
-	// A program may still be adding messages, which would keep the loop from ending.
+	// Stop at the current last ID, or a program that keeps adding messages would make the loop endless.
 	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
 		return 0, err
 	}
@@ -189,8 +189,8 @@ func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to c
 	return total + keyed, err
 }
 
-// redirectLanes redirects the messages that match f and the SQL term lanes, and moves them to newLane
-// unless that is nil. The name is part of each message, so it rewrites them a page at a time, oldest first.
+// redirectLanes redirects the messages that match f and the SQL term lanes, oldest first and in pages,
+// because the destination is encoded in each message. If newLane is not nil, they move to that lane.
 func (a admin) redirectLanes(ctx context.Context, f operator.OutboxFilter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
 	selection := func() *condition {
 		c := a.outboxCondition(f)

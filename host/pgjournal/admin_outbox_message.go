@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// arrivalsOf starts a condition on the service that selects the index outbox_arrivals.
+// arrivalsOf starts a condition on the service column. Its form makes the planner use outbox_arrivals.
 const arrivalsOf = "service || '' = "
 
 // outboxPage returns a query for the oldest messages that match c. order is a result of idSortKey.
@@ -33,7 +33,7 @@ func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit in
 		message  []byte
 	)
 	c := a.outboxCondition(f)
-	// Without the index of arrivals, each page of a whole outbox would sort all of it.
+	// Without the outbox_arrivals index, an unfiltered listing would sort the whole outbox for each page.
 	byArrival := f.Endpoint == "" && f.Destination == ""
 	c.andIf(byArrival, arrivalsOf+"?", cmp.Or(f.Service, a.d.service)).
 		andIf(byArrival, "id + 0 > ?", stored.OutboxRow(f.After)).
@@ -73,8 +73,8 @@ func (a admin) ParkOutbox(ctx context.Context, id string) (string, error) {
 	return ids[0], nil
 }
 
-// replaceByCopies locks the service's messages and runs the statements of take. Unless those fail,
-// it adds the copies in the same transaction, and returns their IDs.
+// replaceByCopies locks the service's messages and runs the statements that take queues. If they
+// succeed, it inserts the copies in the same transaction, and returns their IDs.
 func (a admin) replaceByCopies(ctx context.Context, take func(*pgx.Batch), copies func() []host.JournalEntry) (ids []string, _ error) {
 	err := a.d.writeLock.with(ctx, func() error {
 		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {

@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// lettersInRange returns a condition on the letters table, and the order to read them in. It has
-// only the part of the filter that one index covers, so it includes other services' letters.
+// lettersInRange adds a condition on the letters table to c, and returns the sort order. It uses only
+// the part of the filter that one index covers, so other services' letters match too.
 func lettersInRange(f journal.DeadLetterFilter, c *condition, low, high int64, descending bool) (order string) {
 	order = idSortKey(len(f.IDs) == 0 && f.MessageID+f.Group != "")
 	c.andIf(true, order+" >= ?", low).andIf(true, order+" <= ?", high).
@@ -43,8 +43,8 @@ func (a admin) matchQuery(f journal.DeadLetterFilter, low, high int64, descendin
 	return "SELECT id, group_id, " + letterTime + ", error, " + ifText + "message END, " + ifText + "original END FROM longshore.letters WHERE " + c.String() + " ORDER BY " + order, c
 }
 
-// search starts a search of the letters that are stored now. Each step takes its turn on the one
-// connection of admin queries.
+// search starts a search of the letters that are stored now. Admin queries share one connection, which
+// is released after each step.
 func (a admin) search(ctx context.Context, f journal.DeadLetterFilter, descending bool) (*stored.LetterSearch, error) {
 	s := &stored.LetterSearch{Low: 1, Descending: descending, Text: f.Text}
 	s.Span = func(n int) (low, high, size int64, err error) {
@@ -63,7 +63,7 @@ func (a admin) search(ctx context.Context, f journal.DeadLetterFilter, descendin
 		s.High = slices.Max(stored.ParseIDs(f.IDs))
 		return s, nil
 	}
-	// The groups give the range of IDs, which spares a scan of other services' letters outside it.
+	// Take the ID range from the service's groups, to skip other services' letters outside that range.
 	const end = "((SELECT id FROM longshore.letters WHERE group_id = g.id ORDER BY id + 0 "
 	c := a.d.newCondition()
 	return s, a.eachRow(ctx, "SELECT coalesce(min"+end+"LIMIT 1)), 1), coalesce(max"+end+"DESC LIMIT 1)), 0) FROM longshore.letter_groups g WHERE "+

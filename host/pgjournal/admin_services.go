@@ -31,7 +31,7 @@ func listServices(ctx context.Context, pool *pool) (names, others []string, err 
 	if hasScheduled {
 		senders += " UNION " + servicesIn("longshore.scheduled")
 	}
-	if hasSources { // all of a stopped service's messages may be in its queues
+	if hasSources { // also list a stopped service whose messages are all still on the broker
 		senders += " UNION SELECT service FROM longshore.sources"
 	}
 	query := `WITH known AS (SELECT service FROM longshore.queues UNION SELECT service FROM longshore.replicas)

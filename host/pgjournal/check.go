@@ -13,9 +13,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// Check warns about a transaction that has been open this long, or that this many
-// transactions have started after. The second limit is needed because PostgreSQL hides
-// the start time of other roles' transactions.
+// Check warns about a transaction that has been open this long, or is this many transaction IDs old.
+// The second limit is needed because PostgreSQL hides the start time of other roles' transactions.
 const (
 	oldTransaction    = 5 * time.Minute
 	oldTransactionAge = 100_000

@@ -17,16 +17,16 @@ import (
 // number, which is harmless.
 var standbyName = regexp.MustCompile(`"[^"]*"|[^\s,()"]+`)
 
-// replication is what any role can see of the primary's replication. The states in
+// replication is the part of the primary's replication status that any role can read. The states in
 // pg_stat_replication need a privilege, so standbys are recognised by their names.
 type replication struct {
 	synchronousNames  string
 	synchronousCommit string
-	receivers         []string // the application names of all that receive the WAL
-	standbys          []string // the same, without logical subscribers and backup tools
+	receivers         []string // the application names of all WAL receivers
+	standbys          []string // receivers, without logical subscribers and backup tools
 }
 
-// read adds the query for r to the batch. Only a logical subscriber connects to a database.
+// read adds the query that fills r to the batch. A receiver with a database is a logical subscriber.
 func (r *replication) read(b *pgx.Batch) {
 	b.Queue(`SELECT current_setting('synchronous_standby_names'), current_setting('synchronous_commit'), array_agg(application_name),
 		array_agg(application_name) FILTER (WHERE application_name !~ '^(pg_basebackup|pg_receivewal|barman_)'
@@ -58,7 +58,7 @@ func (r *replication) lacksStandby() bool {
 	return waits && !slices.ContainsFunc(r.receivers, r.isSynchronous)
 }
 
-// checkStandby finds out whether heartbeats fail for lack of a standby. Their errors are only timeouts.
+// checkStandby checks whether heartbeats fail because a standby is missing. They only report timeouts.
 func (d *database) checkStandby(ctx context.Context, view *shared.View) {
 	var r replication
 	d.standbyMissing.Store(view.Err != nil && d.transact(ctx, 0, r.read) == nil && r.lacksStandby())

@@ -23,7 +23,7 @@ const clearClaim = "owner = NULL, lease = NULL"
 // for. database.writeLock guards all but nextSweep.
 type claims struct {
 	byID      map[int64]claim
-	server    int64                     // the server start of the latest claim
+	server    int64                     // the database server's start time at the latest claim
 	nextSweep atomic.Pointer[time.Time] // nil until the first claim
 }
 
@@ -35,8 +35,8 @@ type claim struct {
 	writeFailed bool
 }
 
-// fence keeps a write from changing entries that belong to another replica. A write may
-// change an entry that this replica has claimed under this server start, and still owns. It may also
+// fence keeps a write from changing entries that belong to another replica. A write may change an
+// entry that this replica still owns, if it claimed it since the server last started. It may also
 // change an unclaimed entry, unless this replica has lost a claim on it.
 type fence struct {
 	service string

@@ -126,8 +126,8 @@ func (j *Journal) Stats(ctx context.Context) ([]host.JournalStats, error) {
 	}), j.db.wrapError(err)
 }
 
-// scheduledCopies is the number of scheduled messages in the queue q. Older schemas lack the column,
-// and the "retries move" of older programs does not keep it within bounds.
+// scheduledCopies is SQL for the number of scheduled messages in the queue q. Older schemas lack the
+// column. The value is clamped, because "retries move" in older releases does not update it.
 const scheduledCopies = "greatest(least(coalesce((to_jsonb(q) ->> 'scheduled')::bigint, 0), entries - parked), 0)"
 
 // stats returns the totals of the copies. scheduled is scheduledCopies or countUnnamed.

@@ -30,7 +30,7 @@ const (
 // database holds the journal's own connections, for one service.
 type database struct {
 	pool    *pool
-	inbox   *inboxPool // runs handlers' statements, so it has the application's size and query mode
+	inbox   *inboxPool // runs handlers' statements, so it copies the application pool's size and query mode
 	primary primaryFinder
 	service string
 	skew    atomic.Int64 // the database's clock minus ours, in nanoseconds
@@ -52,8 +52,8 @@ type database struct {
 	searchLock   contextMutex // held by admin queries
 	scheduleLock contextMutex // held by the other uses of named messages
 
-	// bucketLock keeps all rate limits to one connection. That may be the last one, so their
-	// queries have a short timeout.
+	// bucketLock makes all rate limits share one connection. That may be the last free connection, so
+	// their queries have a short timeout.
 	bucketLock contextMutex
 }
 
@@ -64,7 +64,7 @@ func connect(ctx context.Context, from *pgxpool.Pool, service string) (*database
 	c := from.Config()
 	c.MaxConns = poolSize
 	// Unnamed statements work through PgBouncer, and are planned for the table's current size.
-	// So these connections also do without the tracer that prepares the application's statements.
+	// For the same reasons, remove the tracer that prepares the application's statements.
 	c.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	if _, prepares := c.ConnConfig.Tracer.(*pgprepare.Tracer); prepares {
 		c.ConnConfig.Tracer = nil

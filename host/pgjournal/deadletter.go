@@ -19,8 +19,8 @@ import (
 // letter with the alias l, or NULL.
 const runningReplaySQL = "(SELECT id FROM longshore.replays WHERE id = l.replay AND ended IS NULL)"
 
-// reservedLineSQL ends a subquery for the line k that the letter with the alias l reserves. Adding 0
-// keeps the planner from scanning the index on line.
+// reservedLineSQL is the FROM clause of a subquery for the order key (alias k) that the letter with the
+// alias l reserves. Adding 0 keeps the planner from scanning the index on line.
 const reservedLineSQL = " FROM longshore.lines k WHERE k.id = (SELECT min(line + 0) FROM longshore.holds WHERE letter = l.id)"
 
 // groupIDSQL is a SQL expression that finds or creates a dead-letter group from the

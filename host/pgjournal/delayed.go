@@ -12,12 +12,12 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// isDelayed is a SQL condition for the delayed messages that a move has taken from a queue. They are local
-// entries, so that replicas of every release run them only for their own subscription. They count as
-// scheduled until they join their key's line, or a handler has had them.
+// isDelayed is a SQL condition for delayed messages that a move took from a broker's queue. They are
+// stored as local entries, so that every release runs them only for their own subscription. They count
+// as scheduled until they queue under their order key or reach a handler.
 //
-// Rescheduling a local entry sets its attempt column. Earlier releases do not, so the condition also reads
-// the first two bytes of the body: the number of attempts and the length of the history.
+// Rescheduling a local entry sets its attempt column. Earlier releases do not set it, so the condition
+// also reads the first two bytes of the body: the number of attempts and the length of the history.
 const isDelayed = "(local AND line IS NULL AND NOT damaged AND attempt = 0 AND key LIKE '" + stored.DelayedKeyPrefix + "%'" +
 	" AND substring(body FOR 2) = decode('0000', 'hex'))"
 

@@ -17,7 +17,7 @@ import (
 // neverDue is the due time of a damaged copy.
 const neverDue int64 = math.MaxInt64
 
-// isClaimable is a SQL condition that all indexes for claims have.
+// isClaimable is the SQL condition of all partial indexes that claims use.
 const isClaimable = "owner IS NULL AND NOT held AND NOT damaged"
 
 // Subqueries for the earliest due time and the earliest lease expiry in the queue with
@@ -111,8 +111,8 @@ func (r *entryRow) dest(d *database) []any {
 	}
 }
 
-// splitHistory returns a copy's body and history columns. The history is kept apart, because
-// a replica of schema version 1 would take a body with one for damaged.
+// splitHistory returns a copy's body and history columns. The history is stored separately, because
+// a replica built for schema version 1 would treat a body that includes it as damaged.
 func (r *entryRow) splitHistory() (body, history []byte) {
 	c := r.Copy
 	if len(c.History) == 0 {

@@ -69,7 +69,7 @@ var headlineBySQLState = map[string]string{
 	"53300": "PostgreSQL has no free connection",
 }
 
-// diagnose returns the arguments of diagnosis.Explain.
+// diagnose returns a summary of err and a suggested fix, for diagnosis.Explain.
 func diagnose(err error) (headline, fix string) {
 	var code string
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {

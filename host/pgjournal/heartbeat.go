@@ -80,11 +80,11 @@ func (r *replica) heartbeat(ctx context.Context) error {
 		r.db.sourcesSeen.Store(false) // a failover may have undone the migration
 	}
 	if slices.ContainsFunc(view.Relays, func(endpoint string) bool { return !slices.Contains(old.Relays, endpoint) }) {
-		r.outbox.reset() // a new relay starts from what the table holds
+		r.outbox.reset() // this replica now relays a new endpoint, so read the outbox from the start
 	}
 	view.Sources = r.sources.record
 	view.Lock = r.db.locks.reported.Load()
-	if r.db.standbyMissing.Load() { // a commit keeps its locks while it waits
+	if r.db.standbyMissing.Load() { // the missing standby is the real cause: waiting commits keep their locks
 		view.Lock = nil
 	}
 	r.view.Store(view)
@@ -95,8 +95,8 @@ func (r *replica) heartbeat(ctx context.Context) error {
 	return view.Err
 }
 
-// dropConnections follows a failed heartbeat. After a failover the other connections are dead
-// too, and those in use may hang.
+// dropConnections is called after a failed heartbeat. After a failover the other connections are
+// dead too, and those in use may hang.
 func (r *replica) dropConnections(ctx context.Context, lease shared.Lease) {
 	if r.lifetime.Err() != nil {
 		return
@@ -113,7 +113,7 @@ func (r *replica) dropConnections(ctx context.Context, lease shared.Lease) {
 	}
 }
 
-// followServer drops all connections if a heartbeat has reached another server than the previous
+// followServer drops all connections if this heartbeat reached a different server than the previous
 // one. A failover can be so quick that no heartbeat fails.
 func (r *replica) followServer(started time.Time) {
 	if !r.serverStarted.IsZero() && !r.serverStarted.Equal(started) {
@@ -193,7 +193,7 @@ func (r *replica) leaseRelays(b *pgx.Batch, owner int64, view *shared.View) {
 		}
 	}
 	service := r.db.service
-	// CASE keeps the search away from the endpoints that have a row, and so may have many deleted messages.
+	// CASE skips the outbox search for endpoints with a relay row, which may have many deleted messages.
 	b.Queue(`INSERT INTO longshore.relays (service, endpoint) SELECT $1::text, e FROM unnest($2::bytea[]) e
 		WHERE CASE WHEN NOT EXISTS (SELECT FROM longshore.relays WHERE service = $1 AND endpoint = e)
 		THEN (SELECT lane FROM longshore.outbox WHERE service = $1 AND endpoint = e ORDER BY lane LIMIT 1) IS NOT NULL END

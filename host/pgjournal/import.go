@@ -58,7 +58,7 @@ func (j *Journal) Import(ctx context.Context, sqlitePath string) (Imported, erro
 	return im.Imported, nil
 }
 
-// importer is one call of Import.
+// importer holds the state of one Import call.
 type importer struct {
 	Imported
 	d       *database
@@ -72,7 +72,7 @@ func (im *importer) run(ctx context.Context) (err error) {
 	if _, err := im.tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '30s'"); err != nil { // frees the locks if this process stalls
 		return err
 	}
-	// This can wait for a name that a transaction has locked, so it comes before the service's lock.
+	// Import named messages before taking the service's lock, because they may wait for a locked name.
 	if err := importAll(ctx, im, im.from.named, &im.Named, im.insertNamed); err != nil {
 		return explainMissingSchedule(err)
 	}

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// lockTimeout limits the wait for marks that another transaction has locked, because the wait
-	// occupies a worker and a connection. The client enforces it, which costs no statement.
+	// lockTimeout limits the wait for marks (inbox rows) that another transaction has locked, because
+	// waiting occupies a worker and a connection. The client enforces it, to save a statement.
 	lockTimeout = 3 * time.Second
 	// timePerMark extends lockTimeout, so that a large batch has time to insert its marks.
 	timePerMark = 100 * time.Microsecond
@@ -58,7 +58,7 @@ func (s sharedStore) InboxLimit() int {
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts shared.InboxOptions) (shared.InboxTx, error) {
 	tx, err := s.beginInbox(ctx, marks, lookUp, opts)
-	// Above read committed, the wait for a duplicate ends in a conflict. A new snapshot has its mark.
+	// Above read committed, waiting for a duplicate ends in a conflict. A new transaction sees its mark.
 	for isConflict(err) {
 		tx, err = s.beginInbox(ctx, marks, lookUp, opts)
 	}
@@ -68,11 +68,11 @@ func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	case errors.Is(err, shared.ErrLocked):
 		return nil, unavailableError{err}
 	}
-	// The handler has not run yet, so even a refusal such as a lock timeout is not its fault.
+	// The handler has not run yet, so no error here, not even a lock timeout, counts as its failure.
 	return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
 }
 
-// beginInbox takes one round trip.
+// beginInbox begins the transaction and inserts the marks, in one round trip.
 func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts shared.InboxOptions) (*inboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
@@ -109,8 +109,8 @@ func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	return nil, err
 }
 
-// queueBegin adds the statements that look up a mark, unless it is nil, and begin the transaction.
-// In a serializable transaction, a read of the inbox would conflict with the inserts of all the others.
+// queueBegin adds statements that begin the transaction and read the mark lookUp, unless it is nil. At
+// serializable isolation the read runs first, on its own, or it would conflict with every other insert.
 func (t *inboxTx) queueBegin(b *pgx.Batch, lookUp []byte, level pgx.TxIsoLevel) {
 	begin := "BEGIN"
 	if level != "" {
@@ -142,7 +142,7 @@ func (t *inboxTx) queueMarks(b *pgx.Batch, marks [][]byte, owner int64, retentio
 	hashes := make([][]byte, len(marks))
 	for i, mark := range marks {
 		hashes[i] = t.db.inboxMark(mark)
-		t.found[string(hashes[i])] = true // until insertMarks returns it
+		t.found[string(hashes[i])] = true // assume a duplicate, unless insertMarks returns the mark as new
 	}
 	args := []any{lockReplica, int32(owner), hashes, t.db.service, retention.Microseconds(), int64(t.tag)}
 	queueEach(b, insertMarks, args, []any{&t.added}, func() { delete(t.found, string(t.added)) })
@@ -156,7 +156,7 @@ const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 		set_config('` + firstTxSetting + `', 'on', true)) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
 
-// firstTxSetting is on in the transaction that has inserted the marks.
+// firstTxSetting names a setting that is on only within the transaction that inserted the marks.
 const firstTxSetting = "longshore.inbox"
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"

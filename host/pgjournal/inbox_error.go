@@ -30,9 +30,8 @@ const (
 	lateIsolationKey = "longshore.late_isolation"
 )
 
-// noticeTxErrors makes a connection record that it has exceeded a transaction timeout, has met a
-// conflict, or could not change its isolation level. Only one statement gets the server's error,
-// and the handler may not pass it on.
+// noticeTxErrors makes a connection record transaction timeouts, conflicts and failed changes of the
+// isolation level. The server reports each error only once, and the handler may swallow it.
 func noticeTxErrors(c *pgconn.Config) {
 	onError := c.OnPgError
 	c.OnPgError = func(conn *pgconn.PgConn, e *pgconn.PgError) (keepOpen bool) {
@@ -68,7 +67,7 @@ func isLateIsolation(e *pgconn.PgError) bool {
 	return e.Code == "25001" && e.Routine == "call_enum_check_hook"
 }
 
-// triedIsolation returns the error with which conn's transaction kept its isolation level, or nil.
+// triedIsolation returns the error from an attempt to change the transaction's isolation level, or nil.
 func triedIsolation(conn *pgconn.PgConn) *pgconn.PgError {
 	e, _ := conn.CustomData()[lateIsolationKey].(*pgconn.PgError)
 	return e
@@ -79,8 +78,8 @@ func forgetTxErrors(conn *pgconn.PgConn) {
 	delete(conn.CustomData(), lateIsolationKey)
 }
 
-// explain wraps the error of a step so that the host can tell a failure of the handler from one of
-// the database. The transaction must still have its connection.
+// explain wraps the error of a step so that the host can distinguish handler failures from database
+// failures. Call it before the transaction's connection is released.
 func (t *inboxTx) explain(step string, err error) error {
 	if err == nil {
 		return nil
@@ -110,8 +109,8 @@ func (t *inboxTx) databaseAnswers() bool {
 	return t.replica.healthy() && t.db.pool.ping(ctx) == nil
 }
 
-// unavailableError matches shared.ErrUnavailable, but its text does not blame the database, which
-// may still answer.
+// unavailableError matches shared.ErrUnavailable, but its text does not claim that the database is
+// down, because it may not be.
 type unavailableError struct{ error }
 
 func (e unavailableError) Unwrap() []error { return []error{shared.ErrUnavailable, e.error} }

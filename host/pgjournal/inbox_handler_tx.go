@@ -14,7 +14,7 @@ import (
 // that the inbox mark cannot be committed without the outgoing messages.
 type handlerTx struct {
 	watchedTx
-	// exposed means that the handler has a value that refers to Tx directly, which close cannot reach.
+	// exposed is set once the handler holds a savepoint or LargeObjects, which close cannot invalidate.
 	exposed bool
 }
 
@@ -32,7 +32,7 @@ func (h *handlerTx) LargeObjects() pgx.LargeObjects {
 }
 
 // close makes later calls fail with pgx.ErrTxClosed. pgx does not notice a COMMIT in a batch, and
-// would run them in the connection's next transaction.
+// would otherwise run those calls in the connection's next transaction.
 func (h *handlerTx) close() {
 	var b pgx.Batch
 	b.BeginTx(pgx.TxOptions{})
@@ -54,7 +54,7 @@ func (w *watchedTx) watch(sql string) {
 }
 
 func (w *watchedTx) Conn() *pgx.Conn {
-	w.mayHaveEnded.Store(true) // its statements cannot be watched
+	w.mayHaveEnded.Store(true) // statements on the raw connection bypass watch
 	return w.conn
 }
 

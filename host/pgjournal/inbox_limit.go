@@ -9,17 +9,17 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// fairShare returns how many connections an inbox may have, given those that it has and those that
-// the server would still accept. It leaves enough for a journal. It also leaves a fifth of the rest,
-// so an inbox with many connections closes some while one with few can still open more.
+// fairShare returns the inbox's connection limit, given how many more the server would accept. It
+// reserves poolSize connections for a journal, and a fifth of the rest. So an inbox with many
+// connections closes some, while one with few can still open more.
 func (p *inboxPool) fairShare(free int) int { return (p.open() + free - poolSize) * 4 / 5 }
 
 // giveWay lowers the limit after the server has refused a connection.
 func (p *inboxPool) giveWay() { p.setLimit(min(p.currentLimit(), p.fairShare(0))) }
 
-// limitInbox gives the inbox its fair share, from the time that the server runs out of connections
-// until that share is the whole pool again. A replica that the server refuses cannot tell the
-// others, so they must count.
+// limitInbox limits the inbox to its fair share once the server runs out of connections, until that
+// share is the whole pool again. Each replica counts the free connections itself, because a replica
+// that cannot connect has no way to notify the others.
 func (d *database) limitInbox(ctx context.Context) {
 	p := d.inbox
 	if p.open() == 0 && !p.isLimited() {
@@ -30,7 +30,7 @@ func (d *database) limitInbox(ctx context.Context) {
 		return conn.QueryRow(ctx, countFreeConnections, int64(conn.PgConn().PID())).Scan(&free)
 	})
 	switch {
-	case errors.Is(err, pgx.ErrNoRows): // behind a pooler, only refusals and waits show the limit
+	case errors.Is(err, pgx.ErrNoRows): // a pooler hides the number of free connections
 		p.growBehindPooler()
 	case err == nil && (free <= 0 || p.isLimited()):
 		p.setLimit(p.fairShare(free))

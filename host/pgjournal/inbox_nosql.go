@@ -21,7 +21,7 @@ type noSQLTx struct {
 	report     func()
 }
 
-// refuse returns a dead letter, so that the failed test does not wait for retries.
+// refuse fails the test. Its error dead-letters the message, so the test does not wait for retries.
 func (t noSQLTx) refuse() error {
 	t.report()
 	return host.DeadLetter(shared.ErrNoSQL)

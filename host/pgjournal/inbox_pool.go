@@ -19,10 +19,10 @@ import (
 // it uses fewer than its size, so that the journal and new replicas can connect.
 type inboxPool struct {
 	*pool
-	connector driver.Connector // of pool
+	connector driver.Connector // wraps pool
 	sqlDB     *sqlDB
-	slots     chan struct{} // has an element for each connection in use, and for each withdrawn slot
-	waited    atomic.Bool   // a transaction found no free slot since takeShortage
+	slots     chan struct{} // a semaphore: one element per connection in use, and per withdrawn slot
+	waited    atomic.Bool   // a transaction has had to wait for a slot since the last takeShortage
 	waiting   atomic.Int32  // the transactions that wait for a slot now
 	pooler    pooler
 
@@ -37,13 +37,13 @@ func newInboxPool(p *pool) *inboxPool {
 }
 
 func (p *inboxPool) close() {
-	_ = p.sqlDB.Close() // it has no connections of its own
+	_ = p.sqlDB.Close() // it borrows all its connections from pool
 	p.pool.close()
 }
 
 // acquire returns a connection, which must be passed to release. If ctx ends while the database is
-// healthy and other transactions have them all, the error matches shared.ErrPoolFull. The connection
-// comes through package stdlib, which cannot wrap one later, when a handler calls InboxSQLTx.
+// healthy and all connections are in use, the error matches shared.ErrPoolFull. It always uses package
+// stdlib, because stdlib cannot wrap an existing connection later, if a handler calls InboxSQLTx.
 func (p *inboxPool) acquire(ctx context.Context, healthy func() bool) (*stdlib.Conn, error) {
 	if err := p.takeSlot(ctx); err != nil {
 		if !healthy() || p.Stat().ConstructingConns() > 0 {
@@ -156,7 +156,7 @@ func (p *inboxPool) open() int {
 	return int(stat.TotalConns() - stat.ConstructingConns())
 }
 
-// shortage returns the reason for a limit below the pool's size, or nil.
+// shortage returns an error that explains why the limit is below the pool's size, or nil if it is not.
 func (p *inboxPool) shortage() error {
 	if !p.isLimited() {
 		return nil

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// After a pooler has run out, the inbox grows by one step in each interval. The interval doubles each
-// time that it runs out again, because each time costs some handlers their work.
+// After a pooler runs out of connections, the inbox's limit grows by one step per interval. The
+// interval doubles whenever the pooler runs out again, because that aborts some handlers' transactions.
 const (
 	firstGrowthInterval = 15 * time.Second
 	maxGrowthInterval   = 4 * time.Minute
@@ -30,14 +30,14 @@ const (
 
 var errEvicted = errors.New(poolerCauses + ", so this transaction gave up its connection")
 
-// pooler shares the server connections of a pooler, such as PgBouncer. That refuses nothing when they
-// run out, but makes every client wait. The heartbeats would starve, and all handlers be cancelled.
+// pooler tracks the transactions that go through a pooler such as PgBouncer. A pooler without free server
+// connections makes every client wait. Heartbeats would then time out, which cancels all handlers.
 type pooler struct {
 	present atomic.Bool
 
 	mu       sync.Mutex
 	open     []*pooledTx   // oldest first
-	suspects bool          // the latest heartbeat timed out, and the inbox made room
+	suspects bool          // the latest heartbeat timed out, so transactions were evicted
 	interval time.Duration // 0 unless the pooler has run out
 	growAt   time.Time
 }
@@ -48,7 +48,7 @@ type pooledTx struct {
 	begun, evicted atomic.Bool
 }
 
-// detectPooler relies on the made-up process IDs that a pooler gives its clients.
+// detectPooler checks for a pooler, which reports made-up process IDs to its clients.
 func (d *database) detectPooler(ctx context.Context) error {
 	return d.pool.use(ctx, func(conn *pgx.Conn) error {
 		var present bool
@@ -74,8 +74,8 @@ func (p *pooler) remove(t *pooledTx) {
 	}
 }
 
-// onHeartbeat makes room after a heartbeat has timed out. If the next succeeds, the pooler may have
-// been the cause.
+// onHeartbeat evicts transactions after a heartbeat times out. If the next heartbeat succeeds, the
+// pooler may have been the cause, so the limit then grows back more slowly.
 func (p *inboxPool) onHeartbeat(succeeded, timedOut bool) {
 	s := &p.pooler
 	s.mu.Lock()
@@ -90,8 +90,8 @@ func (p *inboxPool) onHeartbeat(succeeded, timedOut bool) {
 	}
 }
 
-// evict ends the newest quarter of the transactions, and those that wait ahead of the next heartbeat.
-// The pooler's lock is held.
+// evict disconnects the newest quarter of the open transactions, and all that still wait for a server
+// connection, since they would be served before the next heartbeat. The caller holds pooler.mu.
 func (p *inboxPool) evict() {
 	s := &p.pooler
 	kept := slices.DeleteFunc(slices.Clone(s.open), func(t *pooledTx) bool { return !t.begun.Load() })

@@ -23,8 +23,8 @@ const setKeepalives = `SELECT set_config('tcp_keepalives_idle', '15', $1), set_c
 // connections that withSessionSetup has set up have it.
 const isolationKey = "longshore.isolation"
 
-// withSessionSetup changes c so that a connection with a server session of its own sets the
-// keepalives and prepares insertMarks once. Other connections must do so in each transaction.
+// withSessionSetup changes c so that direct connections set the keepalives and prepare insertMarks
+// only once. Other connections, such as those through a pooler, must do so in each transaction.
 func withSessionSetup(c *pgxpool.Config) *pgxpool.Config {
 	//nolint:staticcheck // applications may still set BeforeAcquire
 	if c.AfterRelease != nil || c.PrepareConn != nil || c.BeforeAcquire != nil {

@@ -105,7 +105,7 @@ func (h *sqlHandle) current(ctx context.Context, db *sqlDB, lend lendFunc) *sql.
 		h.conn, h.giveBack = db.borrow(ctx, &loan{lend, &h.finished})
 	}
 	if h.tx == nil || h.finished.Swap(false) {
-		// It must outlive ctx, which may be that of a single statement. A loan always begins.
+		// Do not use ctx, which may end with a single statement. BeginTx cannot fail on a loan.
 		h.tx, _ = h.conn.BeginTx(context.Background(), nil)
 	}
 	return h.tx
@@ -123,7 +123,7 @@ func (h *sqlHandle) exclusively(f func() error) error {
 	return conn.Raw(func(any) error { return f() })
 }
 
-// close refuses further statements. It returns a channel that is closed when the earlier ones
+// close refuses further statements. It returns a channel that is closed when the running statements
 // have ended, or nil if there is nothing to wait for.
 func (h *sqlHandle) close() <-chan struct{} {
 	h.mu.Lock()
@@ -137,7 +137,7 @@ func (h *sqlHandle) close() <-chan struct{} {
 	go func() {
 		defer close(closed)
 		_ = tx.Rollback() // closes the rows, and always returns an error
-		giveBack()        // waits for a Rollback of the handler's
+		giveBack()        // waits if the handler is calling Rollback concurrently
 	}()
 	return closed
 }

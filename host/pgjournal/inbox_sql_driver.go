@@ -22,9 +22,9 @@ var (
 	errNoContext = errors.New("the driver needs a context: use package database/sql")
 )
 
-// sqlDB is the *sql.DB of the inbox's transactions, and of the application's other queries. They
-// need the same one, because a transaction accepts only the prepared statements of its own
-// *sql.DB. Package stdlib runs the statements and converts their values.
+// sqlDB serves both the inbox's transactions and the application's other queries. They must share one
+// *sql.DB, because a transaction accepts only statements that its own *sql.DB has prepared. Package
+// stdlib runs the statements and converts their values.
 type sqlDB struct {
 	*sql.DB
 	pool atomic.Pointer[pgxpool.Pool] // for the other queries
@@ -41,7 +41,7 @@ func newSQLDB() *sqlDB {
 	return db
 }
 
-// SQLDB gives package service the *sql.DB of the inbox, whose other queries then use pool.
+// SQLDB returns the inbox's *sql.DB, for package service. Its queries outside the inbox then use pool.
 // It closes with the journal.
 func (s sharedStore) SQLDB(pool *pgxpool.Pool) *sql.DB {
 	db := s.j.db.inbox.sqlDB
@@ -49,27 +49,27 @@ func (s sharedStore) SQLDB(pool *pgxpool.Pool) *sql.DB {
 	return db.DB
 }
 
-// borrow returns a connection that uses l, and a function that closes it. The connection comes from
-// a *sql.DB of its own if db is nil, is closed, or has no room before ctx ends.
+// borrow returns a connection that uses l, and a function that closes it. It falls back to a temporary
+// *sql.DB if db is nil, is closed, or has no free connection before ctx ends.
 func (db *sqlDB) borrow(ctx context.Context, l *loan) (_ *sql.Conn, giveBack func()) {
 	if db != nil {
 		db.countLoans(1)
 		if conn, err := db.Conn(ctx); err == nil {
 			_ = conn.Raw(l.attach) // fails only if conn is closed
 			return conn, func() {
-				_ = conn.Close() // likewise
+				_ = conn.Close() // fails only if conn is already closed
 				db.countLoans(-1)
 			}
 		}
 		db.countLoans(-1)
 	}
 	own := newSQLDB()
-	defer own.Close() //nolint:errcheck // it leaves a connection that is in use open
+	defer own.Close() //nolint:errcheck // Close leaves the borrowed connection open
 	return own.borrow(context.Background(), l)
 }
 
-// countLoans keeps loans out of the application's SetMaxOpenConns, by raising that limit for each.
-// Otherwise handlers could hold all connections, and wait forever for one more.
+// countLoans raises the application's SetMaxOpenConns limit by one for each loan. Otherwise handlers
+// could hold all connections, and wait forever for one more.
 func (db *sqlDB) countLoans(change int) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -84,8 +84,8 @@ func (db *sqlDB) countLoans(change int) {
 	}
 }
 
-// loan is the use of an inbox transaction's connection. It is a driver.Tx that cannot end that
-// transaction.
+// loan lends an inbox transaction's connection to database/sql. It implements driver.Tx, but cannot
+// end the transaction.
 type loan struct {
 	lend     lendFunc
 	finished *atomic.Bool // set by Commit and Rollback
@@ -118,8 +118,8 @@ type sqlConnector struct{ db *sqlDB }
 func (c sqlConnector) Connect(context.Context) (driver.Conn, error) { return &sqlConn{db: c.db}, nil }
 func (sqlConnector) Driver() driver.Driver                          { return stdlib.GetDefaultDriver() }
 
-// sqlConn has no connection at first. It gets a loan, or else takes a connection from the pool
-// for its first statement.
+// sqlConn is a driver.Conn that starts without a database connection. Either a loan is attached to it,
+// or it takes a connection from the pool for its first statement.
 type sqlConn struct {
 	db     *sqlDB
 	loan   *loan
@@ -138,8 +138,8 @@ func (c *sqlConn) connFor(ctx context.Context, query string) (_ *stdlib.Conn, er
 	return c.pooled, err
 }
 
-// IsValid keeps package database/sql from reusing c, whatever its SetMaxIdleConns. A loan must
-// end, and the pool keeps the idle connections.
+// IsValid keeps package database/sql from reusing the connection, whatever SetMaxIdleConns allows. A
+// loan must not be reused, and the pgx pool already keeps idle connections.
 func (*sqlConn) IsValid() bool { return false }
 
 func (c *sqlConn) Close() error {

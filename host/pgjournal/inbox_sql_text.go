@@ -13,7 +13,7 @@ const sqlSpace = " \t\n\r\f\v"
 // transaction. It reads only the first words of the last statement, so the usual query is cheap.
 func endsTransaction(query string) bool {
 	rest := strings.TrimRight(query, sqlSpace+";")
-	lastStatement := len(rest) - strings.LastIndexByte(rest, ';') - 1 // its length, at most
+	lastStatement := len(rest) - strings.LastIndexByte(rest, ';') - 1 // an upper bound on the last statement's length
 	for !startsWithEnd(rest) {
 		for token := ""; token != ";"; token, rest = cutToken(rest) {
 			if len(rest) <= lastStatement {
@@ -90,7 +90,7 @@ func afterToken(s string) (rest string) {
 	case s[0] == '$':
 		body, isQuote := strings.CutPrefix(strings.TrimLeftFunc(s[1:], isWordRune), "$")
 		if !isQuote {
-			return body // after a parameter
+			return body // a parameter such as $1, not a dollar quote
 		}
 		_, rest, _ = strings.Cut(body, s[:len(s)-len(body)])
 		return rest
@@ -100,7 +100,7 @@ func afterToken(s string) (rest string) {
 	return s[1:]
 }
 
-// afterEscapes skips the remainder of a string in which a backslash escapes.
+// afterEscapes skips the remainder of an E'...' string, in which backslashes are escapes.
 func afterEscapes(s string) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] == '\\' || strings.HasPrefix(s[i:], "''") {

@@ -36,12 +36,12 @@ type inboxTx struct {
 	db      *database
 	replica *replica
 	conn    *stdlib.Conn   // nil once it is released
-	raw     *pgconn.PgConn // of conn
+	raw     *pgconn.PgConn // conn's underlying connection
 	tag     txTag
 	pooled  pooledTx
 	handler handlerTx
 	sql     sqlHandle
-	found   map[string]bool // by hash
+	found   map[string]bool // the marks that already existed, by hash
 	added   []byte          // the hash of one of the new marks
 
 	sqlErr  error // from closeSQL
@@ -110,7 +110,7 @@ func (t *inboxTx) release() {
 	t.conn = nil
 }
 
-// commit takes one round trip, or two if there are other statements and pgx must end the transaction itself.
+// commit stores the messages and commits. That takes one round trip, or two if t.handler.exposed is set.
 func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error {
 	if t.undoErr != nil { // the transaction has work that should have been undone
 		return t.undoErr
@@ -145,9 +145,9 @@ func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error 
 	return nil
 }
 
-// queueMarkCheck makes a batch fail if the handler has rolled back the marks. If it has committed them,
-// a retry would be skipped, so its messages must be stored now. The inbox is read only if the first
-// transaction has ended, because that read would make serializable ones conflict.
+// queueMarkCheck makes a batch fail if the handler rolled back the marks with its own SQL. If it committed
+// them, a retry would be skipped as a duplicate, so its messages must be stored now. The inbox is read only
+// if the original transaction has ended, because the read would make serializable transactions conflict.
 func (t *inboxTx) queueMarkCheck(b *pgx.Batch) {
 	const divisionByZero = "22012"
 	const query = "SELECT 1 / (current_setting('" + firstTxSetting + "', true) IS NOT DISTINCT FROM 'on' OR EXISTS (" + selectMark + "))::int"

@@ -23,7 +23,7 @@ type Journal struct {
 	replica   *replica
 	cursors   laneCursors
 	claims    claims
-	replayed  sync.Map // the server start under which each unrecorded letter of a replay was read, by ID
+	replayed  sync.Map // by letter ID: the server's start time when ReadReplay read it, until RecordReplay
 	closeOnce sync.Once
 
 	repeating atomic.Bool // the latest WriteLocal failed

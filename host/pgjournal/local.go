@@ -73,7 +73,7 @@ func (d *database) rescheduleLocal(entries []localretry.Entry) (statement string
 	if withAwaits {
 		statement += `, awaits = u.awaits, awaits_endpoint = u.endpoint, awaits_name = u.name, awaits_updates = coalesce(awaits_updates, 0) + 1
 			FROM unnest($5::bigint[], $6::bigint[], $7::bytea[], $8::bigint[], $9::bytea[], $10::bytea[]) u (entry, due, body, awaits, endpoint, name)`
-	} else { // a trigger makes the entries ordinary
+	} else { // the clear_awaits trigger, if the schema has it, clears the awaits columns
 		statement += " FROM unnest($5::bigint[], $6::bigint[], $7::bytea[]) u (entry, due, body)"
 	}
 	return statement + " WHERE id = entry AND local AND " + fenceCondition, ids, rows
@@ -91,9 +91,9 @@ func localRows(entries []localretry.Entry) []entryRow {
 	return rows
 }
 
-// withoutFinished is for the repeat of a write whose reply was lost. It leaves out each entry that
-// has a later one of its line already stored. If such an entry has run meanwhile, storing it again
-// would put it behind that later one.
+// withoutFinished filters a write that is repeated because its reply was lost. It drops an entry if a
+// later entry with the same order key is already stored. The entry may have run meanwhile, and storing
+// it again would break the order.
 func (d *database) withoutFinished(ctx context.Context, entries []localretry.Entry) ([]localretry.Entry, error) {
 	var dedups [][]byte
 	for i := range entries {
@@ -106,7 +106,7 @@ func (d *database) withoutFinished(ctx context.Context, entries []localretry.Ent
 	}
 	var key string
 	present := make(map[string]bool)
-	// The lock waits for the earlier write, if that is still running.
+	// Taking the lock waits for the earlier write, if that is still running.
 	if err := d.write(ctx, 0, func(b *pgx.Batch) {
 		queueEach(b, "SELECT key FROM longshore.entries WHERE dedup = ANY($1) AND dedup IS NOT NULL", []any{dedups},
 			[]any{scanText(&key)}, func() { present[key] = true })
@@ -114,7 +114,7 @@ func (d *database) withoutFinished(ctx context.Context, entries []localretry.Ent
 		return nil, err
 	}
 	var kept []localretry.Entry
-	passed := make(map[int64]bool) // by line
+	passed := make(map[int64]bool) // by line ID: a later entry is already stored
 	for _, e := range slices.Backward(entries) {
 		line := d.lineID(e.Endpoint, e.Subscription, e.OrderKey)
 		if !passed[line] {
@@ -182,7 +182,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 		if !c.Awaits.IsZero() {
 			return nil, nil
 		}
-		query = claimQuery // its fourth parameter is a lease, which is also NULL
+		query = claimQuery // takes a lease in place of the awaits parameter; NULL suits both
 	}
 	rows, err := j.claimEntries(ctx, mayBeLost, query, func(owner int64) []any {
 		return []any{

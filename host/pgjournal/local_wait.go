@@ -39,8 +39,8 @@ func appendAwaits(row []any, to core.Destination) []any {
 	return append(row, awaitsID(to), []byte(to.Endpoint), []byte(to.Name))
 }
 
-// statsWithWaits returns a row for each wait of a subscription, or one row with an empty wait if it
-// has none. It looks for a ready entry from the newest end, because claims leave dead rows at the other.
+// statsWithWaits returns a row for each destination that a subscription's entries await, or one row if
+// there is none. It seeks a ready entry newest first, because claims leave dead rows at the oldest end.
 const statsWithWaits = `
 WITH q AS MATERIALIZED (
 	SELECT *, (SELECT due FROM longshore.entries WHERE queue = q.id AND local AND awaits IS NULL AND ` + isClaimable + ` ORDER BY due + 0 LIMIT 1) AS due

@@ -15,14 +15,14 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/shared"
 )
 
-// blocker is a lock at the end of a chain of waits. Its holder waits for no other.
+// blocker is the lock at the root of a chain of waiting transactions. Its holder is not waiting.
 type blocker struct {
 	shared.LockWait
 	transaction string // the holder's virtual transaction ID
 }
 
-// findBlocker returns the lock that holds up the most of a replica's transactions, or nil. It also
-// reports whether the transaction of an earlier result, which may be nil, has ended.
+// findBlocker returns the lock that blocks the largest number of the replica's transactions, or nil. It
+// also reports whether the transaction that held earlier, which may be nil, has ended.
 func (d *database) findBlocker(ctx context.Context, view *shared.View, earlier *blocker) (found *blocker, released bool, err error) {
 	var (
 		row blockerRow
@@ -100,7 +100,7 @@ type blockerRow struct {
 
 	pid                      int
 	transaction, preparedID  string
-	replica                  int64  // whose transaction holds the lock, or 0
+	replica                  int64  // the replica whose transaction holds the lock, or 0
 	user, application, state string // the state of another role's session is hidden
 }
 

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// slowTransaction is the age from which a transaction may be waiting for a lock. It is below
-	// lockTimeout, so that the waits for inbox marks are seen too.
+	// slowTransaction is the age at which a transaction is suspected of waiting for a lock. It is below
+	// lockTimeout, so that waits for inbox marks are detected too.
 	slowTransaction = time.Second
 	// reportLockAfter is how long a lock may hold up work before it is reported.
 	reportLockAfter = 10 * time.Second
@@ -29,7 +29,7 @@ type lockWatch struct {
 	reported    atomic.Pointer[shared.LockWait]
 
 	mu    sync.Mutex
-	began map[txTag]time.Time // of the open transactions
+	began map[txTag]time.Time // when each open transaction began
 
 	// Only the maintenance loop uses these.
 	found   *blocker

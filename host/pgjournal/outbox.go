@@ -111,8 +111,8 @@ func (d *database) outboxRow(c *host.Copy, due time.Time) []any {
 	if !due.IsZero() {
 		nanos = d.toDBNanos(due)
 	}
-	// The outbox has no other use for Endpoint, and older relays ignore it. They must not send the
-	// token, because their NATS plugin can take a refused message for a duplicate.
+	// Store a random dedup token in the otherwise unused Endpoint field, where older relays ignore it.
+	// They must not send it, because their NATS plugin can mistake a refused message for a duplicate.
 	withToken := *c
 	withToken.Endpoint = rand.Text()
 	return []any{d.service, []byte(c.To.Endpoint), d.laneOf(c), nanos, stored.AppendCopy(nil, &withToken)}
@@ -126,7 +126,7 @@ func (s sharedStore) WatchOutbox(endpoint string, written func()) {
 // UseKeyLanes implements shared.Outbox.
 func (s sharedStore) UseKeyLanes() { s.j.db.keyLanes.Store(true) }
 
-// laneOf returns the lane of a new message. Relays of all releases keep the order within a lane.
+// laneOf returns a new message's lane: a hash of its key or destination. Each lane is published in order.
 func (d *database) laneOf(c *host.Copy) int64 {
 	if key := stored.KeyOf(&c.Message); d.keyLanes.Load() && key != "" {
 		return hash(key) % shared.KeyLanes

@@ -19,8 +19,8 @@ const (
 	closeTimeout = 500 * time.Millisecond
 	// pingTimeout limits the check of an idle connection, after which the pool tries another.
 	pingTimeout = 5 * time.Second
-	// roomTimeout is how long the journal waits for inboxes to close connections, after the server
-	// has refused one. Those of other replicas notice within heartbeatInterval.
+	// roomTimeout is how long the journal waits for inboxes to close connections after the server refuses
+	// a new one. Other replicas' inboxes notice the shortage within heartbeatInterval.
 	roomTimeout = 5 * time.Second
 	roomPause   = 100 * time.Millisecond
 )
@@ -45,7 +45,7 @@ func newPrimaryPool(ctx context.Context, c *pgxpool.Config, finder *primaryFinde
 	c.PingTimeout = cmp.Or(c.PingTimeout, pingTimeout)
 	beforeConnect := c.BeforeConnect
 	c.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
-		conn.ConnectTimeout = max(c.ConnConfig.ConnectTimeout, 0) // pgxpool's default of two minutes would hide the finder's
+		conn.ConnectTimeout = max(c.ConnConfig.ConnectTimeout, 0) // undo pgxpool's two-minute default, so that the finder's default applies
 		if beforeConnect != nil {
 			if err := beforeConnect(ctx, conn); err != nil {
 				return err
@@ -99,7 +99,7 @@ func (p *pool) ping(ctx context.Context) error {
 	return p.use(ctx, func(conn *pgx.Conn) error { return conn.Ping(ctx) })
 }
 
-// check returns the result of the latest statements on conn, given their error.
+// check returns err, or errUnconfirmed if a commit on conn was not confirmed by the standby.
 func (p *pool) check(conn *pgx.Conn, err error) error {
 	if takeCancelledWait(conn.PgConn()) && err == nil {
 		return errUnconfirmed

@@ -13,27 +13,27 @@ import (
 )
 
 const (
-	// maxListedLanes bounds the lanes that a position lists. With more, reads start at the beginning.
+	// maxListedLanes limits the lanes that a position tracks. With more, reads start at the beginning.
 	maxListedLanes = 4096
-	// The position follows the IDs that were drawn once this much time has passed, or this many were
-	// drawn. Each step reads pg_locks, and each read goes through the deleted rows since the last step.
+	// The position advances (a step) after this much time, or after this many new IDs. Each step queries
+	// pg_locks, but longer gaps make each read scan more deleted rows.
 	stepInterval = 200 * time.Millisecond
 	stepIDs      = 1000
-	// passAfter is how long an open transaction holds the position back. Passing it costs a look at
-	// pg_locks with each read, and a second read of the newer rows when it ends.
+	// passAfter is how long the position waits for an open transaction before moving past it. After that,
+	// every read must query pg_locks, and the newer rows are read again when the transaction ends.
 	passAfter = 500 * time.Millisecond
 )
 
-// position remembers which part of a service's outbox is empty. While any session holds a snapshot,
-// as a backup does, PostgreSQL keeps the deleted rows, and a read from the start goes through them all.
+// position remembers up to which ID a service's outbox is empty. While any session holds a snapshot,
+// as a backup does, PostgreSQL keeps deleted rows, and a read from the start would scan them all.
 //
-// A lane has no message up to its floor. That is the position's own ID for a lane that it does not
-// list. The exception is the open transactions that the position has passed, whose IDs may commit
-// late. It goes back when one of them ends.
+// Each lane has a floor: an ID up to which it has no messages. For lanes that are not in floors, that
+// is the position's own ID. A transaction that was still open when the position moved past it may
+// commit lower IDs, so the position rewinds when such a transaction ends.
 type position struct {
 	mu sync.Mutex
 	progress
-	rewinds int // a result from before a rewind or reset must not raise any floor
+	rewinds int // counts rewinds and resets, so that results from before one are ignored
 }
 
 // progress is the part of a position that a reset forgets.
@@ -43,11 +43,11 @@ type progress struct {
 	floors   map[laneID]int64
 	complete bool // the latest scan has listed every lane that has messages
 
-	drawn     int64             // the highest ID that was drawn at the latest scan
-	stepped   int64             // and at the latest step
-	steppedAt time.Time         // when that was
-	settled   int64             // each ID up to this one is visible, never will be, or belongs to a passed writer
-	writers   map[string]writer // the open ones, by virtual transaction ID
+	drawn     int64             // the highest allocated ID at the latest scan
+	stepped   int64             // the highest allocated ID at the latest step
+	steppedAt time.Time         // the time of the latest step
+	settled   int64             // IDs up to here are committed, rolled back, or held by a writer older than passAfter
+	writers   map[string]writer // the open writers, by virtual transaction ID
 }
 
 type laneID struct {
@@ -57,7 +57,7 @@ type laneID struct {
 
 // writer is a transaction that has locked the outbox for writing.
 type writer struct {
-	floor int64 // its IDs are higher
+	floor int64 // all IDs that it inserts are higher than this
 	since time.Time
 }
 
@@ -117,7 +117,7 @@ func (p *position) markOf(lanes []laneID) mark {
 	return m
 }
 
-// raise records the first ID that a query from m has found in each of some lanes, or 0 for none.
+// raise raises the lanes' floors after a query from m. firsts has each lane's first ID, or 0 if empty.
 func (p *position) raise(m mark, firsts map[laneID]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -128,7 +128,7 @@ func (p *position) raise(m mark, firsts map[laneID]int64) {
 		floor, listed := p.floors[l]
 		switch {
 		case !listed:
-		case first == 0 && m.id == p.id: // otherwise a scan may have passed a newer message of the lane
+		case first == 0 && m.id == p.id: // if the position has moved, the lane may have a newer message
 			delete(p.floors, l)
 		default:
 			p.floors[l] = max(floor, min(cmp.Or(first, math.MaxInt64)-1, m.id))
@@ -169,15 +169,15 @@ func (p *position) advance(r scanRequest, o observation, page arrivals) (next sc
 			p.floors[l] = p.id
 		}
 	}
-	if r.after == p.id { // otherwise the rows in between were read before they had settled
+	if r.after == p.id { // a later page must not advance the position: earlier pages may have missed commits
 		p.id = max(p.id, min(p.settled, page.end))
 	}
 	next.after, p.complete = page.end, page.end == math.MaxInt64
 	return next, !p.complete && p.hasRoom()
 }
 
-// step finds out up to which ID the outbox has settled. o.drawn was read before o.writers, so a
-// transaction that is not among them has ended, or draws higher IDs.
+// step updates p.settled and p.writers. o.drawn was read before o.writers, so a transaction that is
+// not in o.writers has either ended or will get higher IDs.
 func (p *position) step(o observation) {
 	now, writers := time.Now(), make(map[string]writer, len(o.writers))
 	for name, w := range p.writers {
@@ -207,7 +207,7 @@ func (p *position) rewind(id int64) {
 	}
 }
 
-// holds reports whether a query from m has missed nothing, given what was observed after it.
+// holds reports whether a query from m cannot have missed a message. o must be read after the query.
 func (m *mark) holds(o observation) bool {
 	for name := range m.passed {
 		if !o.writers[name] {
@@ -217,8 +217,8 @@ func (m *mark) holds(o observation) bool {
 	return m.id == 0 || m.epoch == o.epoch && m.id <= o.drawn
 }
 
-// retreat lowers m after it has not held, so that its query can be repeated. It goes back behind all
-// passed writers, so a query is repeated at most twice however many of them end.
+// retreat lowers m so that a query that may have missed messages can be repeated. It goes below the
+// floors of all passed writers at once, so a query is repeated at most twice however many of them end.
 func (m *mark) retreat() {
 	if len(m.passed) == 0 {
 		m.id = 0

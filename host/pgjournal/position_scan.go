@@ -19,14 +19,14 @@ const (
 	arrivalsPage = 10_000
 	// followTimeout leaves time to go through tens of millions of deleted rows after a reset.
 	followTimeout = 30 * time.Second
-	// A full read follows the previous one after auditInterval, or after auditRest times its duration
-	// if that is longer.
+	// A full read of the outbox runs every auditInterval, or after auditRest times the previous read's
+	// duration if that is longer.
 	auditInterval = time.Minute
 	auditRest     = 500
 )
 
-// readCounters returns no row if the schema is older than version 4, or its grants were lost. Nor
-// does it if sessions cache IDs, which then say nothing about the order of the inserts.
+// readCounters returns no row if the schema is older than version 4, or its grants were lost. It also
+// returns none if sessions cache sequence values, because IDs then do not follow the insert order.
 const readCounters = "SELECT " + pgclient.ServerStartSQL + `,
 	coalesce(pg_sequence_last_value(moves), 0), coalesce(pg_sequence_last_value(ids), 0)
 FROM to_regclass('longshore.outbox_id_seq') ids, to_regclass('longshore.outbox_moves') moves
@@ -35,8 +35,8 @@ WHERE has_sequence_privilege(ids, 'SELECT') AND has_sequence_privilege(moves, 'S
 const outboxCachesIDs = "EXISTS (SELECT FROM pg_sequence WHERE seqrelid = to_regclass('longshore.outbox_id_seq') AND seqcache > 1)"
 
 // readWriters lists the transactions that may still add to the outbox, including prepared ones.
-// An insert takes its lock before it draws an ID, but may get its transaction ID only afterwards. A
-// commit is visible before its locks are released, so the snapshot decides once there is such an ID.
+// An insert locks the table before it allocates a row ID, but may get its transaction ID only later. A
+// commit is visible before its locks are released, so once there is a transaction ID, the snapshot decides.
 const readWriters = `SELECT virtualtransaction FROM pg_locks, pg_current_snapshot() s
 WHERE locktype = 'transactionid' AND mode = 'ExclusiveLock' OR mode = 'RowExclusiveLock' AND relation = 'longshore.outbox'::regclass
 	AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
@@ -52,10 +52,10 @@ const readArrivals = "SELECT endpoint, lane, count(*), max(id) FROM (SELECT endp
 // moved, and when a failover undoes their deletion.
 type outboxEpoch struct{ serverStarted, moves int64 }
 
-// observation is what the database says about the writers of the outbox.
+// observation is the state of the outbox's ID sequence and open writers, as read from the database.
 type observation struct {
 	epoch   outboxEpoch     // zero if the schema does not allow a position
-	drawn   int64           // the highest ID that was drawn
+	drawn   int64           // the highest allocated ID
 	writers map[string]bool // by virtual transaction ID
 }
 
@@ -77,8 +77,8 @@ type outboxScanner struct {
 	db *database
 	position
 	scanLock   contextMutex
-	scans      atomic.Int64 // how many have begun
-	overlooked atomic.Int64 // messages that a full read has found behind the position
+	scans      atomic.Int64 // the number of scans started
+	overlooked atomic.Int64 // messages below the position that a full read has found
 }
 
 // observe adds the statements that fill o to a batch.
@@ -159,7 +159,7 @@ func (s *outboxScanner) follow(life context.Context) {
 	}
 }
 
-// markedLanes is the relation l of a mark's lanes. It follows the parameters of markArgs.
+// markedLanes is a SQL relation l of a mark's lanes and floors. Its parameters come from markArgs.
 const markedLanes = "unnest($3::bytea[], $4::bigint[], $5::bigint[]) l (endpoint, lane, floor)"
 
 // inMarkedLane selects the messages of a lane of markedLanes, up to the mark's ID.
@@ -170,8 +170,8 @@ func (s *outboxScanner) markArgs(m mark, more ...any) []any {
 	return append([]any{s.db.service, m.id, endpoints, lanes, m.floors}, more...)
 }
 
-// prune raises the floors of the listed lanes, and forgets those that are empty. It may also forget
-// one with messages after the position, which every scan lists again.
+// prune raises the floors of the listed lanes, and drops the empty ones. It may also drop a lane whose
+// messages are all above the position, but the next scan lists that lane again.
 func (s *outboxScanner) prune(ctx context.Context) error {
 	m := s.mark(everyLane)
 	if len(m.lanes) == 0 {
@@ -203,8 +203,8 @@ func (s *outboxScanner) count(b *pgx.Batch, into map[string]int) {
 	b.Queue("SELECT endpoint, count(*) FROM ("+messages+") o GROUP BY 1", args...).Query(func(rows pgx.Rows) error { return scanCounts(rows, into) })
 }
 
-// audit reads the outbox from its start, and resets the position if a message is behind it. That
-// takes a change that no statement of longshore makes, such as an insert with its own ID.
+// audit reads the whole outbox, and resets the position if it has skipped a message. That happens only
+// after a change from outside longshore, such as an insert with an explicit ID.
 func (s *outboxScanner) audit(ctx context.Context) error {
 	m := s.mark(everyLane)
 	if m.id == 0 {

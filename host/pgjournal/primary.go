@@ -27,8 +27,8 @@ const (
 
 var errStandby = errors.New("the server is a read-only standby: connect to the primary")
 
-// primaryFinder directs connections to the primary among the hosts of a URL. It tries the last
-// known primary first, so that a former one neither delays new connections nor gets them back.
+// primaryFinder directs connections to the primary among the hosts of a URL. It tries the last known
+// primary first, so that a former primary neither delays nor receives new connections.
 type primaryFinder struct{ last atomic.Pointer[serverAddress] }
 
 // serverAddress is a host of the URL, with one of its IP addresses.
@@ -62,8 +62,8 @@ func (f *primaryFinder) configure(c *pgconn.Config) {
 	})
 }
 
-// remember records which of the hosts has the remote address. None has it behind a Unix socket
-// or a tunnel.
+// remember records the host that has the remote address as the last known primary. With a Unix socket
+// or a tunnel, no host matches.
 func (f *primaryFinder) remember(remote net.Addr, hosts []*pgconn.FallbackConfig, resolved map[string][]string) {
 	tcp, ok := remote.(*net.TCPAddr)
 	if !ok {
@@ -83,7 +83,7 @@ func (f *primaryFinder) address(c *pgconn.Config) string {
 	return net.JoinHostPort(last.host, strconv.Itoa(int(last.port)))
 }
 
-// IsServer implements shared.Store. With several hosts, it compares the first.
+// IsServer implements shared.Store. If a URL has several hosts, only the first is compared.
 func (s sharedStore) IsServer(text string) bool {
 	other, err := pgclient.Parse(text)
 	if err != nil {
@@ -93,7 +93,7 @@ func (s sharedStore) IsServer(text string) bool {
 	return other.ConnConfig.Host == own.Host && other.ConnConfig.Port == own.Port
 }
 
-// refuseStandby accepts a read-only session on a primary, because tools that only read may use one.
+// refuseStandby fails on a standby. It allows a read-only session on a primary, for tools that only read.
 func refuseStandby(ctx context.Context, conn *pgconn.PgConn) error {
 	err := pgconn.ValidateConnectTargetSessionAttrsPrimary(ctx, conn)
 	if errors.Is(err, pgconn.ErrStandbyConnection) {

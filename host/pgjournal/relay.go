@@ -21,8 +21,8 @@ import (
 // laneCursors has, by endpoint, the lane after which the next read starts.
 type laneCursors struct{ sync.Map }
 
-// firstMessages follows a relation l of lanes and their floors, and selects the first messages of
-// each. The parameters are the service, the endpoint, and the limits of a lane in messages and bytes.
+// firstMessages is the end of a query that selects the first messages of each lane in the relation l.
+// The parameters are the service, the endpoint, and the per-lane limits in messages and bytes.
 const firstMessages = `, LATERAL (
 	SELECT id, due, message, sum(octet_length(message)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - octet_length(message) AS before
 	FROM (SELECT id, due, message ` + aboveFloor + ` LIMIT $3) first
@@ -74,7 +74,7 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 // nextLanes reads up to n lanes after the cursor that are not busy.
 func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int64, busy []int64, n int) (lanes [][]stored.Outgoing, err error) {
 	outbox := s.j.replica.outbox
-	if outbox.isComplete() { // otherwise it catches up in the background
+	if outbox.isComplete() { // otherwise the background scan catches up
 		if err := outbox.scan(ctx); err != nil {
 			return nil, err
 		}
@@ -144,7 +144,7 @@ func firstIDs(asked []laneID, found [][]stored.Outgoing, n int) map[laneID]int64
 	return firsts
 }
 
-// readLanes adds a query that ends in firstMessages to a batch. selection is its further parameters.
+// readLanes adds a query that ends in firstMessages to a batch. selection holds its parameters from $5.
 func (d *database) readLanes(b *pgx.Batch, endpoint string, into *[][]stored.Outgoing, query string, selection ...any) {
 	var (
 		lane, id int64
@@ -181,8 +181,8 @@ func (d *database) decodeOutgoing(message []byte, due *int64) stored.Outgoing {
 	return o
 }
 
-// SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that
-// the next relay starts after the commit. It keeps messages that were read under another server start.
+// SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that the
+// next relay starts after the commit. It keeps messages that were read before a restart or failover.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	var (
 		endpoints  [][]byte

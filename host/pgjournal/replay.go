@@ -99,7 +99,7 @@ func (j *Journal) ReadReplay(ctx context.Context, id, after string, n, size int)
 }
 
 // RecordReplay implements [dlq.Store]. It does nothing if the replay has moved to another replica. A
-// letter that has succeeded stays in the replay if the server has started again since it was read.
+// letter that succeeded stays in the replay if the database restarted or failed over since it was read.
 func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (err error) {
 	failed, rows := latestByID(p.Failed, func(l *dlq.Letter) (string, []any) {
 		details, jsonErr := json.Marshal(l.Details)
@@ -147,8 +147,8 @@ func (j *Journal) RecordReplay(ctx context.Context, id string, p dlq.Progress) (
 	return err
 }
 
-// readUnderLatestServer returns the server start under which the last of some letters was read, and
-// leaves out those that were read under another. It is 0 if ReadReplay has returned none of them.
+// readUnderLatestServer returns the database server's start time when the last of the letters was read,
+// or 0 if unknown. It also returns the letters' IDs, without those read under a different start time.
 func (j *Journal) readUnderLatestServer(letters []string) (ids []int64, server int64) {
 	var kept []string
 	for _, id := range slices.Backward(letters) {

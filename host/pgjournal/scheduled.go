@@ -23,7 +23,7 @@ const (
 
 	// briefLockWait keeps a name that an application has locked from holding up the other names.
 	briefLockWait = "SELECT set_config('lock_timeout', '20ms', true)"
-	// gentleScans keeps a count of a whole table to one processor.
+	// gentleScans keeps a full-table count from using more than one processor.
 	gentleScans = "SELECT set_config('jit', 'off', true), set_config('max_parallel_workers_per_gather', '0', true)"
 )
 
@@ -55,11 +55,11 @@ func (d *database) scheduledRow(m *stored.Outgoing) []any {
 	return []any{d.service, []byte(m.Name), []byte(m.Copy.To.Endpoint), d.toDBNanos(m.Due), int64(m.Copy.Message.Size()), body}
 }
 
-// explainMissingSchedule adds the fix to the error of a statement that needs a newer schema. It marks
-// that as an outage, so that it costs an inbox message no attempt.
+// explainMissingSchedule adds advice to the error of a statement that needs a newer schema. It marks
+// the error as an outage, so that an inbox message does not use up an attempt.
 func explainMissingSchedule(err error) error {
 	const undefinedTable, undefinedFunction = "42P01", "42883"
-	// The error has no field for the object, but its translations keep the name.
+	// The error has no field for the missing object, but the name appears in every translation.
 	if hasSQLState(err, undefinedTable, undefinedFunction) && strings.Contains(err.Error(), "scheduled") {
 		return unavailableError{fmt.Errorf(`%w: %w to schedule messages by name: run "longshore journal migrate"`, err, ErrNeedsMigration)}
 	}
@@ -116,7 +116,7 @@ func (d *database) eachScheduled(ctx context.Context, query string, args, dest [
 	return d.eachRow(ctx, query, args, dest, next)
 }
 
-// Claim waits for the disk. If a crash undid it, a cancel could win after the publish.
+// Claim commits durably. If a crash undid the claim, a cancel could succeed for a published message.
 func (s scheduleStore) Claim(ctx context.Context, c host.JournalClaim) ([]host.JournalEntry, error) {
 	d := s.j.db
 	rows, err := s.j.claimEntries(ctx, durably, claimScheduled, func(owner int64) []any {

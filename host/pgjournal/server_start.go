@@ -9,10 +9,10 @@ import (
 )
 
 // A failover to an asynchronous standby can undo the commit of a handler or a publish, and then accept
-// the removal of its message. A message is therefore removed only under the server start that it was
-// read under. Otherwise it runs again.
+// the removal of its message. A message is therefore removed only if the server's start time has not
+// changed since the message was read. Otherwise it runs again.
 
-// sameServerSQL is the result of compareServerStart.
+// sameServerSQL is a SQL condition that the server's start time is the one given to compareServerStart.
 const sameServerSQL = "current_setting('longshore.same_server')::bool"
 
 func readServerStart(b *pgx.Batch, into *int64) {

@@ -15,8 +15,8 @@ const (
 	// maxSizedTables bounds the series of the metric, in case others add tables to the schema.
 	maxSizedTables = 32
 
-	// A rate of marks is averaged over at most rateWindow, and over at most maxCountedMarks so
-	// that the query stays cheap. minRateWindow keeps a short burst from counting as a high rate.
+	// The rate of inbox marks is averaged over at most rateWindow and maxCountedMarks, so that the query
+	// stays cheap. minRateWindow keeps a short burst from counting as a high rate.
 	rateWindow      = 10 * time.Minute
 	minRateWindow   = time.Minute
 	maxCountedMarks = 50_000
@@ -59,9 +59,9 @@ func (d *database) measureTables(ctx context.Context) {
 	}
 }
 
-// countRecentMarks counts the marks that were written lately with the retention $2. They expire
-// just before now() + $2. Older marks with a longer retention do too, but as many of those expire
-// just after that time, so they are subtracted.
+// countRecentMarks counts the inbox marks that were recently written with the retention $2. They expire
+// just before now() + $2. So do some older marks with a longer retention. To correct for those, it
+// subtracts the marks that expire in an equal span just after that time.
 const countRecentMarks = `
 WITH recent AS (
 	SELECT count(*) AS marks, now() + $2::interval - min(expires) AS span FROM (

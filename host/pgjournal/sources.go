@@ -60,7 +60,7 @@ func (s sourceStore) Swap(ctx context.Context, old, record []byte) (swapped bool
 	return swapped, s.d.wrapError(err)
 }
 
-// recordCache is the record that a replica's heartbeats last read.
+// recordCache holds the record of the service's sources that the heartbeat last read.
 type recordCache struct {
 	record *sources.Record
 	digest [sha256.Size]byte

@@ -12,8 +12,8 @@ import (
 //
 //   - If the wait for the standby is cancelled, PostgreSQL reports success with a warning. The
 //     data is then visible, although only the primary has it. pool.check turns that into an error.
-//   - A transaction waits only if it has written to the WAL. The repetition of such a commit finds
-//     its rows and writes nothing. awaitStandby makes it write. The WAL is replicated in order, so
+//   - A transaction waits only if it has written to the WAL. A retry of an unconfirmed commit finds
+//     its rows and writes nothing, so awaitStandby forces a write. The WAL is replicated in order, so
 //     the confirmation then covers everything that the transaction has seen.
 
 var errUnconfirmed = errors.New("the primary has committed, but no standby has confirmed it: check the synchronous standby, and try again")
