@@ -18,7 +18,7 @@ import (
 type avroSchema struct {
 	union   bool
 	records []*avroRecord
-	size    int // in memory
+	size    int // estimated bytes in memory
 }
 
 func parseAvro(src source, binding *avroBinding) (*avroSchema, error) {
@@ -69,7 +69,7 @@ func parseWriterAvro(src source, binding *avroBinding) (*avroSchema, error) {
 	return parseAvro(stripped, binding)
 }
 
-// add weighs each record again, because the records of a union repeat the types that they share.
+// add adds a record and its estimated size. Types that a union's records share count once per record.
 func (s *avroSchema) add(parsed *avro.Schema, binding *avroBinding) error {
 	if err := weighAvro(parsed.String(), &s.size); err != nil {
 		return err
@@ -93,7 +93,7 @@ func (s *avroSchema) record(body []byte) (record, []byte, error) {
 	return s.records[branch], body[n:], nil
 }
 
-// encoder returns an encoder for the record that belongs to t, or errNoMatch. own may be nil.
+// encoder returns an encoder for t's record, or errNoMatch. own is t's schema from WithSchema, or nil.
 func (s *avroSchema) encoder(id int, t reflect.Type, own *avroRecord) (encoder, error) {
 	var matches []int
 	for i, r := range s.records {
@@ -132,6 +132,6 @@ func withoutDefaults(text string) string {
 		return text
 	}
 	walkJSON(document, 1, func(object map[string]any, _ int) { delete(object, "default") })
-	stripped, _ := json.Marshal(document) // it was JSON before
+	stripped, _ := json.Marshal(document) // cannot fail: document was decoded from JSON
 	return string(stripped)
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/avro/atype"
 )
 
-// avroBinding knows which Go type stands for which Avro type.
+// avroBinding maps Go types to Avro types.
 type avroBinding struct {
 	records      map[reflect.Type]*avroRecord // from WithSchema
 	taggedUnions bool
-	structs      sync.Map // by reflect.Type, its structFields
+	structs      sync.Map // caches structFields by reflect.Type
 }
 
 // structFields holds a struct's fields by their Avro names.
@@ -30,8 +30,8 @@ type structField struct {
 	ambiguous        bool // another field has the same name and rank
 }
 
-// names reports whether the Go type t stands for the record, enum or fixed type a. Its schema
-// decides if it has one, and otherwise its name.
+// names reports whether the Go type t corresponds to the record, enum or fixed type a. It compares a's
+// name with t's schema from WithSchema if there is one, and otherwise with t's Go name.
 func (b *avroBinding) names(t reflect.Type, a *avroType) bool {
 	if own := b.records[t]; own != nil {
 		return own.root.accepts(a.name)
@@ -162,7 +162,7 @@ func (b *avroBinding) memberType(a *avroType, i int, t reflect.Type) reflect.Typ
 	return nil
 }
 
-// walk calls visit once for each Avro type within root and each Go type that it meets within t.
+// walk calls visit once for each pair of an Avro type within root and the corresponding Go type within t.
 func (b *avroBinding) walk(root *avroType, t reflect.Type, visit func(*avroType, reflect.Type)) {
 	type pair struct {
 		avroType *avroType

@@ -33,7 +33,7 @@ func (b *avroBinding) chooseBranch(union *avroType, v reflect.Value) (*avroType,
 		}
 		return b.chosen(branches, v)
 	}
-	// The name comes first, so that a struct that lacks a field of its record does not become another.
+	// Match by name first, so that a struct with a missing field is not published as a different record.
 	if named := filter(branches, func(a *avroType) bool { return b.names(t, a) }); len(named) > 0 {
 		branches = named
 	}
@@ -75,7 +75,7 @@ func taggedBranch(union *avroType, v reflect.Value) (*avroType, reflect.Value) {
 	if branch == nil {
 		return nil, v
 	}
-	// A record can have a field called "string" or one with its own name, and a map can have any key.
+	// The key may be data instead of a tag: a map can have any key, and a field can be named like a branch.
 	mayBeValue := branch.kind != atype.Record || !strings.Contains(key.String(), ".") && union.branch(func(a *avroType) bool {
 		return a.kind == atype.Map || slices.ContainsFunc(a.node.Fields, func(f avro.SchemaField) bool { return f.Name == key.String() })
 	}) != nil
@@ -128,7 +128,7 @@ func naturalKinds(t reflect.Type) []string {
 	case reflect.TypeFor[json.Number]():
 		return []string{atype.Long, atype.Int, atype.Double}
 	}
-	// Such a type can mean its text as well as its number or bytes. Only a UUID is the same either way.
+	// A TextMarshaler could be meant as text, or as its number or bytes. Only a UUID is unambiguous.
 	if t.Kind() != reflect.String && reflect.PointerTo(t).Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
 		return []string{atype.UUID}
 	}

@@ -22,12 +22,12 @@ type logicalType struct {
 	precision, scale int
 }
 
-// logicalMatch compares the logical types of a registered schema with those of a Go type's own.
+// logicalMatch compares the logical types of a registered schema with those of a WithSchema schema.
 type logicalMatch struct {
 	binding *avroBinding
 	writing bool
 	seen    map[logicalVisit]bool
-	wanted  map[*avroType]logicalType // what each type of the own schema must be to read the registered one
+	wanted  map[*avroType]logicalType // the logical type that each WithSchema type needs to read the registered one
 }
 
 type logicalVisit struct {
@@ -67,7 +67,7 @@ func (l logicalType) String() string {
 
 // inUnitsOf returns r, which is the schema of t, with the units of the writer's logical types.
 func (r *avroRecord) inUnitsOf(writer *avroRecord, t reflect.Type) (*avroRecord, error) {
-	root, err := linkAvro(r.schema) // a copy to change
+	root, err := linkAvro(r.schema) // a copy that is safe to change
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +79,7 @@ func (r *avroRecord) inUnitsOf(writer *avroRecord, t reflect.Type) (*avroRecord,
 	for a, l := range m.wanted {
 		if l != logicalTypeOf(a) {
 			a.node.Type, a.node.LogicalType, a.node.Precision, a.node.Scale = l.kind, l.name, l.precision, l.scale
-			a.node.Props, changed = nil, true // they repeat the old type
+			a.node.Props, changed = nil, true // the properties still describe the old type
 		}
 	}
 	if !changed {
@@ -112,12 +112,12 @@ func (m *logicalMatch) compare(registered, own *avroType, t reflect.Type) error 
 	case len(own.members) == 0:
 		return m.compareValues(registered, own, t)
 	case registered.kind != own.kind:
-		return nil // the library refuses it
+		return nil // the Avro library reports this mismatch
 	case own.kind != atype.Record:
 		return m.compare(registered.members[0], own.members[0], m.binding.memberType(own, 0, t))
 	}
 	for i, field := range own.node.Fields {
-		source := own.members[i] // its default
+		source := own.members[i] // used if the writer lacks the field, which then gets its default
 		if j := writerField(registered, field); j >= 0 {
 			source = registered.members[j]
 		}

@@ -13,9 +13,8 @@ import (
 
 // avroReader decodes the values of one writer's schema into one Go type.
 //
-// The library decodes a union's value into its Go variable whichever branch it has. If the branch
-// matters to the Go type, the reader also decodes the payload with the names of its branches, and
-// goes through both results.
+// The Avro library decodes any branch of a union into the same Go variable. If the branch matters to
+// the Go type, the reader decodes the payload a second time, with branch names, and walks both results.
 type avroReader struct {
 	binding       *avroBinding
 	schema        *avro.Schema // resolved

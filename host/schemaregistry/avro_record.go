@@ -16,7 +16,7 @@ type avroRecord struct {
 	schema  *avro.Schema
 	root    *avroType
 	binding *avroBinding
-	readers sync.Map // by the reflect.Type of a pointer, a func() (*avroReader, error)
+	readers sync.Map // caches a func() (*avroReader, error) by pointer type
 }
 
 func newAvroRecord(s *avro.Schema, binding *avroBinding) (*avroRecord, error) {
@@ -70,7 +70,7 @@ func (r *avroRecord) reader(t reflect.Type) (*avroReader, error) {
 	return newAvroReader(r, own, resolved, t)
 }
 
-// namedLike reports whether t has the record's name. Only named structs are compared.
+// namedLike reports whether t has the record's name. It is true for any type but a named struct.
 func (r *avroRecord) namedLike(t reflect.Type) bool {
 	return t.Kind() != reflect.Struct || t.Name() == "" || r.binding.names(t, r.root)
 }
@@ -83,8 +83,8 @@ func (r *avroRecord) checkFields(t reflect.Type) error {
 	return missingTags(t, r.root, r.root.node.Fields[0].Name)
 }
 
-// checkTags is like checkFields for a nested struct. That may rightly match no field of an older
-// version or of another branch, so it is refused only if a field nearly matches.
+// checkTags is like checkFields for a nested struct. A nested struct may validly match no field of an
+// older version or another branch, so it is refused only if a field name nearly matches.
 func (b *avroBinding) checkTags(record *avroType, t reflect.Type) error {
 	fields := b.fields(t)
 	if fields.hasAnyOf(record) {

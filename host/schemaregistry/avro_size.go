@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/avro/atype"
 )
 
-// A value that is decoded into maps may take maxDecodedBytes, and decodedRatio times its payload.
+// A value that is decoded into maps may take maxDecodedBytes plus decodedRatio times its payload's size.
 // Ordinary records stay below that ratio, but a payload can ask for thousands of times its size.
 const (
 	maxDecodedBytes = 32 << 20

@@ -88,8 +88,8 @@ func (defined avroDefinitions) lookup(name, namespace string) (*avroType, error)
 	return nil, fmt.Errorf("the Avro type %.200q is used before its definition; define it at its first use", name)
 }
 
-// countEmptyValues completes t after its members. Until then a record counts as taking bytes, as
-// one that contains itself must.
+// countEmptyValues sets takesBytes and emptyValues, once t's members are linked. Until then takesBytes
+// is true, which is correct for a record that contains itself.
 func (t *avroType) countEmptyValues() error {
 	switch t.kind {
 	case atype.Null:
@@ -119,8 +119,8 @@ func (t *avroType) isNamed() bool {
 	return t.kind == atype.Record || t.kind == atype.Enum || t.kind == atype.Fixed
 }
 
-// accepts reports whether t, as a reader's type, is meant for the type with that name. Avro itself
-// ignores namespaces, and would take billing.Created for shop.Created.
+// accepts reports whether the reader's type t matches the writer's type fullName. Avro itself ignores
+// namespaces, and would confuse billing.Created with shop.Created.
 func (t *avroType) accepts(fullName string) bool {
 	return fullName == t.name || slices.Contains(t.node.Aliases, fullName) || slices.Contains(t.node.Aliases, shortName(fullName))
 }
@@ -147,7 +147,7 @@ func (t *avroType) schema() (*avro.Schema, error) {
 	return s, err
 }
 
-// laxNames accepts any name, because names were the registry's to check.
+// laxNames accepts any name, because the registry has already validated the names.
 func laxNames() avro.SchemaOpt { return avro.WithLaxNames(nil) }
 
 func shortName(fullName string) string { return fullName[strings.LastIndex(fullName, ".")+1:] }

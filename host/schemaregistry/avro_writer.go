@@ -18,8 +18,8 @@ var errValueDepth = errors.New("the value is nested too deeply; check that it do
 
 // avroWriter encodes one Go type with one schema.
 //
-// The library gives a value the first branch of a union that can encode it. If there can be several,
-// the writer first copies the value into maps and slices that name each branch.
+// The Avro library picks the first branch of a union that can encode a value. If several branches may
+// fit, the writer first copies the value into maps and slices that name each branch.
 type avroWriter struct {
 	*avroRecord
 	needsBranches bool
@@ -44,8 +44,8 @@ func (w avroWriter) encode(dst []byte, v any) (_ []byte, err error) {
 	return w.schema.AppendEncode(dst, v)
 }
 
-// tag returns v with the names of its branches. It leaves a value that does not fit a as it is, for
-// the library to refuse.
+// tag returns a copy of v in which each union value names its branch. A value that does not fit a is
+// returned unchanged, so that the library reports the error.
 func (w avroWriter) tag(a *avroType, v reflect.Value, depth int) (any, error) {
 	kind := v.Kind()
 	isMap := kind == reflect.Map && v.Type().Key().Kind() == reflect.String

@@ -19,11 +19,11 @@ import (
 	"github.com/longshore-go/longshore/host/internal/codec/schemacodec"
 )
 
-// client calls the registry. Each method names the error codes that answer its question. Every
-// other failure is an outage, because a wrong URL or an expired login says nothing about a message.
+// client calls the registry. Each method lists the error codes that are definite, such as "not found".
+// Any other failure counts as an outage, because a wrong URL or expired login is not a message's fault.
 type client struct{ api *sr.Client }
 
-// refusalError is the registry's own negative answer.
+// refusalError is a definite rejection by the registry, as opposed to an outage.
 type refusalError struct {
 	status  int
 	message string
@@ -52,13 +52,13 @@ func newClient(addresses string, hc http.Client, login sr.ClientOpt) (*client, e
 	return &client{api}, err
 }
 
-// byID looks an ID up in a context, and returns that as the schema's subject.
+// byID fetches a schema by its ID in a registry context. The result's Subject is that context.
 func (c *client) byID(ctx context.Context, id int, inContext string) (sr.SubjectSchema, error) {
 	s, err := c.api.SchemaByID(sr.WithParams(ctx, sr.Subject(inContext)), id)
 	return checked(sr.SubjectSchema{Schema: s}, inContext, classify(err, sr.ErrSchemaNotFound))
 }
 
-// byGUID is like byID. A GUID is unique among all contexts, but its references may need one.
+// byGUID is like byID. A GUID is unique across contexts, but the schema's references may need a context.
 func (c *client) byGUID(ctx context.Context, guid, inContext string) (sr.SubjectSchema, error) {
 	s, err := c.api.SchemaByGUID(ctx, guid)
 	return checked(s, cmp.Or(s.Subject, inContext), classify(err, sr.ErrSchemaNotFound))
@@ -98,7 +98,7 @@ func (c *client) register(ctx context.Context, subject string, s sr.Schema) (sr.
 	return found, err
 }
 
-// checked returns the result of a request for a schema of the subject.
+// checked validates the response to a schema request, and sets its subject.
 func checked(s sr.SubjectSchema, subject string, err error) (sr.SubjectSchema, error) {
 	switch {
 	case err != nil:
@@ -127,7 +127,7 @@ func classify(err error, answers ...*sr.Error) error {
 		return unavailable(err)
 	}
 	status := response.StatusCode
-	// Registries and their versions have different codes for a schema that they will not take.
+	// The error code for a rejected schema differs between registries and their versions.
 	refusesSchema := response.Method == http.MethodPost && bytes.Contains(response.Raw, []byte(`"error_code"`)) &&
 		(status == http.StatusConflict || status == http.StatusUnprocessableEntity)
 	if refusesSchema || slices.Contains(answers, response.SchemaError()) {

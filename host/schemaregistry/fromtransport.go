@@ -79,7 +79,7 @@ func FromTransport(opts ...Option) (*Registry, error) {
 	return &Registry{transport: &transportCodec{newCache(maxCachedBytes, transportLoader{o.local}.load)}}, nil
 }
 
-// ContentTypes returns a type that no message has. It lets the host report a second such codec.
+// ContentTypes returns a placeholder type, so that the host can detect a second FromTransport codec.
 func (transportCodec) ContentTypes() []string { return []string{"application/x-longshore-schema"} }
 
 func (transportCodec) Marshal(any) ([]byte, error) { return nil, errNoEncoding }

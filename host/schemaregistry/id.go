@@ -30,7 +30,7 @@ var (
 // schemaID is a numeric ID or a GUID as it is sent, padded with zeros.
 type schemaID [17]byte
 
-// unknownIDs remembers when the registry first did not know each ID.
+// unknownIDs records when the registry first reported each ID as unknown.
 type unknownIDs struct {
 	mu    sync.Mutex
 	since map[schemaID]time.Time
@@ -52,7 +52,7 @@ func splitID(m *core.Message) (id schemaID, body []byte, err error) {
 		return id, nil, errBadHeader
 	}
 	copy(id[:], value[:len(value)-len(index)])
-	if len(index) > 0 { // of a protobuf message
+	if len(index) > 0 { // a protobuf message index follows the ID
 		return id, slices.Concat(index, m.Payload), nil
 	}
 	return id, m.Payload, nil
@@ -72,8 +72,8 @@ func (id schemaID) String() string {
 	return fmt.Sprint("schema ID ", number)
 }
 
-// mayBeNew reports whether messages should still wait for id. None waits while too many IDs are
-// unknown, because such messages are in another format.
+// mayBeNew reports whether messages should keep waiting for id to be registered. It is false for new IDs
+// while too many are unknown, because that suggests payloads in another format.
 func (u *unknownIDs) mayBeNew(id schemaID) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()

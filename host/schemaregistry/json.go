@@ -35,7 +35,7 @@ type jsonReferences []reference
 func parseJSON(text string, local map[reflect.Type]*jsonSchema) (*jsonSchema, error) {
 	var keywords struct{ Title string }
 	err := json.Unmarshal([]byte(text), &keywords)
-	if _, malformed := errors.AsType[*json.SyntaxError](err); malformed { // true is a schema too
+	if _, malformed := errors.AsType[*json.SyntaxError](err); malformed { // ignore type errors: the literal true is a valid schema
 		return nil, fmt.Errorf("parse the JSON schema: %w", err)
 	}
 	return &jsonSchema{text: text, title: keywords.Title, local: local}, nil
@@ -114,7 +114,7 @@ func compileJSON(src source) (*jsonschema.Schema, error) {
 	return compiled, nil
 }
 
-// Load returns the reference with the longest name that ends the location. A relative $ref has
+// Load returns the reference whose name is the longest suffix of location. A relative $ref has
 // already been resolved against the $id of its schema.
 func (refs jsonReferences) Load(location string) (any, error) {
 	if unescaped, err := url.PathUnescape(location); err == nil {

@@ -64,7 +64,7 @@ func (l *loader) source(ctx context.Context, id schemaID) (_ source, size int, e
 	case raw.Schema.Schema == "":
 		return src, 0, errors.New("the ID is unknown to the registry; check that the producer uses the same registry and context")
 	default:
-		return src, 0, err // for a reference
+		return src, 0, err // the schema exists, but one of its references does not
 	}
 }
 

@@ -28,7 +28,7 @@ var (
 type protoScope struct {
 	fullName string
 	messages []*protoScope
-	size     int // in memory
+	size     int // estimated bytes in memory
 }
 
 // parseProtobuf reads a .proto file, or the base64 descriptor that some registries return.

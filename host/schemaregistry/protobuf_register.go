@@ -18,7 +18,7 @@ import (
 // subject, as with Confluent's serializers.
 type protoImports struct {
 	client   *client
-	context  string         // of the importing file's subject, or ""
+	context  string         // the registry context of the importing file's subject, or ""
 	versions map[string]int // by path
 }
 

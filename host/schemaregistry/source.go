@@ -23,7 +23,7 @@ var errTooLarge = fmt.Errorf("the schema is larger than the limit of %d bytes; s
 type source struct {
 	format     sr.SchemaType
 	text       string
-	references []reference // each follows those that it refers to
+	references []reference // in dependency order
 	size       int
 }
 

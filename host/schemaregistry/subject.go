@@ -21,7 +21,7 @@ var errNoMatch = errors.New("no registered schema matches")
 // encoder returns the whole payload for a value.
 type encoder func(v any) ([]byte, error)
 
-// publication is all that decides which schema a value is published under.
+// publication holds everything that determines which schema a value is published under.
 type publication struct {
 	topic, contentType string
 	goType             reflect.Type
@@ -140,7 +140,7 @@ func (s subjects) build(ctx context.Context, found sr.SubjectSchema, p publicati
 			return nil, 0, err
 		}
 		e, err := file.encoder(found.ID, string(p.message.FullName()))
-		return e, 0, err // it keeps only the message index
+		return e, 0, err // size 0: the encoder keeps only the message index
 	}
 	src, err := fetchSource(ctx, s.client, found)
 	if err != nil {

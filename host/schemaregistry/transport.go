@@ -18,7 +18,7 @@ import (
 const (
 	defaultTimeout = 5 * time.Second
 	// timeoutPause is how long requests to a host fail at once after a timeout. Otherwise a frozen
-	// registry would keep the workers from the messages whose schemas are cached.
+	// registry would tie up all workers, and delay even the messages whose schemas are cached.
 	timeoutPause = 10 * time.Second
 	// maxResponseBytes leaves room for escaping the largest schema as a JSON string.
 	maxResponseBytes = 4 * maxSchemaBytes
@@ -29,7 +29,7 @@ const (
 type transport struct {
 	next     http.RoundTripper
 	timeout  time.Duration
-	timedOut sync.Map // by host, the time.Time of its last timeout
+	timedOut sync.Map // the time.Time of the last timeout, by host
 }
 
 func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {

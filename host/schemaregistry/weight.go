@@ -9,13 +9,13 @@ import (
 	"text/scanner"
 )
 
-// A parsed schema can take hundreds of times the memory of its text, so texts are weighed first.
+// A parsed schema can take hundreds of times the memory of its text, so its size is estimated first.
 const (
 	// maxParsedBytes limits one parsed schema.
 	maxParsedBytes = 48 << 20
 	// maxCachedBytes limits the parsed schemas in a cache. The process grows by almost three times as much.
 	maxCachedBytes = 36 << 20
-	// maxNameBytes limits a name, because every type repeats the names around it.
+	// maxNameBytes limits a name, because each nested type's full name repeats the enclosing names.
 	maxNameBytes = 512
 	// maxAvroDepth limits nested JSON objects and arrays, whose cost is quadratic. A record takes three.
 	maxAvroDepth = 300
@@ -67,7 +67,7 @@ func weighProtobuf(text string) error {
 	var tokens scanner.Scanner
 	tokens.Init(strings.NewReader(text))
 	tokens.Mode &^= scanner.SkipComments | scanner.ScanRawStrings
-	tokens.Error = func(*scanner.Scanner, string) {} // Go's syntax is only close enough for counting
+	tokens.Error = func(*scanner.Scanner, string) {} // ignore errors: this Go scanner is used only to count tokens
 	depth := 0
 	for range maxParsedBytes / protoTokenBytes {
 		switch tokens.Scan() {
