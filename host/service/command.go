@@ -122,7 +122,7 @@ func (s Service) explain(ctx context.Context, args []string, stdout io.Writer) e
 		return err
 	}
 	ctx = serve.WithMemoryLimits(ctx, s.logger())
-	s.Logger = slog.New(slog.DiscardHandler) // the tables have the warnings, and the error has the rest
+	s.Logger = slog.New(slog.DiscardHandler) // the output already shows the warnings and errors
 	tables, err := s.NewHost(journal.Unopened()).Explain(ctx)
 	if err != nil {
 		return err

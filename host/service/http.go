@@ -47,10 +47,10 @@ func (s httpServer) serve() error {
 func (s httpServer) closeListener() { _ = s.listener.Close() } // the server may have closed it
 
 func (s httpServer) shutdown(ctx context.Context) error {
-	defer s.closeListener() // Shutdown does not know the listener of a server that never started
+	defer s.closeListener() // Shutdown does not close the listener of a server that never started
 	err := s.server.Shutdown(ctx)
 	if err != nil && ctx.Err() != nil {
-		_ = s.server.Close() // it could only repeat an error of the listener
+		_ = s.server.Close() // Close could only repeat the listener's error
 		return unfinished(ctx, "HTTP requests on "+s.listener.Addr().String())
 	}
 	return err

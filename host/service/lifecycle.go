@@ -21,7 +21,7 @@ const minCleanupTime = time.Second
 type lifecycle struct {
 	app         *App
 	host        hostlink.Lifecycle
-	startExport func() // of telemetry
+	startExport func() // starts the telemetry export
 }
 
 func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) error) error {
@@ -53,7 +53,7 @@ func (l lifecycle) run(ctx context.Context, setup func(context.Context, *App) er
 	return result(running.err, serveErr, requestsErr, l.cleanUp(shutdown))
 }
 
-// setupError returns why the host must not start. Either ctx or the task has ended.
+// setupError returns the error that prevents startup, or nil. Call it once ctx or Setup has ended.
 func setupError(ctx context.Context, settingUp *task) error {
 	switch {
 	case ctx.Err() != nil:

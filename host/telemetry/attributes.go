@@ -22,7 +22,7 @@ const (
 	operationSend    = "send"
 )
 
-// The span attributes that the conventions do not have.
+// The span attributes that the OpenTelemetry conventions do not define.
 const (
 	keyEndpoint = attribute.Key("longshore.endpoint")
 	keyAttempt  = attribute.Key("longshore.attempt")
@@ -65,7 +65,7 @@ func processAttributes(m host.Incoming, info host.TraceInfo) []attribute.KeyValu
 		semconv.MessagingDestinationName(sanitize(m.Name())),
 		semconv.MessagingDestinationSubscriptionName(m.Subscription()),
 		semconv.MessagingMessageID(info.MessageID))
-	if m.Name() != m.Subscription() { // as with a pattern; the span is named after the template
+	if m.Name() != m.Subscription() { // the subscription is a pattern, for example
 		attrs = append(attrs, semconv.MessagingDestinationTemplate(m.Subscription()))
 	}
 	if n := m.Attempt(); n > 0 {
@@ -82,8 +82,8 @@ func sendAttributes(to core.Destination, transport string) []attribute.KeyValue 
 		keyEndpoint.String(to.Endpoint), semconv.MessagingDestinationName(sanitize(to.Name)))
 }
 
-// outgoingAttributes returns the IDs in a published message's headers. It omits an ID that is a
-// hash, because middleware may still change the message.
+// outgoingAttributes returns the message and correlation IDs from a published message's headers. Without
+// an ID header it omits the ID, which would be a hash of a message that middleware may still change.
 func outgoingAttributes(o *host.Outgoing) (attrs []attribute.KeyValue) {
 	if o.Message.Headers.Has(core.IDHeader) {
 		attrs = appendText(attrs, semconv.MessagingMessageIDKey, o.Message.ID())

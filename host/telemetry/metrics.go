@@ -50,7 +50,7 @@ type durations [len(errorTypes)]histogram
 
 type handlerStats struct {
 	untyped durations
-	byType  registry[string, durations] // the host bounds the types
+	byType  registry[string, durations] // the host limits the number of types
 	age     histogram
 }
 

@@ -111,7 +111,7 @@ func (t *Tracer) StartPublishing(ctx context.Context, o *host.Outgoing) (context
 	return ctx, func(err error) { finish(span, err) }
 }
 
-// sendSpanName omits a destination that was chosen for one message, because span names must be few.
+// sendSpanName omits a destination that is chosen per message, because span names need low cardinality.
 func sendSpanName(to core.Destination, dest hostlink.Destination) string {
 	if !dest.Declared || to.Name == "" {
 		return operationSend
