@@ -47,8 +47,8 @@ type Details struct {
 	// Type is the message's type, if the subscription routes by type or reads CloudEvents. It is
 	// text from the message, which the host shortens to [core.MaxNameBytes].
 	Type string `json:"type,omitempty"`
-	// Origin tells people where the broker had the message, such as "partition 3, offset 42".
-	// It is empty if that is unknown.
+	// Origin is the message's position in the broker, for display, such as "partition 3, offset 42".
+	// It is empty if the position is unknown.
 	Origin string `json:"origin,omitempty"`
 	// OrderKey is the message's key from host.ByKeyFunc, by which the tools find the letter. A long
 	// one is shortened.

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// batchSize bounds how long one deletion keeps the service from writing.
+// batchSize is the number of messages deleted at a time. It limits how long the service's writes are blocked.
 const batchSize = 100
 
 // deleteListed deletes the newest entries first, and dead letters last. Otherwise it would release a
@@ -35,7 +35,7 @@ func (j *job) deleteListed(ctx context.Context, r *Report) error {
 			}
 			switch err := j.deleteBatch(ctx, r, table, batch); {
 			case err == nil:
-			case table == stored.Queued && ctx.Err() == nil: // a broker must not keep the journal from being erased
+			case table == stored.Queued && ctx.Err() == nil: // a broker's failure must not stop the journal's erasure
 				r.addUnreachable("could not delete queued messages: " + err.Error())
 			default:
 				return err
@@ -46,7 +46,7 @@ func (j *job) deleteListed(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// deleteBatch reads listed messages again, and deletes those that are the same and still match.
+// deleteBatch rereads the listed messages, and deletes those that are unchanged and still match.
 func (j *job) deleteBatch(ctx context.Context, r *Report, t stored.Table, ids []string) error {
 	present := make(map[string]bool)
 	var targets []*stored.Message
@@ -84,8 +84,8 @@ func (j *job) skip(r *Report, reason string, m *stored.Message) {
 	r.addGap(reason, m.Kind, m.ID)
 }
 
-// deleteMatches deletes the targets in reverse order, apart from the publishes of other people. It
-// returns the IDs of the messages that it has deleted or changed.
+// deleteMatches deletes the targets in reverse order, but keeps any publishes in them that belong to other
+// people. It returns the IDs of the messages that it has deleted or changed.
 func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (deleted []string, _ error) {
 	var whole []*stored.Message
 	deleteWhole := func() error {
@@ -132,8 +132,8 @@ func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []jou
 	return rest, copies
 }
 
-// noteDeleted reports the targets that were not deleted or may be published anyway. It remembers
-// the others for clean.
+// noteDeleted reports the targets that were not deleted, or that may be published anyway. It records the
+// deleted ones, so that clean can remove their traces.
 func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*stored.Message, deleted []string) error {
 	for _, m := range targets {
 		if !slices.Contains(deleted, m.ID) {
@@ -158,8 +158,8 @@ func (j *job) noteDeleted(ctx context.Context, r *Report, targets []*stored.Mess
 	return nil
 }
 
-// clean removes what messages have left behind. It is needed even if none was deleted, because
-// those that the service has finished leave traces too.
+// clean removes the traces of deleted messages. It must run even if this erasure deleted nothing, because
+// messages that the service has already handled leave traces too.
 func (j *job) clean(ctx context.Context, r *Report) error {
 	if j.journal.Builtin == nil {
 		return nil

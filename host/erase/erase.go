@@ -107,7 +107,7 @@ type job struct {
 	queues  Queues
 	matcher search.Matcher
 	trimmed search.Matcher // for the query without surrounding spaces; nil if it has none
-	limit   int            // of the list
+	limit   int            // the maximum number of listed messages
 
 	scanned *queue.Set // the queues of the latest scan
 	listed  map[ref]*listing
@@ -121,7 +121,7 @@ type listing struct {
 	kind        stored.Kind
 	fingerprint uint64
 	size        int
-	reported    bool   // it is in a gap
+	reported    bool   // already reported in a gap
 	kept        string // the reason why it must not be deleted, if there is one
 }
 
@@ -135,8 +135,8 @@ func refOf(m *stored.Message) ref { return ref{m.Table, m.ID} }
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// fingerprint tells a message from another that has taken its ID, as under a schedule's name.
-// Failures and edits do not change it.
+// fingerprint identifies a message, to detect that another has taken its ID, as happens when a schedule name
+// is reused. Failures and edits do not change the fingerprint.
 func fingerprint(m *stored.Message) uint64 {
 	first := m.Contents[0].Message
 	if m.Letter != nil {
@@ -201,13 +201,13 @@ func (j *job) newReport() Report {
 	return r
 }
 
-// list finds the messages to delete, and predicts the gaps.
+// list finds the messages to delete, and reports those that the erasure will not be able to reach.
 func (j *job) list(ctx context.Context) (Report, error) {
 	r, kept := j.newReport(), 0
 	err := j.scan(ctx, &r, func(m *stored.Message, found search.Hit) {
 		switch {
 		case j.listed[refOf(m)] != nil: // a scheduled message was parked during the search
-		case kept == j.limit/2 && j.whyKept(m) != "": // leave room for those that can be deleted
+		case kept == j.limit/2 && j.whyKept(m) != "": // reserve half of the list for deletable messages
 			r.addGap(j.whyKept(m), m.Kind, m.ID)
 		case len(r.Listed) == j.limit:
 			r.addGap(unlisted, m.Kind, m.ID)
@@ -232,7 +232,8 @@ func (j *job) list(ctx context.Context) (Report, error) {
 	return r, err
 }
 
-// reportRest adds the matches that remain to the gaps of r, and the kept ones that have been handled.
+// reportRest searches again, and adds the remaining matches to the gaps of r. It also adds queued matches
+// that were not deletable and have since been consumed.
 func (j *job) reportRest(ctx context.Context, r *Report) error {
 	if err := j.scan(ctx, r, func(m *stored.Message, _ search.Hit) {
 		l := cmp.Or(j.listed[refOf(m)], new(listing))
@@ -251,7 +252,7 @@ func (j *job) reportRest(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// scan calls visit for each match. It adds the messages that it cannot judge, and the places, to r.
+// scan calls visit for each match. It adds the unsearchable messages, and the places searched, to r.
 func (j *job) scan(ctx context.Context, r *Report, visit func(*stored.Message, search.Hit)) error {
 	scanner, err := j.journal.Scan(ctx, operator.Scope{}, "")
 	if err != nil {

@@ -28,11 +28,11 @@ func (j *job) queueOf(m *stored.Message) *queue.Queue {
 		return nil
 	}
 	name, _ := stored.ParseQueuedID(m.ID)
-	q, _ := j.scanned.Find(name) // the scan has read it there
+	q, _ := j.scanned.Find(name) // cannot fail, because the scan found m in that queue
 	return q
 }
 
-// whyKept returns the reason for the gap of a match that must not be deleted, or "".
+// whyKept returns the Gap.Reason for a match that must not be deleted, or "" if it may be deleted.
 func (j *job) whyKept(m *stored.Message) string {
 	switch q := j.queueOf(m); {
 	case m.Table != stored.Queued:

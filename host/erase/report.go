@@ -29,7 +29,7 @@ type Message struct {
 	Kind     string `json:"kind"` // "outbox", "scheduled", "queued", "retry" or "dead_letter"
 	ID       string `json:"id"`   // as the journal lists it
 	Endpoint string `json:"endpoint"`
-	Name     string `json:"name"`  // of the subscription, or else of the destination
+	Name     string `json:"name"`  // the subscription's name, or else the destination's
 	Field    string `json:"field"` // the first part that matches, such as "payload" or "error"
 	// Excerpt is the text with a little of what surrounds it, in lower case. It is empty for a key,
 	// and for a part that may hold credentials.
@@ -58,8 +58,8 @@ type Gap struct {
 	//   - "unsupported": the journal is not a built-in one.
 	Reason string   `json:"reason"`
 	Kind   string   `json:"kind,omitempty"`  // see Message.Kind; empty if the gap is not about messages
-	Count  int      `json:"count,omitempty"` // of the messages
-	IDs    []string `json:"ids,omitempty"`   // of the first 20 messages
+	Count  int      `json:"count,omitempty"` // the number of messages
+	IDs    []string `json:"ids,omitempty"`   // the IDs of the first 20 messages
 	Advice string   `json:"advice"`          // what has happened and what to do, for people
 }
 
@@ -98,7 +98,7 @@ var advice = map[string]string{
 	unsupported:  "this kind of journal offers only its retries and dead letters: check its database for other tables and deleted data",
 }
 
-// inUse returns the reason for the gap of a message that is in use.
+// inUse returns the Gap.Reason for a message that the service is using.
 func inUse(m *stored.Message) string {
 	if m.Kind == stored.KindDeadLetter {
 		return replaying

@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// minSkip is the shortest idle time that Sleep skips. A shorter one costs less than a restart.
+	// minSkip is the shortest idle time that Sleep skips. For less, waiting is cheaper than restarting the host.
 	minSkip = time.Minute
-	// sleepStep is how often Sleep checks whether the service is idle. It is also the time that a new
-	// host gets before a message is due.
+	// sleepStep is how often Sleep checks whether the service is idle. It is also how long before the next
+	// due time a new host is started.
 	sleepStep = 5 * time.Second
 	// longSleep is the shortest Sleep that also skips retry delays. A shorter one keeps the host
 	// running, so that tests of circuit breakers and rate limits keep their state.
 	longSleep = 24 * time.Hour
-	// readTimeout limits one look at the scheduled messages.
+	// readTimeout limits one read of the scheduled messages.
 	readTimeout = 5 * time.Second
 )
 
@@ -110,7 +110,8 @@ func (s *Service) scheduledWork() string {
 	return ""
 }
 
-// scheduled asks the journal if it can, because the host's count lags and includes named messages.
+// scheduled reads the scheduled messages from the journal if possible. The host's own count lags, and includes
+// named messages.
 func (s *Service) scheduled() hostlink.Scheduled {
 	h := s.host.Health()
 	if s.readScheduled != nil {

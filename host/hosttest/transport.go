@@ -21,7 +21,7 @@ type fakeTransport struct {
 	source []core.Capabilities
 
 	eventPrefix *string            // the CloudEvents prefix of the replaced transport, if known
-	replaced    fallback.Transport // says when the replaced transport orders keys
+	replaced    fallback.Transport // decides whether the replaced transport would order by key
 }
 
 var _ process.GenerationObserver = (*fakeTransport)(nil)

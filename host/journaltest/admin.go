@@ -158,7 +158,7 @@ func checkInspectEdgeCaseLocalRetries(s *suite) {
 			got := must(s.admin.List(s.ctx, f, "", 9))
 			equal(s, "number of entries matching "+formatValue(f), len(got), 1)
 			want.ID = got[0].ID
-			if got[0].HostData != nil { // it is optional
+			if got[0].HostData != nil { // an Inspector may omit HostData
 				want.HostData = e.State
 			}
 			equal(s, "List matching "+formatValue(f), got[0], want)

@@ -53,8 +53,8 @@ func localWith(m core.Message, orderKey string) localretry.Entry {
 	return e
 }
 
-// expectErasure erases, and calls meanwhile after the list is made. It checks the list, and the
-// outcome: the number of deleted messages, followed by the gaps.
+// expectErasure runs an erasure, and calls meanwhile between listing and deleting. It checks the listed
+// messages, and the outcome: the number of deleted messages, followed by the gaps.
 func (s *suite) expectErasure(q erase.Query, meanwhile func(), list, outcome string) {
 	s.Helper()
 	r, err := erase.Run(s.ctx, s.admin, q, func(erase.Report) error {
@@ -108,7 +108,7 @@ func checkEraseByKey(s *suite) {
 	keyed := func(key string) core.Message {
 		return core.Message{Headers: core.Headers{{Name: "partition-key", Value: []byte(key)}}, Payload: []byte{0xff}}
 	}
-	key := strings.Repeat("k", 300) // the journal shortens it
+	key := strings.Repeat("k", 300) // long enough that the journal shortens it
 	for _, k := range []string{key, key + "2", strings.ToUpper(key)} {
 		s.changeNamed(scheduleCopy(fmt.Sprint(len(k), k[:1]), copyWith(keyed(k)), 0))
 		s.addLetters(letterWith(keyed(k)))
@@ -120,7 +120,7 @@ func checkEraseByKey(s *suite) {
 	equal(s, "held keys", len(s.lineLengths("a", "s")), 2)
 }
 
-// publishing returns a retry with the ordering key k whose handler has published each of the keys.
+// publishing returns a retry with the ordering key "k", which contains one pending publish for each of keys.
 func publishing(keys ...string) localretry.Entry {
 	var all []stored.Outgoing
 	for _, key := range keys {
@@ -245,7 +245,7 @@ func checkEraseOfTraces(s *suite) {
 		}
 		mustSucceed(s.letters.RecordReplay(s.ctx, r.ID, p))
 	}
-	s.addLetters(letterWith(messageWith("bob"))) // keeps a replay from being done before it is stopped
+	s.addLetters(letterWith(messageWith("bob"))) // a second letter keeps the replay running until the test stops it
 	stop("customer 7 is unknown", false)
 	stop("customer 17 is unknown", false)
 	stop("no mailbox "+person, true)

@@ -35,7 +35,7 @@ func (e *modelEntry) line() line { return line{e.Subscription, e.OrderKey} }
 // modelLetter is a dead letter in the model, identified by its message ID.
 type modelLetter struct {
 	messageID, key string
-	heldLine       line // the line that the letter blocks; its key is empty if there is none
+	heldLine       line // the order key that the letter blocks; its key is empty if there is none
 }
 
 func (m *model) filter(match func(*modelEntry) bool) []*modelEntry {
@@ -69,7 +69,7 @@ func (m *model) state(e *modelEntry) journal.State {
 	return journal.StateWaiting
 }
 
-// groupOf returns what e awaits, or zero if the store ignores that.
+// groupOf returns the destination that e waits for, or zero if the store ignores Awaits.
 func (m *model) groupOf(e *modelEntry) core.Destination {
 	if !m.groups {
 		return core.Destination{}
@@ -77,7 +77,7 @@ func (m *model) groupOf(e *modelEntry) core.Destination {
 	return e.Awaits
 }
 
-// inGroup returns the entries of a group. The zero group has the ordinary entries.
+// inGroup returns a subscription's entries that await the destination group. Zero selects the ordinary entries.
 func (m *model) inGroup(subscription string, group core.Destination) []*modelEntry {
 	return m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.groupOf(e) == group })
 }

@@ -192,7 +192,7 @@ func (w *randomWalk) claimSome() {
 			w.Fatalf("ClaimLocal: got %s as a follower, want one that is due, in no other group and directly behind a returned entry", g.Message.Name)
 		}
 		e.ID, e.claimed, returned = cmp.Or(e.ID, g.ID), true, append(returned, e)
-		g.Awaits = e.Awaits // a claim need not return it
+		g.Awaits = e.Awaits // ClaimLocal need not return Awaits
 		equal(w.suite, "ClaimLocal", g, e.Entry)
 	}
 }
@@ -272,8 +272,8 @@ func (w *randomWalk) compare() {
 	}
 }
 
-// listedAwaits returns the Awaits that the Inspector should report for e. Only a built-in one has to
-// report any.
+// listedAwaits returns the Awaits that the Inspector should report for e. Only the built-in journals must
+// report it.
 func (w *randomWalk) listedAwaits(e *modelEntry, got core.Destination) core.Destination {
 	if w.builtin == nil && got.IsZero() {
 		return got

@@ -20,7 +20,7 @@ var moveChecks = []check{
 	{"Moves/RefuseBadNamesAndRunningReplays", needsLetters | needsMover, checkMoveRefusals},
 }
 
-// The old and the new subscription of a move. The new one is that of localEntry and claimLocal.
+// The source and target subscriptions of a Move. The target is the one that localEntry and claimLocal use.
 var (
 	oldName = core.Destination{Endpoint: "a", Name: "old"}
 	newName = core.Destination{Endpoint: "a", Name: "s"}

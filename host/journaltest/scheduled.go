@@ -33,10 +33,10 @@ func scheduleCopy(name string, c host.Copy, due int) schedule.Change {
 	return schedule.Change{Name: name, Message: &stored.Outgoing{Copy: published(c), Due: timeAt(due), Name: name}}
 }
 
-// published returns c without the parts that only a retry has.
+// published returns c without the fields that only a retry has.
 func published(c host.Copy) host.Copy { return stored.CopyOf(c.To.Endpoint, new(stored.FrameOf(&c))) }
 
-// named returns the change that schedules a message whose own name is also name.
+// named returns a change that schedules a message. name is both the schedule name and the message's name.
 func named(endpoint, name string, due int) schedule.Change {
 	return scheduleCopy(name, host.Copy{To: core.Destination{Endpoint: endpoint, Name: name}, Message: message(name)}, due)
 }

@@ -42,7 +42,7 @@ func (s *suite) groupsByAwaits() bool {
 	return groups
 }
 
-// waits returns the groups of all subscriptions.
+// waits returns the Stats.Waits of all subscriptions.
 func (s *suite) waits() (all []localretry.Wait) {
 	for _, stats := range s.localStats() {
 		all = append(all, stored.Waits(stats)...)
@@ -56,14 +56,14 @@ func (s *suite) claimWaiting(to core.Destination, n int) []localretry.Entry {
 	return must(s.local.ClaimLocal(s.ctx, c))
 }
 
-// finishWaiting claims and removes the ready entries of a group, and returns their names.
+// finishWaiting claims and removes the ready entries that await to, and returns their names.
 func (s *suite) finishWaiting(to core.Destination) []string {
 	claimed := s.claimWaiting(to, hugeLimit)
 	mustSucceed(s.local.WriteLocal(s.ctx, localretry.Batch{Remove: mapSlice(claimed, localID)}))
 	return mapSlice(claimed, localName)
 }
 
-// rescheduleOldest moves the oldest entry of a group to another, or to the same one.
+// rescheduleOldest claims the oldest entry that awaits from, and reschedules it to await to.
 func (s *suite) rescheduleOldest(from, to core.Destination, due int) {
 	claimed := s.claimWaiting(from, 1)
 	equal(s, "number of entries from ClaimLocal", len(claimed), 1)
@@ -110,8 +110,8 @@ func checkWaitsRoundTrip(s *suite) {
 	equal(s, "LocalStats at the end", s.localStats(), nil)
 }
 
-// finishLaterEntry makes an ordinary claim pass the due times of the waiting entries. A store that
-// remembers where its last claim ended must still find them.
+// finishLaterEntry claims and removes an ordinary entry that is due after the waiting entries. A store that
+// resumes each claim where the last one ended must still find the waiting entries afterwards.
 func (s *suite) finishLaterEntry() {
 	s.addLocal(localEntry("later", "", 100))
 	equal(s, "due entries", s.finishDue(), names("later"))
@@ -152,8 +152,8 @@ func checkMoveMergesWaits(s *suite) {
 	equal(s, "Waits at the end", s.waits(), nil)
 }
 
-// checkErasureEndsWait also covers an entry that loses only some publishes. The rest may go to a
-// destination that is up.
+// checkErasureEndsWait checks that an entry stops waiting even if an erasure removes only some of its
+// publishes, because the rest may go to a destination that is up.
 func checkErasureEndsWait(s *suite) {
 	for _, name := range names("deleted parked shortened stays") {
 		s.addLocal(awaiting(uplink, localEntry(name, "", 0)))

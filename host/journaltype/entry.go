@@ -20,7 +20,7 @@ const (
 	StateHeld       State = "held"       // behind an earlier message or a dead letter of its order key
 	StateRunning    State = "running"    // a local retry that a running host has claimed
 	// StateScheduled is a message that the application has published for a later time. It is not a retry.
-	// If a move has taken it from the old broker, it is also [Entry].Local.
+	// A message that a broker move has taken from the old broker also has [Entry].Local set.
 	StateScheduled State = "scheduled"
 )
 
@@ -42,8 +42,8 @@ type Entry struct {
 	HostData []byte
 	// Name is set for a message from host.WithScheduleName. Its ID is "name:" followed by the name.
 	Name string
-	// Awaits is that of a local retry's localretry.Entry. If it is set, the entry runs when that
-	// destination accepts publishes, whatever Due says. An Inspector may leave it out.
+	// Awaits is the destination that a local retry waits for. If it is set, the entry runs when that
+	// destination accepts publishes, regardless of Due. An Inspector may leave it out.
 	Awaits core.Destination `json:",omitzero"`
 }
 
@@ -81,7 +81,7 @@ type HeldKey struct {
 	First        string    // the ID of the entry that holds the key, or empty if a dead letter does
 	DeadLetter   string    // the ID of the oldest dead letter that holds the key, if any
 	Due          time.Time // when First is due; zero if First is empty
-	// Awaits is that of the entry First. If it is set, Due does not apply.
+	// Awaits is the destination that the entry First waits for. If it is set, Due does not apply.
 	Awaits core.Destination `json:",omitzero"`
 }
 

@@ -14,7 +14,7 @@ type Problem struct {
 	Critical bool      `json:"critical,omitempty"`
 	Headline string    `json:"headline"` // such as "PostgreSQL is unreachable"
 	Since    time.Time `json:"since"`
-	Impact   string    `json:"impact"`          // what it holds up
+	Impact   string    `json:"impact"`          // the work that it blocks
 	Advice   string    `json:"advice"`          // what to do
 	Error    string    `json:"error,omitempty"` // the latest error, up to 2 KiB
 	// Endpoint, Subscription and Destination say where the problem is. Each is empty if the

@@ -14,11 +14,11 @@
 // partition, and all that the broker counts as redelivered. A graceful restart ends the search. A
 // message that is over its attempt limit is always a suspect.
 //
-// Replicas start to search once another has been silent for three seconds. Its messages can reach
-// them sooner, so they always mark redeliveries from a RabbitMQ quorum queue. They also mark
-// messages for about two seconds after startup and after a Kafka partition arrives. Pulsar and
-// RabbitMQ's classic queues do not count such redeliveries, so there each replica can crash before
-// a crash is counted.
+// Replicas start to look for suspects once another replica has been silent for three seconds. That
+// replica's messages can reach them sooner, so they always mark redeliveries from a RabbitMQ quorum queue.
+// They also mark messages for about two seconds after startup and after a Kafka partition is assigned.
+// Pulsar and RabbitMQ's classic queues do not count such redeliveries, so there each replica can crash
+// before a crash is counted.
 package localretry
 
 import (
@@ -51,8 +51,8 @@ type Store interface {
 	// LocalStats describes each subscription that has entries or held keys. The host calls it
 	// after every batch and once a second, so it must not scan the entries.
 	LocalStats(ctx context.Context) ([]Stats, error)
-	// HeldKeys calls each for every line of a subscription, with its length. A dead letter that
-	// holds the key counts as one entry.
+	// HeldKeys calls each for every order key of a subscription, with its number of entries. A dead letter
+	// that holds the key counts as one entry.
 	HeldKeys(ctx context.Context, endpoint, subscription string, each func(key string, entries int)) error
 
 	// CrashMarks returns the marks that SetCrashMark has left.
@@ -72,7 +72,7 @@ type Entry struct {
 	Due          time.Time
 	// Key, if not empty, is the same for all redeliveries of the message.
 	Key string
-	// OrderKey, if not empty, names the entry's line. It can contain any bytes.
+	// OrderKey, if not empty, orders the entry after earlier ones with the same key. It can contain any bytes.
 	OrderKey string
 	Attempts uint64        // the number of failed attempts; 0 if the message has only been held
 	History  []dlq.Attempt // the known attempts, oldest first
@@ -138,8 +138,8 @@ type Stats struct {
 	Endpoint     string
 	Subscription string
 	Waiting      int // all entries, including claimed and held ones
-	Held         int // entries that are not first in their line
-	HeldKeys     int // the number of lines, including those that contain only a dead letter
+	Held         int // entries that wait behind another with their order key
+	HeldKeys     int // the number of order keys, including those held only by a dead letter
 	// NextDue is the earliest time at which ClaimLocal returns an entry, or zero if there is none.
 	NextDue time.Time
 	// Waits has the groups of entries with the same Awaits, sorted by endpoint and name. It is nil if
