@@ -151,5 +151,5 @@ type Stats struct {
 type Wait struct {
 	Awaits  core.Destination
 	Entries int  // including claimed and held ones
-	Ready   bool // a claim would return at least one
+	Ready   bool // at least one of the entries can be claimed now
 }
