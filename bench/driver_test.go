@@ -19,7 +19,7 @@ var (
 
 const (
 	payloadSize = 512
-	minMessages = 10 // at any scale
+	minMessages = 10 // the fewest messages in a sample, however low the scale
 	// sampleTimeout turns a lost message or a stall into a failure.
 	sampleTimeout = 10 * time.Minute
 )

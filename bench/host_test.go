@@ -65,7 +65,7 @@ func BenchmarkHost(b *testing.B) {
 	compare(b, "publish", 200_000, bothModes(func(s *service) { s.publish("orders") })...)
 }
 
-// BenchmarkDriver runs the same source on the SDK's interfaces and on package driver.
+// BenchmarkDriver compares the synthetic transport written on the SDK's interfaces with the one on package driver.
 func BenchmarkDriver(b *testing.B) {
 	both := func(f func(*service)) []variant {
 		return []variant{

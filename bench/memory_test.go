@@ -89,7 +89,7 @@ func BenchmarkMemory(b *testing.B) {
 	})
 }
 
-// isSmokeRun reports whether the scale only checks that the benchmarks run.
+// isSmokeRun reports whether -scale is so low that the run only checks that the benchmarks work.
 func isSmokeRun() bool { return *scale < 0.1 }
 
 // A memoryBroker creates topics that keep their messages until the service starts.

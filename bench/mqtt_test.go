@@ -81,7 +81,7 @@ func (c mqttCase) latency(s *sample, lowLatency bool) {
 	})
 	consumer.start()
 	c.publishEvenly(s, topic, time.Second/5000)
-	m.report() // its CPU time includes the publisher
+	m.report() // the reported CPU time includes the publisher
 	s.reportDelays(delays[m.warmUp():])
 }
 

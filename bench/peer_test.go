@@ -37,7 +37,7 @@ type peer struct {
 	Settings  any
 	Name      string
 	Publish   int            // messages to publish; a peer with 0 consumes instead
-	Options   map[string]any // for publishing
+	Options   map[string]any // the transport's publish options
 	Orders    bool           // publish the messages of package workload
 	Every     time.Duration  // the interval between workload messages; 0 is full speed
 	Later     int            // more messages to publish, once the peer is resumed

@@ -32,7 +32,7 @@ func BenchmarkProduction(b *testing.B) {
 	compare(b, "outbox-kafka-inbox", 4000,
 		variant{"default", c.runLongshore},
 		variant{"watermill", func(s *sample) {
-			s.n = max(s.n/3, minMessages) // for a sample of about the same length
+			s.n = max(s.n/3, minMessages) // fewer messages, so that the sample takes about as long as the others
 			c.run(s, s.watermillProgram())
 		}},
 		variant{"watermill-16-forwarders", func(s *sample) { c.run(s, s.watermillProgram(), "-forwarders=16") }})

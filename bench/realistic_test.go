@@ -30,7 +30,7 @@ const (
 	realisticBacklog = 100_000
 	rareFailures     = 0.005
 	pacedMessages    = 3000
-	brokerDelay      = 10 * time.Millisecond // for a round trip
+	brokerDelay      = 10 * time.Millisecond // the added round-trip time
 )
 
 // BenchmarkRealistic runs package workload on each broker.
