@@ -19,14 +19,14 @@ import (
 	"github.com/longshore-go/longshore/host/service"
 )
 
-const workers = 16 // for each subscription
+const workers = 16 // workers per subscription
 
 type consumer struct {
 	workload.Backlogs
 	stop context.CancelFunc
 
 	mu          sync.Mutex
-	handled     map[uint64]bool // by number, so that a duplicate cannot hide a lost message
+	handled     map[uint64]bool // keyed by message number, so that a duplicate cannot hide a lost message
 	first, last time.Time       // the start of the first handler call, and the end of the last
 }
 

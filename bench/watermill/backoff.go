@@ -12,7 +12,7 @@ import (
 // A longshore service first retries after 850 to 1,000 ms. No message fails twice.
 const (
 	meanDelay   = 925 * time.Millisecond
-	delaySpread = 75 * time.Millisecond // to either side
+	delaySpread = 75 * time.Millisecond // above and below meanDelay
 )
 
 var retryInPlace = middleware.Retry{

@@ -42,7 +42,7 @@ type Handler struct {
 	slots    chan struct{} // one for each worker
 
 	mu        sync.Mutex
-	states    []state // by number
+	states    []state // indexed by order number
 	customers [Keys]customer
 	succeeded int
 	overtakes int // orders that succeeded after a later one of their customer
