@@ -37,7 +37,7 @@ func TestService(t *testing.T) {
 	defer cancel()
 	text, _ := os.ReadFile("service.yaml")
 	file := filepath.Join(bin, "service.yaml")
-	if err := os.WriteFile(file, fmt.Appendf(text, "journal: {path: %q}\n", filepath.Join(bin, "journal.db")), 0o600); err != nil { // for erase
+	if err := os.WriteFile(file, fmt.Appendf(text, "journal: {path: %q}\n", filepath.Join(bin, "journal.db")), 0o600); err != nil { // erase needs a journal
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(ctx, filepath.Join(bin, "longshore"), "run", file)
