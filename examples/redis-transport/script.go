@@ -79,7 +79,7 @@ func (c *consumer) readNew(ctx context.Context, limit time.Duration) ([]entry, e
 	if len(res) != 1 {
 		return nil, errReply
 	}
-	stream, ok := res[0].([]any) // its name and its entries
+	stream, ok := res[0].([]any) // the stream's name and its entries
 	if !ok || len(stream) != 2 {
 		return nil, errReply
 	}
