@@ -96,7 +96,7 @@ type Event struct {
 	Version int
 
 	ID   string        // the message-id header of an arrival
-	Text string        // only printed
+	Text string        // shown in excerpts, but not checked
 	At   time.Duration // since the test began; only CheckCosts needs it
 }
 

@@ -202,7 +202,7 @@ func (c *checker) lastRun(m *message) int {
 // process was frozen.
 func frozenRuns(events []Event) map[int]bool {
 	type process struct {
-		runs     map[string][]int // by message, the starts of the runs in progress
+		runs     map[string][]int // the start positions of each message's runs in progress
 		frozen   bool
 		thawedAt int
 	}

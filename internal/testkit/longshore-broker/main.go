@@ -26,7 +26,7 @@ import (
 var setups = map[string]daemon.Setup{
 	"nats":     natsbroker.Config{}.Setup,
 	"rabbitmq": rabbitmqbroker.Config{}.Setup,
-	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some of them
+	"kafka":    kafkabroker.Config{Partitions: 4}.Setup, // so that a rebalance can move some partitions
 	"sqs":      moto.SetupDroppingClosedPolls,           // so that the conformance report's totals do not vary
 }
 

@@ -128,7 +128,7 @@ func runShop(ctx context.Context, program, database string) error {
 	// The temporary shop must not use a KAFKA_BROKERS that is set in the user's shell.
 	shop.Env = append(os.Environ(), "DATABASE_URL="+database, "KAFKA_BROKERS=", "SHOP_ADDRESS="+address)
 	shop.Stderr = os.Stderr
-	shop.SysProcAttr = childproc.Attributes() // in its own process group, it gets one signal for one Ctrl-C
+	shop.SysProcAttr = childproc.Attributes() // a separate process group, so Ctrl-C signals the shop only once
 	shop.Cancel = func() error { return interrupt(shop.Process) }
 	defer childproc.Pin()()
 	go func() {
@@ -143,7 +143,7 @@ func runShop(ctx context.Context, program, database string) error {
 func interrupt(shop *os.Process) error {
 	again := make(chan os.Signal, 1)
 	signal.Notify(again, os.Interrupt)
-	go func() { _ = shop.Signal(<-again) }() // it may have exited
+	go func() { _ = shop.Signal(<-again) }() // fails if the shop has already exited
 	return shop.Signal(os.Interrupt)
 }
 

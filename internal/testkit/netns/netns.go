@@ -29,7 +29,7 @@ const (
 
 // Host is a network namespace. All hosts reach the test's servers at 127.0.0.1.
 type Host struct {
-	pid     int // of a process in the namespace
+	pid     int // a process in the namespace
 	address string
 	servers *Host
 	lastID  atomic.Int64 // numbers the links and rule tables; used only on the servers' Host
