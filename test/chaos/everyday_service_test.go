@@ -66,7 +66,7 @@ type everydayJob struct {
 	Budget   int64
 	Settings object
 	Sources  map[flow]source
-	Uplink   *uplinkJob // nil unless the fault forwards
+	Uplink   *uplinkJob // nil unless the service forwards to an uplink
 }
 
 func (c child) runEveryday(log *slog.Logger) error {

@@ -39,7 +39,7 @@ type everydayTrial struct {
 	fault  everydayFault
 	broker everydayBroker
 	server server
-	uplink *proxy.Proxy  // nil unless the fault forwards
+	uplink *proxy.Proxy  // nil unless the service forwards to an uplink
 	limits history.Costs // per flow; some faults raise them
 
 	job      job

@@ -49,8 +49,8 @@ type job struct {
 	Timed    bool
 	Plugin   host.Plugin
 	Journal  string
-	Role     role         // only in a partition
-	Everyday *everydayJob // only in an everyday fault
+	Role     role         // set only in a partition trial
+	Everyday *everydayJob // set only in an everyday trial
 }
 
 // report is a line that a replica writes to file descriptor 3. One field after Team is set.

@@ -148,7 +148,7 @@ func fetchNATS(ctx context.Context, consumer jetstream.Consumer, handle func(jet
 
 func (natsBroker) configure(j job) (object, string, object) {
 	options := object{"group": j.Topics.group(serviceTeam)}
-	if !j.Timed { // a message that is lost in the election returns sooner
+	if !j.Timed { // redeliver sooner if a delivery is lost in the election
 		options["ack_wait"] = "5s"
 	}
 	return object{"url": strings.Join(j.URLs, ",")}, j.Topics.source(), options

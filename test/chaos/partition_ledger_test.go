@@ -45,9 +45,9 @@ type flowLedger struct {
 	mu      sync.Mutex
 	events  []history.Event
 	waiting map[int]bool   // the versions that were sent and have not been written
-	newest  map[string]int // by key, the last version sent
-	values  map[string]int // by key, the last version written
-	started map[string]int // by replica, the highest version whose handler has started
+	newest  map[string]int // the last version sent for each key
+	values  map[string]int // the last version written for each key
+	started map[string]int // the highest version that each replica has started to handle
 
 	sent, repeated int
 }

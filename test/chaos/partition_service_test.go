@@ -24,7 +24,7 @@ const (
 	failEvery = 37
 )
 
-// An effect locks its key's row before it gets a number, so a key's effects are numbered in commit order.
+// A handler locks its key's row before it inserts an effect, so a key's effects are numbered in commit order.
 const (
 	effectsSchema = `
 		CREATE TABLE state (key text PRIMARY KEY, version int NOT NULL);

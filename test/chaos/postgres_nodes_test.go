@@ -16,7 +16,7 @@ type postgresPair struct {
 	servers  [2]*postgres.Server
 	down     [2]bool
 	primary  int
-	promoted bool // since the last restore
+	promoted bool // the standby was promoted after the last restore
 }
 
 // urls lists both hosts in each URL, because clients must find the current primary.

@@ -116,7 +116,7 @@ func (postgresBroker) dial(url string, t topics) (producer, error) {
 // read deletes nothing, because a query that times out would lose its rows.
 func (postgresBroker) read(ctx context.Context, url string, t topics, found func(int)) error {
 	const list = "SELECT ARRAY[id, encode(payload, 'escape')::int] FROM longshore_queue.messages WHERE topic = $1"
-	seen := map[int]bool{} // by row, so that a duplicate message is found twice
+	seen := map[int]bool{} // keyed by row ID, so that a duplicate message is reported twice
 	return pollPostgres(ctx, url, list, t.destination(serviceTeam), func(pair []int) {
 		row, message := pair[0], pair[1]
 		if !seen[row] {

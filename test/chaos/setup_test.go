@@ -125,7 +125,7 @@ type setupTrial struct {
 	*testing.T
 	broker    broker
 	brokerURL string
-	url       string // of the database
+	url       string // the database's URL
 	pool      *pgxpool.Pool
 	messages  int
 	workers   int // per replica
