@@ -208,7 +208,7 @@ func openRestoredQueue(t *testing.T, url string) queue {
 	return openQueue(t, url)
 }
 
-// shiftTimes adds by to the queue's due and expiry times. No subscription may be open.
+// shiftTimes moves the queue's due and expiry times by the given duration. No subscription may be open.
 func shiftTimes(t *testing.T, pool *pgxpool.Pool, by time.Duration) {
 	columns := map[string]string{"messages": "not_before", "deliveries": "due", "cursors": "due_from", "dedup_ids": "expires_at", "groups": "seen_at"}
 	for table, column := range columns {

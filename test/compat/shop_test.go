@@ -48,7 +48,7 @@ type shop struct {
 	result    func(payload string) error // what the handlers return
 
 	mu    sync.Mutex
-	calls map[string][]string // by partition key, or else by subscription
+	calls map[string][]string // handler calls by partition key, or by subscription if there is no key
 }
 
 // newEmptyShop returns a shop that has no endpoint yet.
