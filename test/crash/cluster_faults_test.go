@@ -69,7 +69,7 @@ func schedule() [][]fault {
 	rounds := [][]fault{{{freeze, inInbox, pastLease}, {kill, inRetry, 0}}, {{kind: restart}}}
 	random := rand.New(rand.NewPCG(*seed, 0))
 	oneOf := func(d ...time.Duration) time.Duration { return d[random.IntN(len(d))] }
-	var deck []fault // so that every pair of kind and trap comes up before any repeats
+	var deck []fault // a shuffled deck, so that every pair of kind and trap is drawn before any repeats
 	for range *faultRounds {
 		if len(deck) < 2 {
 			for _, t := range []trap{inRetry, inInbox, beforeAdding, afterAdding, afterClaimed, beforeResult, inRelay} {
@@ -156,7 +156,7 @@ func (c *cluster) strike(f fault) (victim *member) {
 			check(c.t, victim.process.Signal(syscall.SIGCONT))
 		case shutDown:
 			check(c.t, victim.process.Signal(syscall.SIGTERM))
-			_ = victim.process.Signal(syscall.SIGCONT) // it may have exited
+			_ = victim.process.Signal(syscall.SIGCONT) // fails if the replica has already exited
 		default:
 		}
 	})
@@ -233,8 +233,8 @@ type span struct{ from, to time.Time }
 
 // takeovers holds takeover times, each measured from the start of a replica's fault.
 type takeovers struct {
-	claims  []span // until its claims, locks and relay are released
-	retries []span // until another replica runs the retry that it was handling
+	claims  []span // until the victim's claims, locks and relay role are released
+	retries []span // until another replica runs the retry that the victim was handling
 	outages []span // database outages
 }
 

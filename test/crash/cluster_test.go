@@ -60,7 +60,7 @@ type cluster struct {
 	mu                   sync.Mutex
 	jobs                 ledger
 	forced               int          // jobs below this ID are not skipped
-	payments             ledger       // also records the receipts
+	payments             ledger       // the history of payments and their receipts
 	unbooked             map[int]bool // payments that are being sent or are committed, and need a receipt
 	receipts, rolledBack int
 	members              map[int]*member // by process ID
@@ -119,7 +119,7 @@ func (c *cluster) close() {
 	c.tasks.Wait()
 	c.events.Close()
 	c.log.Close()
-	_ = c.journal.Close(context.Background()) // it has no claims, and the server may be down
+	_ = c.journal.Close(context.Background()) // the error is harmless: this handle has no claims, and the server may be down
 	if c.t.Failed() {
 		log, _ := os.ReadFile(c.log.Name()) // an empty log will do
 		c.t.Logf("the end of the replicas' log:\n%s", log[max(0, len(log)-64<<10):])

@@ -152,7 +152,7 @@ func (l *ledger) allowed(id int) (loss, duplicate bool) {
 	// A stored message has survived the first stage.
 	loss, duplicate = m.stored == 0 && (first.MayLose || !m.accepted), first.MayDuplicate
 	stages := l.workload.script(id).stages
-	if l.mode.Ordered && l.mode.storesLocally() { // it may wait in the journal behind a retry
+	if l.mode.Ordered && l.mode.storesLocally() { // the message may wait in the journal behind a retry
 		stages = slices.Concat(stages, retryStages)
 	}
 	for _, stage := range stages {

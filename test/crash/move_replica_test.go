@@ -30,7 +30,7 @@ type task struct {
 	ID    int
 	Key   string        // empty unless its order is checked
 	Due   time.Time     // the due time, if the task is a timer
-	Retry time.Duration // if set, its first attempt fails and waits this long
+	Retry time.Duration // if set, the first attempt fails and is retried after this delay
 }
 
 // taskTopic is like topic, but only jobs get the suffix, because payments need no FIFO queue on SQS.

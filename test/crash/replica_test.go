@@ -33,8 +33,8 @@ const (
 
 	// The topics, without the replica's prefix and suffix.
 	jobsTopic     = "jobs"     // handled in the order of each key
-	paymentsTopic = "payments" // from the test's outbox to the inbox
-	receiptsTopic = "receipts" // from the inbox's transactions
+	paymentsTopic = "payments" // published by the test's outbox, and handled with the inbox
+	receiptsTopic = "receipts" // published by the inbox's transactions
 )
 
 // Every booking locks the balance until it commits, so the numbers are in commit order.
@@ -84,7 +84,7 @@ type replica struct {
 	Dir      string
 
 	JobOptions, PaymentOptions object // subscription options
-	OutboxKey                  string // for a broker that orders only the messages of one key
+	OutboxKey                  string // the key of all outbox messages, for a broker that keeps order only per key
 }
 
 func (r replica) topic(name string) string { return r.Prefix + name + r.Suffix }

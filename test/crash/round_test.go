@@ -32,7 +32,7 @@ const window = 32
 type round struct {
 	t        *testing.T
 	service  service
-	copies   bool            // retries are published
+	copies   bool            // retries are republished to the broker as copies
 	log      servicetest.Log // the service's log
 	progress chan struct{}
 	publish  func(id int) error // nil until the first start

@@ -91,7 +91,7 @@ type timerRace struct {
 	timers   []timer // by ID
 
 	mu       sync.Mutex
-	arrivals map[int][]time.Time // at the broker, by ID
+	arrivals map[int][]time.Time // the times at which the broker received each timer, by ID
 }
 
 func TestCancelsAgreeWithDeliveriesOnPostgreSQL(t *testing.T) {
