@@ -43,8 +43,8 @@ type childSubscription struct {
 	From, Name    string
 	MaxAttempts   int
 	Dead          string // the dead-letter destination, on the same endpoint
-	RetryTo       string // on the same endpoint
-	Forward       string // on the same endpoint
+	RetryTo       string // the retry destination, on the same endpoint
+	Forward       string // the forward destination, on the same endpoint
 	PanicDrops    bool
 	IgnoresScript bool   // report and ack every message, ignoring its script
 	HangsAt       uint64 // the attempt whose handler never returns; 0 = none

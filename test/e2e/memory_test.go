@@ -18,7 +18,7 @@ import (
 type memoryBroker struct {
 	*memtest.Fixture
 	t   *testing.T
-	ctx context.Context //nolint:containedctx // of the test
+	ctx context.Context //nolint:containedctx // bounds every wait of the test
 }
 
 func newMemoryBroker(t *testing.T) *memoryBroker {

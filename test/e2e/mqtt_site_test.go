@@ -178,8 +178,8 @@ type siteLedger struct {
 	t *testing.T
 
 	mu         sync.Mutex
-	arrivals   map[int]int // by message
-	mayRepeat  map[int]int // by message, the number of faults at which it could have been in flight
+	arrivals   map[int]int // the number of arrivals of each message
+	mayRepeat  map[int]int // the number of faults during which each message could have been in flight
 	connection []int       // the messages that arrived on the gateway's current connection
 	values     [sensors]int
 	markers    int

@@ -28,7 +28,7 @@ type process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	log    *logBuffer
-	events chan event // only if the process is this test binary
+	events chan event // used only if the process is this test binary
 	ended  chan struct{}
 }
 
@@ -50,7 +50,7 @@ func startProcess(t *testing.T, cmd *exec.Cmd, change func(*exec.Cmd)) *process 
 		close(p.ended)
 	}()
 	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has ended unless the test failed
+		_ = cmd.Process.Kill() // the process has already exited, unless the test failed
 		<-p.ended
 		if t.Failed() {
 			t.Logf("the log of process %d:\n%s", cmd.Process.Pid, tail(p.log.String()))

@@ -28,8 +28,8 @@ import (
 // pulsarStormSize sets the number of messages and of each kind of disruption.
 type pulsarStormSize struct {
 	messages    int
-	brokerStops int // by SIGTERM
-	brokerKills int // by SIGKILL
+	brokerStops int // graceful restarts, with SIGTERM
+	brokerKills int // crashes, with SIGKILL
 	pluginKills int
 }
 
