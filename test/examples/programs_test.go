@@ -9,7 +9,7 @@ import (
 )
 
 func TestQuickstartProgram(t *testing.T) {
-	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "quickstart") // it creates a journal
+	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "quickstart") // the program writes a journal to its directory
 	compare(t, "quickstart", out, log)
 }
 

@@ -102,7 +102,7 @@ func startServer(t *testing.T, name string) string {
 type reader struct {
 	dir     string            // the new module
 	local   *strings.Replacer // puts the test's paths and ports into commands
-	profile string            // the variables and functions that the terminals have
+	profile string            // shell variables and functions defined so far; prefixed to each command
 	file    string            // the Go file that the text named last
 	shop    *daemon.Server    // the replica in terminal 2
 	second  *daemon.Server    // the replica in terminal 4
