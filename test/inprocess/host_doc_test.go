@@ -21,7 +21,7 @@ import (
 // The example in the comment of package host runs on the real Kafka transport, which
 // validates its settings. Only the broker's address is replaced.
 func TestPackageExampleHandlesAnOrder(t *testing.T) {
-	t.Chdir(t.TempDir()) // for the journal
+	t.Chdir(t.TempDir()) // the example writes a journal to the working directory
 	address := brokerWithOrder(t)
 	quiet := host.WithLogger(slog.New(slog.DiscardHandler))
 	opts := []host.Option{quiet, host.WithPlugins(func(_ string, _ host.Plugin, settings any) (host.Plugin, any) {
