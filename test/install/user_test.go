@@ -40,7 +40,7 @@ func newUser(t *testing.T) user {
 	u.env = append(u.env, "GOFLAGS="+u.sh("go env GOFLAGS")+" -ldflags=-s") // links faster without debug information
 	u.env = append(u.env, "SRC="+src, "HOME="+u.home, "XDG_DATA_HOME=", "XDG_CONFIG_HOME=", "LONGSHORE_PLUGIN_DIR=", "MAKEFLAGS=",
 		"CGO_ENABLED=0", "GOWORK=off", "GOBIN="+u.home+"/bin", "PATH="+u.home+"/bin:"+os.Getenv("PATH"))
-	u.sh("go telemetry off") // its background process would write to the home during cleanup
+	u.sh("go telemetry off") // telemetry's background process would write to the home during cleanup
 	return u
 }
 
