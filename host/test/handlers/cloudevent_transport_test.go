@@ -14,30 +14,18 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // paidEvent has six headers in binary mode.
 var paidEvent = host.WithCloudEvent(host.CloudEvent{Source: "/shop", Type: "paid"})
 
-// prefixedQueues are queues that declare a CloudEvents prefix.
-type prefixedQueues struct {
-	rig.NamedQueues
-	prefix string
-}
-
-func (q prefixedQueues) Describe() pluginapi.Spec {
-	spec := q.NamedQueues.Describe()
-	spec.CloudEventsPrefix = &q.prefix
-	return spec
-}
-
 func TestEventHasThePrefixThatItsTransportDeclares(t *testing.T) {
 	for prefix, structured := range map[string]bool{"cloudEvents_": false, "": false, "unknown-": true} {
 		synctest.Test(t, func(t *testing.T) {
 			for _, s := range []*rig.Service{rig.NewService(), rig.NewService(hosttest.NewBroker().Replace())} {
-				plugin := host.Plugin{InProcess: prefixedQueues{rig.NamedQueues{Queues: rig.NewQueues(), Name: "kafka"}, prefix}}
-				out, tx := host.To[int](s.Host, s.Endpoint("out", plugin, nil).To("out")), new(rig.RecordingTx)
+				q := rig.NewQueues()
+				q.Name, q.EventPrefix = "kafka", &prefix
+				out, tx := host.To[int](s.Host, rig.Attach(s.Host, "out", q).To("out")), new(rig.RecordingTx)
 				s.Serve(t)
 				if err := out.PublishTx(t.Context(), tx, 7, paidEvent); err != nil {
 					t.Fatal(err)

@@ -73,13 +73,13 @@ func TestForwardKeepsCarryOnlyWithinATransportThatSetsForwardsCarry(t *testing.T
 	} {
 		t.Run(name, func(t *testing.T) {
 			in, out, carries := rig.NewQueues(), rig.NewQueues(), make(chan string, 1)
-			out.Publishing.ForwardsCarry = c.asks
+			out.Name, out.Publishing.ForwardsCarry = c.transport, c.asks
 			out.Published = func(m pluginapi.Outgoing) *pluginapi.Receipt {
 				carries <- string(m.Carry)
 				return nil
 			}
 			s := rig.NewService()
-			to := s.Endpoint("out", host.Plugin{InProcess: rig.NamedQueues{Queues: out, Name: c.transport}}, nil).To("copies")
+			to := rig.Attach(s.Host, "out", out).To("copies")
 			host.Handle(rig.Attach(s.Host, "in", in).Subscription("ask"), rig.Acks, host.Forward(to))
 			s.Serve(t)
 			in.Take(ask("{}"), []byte("carry"))

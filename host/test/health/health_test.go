@@ -324,36 +324,21 @@ func TestHealthWithoutEntries(t *testing.T) {
 	}
 }
 
-// reporting is a transport that lets a test report the state of its connection.
-type reporting struct {
-	*rig.Queues
-	reporter chan func(pluginapi.LinkState)
-}
-
-func (l reporting) Describe() pluginapi.Spec {
-	spec := l.Queues.Describe()
-	spec.LinkStates = true
-	return spec
-}
-
-func (l reporting) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return l, nil }
-
-func (l reporting) Connect(context.Context, []byte) (pluginapi.Conn, error) {
-	return reportingConn{&rig.QueueConn{Q: l.Queues}, l.reporter}, nil
-}
-
+// reportingConn gives the test the function that reports the state of the connection.
 type reportingConn struct {
-	*rig.QueueConn
+	pluginapi.Conn
 	reporter chan func(pluginapi.LinkState)
 }
 
 func (c reportingConn) ReportLink(report func(pluginapi.LinkState)) { c.reporter <- report }
 
 func TestHealthHasTheLatestReasonOfAnOutage(t *testing.T) {
-	s, l := rig.NewService(), reporting{rig.NewQueues(), make(chan func(pluginapi.LinkState), 1)}
-	host.Handle(s.Endpoint("in", host.Plugin{InProcess: l}, nil).Subscription("orders"), rig.Acks)
+	s, q, reporter := rig.NewService(), rig.NewQueues(), make(chan func(pluginapi.LinkState), 1)
+	q.LinkStates = true
+	q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return reportingConn{c, reporter} }
+	host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks)
 	s.Serve(t)
-	report := waittest.Receive(t, l.reporter)
+	report := waittest.Receive(t, reporter)
 	for _, reason := range []string{"connection lost", "certificate has expired"} {
 		report(pluginapi.LinkState{Reason: reason})
 		waittest.Until(t, reason, func() bool { h := s.Health(); return !h.Ready && h.Endpoints[0].Reason == reason })

@@ -35,6 +35,7 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
+				q.Name = c.transport
 				q.Options = pluginapi.AnySchema()
 				q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own", Exclusive: c.exclusive}
 				q.Publishing.Drops = c.drops
@@ -46,7 +47,7 @@ func TestDroppedCopyIsPublishedAgainOnlyForAnExclusiveReader(t *testing.T) {
 					return nil
 				}
 				s := rig.NewService(host.WithJournal(rig.OpenSQLite(t)))
-				in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("orders", host.Options(map[string]any{"group": c.group})), rig.RetryOnceAfter(time.Second))
 				s.Launch(t)
 				q.Put("orders", "one")
@@ -72,12 +73,13 @@ func TestExplainWarnsOfCopiesToADestinationThatDrops(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
+			q.Name = c.transport
 			target := pluginapi.TargetReport{Publishing: q.Publishing}
 			target.Publishing.Drops = c.target
 			q.Targets = func(pluginapi.Target) *pluginapi.TargetReport { return &target }
 			q.Publishing.Drops = c.described
 			s := rig.NewService()
-			in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			tables, err := s.Explain(t.Context())
 			if err != nil {
@@ -105,9 +107,10 @@ func TestContinuedCountWarnsOfDeadLettersWithNoAttemptsLeft(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := rig.NewQueues()
+			q.Name = c.transport
 			q.Source.Counts, q.Source.ContinuesCount = core.CountNative, c.continues
 			s := rig.NewService()
-			in := s.Endpoint("in", host.Plugin{InProcess: rig.NamedQueues{Queues: q, Name: c.transport}}, nil)
+			in := rig.Attach(s.Host, "in", q)
 			host.Handle(in.Subscription("orders"), rig.Acks, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")))
 			rules := []host.Rule{host.MaxAttempts(3), host.DeadLetterTo(in.To("last"))}
 			if c.local {

@@ -15,34 +15,24 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/testkit/memory"
+	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // The host asks the plugin about a destination that was not declared at startup.
 // The request's timeout also applies to that lookup.
 func TestRequestTimeoutCoversDestinationLookup(t *testing.T) {
-	synctest.Test(t, testRequestTimeoutCoversDestinationLookup)
-}
-
-func testRequestTimeoutCoversDestinationLookup(t *testing.T) {
-	q, s := rig.NewQueues(), rig.NewService(host.StayUp())
-	release := make(chan struct{})
-	defer close(release)
-	q.Targets = func(d pluginapi.Target) *pluginapi.TargetReport {
-		if d.Name == "slow" {
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		x := rig.NewExchange(t, settings.Settings{})
+		x.Serve(t)
+		defer x.PauseAt("mem", memory.AtInspect).Release()
+		began := time.Now()
+		_, err := host.Request[string, string](t.Context(), x.Host, x.Mem.To("slow"), "x", host.WithTimeout(50*time.Millisecond))
+		if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != 50*time.Millisecond {
+			t.Errorf("got %v after %v", err, took)
 		}
-		return nil
-	}
-	e := s.Endpoint("out", host.Plugin{InProcess: answering{q}}, nil)
-	host.Handle(e.Subscription("orders"), rig.Acks)
-	s.Serve(t)
-	began := time.Now()
-	_, err := host.Request[string, string](t.Context(), s.Host, e.To("slow"), "x", host.WithTimeout(50*time.Millisecond))
-	if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != 50*time.Millisecond {
-		t.Errorf("got %v after %v", err, took)
-	}
+	})
 }
 
 // Huge reply-to names must not stay in the host's cache of destinations.
@@ -71,29 +61,4 @@ func TestHugeReplyTo(t *testing.T) {
 	if grew := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) >> 20; grew > 2*n*size>>20+25 {
 		t.Errorf("the heap grew by %d MiB", grew)
 	}
-}
-
-// answering is a transport that supports requests.
-type answering struct{ *rig.Queues }
-
-func (a answering) Describe() pluginapi.Spec {
-	s := a.Queues.Describe()
-	s.Requests = true
-	return s
-}
-
-func (a answering) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
-	_, err := a.Queues.Configure(s)
-	return a, err
-}
-
-func (a answering) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
-	c, err := a.Queues.Connect(ctx, resume)
-	return answeringConn{c}, err
-}
-
-type answeringConn struct{ pluginapi.Conn }
-
-func (answeringConn) Request(context.Context, pluginapi.Outgoing) (core.Message, error) {
-	return core.Message{Payload: []byte(`"reply"`)}, nil
 }

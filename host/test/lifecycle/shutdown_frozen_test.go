@@ -15,22 +15,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// freezing is a transport whose Close ignores its context.
-type freezing struct {
-	*rig.Queues
-	thaw chan struct{}
-}
-
+// freezingConn is a connection whose Close ignores its context.
 type freezingConn struct {
 	pluginapi.Conn
 	thaw chan struct{}
-}
-
-func (f freezing) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return f, nil }
-
-func (f freezing) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
-	c, err := f.Queues.Connect(ctx, resume)
-	return freezingConn{c, f.thaw}, err
 }
 
 func (c freezingConn) Close(ctx context.Context) ([]byte, error) {
@@ -62,12 +50,11 @@ func TestFrozenTransportDelaysShutdownByAtMostTwoSeconds(t *testing.T) {
 					}
 					return nil
 				}
-				var transport pluginapi.Transport = q
 				if call != "Connect" {
-					transport = freezing{q, thaw}
+					q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return freezingConn{c, thaw} }
 				}
 				s := rig.NewService(host.WithDrainLimit(limit))
-				host.Handle(s.Endpoint("in", host.Plugin{InProcess: transport}, nil).Subscription("orders"), rig.Retries, host.MaxAttempts(2))
+				host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Retries, host.MaxAttempts(2))
 				s.Serve(t)
 				switch call {
 				case "Publish":

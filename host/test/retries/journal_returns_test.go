@@ -16,13 +16,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// mqttQueues is a transport named "mqtt", which makes the host assume that its broker can drop messages.
-type mqttQueues struct{ *rig.Queues }
-
-func (q mqttQueues) Describe() pluginapi.Spec {
-	spec := q.Queues.Describe()
-	spec.Name = "mqtt"
-	return spec
+// mqttQueues returns a transport named "mqtt", so the host assumes that its broker can drop messages.
+func mqttQueues() *rig.Queues {
+	q := rig.NewQueues()
+	q.Name, q.Source = "mqtt", core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+	return q
 }
 
 func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
@@ -36,8 +34,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q, j := rig.NewQueues(), rig.OpenSQLite(t)
-				q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+				q, j := mqttQueues(), rig.OpenSQLite(t)
 				var copies atomic.Int64
 				q.Published = func(pluginapi.Outgoing) *pluginapi.Receipt {
 					if copies.Add(1) == 1 {
@@ -46,7 +43,7 @@ func TestDroppedCopyIsPublishedAgainOnceItsReaderIsIdle(t *testing.T) {
 					return nil
 				}
 				s := rig.NewService(host.WithJournal(j))
-				in := s.Endpoint("in", host.Plugin{InProcess: mqttQueues{q}}, nil)
+				in := rig.Attach(s.Host, "in", q)
 				handler := func(ctx context.Context, m *rig.RawMessage) error {
 					if string(m.Value) == "slow" {
 						time.Sleep(rig.LongWait())
@@ -106,10 +103,9 @@ func TestNewMessageTakesTurnsWithLoopbackRetries(t *testing.T) {
 // The broker redelivers an unacked copy like any other message, so the journal need not keep it.
 func TestCopyThatIsLeftToTheBrokerIsNotPublishedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, j := rig.NewQueues(), rig.OpenSQLite(t)
-		q.Source = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnResume, Address: "own"}
+		q, j := mqttQueues(), rig.OpenSQLite(t)
 		s := rig.NewService(host.WithJournal(j))
-		in := s.Endpoint("in", host.Plugin{InProcess: mqttQueues{q}}, nil)
+		in := rig.Attach(s.Host, "in", q)
 		host.Handle(in.Subscription("orders"), func(ctx context.Context, m *rig.RawMessage) error {
 			if m.Attempt() > 1 {
 				return host.Leave()

@@ -3,6 +3,7 @@
 package retries_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -22,23 +23,24 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// boundedQueues is the memory transport, with the option to declare that its broker drops messages when a
+// alteredTransport is the memory transport with another name, or with a broker that drops messages when a
 // queue is full. Unlike hosttest, it leaves the automatic window on.
-type boundedQueues struct {
+type alteredTransport struct {
 	*transport.Transport
+	name  string // if set, a move sees a different transport
 	drops bool
 }
 
-func (q boundedQueues) Describe() pluginapi.Spec {
-	spec := q.Transport.Describe()
-	spec.Publishing.Drops = q.drops
+func (a alteredTransport) Describe() pluginapi.Spec {
+	spec := a.Transport.Describe()
+	spec.Name, spec.Publishing.Drops = cmp.Or(a.name, spec.Name), a.drops
 	return spec
 }
 
-// newBoundedService returns a service with a journal, and its endpoint on boundedQueues.
+// newBoundedService returns a service with a journal, and its endpoint on an alteredTransport.
 func newBoundedService(broker *memory.Broker, store *rig.LetterStore, drops bool) (*rig.Service, *host.Endpoint) {
 	s := rig.NewService(host.WithJournal(store.J))
-	plugin := host.Plugin{Name: transport.Name, InProcess: boundedQueues{transport.New(transport.Dial(broker.Dial)), drops}}
+	plugin := host.Plugin{Name: transport.Name, InProcess: alteredTransport{Transport: transport.New(transport.Dial(broker.Dial)), drops: drops}}
 	return s, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", rig.AcksOnly()))
 }
 

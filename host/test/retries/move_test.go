@@ -24,7 +24,6 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
-	"github.com/longshore-go/longshore/pluginapi"
 )
 
 // movingGroup is a group of replicas that share a subscription, with helpers to move it to another broker.
@@ -226,18 +225,6 @@ func TestReplicaThatMissedTheFinishLeavesTheEndpointToTheOthers(t *testing.T) {
 	}
 }
 
-// renamedTransport reports another name, so that a move treats it as a different transport.
-type renamedTransport struct {
-	*transport.Transport
-	name string
-}
-
-func (t renamedTransport) Describe() pluginapi.Spec {
-	spec := t.Transport.Describe()
-	spec.Name = t.name
-	return spec
-}
-
 func TestReplicaWhoseStartupOutlastsAMoveRunsOnlyWithTheNewSettings(t *testing.T) {
 	for name, wantMissed := range map[string]bool{"old": true, "new": false} {
 		t.Run(name, func(t *testing.T) {
@@ -249,7 +236,7 @@ func TestReplicaWhoseStartupOutlastsAMoveRunsOnlyWithTheNewSettings(t *testing.T
 						time.Sleep(connectTime)
 						return b.Dial(ctx, address)
 					}))
-					in := s.Endpoint("in", host.Plugin{InProcess: renamedTransport{slow, name}}, settings.Settings{Address: "in process"})
+					in := s.Endpoint("in", host.Plugin{InProcess: alteredTransport{Transport: slow, name: name}}, settings.Settings{Address: "in process"})
 					g.returning(nil)(in.Subscription("orders"))
 					s.Launch(t)
 					time.Sleep(time.Second)
@@ -314,7 +301,7 @@ func TestPublishesOfAReplicaThatMissedTheFinishReachTheNewBroker(t *testing.T) {
 				// The readings cannot wait at their source, and a failed attempt would lose them.
 				serve := func(s *rig.Service, in *host.Endpoint) *memory.Broker {
 					sensors, orders := memtest.Broker(t), host.To[[]byte](s.Host, in.To("orders"))
-					plugin := host.Plugin{InProcess: boundedQueues{Transport: transport.New(transport.Dial(sensors.Dial)), drops: true}}
+					plugin := host.Plugin{InProcess: alteredTransport{Transport: transport.New(transport.Dial(sensors.Dial)), drops: true}}
 					readings := s.Endpoint("sensors", plugin, settings.Settings{Address: "in process"}).Subscription("readings")
 					host.Handle(readings, func(ctx context.Context, m *rig.RawMessage) error {
 						return publish(ctx, orders, m)

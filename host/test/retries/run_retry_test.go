@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// distant is a transport whose broker takes a while to answer each Receive.
+// distant describes a transport whose broker takes a while to answer each Receive.
 type distant struct {
 	*rig.Queues
 	anonymous bool // deliveries have no identity
@@ -25,13 +25,6 @@ type distant struct {
 }
 
 const roundTrip = 5 * time.Millisecond
-
-func (d distant) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return d, nil }
-
-func (d distant) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
-	c, err := d.Queues.Connect(ctx, resume)
-	return distantConn{c, d}, err
-}
 
 type distantConn struct {
 	pluginapi.Conn
@@ -100,12 +93,13 @@ func TestRunWaitsForARetryThatRacesWithCaughtUp(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := rig.NewQueues()
 				q.Source, tt.source.Queues = pluginapi.HeldCapabilities(rig.KindA), q
+				q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return distantConn{c, tt.source} }
 				q.Put("own", "1", "2", "3")
 				q.Replay("own")
 				s := rig.NewService()
 				var runs atomic.Int32
 				var failed atomic.Bool
-				in := s.Endpoint("in", host.Plugin{InProcess: tt.source}, nil)
+				in := rig.Attach(s.Host, "in", q)
 				host.Handle(in.Subscription("own"), func(_ context.Context, m *host.Message[[]byte]) error {
 					runs.Add(1)
 					time.Sleep(tt.handling + roundTrip/2)

@@ -13,18 +13,6 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// NamedQueues are queues that report another transport name.
-type NamedQueues struct {
-	*Queues
-	Name string
-}
-
-func (q NamedQueues) Describe() pluginapi.Spec {
-	spec := q.Queues.Describe()
-	spec.Name = q.Name
-	return spec
-}
-
 // Queues is an in-process transport whose messages survive plugin restarts.
 // A subscription name that ends in "#" matches every name with that prefix.
 type Queues struct {
@@ -33,8 +21,10 @@ type Queues struct {
 	conns int // open connections
 
 	// These fields control the transport's behaviour. Set them before the host runs.
+	Name         string // the transport's name; "queues" by default
+	EventPrefix  *string
+	LinkStates   bool
 	Source       core.Capabilities
-	ceilings     []core.Capabilities                   // declared in addition to Source
 	Profiles     func(name string) []core.Capabilities // if nil, the profile is Source, with the name as its address
 	Publishing   core.Publishing
 	Targets      func(t pluginapi.Target) *pluginapi.TargetReport // a nil function or result selects the default report
@@ -42,7 +32,6 @@ type Queues struct {
 	Options      pluginapi.Schema
 	Messages     pluginapi.Schema
 	Configured   func(s pluginapi.Settings) error
-	inspected    func(u pluginapi.Usage) []pluginapi.Finding
 	Refuses      func(r pluginapi.Registration) bool // makes Inspect reject a registration
 	Connected    func(ctx context.Context, resume []byte) error
 	Subscribed   func(ctx context.Context, r pluginapi.Registration) error
@@ -52,9 +41,10 @@ type Queues struct {
 	Settled      func(m core.Message, v pluginapi.Verdict)     // called for each verdict
 	SilentUntil  map[string]time.Time                          // withholds a destination's receipts until this time
 	NeverRestart bool
-	Latency      time.Duration   // delays each receipt
-	Reports      []byte          // resume data that each connection reports
-	Listens      func() []string // returns the connection's listen addresses; may be nil
+	Latency      time.Duration                       // delays each receipt
+	Reports      []byte                              // resume data that each connection reports
+	Listens      func() []string                     // returns the connection's listen addresses; may be nil
+	WrapConn     func(pluginapi.Conn) pluginapi.Conn // changes the behaviour of each connection
 }
 
 // Queue is one queue.
@@ -207,8 +197,9 @@ func (q *Queues) Open() int {
 
 func (q *Queues) Describe() pluginapi.Spec {
 	return pluginapi.Spec{
-		Name: "queues", Version: "test", Settings: q.Settings, Subscription: q.Options, Publish: q.Messages,
-		NeverRestart: q.NeverRestart, Publishing: q.Publishing, Ceilings: append(q.ceilings, q.Source), OriginFormat: "number {text}",
+		Name: q.Name, Version: "test", Settings: q.Settings, Subscription: q.Options, Publish: q.Messages,
+		NeverRestart: q.NeverRestart, Publishing: q.Publishing, Ceilings: []core.Capabilities{q.Source},
+		OriginFormat: "number {text}", CloudEventsPrefix: q.EventPrefix, LinkStates: q.LinkStates,
 	}
 }
 
@@ -223,9 +214,6 @@ func (q *Queues) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 
 func (q *Queues) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	var in pluginapi.Inspection
-	if q.inspected != nil {
-		in.Findings = q.inspected(u)
-	}
 	for _, r := range u.Registrations {
 		if q.Refuses != nil && q.Refuses(r) {
 			in.Registrations = append(in.Registrations, pluginapi.RegistrationReport{
@@ -276,6 +264,9 @@ func (q *Queues) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, er
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	q.conns++
+	if q.WrapConn != nil {
+		return q.WrapConn(&QueueConn{Q: q}), nil
+	}
 	return &QueueConn{Q: q}, nil
 }
 
@@ -364,7 +355,7 @@ func (c *QueueConn) ReportResume(keep func([]byte)) {
 
 func NewQueues() *Queues {
 	return &Queues{
-		named: make(map[string]*Queue), Source: KindA,
+		named: make(map[string]*Queue), Name: "queues", Source: KindA,
 		Publishing: core.Publishing{
 			Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeBytes, Repeats: true,
 		},

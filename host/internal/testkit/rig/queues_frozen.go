@@ -61,13 +61,6 @@ func (q *FrozenQueues) Serve(t *testing.T, h host.Handler[[]byte], rules ...host
 
 func (q *FrozenQueues) Backlog(n int) { q.Stats.Store(&pluginapi.Stats{Backlog: n, HasBacklog: true}) }
 
-func (q *FrozenQueues) Configure(pluginapi.Settings) (pluginapi.Endpoint, error) { return q, nil }
-
-func (q *FrozenQueues) Connect(ctx context.Context, resume []byte) (pluginapi.Conn, error) {
-	c, err := q.Queues.Connect(ctx, resume)
-	return frozenConn{c, q}, err
-}
-
 type frozenConn struct {
 	pluginapi.Conn
 	q *FrozenQueues
@@ -104,6 +97,7 @@ func (s frozenSub) ConfirmOwnership(context.Context) (time.Duration, error) {
 
 func NewFrozenQueues() *FrozenQueues {
 	q := &FrozenQueues{Queues: NewQueues()}
+	q.WrapConn = func(c pluginapi.Conn) pluginapi.Conn { return frozenConn{c, q} }
 	q.Stats.Store(new(pluginapi.Stats))
 	return q
 }
