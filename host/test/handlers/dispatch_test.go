@@ -62,10 +62,7 @@ func testPause(t *testing.T) {
 	orders.Resume()
 	waittest.Until(t, "all are acked", func() bool { return len(in.Verdicts("orders")) == 3 })
 	orders.Pause()
-	s.Stop()
-	if err := s.Result(t); err != nil {
-		t.Errorf("a paused host stops with %v", err)
-	}
+	s.ShutDown(t)
 	orders.Resume() // has no effect after Run has returned
 }
 
@@ -170,10 +167,7 @@ func TestByKeyRunsEachKeyInOrder(t *testing.T) {
 				if diff := cmp.Diff(want, order); diff != "" {
 					t.Errorf("order (-want +got):\n%s", diff)
 				}
-				s.Stop()
-				if err := <-s.Done; err != nil {
-					t.Error(err)
-				}
+				s.ShutDown(t)
 			})
 		})
 	}
@@ -227,10 +221,7 @@ func TestRateLimitAllowsABurstAndThenSpacesCalls(t *testing.T) {
 		began = time.Now()
 		s.Launch(t)
 		time.Sleep(time.Minute)
-		s.Stop()
-		if err := <-s.Done; err != nil {
-			t.Error(err)
-		}
+		s.ShutDown(t)
 		if diff := cmp.Diff([]time.Duration{0, 0, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond}, got); diff != "" {
 			t.Errorf("start times (-want +got):\n%s", diff)
 		}

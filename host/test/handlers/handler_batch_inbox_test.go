@@ -25,20 +25,14 @@ type letterBatch = []*host.Message[string]
 // in lower case. The handler writes and publishes every letter, and then fails if the batch contains an X.
 type inboxBatchRig struct {
 	*rig.Local
-	down      atomic.Bool // makes commits fail
+	down      rig.Blocker // makes commits fail
 	undone    atomic.Int32
 	committed string // guarded by Mu
 }
 
 func startInboxBatches(t *testing.T, fail func(ctx context.Context, ms letterBatch, x int) []error) *inboxBatchRig {
 	r := &inboxBatchRig{Local: rig.NewLocal(t, rig.AcksOnly(), false)}
-	r.Wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
-		if c == memjournal.CallCommitInbox && r.down.Load() {
-			return rig.ErrBroken
-		}
-		transact()
-		return nil
-	})
+	r.Wrap = memjournal.New().Open("a", r.down.Failing(memjournal.CallCommitInbox, rig.ErrBroken))
 	sub := r.Declare()
 	out := host.To[[]byte](r.Host, rig.Dest("in", "out"))
 	id := host.InboxID(func(m core.Message) string {

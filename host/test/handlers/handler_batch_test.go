@@ -56,10 +56,7 @@ func TestBatches(t *testing.T) {
 				began = time.Now()
 				s.Launch(t)
 				time.Sleep(time.Minute)
-				s.Stop()
-				if err := <-s.Done; err != nil {
-					t.Error(err)
-				}
+				s.ShutDown(t)
 				if diff := cmp.Diff(c.want, got); diff != "" {
 					t.Errorf("batches (-want +got):\n%s", diff)
 				}
@@ -104,10 +101,7 @@ func TestBatchFailureAppliesToEveryMessage(t *testing.T) {
 				in.Put("orders", "a", "b", "c", "d")
 				s.Launch(t)
 				time.Sleep(time.Minute)
-				s.Stop()
-				if err := <-s.Done; err != nil {
-					t.Error(err)
-				}
+				s.ShutDown(t)
 				if diff := cmp.Diff([]string{"ack c", "ack d", "reject a", "reject b"}, in.Verdicts("orders")); diff != "" {
 					t.Errorf("verdicts (-want +got):\n%s", diff)
 				}
@@ -141,10 +135,7 @@ func TestBatchLeavesOutUnreadableMessages(t *testing.T) {
 		in.Put("lines", "a,1", "panic,1", "wrong", "key,1", "b,1")
 		s.Launch(t)
 		time.Sleep(time.Minute)
-		s.Stop()
-		if err := <-s.Done; err != nil {
-			t.Error(err)
-		}
+		s.ShutDown(t)
 		if diff := cmp.Diff([]string{"a", "b"}, got); diff != "" {
 			t.Errorf("handled (-want +got):\n%s", diff)
 		}
@@ -175,15 +166,8 @@ func TestBatchForwardsEachAckedMessage(t *testing.T) {
 		in.Put("orders", "a", "b", "c")
 		s.Launch(t)
 		time.Sleep(time.Minute)
-		s.Stop()
-		if err := <-s.Done; err != nil {
-			t.Error(err)
-		}
-		var out []string
-		for _, m := range in.Took("out") {
-			out = append(out, string(m.Payload))
-		}
-		if diff := cmp.Diff([]string{"A", "C"}, out); diff != "" {
+		s.ShutDown(t)
+		if diff := cmp.Diff([]string{"A", "C"}, in.Texts("out")); diff != "" {
 			t.Errorf("forwarded (-want +got):\n%s", diff)
 		}
 		if diff := cmp.Diff([]string{"bad"}, undone.All()); diff != "" {

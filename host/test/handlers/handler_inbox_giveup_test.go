@@ -30,7 +30,7 @@ func TestRedeliveryOfAGivenUpMessageDoesNotOverwriteALaterOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rig.NewLocal(t, hosttest.Queue(), false)
-				r.Wrap = memjournal.New().Open("a", new(rig.Blocker).Failing("", nil))
+				r.Wrap = memjournal.New().Open("a", new(rig.Blocker).Failing(rig.AnyCall, nil))
 				var row atomic.Value
 				var fixed atomic.Bool
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {

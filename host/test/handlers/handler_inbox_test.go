@@ -89,7 +89,7 @@ func TestEndlessInboxWaitIsShownAndStopsNoOtherSubscription(t *testing.T) {
 
 func TestInboxMessageWithoutAnyIDFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", new(rig.Blocker).Failing("", nil))))
+		q, s := rig.NewQueues(), rig.NewService(host.WithJournal(memjournal.New().Open("a", new(rig.Blocker).Failing(rig.AnyCall, nil))))
 		host.Handle(rig.Attach(s.Host, "in", q).Subscription("orders"), rig.Acks, host.Inbox(), host.DeadLetterTo(rig.Dest("in", "dead"), host.WithCauses()))
 		s.Serve(t)
 		q.Put("orders", "") // this transport identifies a message by its payload

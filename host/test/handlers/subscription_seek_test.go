@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -46,11 +47,7 @@ func (c *tally) add(m *host.Message[[]byte]) {
 func (c *tally) counts() (map[string]int, int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := make(map[string]int, len(c.runs))
-	for k, n := range c.runs {
-		out[k] = n
-	}
-	return out, len(c.list)
+	return maps.Clone(c.runs), len(c.list)
 }
 
 func (c *tally) order() []string {

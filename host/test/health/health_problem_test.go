@@ -215,13 +215,7 @@ func TestFailingJournalIsOneProblemAndMakesTheCountsStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var down rig.Blocker
 		r := rig.NewLocal(t, hosttest.NATS(), false)
-		r.Wrap = memjournal.New().Open("a", func(_ context.Context, _ memjournal.Call, transact func()) error {
-			if down.Load() {
-				return rig.ErrStuck
-			}
-			transact()
-			return nil
-		})
+		r.Wrap = memjournal.New().Open("a", down.Failing(rig.AnyCall, rig.ErrStuck))
 		t.Cleanup(down.Heal)
 		r.Start(rig.Acks, host.Inbox())
 		down.Store(true)

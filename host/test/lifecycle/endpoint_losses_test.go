@@ -41,10 +41,7 @@ func TestPluginLossesAddUpAcrossRestartsAndShutdown(t *testing.T) {
 		check("after a restart", 8)
 
 		lost.Load().Add(2)
-		s.Stop()
-		if err := s.Result(t); err != nil {
-			t.Fatal(err)
-		}
+		s.ShutDown(t)
 		check("after shutdown", 10)
 	})
 }

@@ -53,10 +53,7 @@ func TestSettlementsThroughARealProcess(t *testing.T) {
 		a := v.Totals("orders")
 		return len(v.Published("graves")) == 3 && a.Queued == 0 && a.Outstanding == 0 && a.Published == 9
 	}))
-	s.Stop()
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
+	s.ShutDown(t)
 	a := b.Totals("orders")
 	if a.Acked != 8 || a.Rejected != 1 || a.Lost != 0 {
 		t.Errorf("broker totals: %v", a)

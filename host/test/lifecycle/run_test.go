@@ -71,7 +71,7 @@ func TestHandlersSettle(t *testing.T) {
 	if len(dead) != 1 || string(dead[0].Payload) != `{"id":3}` {
 		t.Fatalf("dead letters: %v", dead)
 	}
-	if got := rig.Header(dead[0], "x-longshore-reason"); got != "poison" {
+	if got := dead[0].Headers.Value("x-longshore-reason"); got != "poison" {
 		t.Errorf("the dead letter's reason is %q", got)
 	}
 	if lines := s.Log.Lines("code=L-ERR"); len(lines) != 3 {
@@ -182,7 +182,7 @@ func TestBackoffDelaysPlainRetries(t *testing.T) {
 				t.Errorf("attempt %d came after %v, want up to %v", i+2, d, longest)
 			}
 		}
-		if dead := q.Took("dead"); len(dead) != 1 || rig.Header(dead[0], "x-ruststream-retry-count") != "3" {
+		if dead := q.Took("dead"); len(dead) != 1 || dead[0].Headers.Value("x-ruststream-retry-count") != "3" {
 			t.Errorf("dead letters: %v", dead)
 		}
 		s.ShutDown(t)
@@ -386,10 +386,7 @@ func TestHostWithoutSubscriptionsKeepsRunning(t *testing.T) {
 	if diff := cmp.Diff(want, q.Took("orders")); diff != "" {
 		t.Errorf("published (-want +got):\n%s", diff)
 	}
-	s.Stop()
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
+	s.ShutDown(t)
 	if _, err := p.Publish(t.Context(), parcel{7}); !errors.Is(err, host.ErrEndpointDown) {
 		t.Errorf("after Run: got %v, want ErrEndpointDown", err)
 	}

@@ -5,7 +5,6 @@ package lifecycle_test
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -182,12 +181,7 @@ func TestStartupChecksSettingsBySchema(t *testing.T) {
 			if !errors.As(err, &e) {
 				t.Fatalf("got %v, want a *StartError", err)
 			}
-			var got []string
-			for _, f := range e.Findings {
-				got = append(got, f.Subscription+": "+f.Option)
-			}
-			slices.Sort(got)
-			if diff := cmp.Diff(c.want, got); diff != "" {
+			if diff := cmp.Diff(c.want, rig.FindingOptions(e)); diff != "" {
 				t.Errorf("findings (-want +got):\n%s\n%v", diff, e)
 			}
 			if strings.Contains(e.Error(), "hunter2") {

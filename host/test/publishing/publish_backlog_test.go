@@ -22,7 +22,6 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
-	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
@@ -328,8 +327,7 @@ func TestJournalThatIgnoresAwaitsRetriesEvery30Seconds(t *testing.T) {
 func newChosenTopics(t *testing.T, rules ...host.Rule) (*rig.Local, *memory.Broker) {
 	r, out := rig.NewLocal(t, withAckTimeout(), true), memtest.Broker(t)
 	sub := r.Declare()
-	plugin := host.Plugin{InProcess: transport.New(transport.Dial(out.Dial))}
-	p := host.To[[]byte](r.Host, r.Endpoint("out", plugin, settings.Settings{Address: "in process"}).To("unused"))
+	p := host.To[[]byte](r.Host, rig.AttachMemory(r.Host, "out", out, settings.Settings{}).To("unused"))
 	host.Handle(sub, func(_ context.Context, m *rig.RawMessage) error {
 		return p.PublishWith(m, m.Value, host.WithName(string(m.Value)))
 	}, append(rules, host.MaxAttempts(1), host.StoreDeadLetters(), host.Publishes(p))...)

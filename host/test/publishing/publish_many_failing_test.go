@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
-	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -199,7 +198,7 @@ func TestOutboxKeepsRoomForHealthyDestinationsBesideManySilentOnes(t *testing.T)
 	synctest.Test(t, func(t *testing.T) {
 		db, broker := memjournal.New(), memtest.Broker(t)
 		s, o := rig.NewService(host.WithJournal(db.Open("a", nil))), rig.Outbox{T: t, DB: db}
-		s.Endpoint("out", host.Plugin{InProcess: transport.New(transport.Dial(broker.Dial))}, settings.Settings{Address: "in process"})
+		rig.AttachMemory(s.Host, "out", broker, settings.Settings{})
 		for _, to := range subjects("orders", 100) {
 			defer broker.HoldReceipts(to.Name)()
 			o.Commit(to, "x")

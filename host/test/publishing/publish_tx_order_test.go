@@ -231,12 +231,8 @@ func TestDelayedOutboxMessageWaitsBehindAnEarlierOne(t *testing.T) {
 				rig.Attach(s.Host, "out", q)
 				s.Serve(t)
 				time.Sleep(time.Minute)
-				var published []string
-				for _, m := range q.Took("events") {
-					published = append(published, string(m.Payload))
-				}
 				waiting, stored := o.State()
-				if got, want := fmt.Sprint(published, waiting, stored), "[first 3s] 0 [1h0m0s]"; got != want {
+				if got, want := fmt.Sprint(q.Texts("events"), waiting, stored), "[first 3s] 0 [1h0m0s]"; got != want {
 					t.Errorf("got %s as published, waiting and stored, want %s", got, want)
 				}
 			})

@@ -26,7 +26,7 @@ type cutRelay struct {
 	pluginapi.Conn
 	abortHangs bool
 	timesOut   bool // a buffered publish gets an unknown receipt at once
-	noJournal  atomic.Bool
+	noJournal  rig.Blocker
 
 	mu         sync.Mutex
 	cut        bool
@@ -100,13 +100,7 @@ func (c *cutRelay) setCut(cut bool) {
 
 // start runs a replica, and makes it the relay by publishing the message "0".
 func (c *cutRelay) start(t *testing.T, db *memjournal.Database) {
-	s := rig.NewService(host.WithJournal(db.Open("old", func(_ context.Context, _ memjournal.Call, transact func()) error {
-		if c.noJournal.Load() {
-			return errors.New("cut off")
-		}
-		transact()
-		return nil
-	})))
+	s := rig.NewService(host.WithJournal(db.Open("old", c.noJournal.Failing(rig.AnyCall, errors.New("cut off")))))
 	s.Endpoint("out", host.Plugin{Name: "queues", InProcess: c}, nil)
 	s.Serve(t)
 	rig.Outbox{T: t, DB: db}.Commit(rig.Dest("out", "events"), "0")
@@ -120,13 +114,7 @@ func startRelay(t *testing.T, db *memjournal.Database, q *rig.Queues, options ..
 	return s
 }
 
-func arrivals(q *rig.Queues, name string) string {
-	var payloads []string
-	for _, m := range q.Took(name) {
-		payloads = append(payloads, string(m.Payload))
-	}
-	return strings.Join(payloads, " ")
-}
+func arrivals(q *rig.Queues, name string) string { return strings.Join(q.Texts(name), " ") }
 
 func TestOldRelayAbortsItsPublishesBeforeATakeover(t *testing.T) {
 	for name, c := range map[string]struct {

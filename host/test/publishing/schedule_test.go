@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/schedule"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
-	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
@@ -96,13 +94,8 @@ func (r *scheduleRig) holdName(name string) (end func(error)) {
 
 func TestNamedMessageWaitsInSQLiteWhereItCanBeReplacedAndCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		sqlite, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = sqlite.Close() })
 		r := newScheduleRig(t, nil)
-		r.Wrap = sqlite
+		r.Wrap = rig.OpenSQLite(t)
 		r.Broker.Destination("later", core.Publishing{Headers: core.HeadersNativeText, MaxDelay: time.Hour})
 		r.handle(rig.Acks)
 		r.schedule("replaced", "a", time.Second)

@@ -5,7 +5,6 @@ package publishing_test
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,14 +21,10 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/host/journal"
-	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
-	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
-
-var errDiskFull = errors.New("the disk is full")
 
 // waitRig is a service whose subscription "orders" cannot finish messages with the payload "stuck".
 // It also reads "other" from the same endpoint, and publishes to the endpoint "out".
@@ -48,25 +43,12 @@ type waitRig struct {
 	handled   map[string]bool
 }
 
-// fillableJournal cannot store local retries while the disk is full.
-type fillableJournal struct {
-	*journal.Journal
-	diskFull *rig.Blocker
-}
-
-func (j fillableJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
-	if j.diskFull.Load() {
-		return errDiskFull
-	}
-	return j.Journal.WriteLocal(ctx, b)
-}
-
 // beginWait starts a service with one stuck message. It uses SQLite, which supports the operator's commands.
 func beginWait(t *testing.T, w endlessWait) *waitRig {
 	r := newWaitRig(t, w)
 	if !w.noJournal {
 		r.Store = rig.NewLetterStore(t, 0)
-		r.Wrap = fillableJournal{r.Store.J, &r.diskFull}
+		r.Wrap = rig.FullDiskJournal{Journal: r.Store.J, Full: &r.diskFull}
 	}
 	r.begin(1)
 	return r
@@ -77,7 +59,7 @@ func beginWait(t *testing.T, w endlessWait) *waitRig {
 func beginCrowdedWait(t *testing.T, w endlessWait) *waitRig {
 	r := newWaitRig(t, w)
 	if !w.noJournal {
-		r.Wrap = memjournal.New().Open("a", r.diskFull.Failing(memjournal.CallWriteLocal, errDiskFull)).Alone()
+		r.Wrap = memjournal.New().Open("a", r.diskFull.Failing(memjournal.CallWriteLocal, rig.ErrBroken)).Alone()
 	}
 	r.begin(cmp.Or(w.crowd, 1200))
 	return r
@@ -103,7 +85,7 @@ func (r *waitRig) begin(n int) {
 
 func (r *waitRig) startHost() {
 	orders := r.Declare()
-	out := r.Endpoint("out", host.Plugin{InProcess: transport.New(transport.Dial(r.out.Dial))}, settings.Settings{Address: "in process"})
+	out := rig.AttachMemory(r.Host, "out", r.out, settings.Settings{})
 	r.next, r.well = host.To[[]byte](r.Host, out.To("next")), host.To[[]byte](r.Host, out.To("well"))
 	host.Handle(orders, r.handle, r.wait.rules...)
 	host.Handle(r.In.Subscription("other"), r.handle, host.MaxAttempts(2))

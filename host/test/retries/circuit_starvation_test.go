@@ -14,15 +14,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
-	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
 // newCircuitService uses the memory transport, because hosttest turns the automatic window off.
 func newCircuitService(t *testing.T, source core.Capabilities, opts ...host.Option) (*rig.Service, *memory.Broker, *host.Endpoint) {
 	s, broker := rig.NewService(opts...), memtest.Broker(t)
-	plugin := host.Plugin{Name: transport.Name, InProcess: transport.New(transport.Dial(broker.Dial))}
-	return s, broker, s.Endpoint("in", plugin, settings.Settings{Address: "in process"}.With("orders", source))
+	return s, broker, rig.AttachMemory(s.Host, "in", broker, settings.Settings{}.With("orders", source))
 }
 
 var touchyCircuit = host.CircuitBreaker(host.Circuit{Of: 1, Pause: time.Second, Longest: time.Second})

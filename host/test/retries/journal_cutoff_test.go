@@ -17,7 +17,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
-	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 )
 
@@ -32,7 +31,7 @@ type cutOffGroup struct {
 
 func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rules ...host.Rule) *cutOffGroup {
 	g, db := &cutOffGroup{Broker: memtest.Broker(t)}, memjournal.New()
-	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{
+	set := settings.Settings{}.WithSource("orders", settings.Source{
 		Profiles: []settings.Profile{settings.ProfileOf(source)}, SessionTimeout: core.Duration(45 * time.Second),
 	})
 	for i := range replicas {
@@ -43,7 +42,7 @@ func startCutOffGroup(t *testing.T, replicas int, source core.Capabilities, rule
 			transact()
 			return nil
 		})))
-		in := s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set)
+		in := rig.AttachMemory(s.Host, "in", g.Broker, set)
 		host.Handle(in.Subscription("orders"), func(context.Context, *rig.RawMessage) error { return nil }, rules...)
 		s.Serve(t)
 		if i == 0 {

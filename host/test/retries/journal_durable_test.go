@@ -120,7 +120,7 @@ func TestForeignJournalHeaderDeletesNoRow(t *testing.T) {
 		s.Launch(t)
 		synctest.Wait()
 		// Forge the header twice: with the row's ID on the right queue, and with the real token on the wrong queue.
-		for name, value := range map[string]string{"orders": strconv.Itoa(d.Next), "other": rig.Header(q.Took("orders")[1], core.JournalHeader)} {
+		for name, value := range map[string]string{"orders": strconv.Itoa(d.Next), "other": q.Took("orders")[1].Headers.Value(core.JournalHeader)} {
 			q.Take(core.Message{Name: name, Payload: []byte("foreign"), Headers: core.Headers{{Name: core.JournalHeader, Value: []byte(value)}}}, nil)
 		}
 		synctest.Wait()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
@@ -97,9 +96,7 @@ func TestJournalKeepsCopiesAcrossRestarts(t *testing.T) {
 
 func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the copy exists only in this process until it is handled
-		q, d := rig.NewQueues(), rig.NewJournal()
-		q.Source = core.Capabilities{Address: "own"}
-		q.Publishing.Retains = core.RetainProcess
+		q, d := loopbackQueues(), rig.NewJournal()
 		q.Put("orders", "one")
 		s := rig.NewService(host.WithJournal(d.Open()))
 		release := make(chan struct{})
@@ -116,7 +113,7 @@ func TestJournalForgetsWhenTheCopyIsSettled(t *testing.T) {
 		s.Launch(t)
 		synctest.Wait()
 		took := q.Took("orders")
-		if len(took) != 2 || rig.Header(took[1], "x-longshore-journal") == "" {
+		if len(took) != 2 || took[1].Headers.Value("x-longshore-journal") == "" {
 			t.Fatalf("published %v, want a copy that names its row", took)
 		}
 		if diff := cmp.Diff([]string{"one to orders@in"}, d.Rows()); diff != "" {

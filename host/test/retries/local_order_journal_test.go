@@ -130,14 +130,9 @@ func TestBusyRetriesSkipMostReadsOfASharedJournalsStats(t *testing.T) {
 func TestFailingClaimsStayAStallWhileAnotherReplicaHasTheEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, db := rig.NewLocal(t, rig.AcksOnly(), false), memjournal.New()
-		var repaired atomic.Bool
-		r.Wrap = db.Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
-			if c == memjournal.CallClaim && !repaired.Load() {
-				return rig.ErrBroken
-			}
-			transact()
-			return nil
-		})
+		var claims rig.Blocker
+		claims.Store(true)
+		r.Wrap = db.Open("a", claims.Failing(memjournal.CallClaim, rig.ErrBroken))
 		r.Start(rig.FailsAsNamed, rig.Every(time.Second))
 		r.Send("a!1")
 		r.After(5 * time.Second)
@@ -150,7 +145,7 @@ func TestFailingClaimsStayAStallWhileAnotherReplicaHasTheEntry(t *testing.T) {
 		r.Expect("1 <nil>", len(claimed), errors.Join(joinErr, err))
 		r.After(70 * time.Second)
 		r.Expect("1", len(r.Health().Stalls))
-		repaired.Store(true)
+		claims.Heal()
 		r.After(20 * time.Second)
 		r.Expect("0", len(r.Health().Stalls))
 	})
@@ -161,14 +156,8 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := rig.NewLocal(t, rig.AcksOnly(), false)
-				var failing atomic.Bool
-				r.Wrap = memjournal.New().Open("a", func(_ context.Context, c memjournal.Call, transact func()) error {
-					if c == call && failing.Load() {
-						return rig.ErrBroken
-					}
-					transact()
-					return nil
-				})
+				var failing rig.Blocker
+				r.Wrap = memjournal.New().Open("a", failing.Failing(call, rig.ErrBroken))
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 					if string(m.Value) == "a1!1" && m.Attempt() == 1 {
 						failing.Store(true)
@@ -194,14 +183,8 @@ func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing
 		source := rig.AcksOnly()
 		source.Unsettled, source.Order = core.UnsettledOnDisconnect, core.OrderTotal
 		r := rig.NewLocal(t, source, false)
-		var cutOff atomic.Bool
-		r.Wrap = memjournal.New().Open("a", func(_ context.Context, _ memjournal.Call, transact func()) error {
-			if cutOff.Load() {
-				return rig.ErrBroken
-			}
-			transact()
-			return nil
-		})
+		var cutOff rig.Blocker
+		r.Wrap = memjournal.New().Open("a", cutOff.Failing(rig.AnyCall, rig.ErrBroken))
 		causes := make(chan error, 1)
 		r.Start(func(ctx context.Context, _ *rig.RawMessage) error {
 			if len(causes) == 0 {

@@ -286,25 +286,12 @@ func TestShutdownEndsUnlimitedRetriesInPlaceAndReportsTheLoss(t *testing.T) {
 	})
 }
 
-// brokenLocalStore fails every write of a local retry while broken is set.
-type brokenLocalStore struct {
-	*journal.Journal
-	broken atomic.Bool
-}
-
-func (j *brokenLocalStore) WriteLocal(ctx context.Context, b localretry.Batch) error {
-	if j.broken.Load() {
-		return rig.ErrBroken
-	}
-	return j.Journal.WriteLocal(ctx, b)
-}
-
 func TestFailingJournalKeepsLocalRetriesUnacked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
-		j := &brokenLocalStore{Journal: r.Store.J}
+		j := rig.FullDiskJournal{Journal: r.Store.J, Full: new(rig.Blocker)}
 		r.Wrap = j
-		j.broken.Store(true)
+		j.Full.Store(true)
 		rules := []host.Rule{host.ByKey(), host.KeepOrder()}
 		r.Start(rig.FailsAsNamed, rules...)
 		r.Send("a1!1", "a2")
@@ -312,7 +299,7 @@ func TestFailingJournalKeepsLocalRetriesUnacked(t *testing.T) {
 		rig.StopAtOnce(t, r.Service)
 		r.Start(rig.FailsAsNamed, rules...)
 		r.Expect("1 0", len(r.After(5*time.Second)), r.Acked())
-		j.broken.Store(false)
+		j.Full.Store(false)
 		r.Expect("2 2 true", len(r.After(5*time.Second)), r.Acked(), r.Ready())
 	})
 }
@@ -401,9 +388,9 @@ func TestSeekPastAWaitingRetryKeepsIt(t *testing.T) {
 func TestLocalRetriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
-		j := &brokenLocalStore{Journal: r.Store.J}
+		j := rig.FullDiskJournal{Journal: r.Store.J, Full: new(rig.Blocker)}
 		r.Wrap = j
-		j.broken.Store(true)
+		j.Full.Store(true)
 		r.Start(func(context.Context, *rig.RawMessage) error { return host.RetryAfter(time.Hour, nil) }, host.LocalRetries())
 		r.Broker.Deliver("orders", slices.Repeat([]hosttest.Message{hosttest.Text("a")}, 1000)...)
 		for range 6 {
@@ -411,7 +398,7 @@ func TestLocalRetriesDoNotPileUpBehindAFailingJournal(t *testing.T) {
 			r.Broker.TakeBack("orders")
 		}
 		r.Expect("4096", len(r.After(time.Second)))
-		j.broken.Store(false)
+		j.Full.Store(false)
 		r.After(5 * time.Second)
 		r.Expect("1000", r.Acked())
 	})

@@ -46,9 +46,9 @@ func (g *movingGroup) start(source core.Capabilities, register func(*host.Subscr
 }
 
 func (g *movingGroup) newReplica(link memjournal.Link, source core.Capabilities) (*rig.Service, *host.Endpoint) {
-	set := settings.Settings{Address: "in process"}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
+	set := settings.Settings{}.WithSource("orders", settings.Source{Profiles: []settings.Profile{settings.ProfileOf(source)}})
 	s := rig.NewService(host.WithJournal(g.db.Open("replica", link)))
-	return s, s.Endpoint("in", host.Plugin{InProcess: transport.New(transport.Dial(g.Dial))}, set)
+	return s, rig.AttachMemory(s.Host, "in", g.Broker, set)
 }
 
 // returning registers a handler that counts its calls and returns result.
@@ -169,14 +169,8 @@ func TestReplicasTogetherStoreNoMoreThanTheLimit(t *testing.T) {
 // newLateReplica returns a replica, and a function that finishes a move while that replica is cut off from
 // the journal.
 func (g *movingGroup) newLateReplica(source core.Capabilities) (late *rig.Service, in *host.Endpoint, missFinish func(deploy func())) {
-	var cut atomic.Bool
-	late, in = g.newReplica(func(_ context.Context, _ memjournal.Call, transact func()) error {
-		if cut.Load() {
-			return errors.New("no route to the database")
-		}
-		transact()
-		return nil
-	}, source)
+	var cut rig.Blocker
+	late, in = g.newReplica(cut.Failing(rig.AnyCall, errors.New("no route to the database")), source)
 	host.Handle(in.Subscription("orders"), rig.Acks)
 	return late, in, func(deploy func()) {
 		time.Sleep(time.Minute)

@@ -37,16 +37,13 @@ func TestNeverRetry(t *testing.T) {
 	}, host.MaxAttempts(3), host.DeadLetterTo(in.To("dead")), host.OnError(host.Is(errNoCustomer), host.NeverRetry))
 	s.Serve(t)
 	waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
-	s.Stop()
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
+	s.ShutDown(t)
 	if diff := cmp.Diff(map[string]int{"gone": 1, "broken": 3}, runs); diff != "" {
 		t.Errorf("runs (-want +got):\n%s", diff)
 	}
 	for _, m := range q.Took("dead") {
-		attempts, reason := map[string]string{"gone": "1", "broken": "3"}[string(m.Payload)], rig.Header(m, "x-longshore-reason")
-		if rig.Header(m, "x-longshore-attempts") != attempts || string(m.Payload) == "gone" && reason != "ship: no such customer" {
+		attempts, reason := map[string]string{"gone": "1", "broken": "3"}[string(m.Payload)], m.Headers.Value("x-longshore-reason")
+		if m.Headers.Value("x-longshore-attempts") != attempts || string(m.Payload) == "gone" && reason != "ship: no such customer" {
 			t.Errorf("dead letter %v", m)
 		}
 	}
@@ -80,7 +77,7 @@ func TestMaxElapsed(t *testing.T) {
 		if len(dead) != 1 {
 			t.Fatalf("%d dead letters", len(dead))
 		}
-		if got := rig.Header(dead[0], "x-longshore-first-failure"); got != start.UTC().Format(time.RFC3339) {
+		if got := dead[0].Headers.Value("x-longshore-first-failure"); got != start.UTC().Format(time.RFC3339) {
 			t.Errorf("first failure %q, want %v", got, start)
 		}
 		if len(s.Log.Lines("L-CAP-DL", "time for attempts used up")) != 1 {
@@ -102,13 +99,10 @@ func TestDefaultsOfAService(t *testing.T) {
 	host.Handle(in.Subscription("b"), fails, host.MaxAttempts(3))
 	s.Serve(t)
 	waittest.Until(t, "two dead letters", func() bool { return len(q.Took("dead")) == 2 })
-	s.Stop()
-	if err := s.Result(t); err != nil {
-		t.Fatal(err)
-	}
+	s.ShutDown(t)
 	var attempts []string
 	for _, m := range q.Took("dead") {
-		attempts = append(attempts, rig.Header(m, "x-longshore-subscription")+rig.Header(m, "x-longshore-attempts"))
+		attempts = append(attempts, m.Headers.Value("x-longshore-subscription")+m.Headers.Value("x-longshore-attempts"))
 	}
 	slices.Sort(attempts)
 	if diff := cmp.Diff([]string{"a2", "b3"}, attempts); diff != "" {

@@ -134,12 +134,7 @@ func (x *trace) add(key, step string) {
 
 // keyOf returns a delivery's key, "message#attempt". It reads the attempt from the retry count header.
 func keyOf(m core.Message) string {
-	n := 0
-	for _, h := range m.Headers {
-		if h.Name == "x-ruststream-retry-count" {
-			n, _ = strconv.Atoi(string(h.Value))
-		}
-	}
+	n, _ := strconv.Atoi(m.Headers.Value("x-ruststream-retry-count"))
 	return fmt.Sprintf("%s#%d", m.Payload[:1], n+1)
 }
 

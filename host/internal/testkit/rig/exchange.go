@@ -54,10 +54,15 @@ func NewExchange(t *testing.T, set settings.Settings, opts ...host.Option) *Exch
 	t.Helper()
 	b := memtest.Broker(t)
 	s := NewService(opts...)
-	set.Address = "in process"
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waittest.Timeout)
 	t.Cleanup(cancel)
-	return &Exchange{b, s, s.Endpoint("mem", host.Plugin{InProcess: transport.New(transport.Dial(b.Dial))}, set), ctx}
+	return &Exchange{b, s, AttachMemory(s.Host, "mem", b, set), ctx}
+}
+
+// AttachMemory adds an in-process endpoint that connects to b.
+func AttachMemory(h *host.Host, name string, b *memory.Broker, set settings.Settings) *host.Endpoint {
+	set.Address = "in process"
+	return h.Endpoint(name, host.Plugin{InProcess: transport.New(transport.Dial(b.Dial))}, set)
 }
 
 // Async publishes without waiting.

@@ -16,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
 // LetterStore is a SQLite journal with an Admin for inspecting its dead letters.
@@ -78,6 +79,19 @@ func (j *BreakableJournal) Write(ctx context.Context, b host.JournalBatch) ([]st
 	return j.BatchJournal.Write(ctx, b)
 }
 
+// FullDiskJournal fails its writes of local retries while Full is on.
+type FullDiskJournal struct {
+	*journal.Journal
+	Full *Blocker
+}
+
+func (j FullDiskJournal) WriteLocal(ctx context.Context, b localretry.Batch) error {
+	if j.Full.Load() {
+		return ErrBroken
+	}
+	return j.Journal.WriteLocal(ctx, b)
+}
+
 // NewLetterStore returns a journal with n dead letters from the subscription "orders".
 func NewLetterStore(t *testing.T, n int) *LetterStore {
 	s, path := &LetterStore{T: t}, filepath.Join(t.TempDir(), "journal.db")
@@ -133,12 +147,7 @@ func StopAtOnce(t *testing.T, s *Service) {
 
 func NewBreakableJournal(t *testing.T) *BreakableJournal {
 	t.Helper()
-	j, err := journal.Open(filepath.Join(t.TempDir(), "retries.db"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = j.Close() })
-	return &BreakableJournal{BatchJournal: j}
+	return &BreakableJournal{BatchJournal: OpenSQLite(t)}
 }
 
 // ServeDelaying starts a host whose handler republishes each message from "orders" to "later",

@@ -7,11 +7,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 )
 
@@ -135,13 +133,6 @@ func NewJournal() *JournalDisk {
 }
 
 func cloneCopy(c host.Copy) host.Copy {
-	c.Message.Payload = slices.Clone(c.Message.Payload)
-	c.Message.Name = strings.Clone(c.Message.Name)
-	hs := make(core.Headers, len(c.Message.Headers))
-	for i, h := range c.Message.Headers {
-		hs[i] = core.Header{Name: strings.Clone(h.Name), Value: slices.Clone(h.Value)}
-	}
-	c.Message.Headers = hs
-	c.Carry = slices.Clone(c.Carry)
+	c.Message, c.Carry = c.Message.Clone(), slices.Clone(c.Carry)
 	return c
 }

@@ -108,13 +108,7 @@ func (q *Queues) Take(m core.Message, carry []byte) {
 
 // add implements Take. The caller must hold q.Mu.
 func (q *Queues) add(m core.Message, carry []byte) {
-	m = core.Message{
-		Name: strings.Clone(m.Name), Payload: slices.Clone(m.Payload),
-		Headers: slices.Clone(m.Headers),
-	}
-	for i, h := range m.Headers {
-		m.Headers[i] = core.Header{Name: strings.Clone(h.Name), Value: slices.Clone(h.Value)}
-	}
+	m = m.Clone()
 	exact := q.Queue(m.Name)
 	exact.took = append(exact.took, m)
 	for name, x := range q.named {
@@ -170,6 +164,14 @@ func (q *Queues) Took(name string) []core.Message {
 	q.Mu.Lock()
 	defer q.Mu.Unlock()
 	return slices.Clone(q.Queue(name).took)
+}
+
+// Texts returns the payloads published to a name, in order.
+func (q *Queues) Texts(name string) (texts []string) {
+	for _, m := range q.Took(name) {
+		texts = append(texts, string(m.Payload))
+	}
+	return texts
 }
 
 // Left returns the payloads of a queue's undelivered and unsettled messages, sorted.

@@ -28,10 +28,13 @@ func (b *Blocker) wait(ctx context.Context) {
 	}
 }
 
+// AnyCall makes Failing apply to every kind of call.
+const AnyCall memjournal.Call = ""
+
 // Failing returns a journal link that fails one kind of call with err while b is on. A nil err makes it hang.
 func (b *Blocker) Failing(only memjournal.Call, err error) memjournal.Link {
 	return func(ctx context.Context, call memjournal.Call, transact func()) error {
-		if call == only && b.Load() {
+		if (only == AnyCall || call == only) && b.Load() {
 			if err != nil {
 				return err
 			}

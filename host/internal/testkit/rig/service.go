@@ -214,17 +214,6 @@ func Dest(endpoint, name string) core.Destination {
 	return core.Destination{Endpoint: endpoint, Name: name}
 }
 
-// Header returns a header's last value.
-func Header(m core.Message, name string) string {
-	value := ""
-	for _, h := range m.Headers {
-		if strings.EqualFold(h.Name, name) {
-			value = string(h.Value)
-		}
-	}
-	return value
-}
-
 // FindingOptions lists the findings as "subscription: option".
 func FindingOptions(e *host.StartError) []string {
 	var out []string
