@@ -111,7 +111,8 @@ func TestInboxBatchLeavesOutDuplicates(t *testing.T) {
 }
 
 func TestInboxBatchChargesOnlyTheMessageAtFault(t *testing.T) {
-	const known, searched = "[abXcd ab cd] 5", "[abXcd ab Xcd X cd] 9" // the handler's calls, and the number of OnNotAcked calls
+	// Each string lists the handler's batches, then the number of OnNotAcked calls.
+	const known, searched = "[abXcd ab cd] 5", "[abXcd ab Xcd X cd] 9"
 	for name, tt := range map[string]struct {
 		fail      func(context.Context, letterBatch, int) []error
 		want, log string

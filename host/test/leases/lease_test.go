@@ -125,7 +125,7 @@ func TestRestartsCostUnstartedAndSnoozedMessagesNoAttempt(t *testing.T) {
 	})
 }
 
-// restartFiveTimes restarts a replica with a backlog on one key five times, which is the source's delivery limit.
+// restartFiveTimes gives one key a backlog, and restarts its replica five times: the source's delivery limit.
 func (w *world) restartFiveTimes() {
 	w.workers, w.work = 16, takes(3*time.Second)
 	w.publish("k", 14)

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// The allowed growth between restarts 10 and 50.
+// How much resource usage may grow between the 10th and the 50th plugin restart.
 const (
 	moreGoroutines  = 5
 	moreDescriptors = 3

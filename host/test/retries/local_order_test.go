@@ -153,8 +153,8 @@ func TestKeepOrderIsRefusedWithBatches(t *testing.T) {
 	}
 }
 
-// Messages fail and snooze at random, while the broker takes them back, the plugin crashes and the
-// host restarts. A message may finish twice, but never for the first time before an earlier one of its key.
+// Messages fail and snooze at random, while the broker redelivers them, the plugin crashes and the host
+// restarts. Duplicates are allowed, but no message may finish before the earlier ones with its key.
 func TestKeysFinishInOrderThroughFailuresAndRestarts(t *testing.T) {
 	const keys, perKey = 4, 150
 	for seed := range rig.Sized[uint64](4, 1) {

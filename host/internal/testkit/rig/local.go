@@ -137,8 +137,8 @@ func NewLocal(t *testing.T, source core.Capabilities, journaled bool) *Local {
 	return r
 }
 
-// AcksOnly is a source like MQTT with a persistent session. hosttest.Session would not resume
-// for a second host.
+// AcksOnly returns a source that can only ack, like MQTT with a persistent session. Unlike hosttest.Session,
+// it redelivers unacked messages to the next host.
 func AcksOnly() core.Capabilities {
 	c := hosttest.Session()
 	c.Unsettled = core.UnsettledOnDisconnect

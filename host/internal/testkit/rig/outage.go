@@ -146,8 +146,8 @@ func NewOutage(t *testing.T, optional bool) *Outage {
 	return o
 }
 
-// LongWait is a span of fake time in which a test expects no change. The host's polls make each
-// minute of it expensive under the race detector.
+// LongWait returns how much fake time a test waits to show that nothing changes. It is shorter with -short,
+// because the host's polling makes fake time slow under the race detector.
 func LongWait() time.Duration { return Sized(time.Hour, 5*time.Minute) }
 
 // Sized returns a test's full count or duration, or the smaller one for the race detector's -short run.

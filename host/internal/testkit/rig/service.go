@@ -28,7 +28,7 @@ type Service struct {
 	Log   *servicetest.Log
 	Stop  context.CancelFunc
 	Done  chan error
-	ended time.Time // valid after Done
+	ended time.Time // when Run returned; read it only after receiving from Done
 
 	parts atomic.Pointer[hostlink.Parts] // set once the host runs
 }
@@ -135,7 +135,7 @@ func (s *Service) ExpectStall(t *testing.T, want string, heal func()) {
 		t.Errorf("Since is %v after the fault began", late)
 	}
 	s.StallsAfter(3 * time.Minute)
-	// Some tests also fail messages on purpose.
+	// Ignore the problems caused by handlers that fail on purpose.
 	isOther := func(p host.Problem) bool { return p.Kind == "handlers_failing" || p.Kind == "discarded" }
 	if got := slices.DeleteFunc(s.Health().Problems, isOther); len(got) != 1 || !got[0].Critical {
 		t.Errorf("got the problems %+v, want one critical cause", got)
