@@ -144,8 +144,6 @@ linters:
     rules:
       - path: _test\.go|^host/internal/testkit/rig/
         linters: [errcheck, unparam, forbidigo, revive]
-      - text: "SA1019: .* is deprecated: It is internal to the host" # deprecated only for users
-        linters: [staticcheck]
       - path: ^examples/
         linters: [forbidigo]
 formatters:

@@ -8,10 +8,8 @@ import (
 	"time"
 )
 
-// Declared holds the handler and host options that [Check] and [Explain] need in
-// addition to the [Policy].
-//
-// Deprecated: It is internal to the host.
+// Declared holds the handler and host options that [ChooseRoute], [Check] and [Explain]
+// need in addition to the [Policy].
 type Declared struct {
 	Cap            bool          // MaxAttempts was set explicitly, possibly to 0
 	RetryTo        bool          // RetryTo or RetryToFunc is set
@@ -36,20 +34,21 @@ type Declared struct {
 	SharedJournal  bool // all replicas use one journal
 	Inbox          bool // the handler's work and publishes commit in one transaction
 	DropsOverflow  bool // the source discards new messages if the host is slow to take them
+
+	LocalRetries     bool // LocalRetries is set
+	PreferLocal      bool // the defaults of package service apply
+	LocalJournal     bool // the journal can store local retries
+	StoreDeadLetters bool // dead letters are stored in the journal
 }
 
 // Reaction is the outcome that a failure maps to. The zero value selects the
 // default.
-//
-// Deprecated: It is internal to the host.
 type Reaction struct {
 	Outcome Outcome // Cause is ignored
 	Spent   bool    // treat the failure as the last attempt, so that it is not retried
 }
 
 // ErrorClass maps a class of handler errors to a reaction.
-//
-// Deprecated: It is internal to the host.
 type ErrorClass struct {
 	Match string // description of the class
 	Reaction
@@ -57,8 +56,6 @@ type ErrorClass struct {
 
 // Snooze limits how often and how long a handler may postpone one delivery. With
 // the zero value, [Explain] omits snoozing.
-//
-// Deprecated: It is internal to the host.
 type Snooze struct {
 	Times int
 	Total time.Duration
@@ -92,8 +89,6 @@ func (f Finding) String() string {
 // If a destination cannot be published to, give its route the state [RouteRefused]. For
 // a RetryToFunc, use [RouteOpen], or use [RouteNone] and set Declared.RetryTo. Check
 // does not detect dead letters that loop back to their own subscription.
-//
-// Deprecated: It is internal to the host. Use Host.Check.
 func Check(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
 	c := checker{policy: p, retry: retry, dead: dead, declared: d}
 	c.checkRanges()
@@ -212,7 +207,7 @@ func (c *checker) checkUnusedDelays() {
 // source are made by copying.
 func (c *checker) checkCopies(source *Capabilities) {
 	if c.dead.Store && !c.policy.hasLimit() && !c.declared.RetryTo {
-		return // skip the check: the first failure becomes a stored dead letter, so no copy is made
+		return // the first failure becomes a stored dead letter, so no copy is made
 	}
 	hasRoute := c.retry.State != RouteNone || c.declared.RetryTo
 	switch {
@@ -221,7 +216,7 @@ func (c *checker) checkCopies(source *Capabilities) {
 			c.addError("RetryTo", "this transport counts redeliveries, and republishing a message would reset its count",
 				"remove RetryTo; MaxAttempts and DeadLetterTo use the transport's count")
 		}
-	case !hasRoute && (source.Requeue != RequeueDelayed || c.policy.hasLimit()):
+	case !hasRoute && needsCopies(&c.policy, source, c.dead.Store):
 		c.addError("RetryTo", "there is no destination for copies: retries are republished as copies, and this subscription has no address to publish to",
 			"retry locally, with LocalRetries or a journal, or set RetryTo or RetryToFunc to a destination that has a consumer")
 	case c.retry.State == RouteOpen && c.retry.Caps.Headers == HeadersNone && !c.retry.To.IsZero():

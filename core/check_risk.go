@@ -16,8 +16,6 @@ const reachableDeliveries = 10_000
 //
 // Risks assumes that brokers keep what they have confirmed, that an outcome of drop or ack is
 // deliberate, and that senders use a capability set with acks if the source has one.
-//
-// Deprecated: It is internal to the host. Use Host.Check.
 func Risks(p Policy, profiles []Capabilities, retry, dead Route, d Declared) []Finding {
 	c := checker{policy: p, retry: retry, dead: dead, declared: d}
 	hasAcks := slices.ContainsFunc(profiles, func(s Capabilities) bool { return s.Ack != AckNone })

@@ -35,16 +35,12 @@ func saturatingIncrement(n uint64) uint64 {
 // Admit reports whether the handler may run. Call it before decoding; it ignores
 // c.Outcome. It returns false if the source's delivery count exceeds the attempt
 // limit. In that case, skip the handler and execute the plan from [Decide].
-//
-// Deprecated: It is internal to the host.
 func Admit(p *Policy, c *Case) bool {
 	return c.Source.Counts != CountNative || !p.rules().IsOver(uint64(c.Attempt.Native))
 }
 
 // Decide builds the plan for the case c under the policy p, and writes it to dst.
 // It is a pure function and does not allocate.
-//
-// Deprecated: It is internal to the host. Use Host.Explain.
 func Decide(p *Policy, c *Case, dst *Plan) {
 	*dst = Plan{}
 	if c.Void == VoidReturns {
@@ -127,7 +123,7 @@ func (pl *planner) retry() {
 		pl.localRetry(pl.localDelay(delayed))
 	case delayed:
 		pl.retryAfter(max(c.Outcome.After, 0))
-	case p.hasLimit() && hasRetryRoute && c.Source.Counts == CountNone:
+	case hasRetryRoute && whyNackFails(p, &c.Source, false, 0) != "":
 		pl.retryAfter(0)
 	case p.MaxAttempts > 0:
 		pl.requeueOrLog(0)
@@ -211,8 +207,7 @@ func (pl *planner) retryAfter(wait time.Duration) {
 	p, c := pl.policy, pl.c
 	source, to := &c.Source, &c.Retry
 	sourceCounts, hasRetryRoute := source.Counts == CountNative, to.State != RouteNone
-	preferRequeue := !pl.voidedPermanently && (sourceCounts || !hasRetryRoute ||
-		!p.hasLimit() && source.Requeue == RequeueDelayed && belowLimit(wait, source.MaxDelay))
+	preferRequeue := !pl.voidedPermanently && (!hasRetryRoute || whyNackFails(p, source, true, wait) == "")
 	switch {
 	case preferRequeue && source.Requeue != RequeueNone:
 		pl.requeueLater(wait)

@@ -4,8 +4,6 @@ package core
 
 // Cursor iterates over the steps of a plan. Copying a Cursor gives an independent
 // iterator.
-//
-// Deprecated: It is internal to the host.
 type Cursor struct {
 	plan           *Plan
 	current        uint8 // index of the step last returned

@@ -8,8 +8,6 @@ import (
 )
 
 // RouteState says whether a destination can be published to.
-//
-// Deprecated: It is internal to the host.
 type RouteState uint8
 
 // The states of a route.
@@ -20,8 +18,6 @@ const (
 )
 
 // Route is a destination with its capabilities and state.
-//
-// Deprecated: It is internal to the host.
 type Route struct {
 	To       Destination
 	Caps     Publishing
@@ -38,8 +34,6 @@ type Route struct {
 }
 
 // Case is the input to [Decide] for one delivery.
-//
-// Deprecated: It is internal to the host.
 type Case struct {
 	Source  Capabilities
 	Retry   Route // where retries go: a local route, RetryTo, or else the subscription's own address
@@ -55,8 +49,6 @@ type Case struct {
 }
 
 // Action is what a step does.
-//
-// Deprecated: It is internal to the host.
 type Action uint8
 
 // The actions.
@@ -92,8 +84,6 @@ func (a Action) isVerdict() bool {
 }
 
 // Target says whether a step publishes to [Case.Retry] or [Case.Dead].
-//
-// Deprecated: It is internal to the host.
 type Target uint8
 
 // The targets.
@@ -104,8 +94,6 @@ const (
 )
 
 // LogLevel is the level of a log step.
-//
-// Deprecated: It is internal to the host.
 type LogLevel uint8
 
 // The levels of log steps.
@@ -161,8 +149,6 @@ const (
 )
 
 // Step is one step of a plan.
-//
-// Deprecated: It is internal to the host.
 type Step struct {
 	Do    Action
 	To    Target
@@ -177,13 +163,9 @@ type Step struct {
 }
 
 // MaxSteps is the maximum length of a plan, including failure branches.
-//
-// Deprecated: It is internal to the host.
 const MaxSteps = 16
 
 // Plan is the sequence of steps that settles one delivery. Plans are comparable.
-//
-// Deprecated: It is internal to the host.
 type Plan struct {
 	Steps [MaxSteps]Step
 	N     uint8 // number of entries of Steps in use
@@ -191,8 +173,6 @@ type Plan struct {
 }
 
 // Note is a set of flags that describe a plan.
-//
-// Deprecated: It is internal to the host.
 type Note uint8
 
 // The notes.
@@ -218,8 +198,6 @@ func (n Note) String() string {
 }
 
 // Result is the result of executing a step.
-//
-// Deprecated: It is internal to the host.
 type Result uint8
 
 // The results of steps.

@@ -23,8 +23,6 @@ const (
 // Floor returns the minimum delay before a requeue when there is no attempt limit: 0
 // for the first redelivery, then 50ms, doubling up to 1s. The argument counts the
 // message's redeliveries, including the upcoming one.
-//
-// Deprecated: It is internal to the host.
 func Floor(returns uint32) time.Duration {
 	if returns < 2 {
 		return 0

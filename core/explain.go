@@ -14,8 +14,6 @@ import (
 // capability sets. It calls [Decide] and [Fate], so it describes the plans that the
 // host executes. If the retry destination is computed per message, Explain assumes that
 // every such destination has the capabilities of the retry route.
-//
-// Deprecated: It is internal to the host. Use Host.Explain.
 func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) Table {
 	t := Table{
 		Policy:   describePolicy(&p, &retry, &dead, &d),
@@ -35,15 +33,17 @@ func Explain(p Policy, profiles []Capabilities, retry, dead Route, d Declared) T
 	}
 	for i := range profiles {
 		e := explainer{policy: &p, source: &profiles[i], retry: &retry, dead: &dead, declared: &d}
-		guarantees := e.guarantees()
+		route, guarantees := e.route(profiles), e.guarantees()
 		t.Profiles = append(t.Profiles, Profile{
 			Source:     profiles[i].String(),
 			Delivery:   profiles[i].describeDeliveryGuarantee(),
 			Counts:     e.describeAttemptCounter(),
 			Rows:       e.rows(),
 			Name:       profileName(profiles, i),
-			Overview:   e.overview(guarantees),
+			Overview:   e.overview(route, guarantees),
 			Guarantees: guarantees,
+			Route:      route.Kind,
+			Reason:     route.Reason,
 		})
 		if e.usesCopies && retry.State == RouteOpen && !retry.Local {
 			t.Copies = describeRoute(&retry, "a destination computed per message")

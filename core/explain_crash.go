@@ -8,8 +8,6 @@ import (
 )
 
 // Done is an executed step and its result.
-//
-// Deprecated: It is internal to the host.
 type Done struct {
 	Step   Step
 	Result Result
@@ -81,8 +79,6 @@ func (e *Ending) UnmarshalText(text []byte) error {
 // A verdict takes effect when the plugin accepts it. Whether a published message
 // survives depends on its destination's [Confirm] level. Before the first step the
 // handler may still be running, so the result depends on the source's [Unsettled] mode.
-//
-// Deprecated: It is internal to the host. Use Host.Explain.
 func Fate(path []Done, done int, dies Party, c *Case) Ending {
 	state := stateAfter(path, done, c)
 	crashed := crashSetOf(dies, state.destination)

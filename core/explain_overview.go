@@ -33,12 +33,12 @@ type OverviewRow struct {
 	Steps  []string `json:"steps,omitempty"`
 }
 
-func (e *explainer) overview(guarantees []Guarantee) Overview {
+func (e *explainer) overview(route Choice, guarantees []Guarantee) Overview {
 	return Overview{
 		Capabilities: fmt.Sprintf("acks: %s, nacks: %s, counts redeliveries: %s, own address: %s",
 			yesNo(e.source.Ack != AckNone), yesNo(e.source.Requeue != RequeueNone), yesNo(e.source.Counts == CountNative),
 			cmp.Or(shorten(e.source.Address), "none")),
-		Retries: e.describeRetries(),
+		Retries: e.describeRetries(route),
 		Results: e.results(),
 		Crash:   e.describeHostCrash(guarantees),
 		Journal: e.describeJournal(),
@@ -62,52 +62,59 @@ func profileName(profiles []Capabilities, i int) string {
 	}
 }
 
-// describeRetries says how a first failure is retried, and why.
-func (e *explainer) describeRetries() string {
+// firstRetryRoute returns the route that the plan for a first failure takes.
+func (e *explainer) firstRetryRoute() RetryKind {
 	_, plan, _ := e.decide(e.plainRetry(), e.attemptClasses()[0])
-	path := plan.successPath()
-	counter := "attempts are not counted"
-	switch {
-	case e.source.Recounts:
-		counter = "the transport counts attempts, but a restart or reconnect can reset the count"
-	case e.source.Overcounts:
-		counter = "the transport counts attempts, and a restart counts one for each prefetched message"
-	case e.source.Counts == CountNative:
-		counter = "the transport counts attempts"
-	case makesCopy(path):
-		counter = "the host counts attempts"
-	}
-	switch {
-	case plan.Notes&NoteCap != 0:
-		return "none, because the attempt limit is 1"
+	switch path := plan.successPath(); {
+	case plan.Notes&NoteCap != 0, e.policy.neverRetries():
+		return RetryNone
 	case e.retriesLocally(path):
-		return e.describeLocalRetries()
+		return RetryLocal
 	case makesCopy(path):
-		return "republished copies, because the transport " + e.reasonForCopies() + "; " + counter
+		return RetryCopy
 	case path.has(ActRequeue):
-		return "native nacks, because the transport can requeue; " + counter
-	case e.policy.neverRetries():
-		return "none, because a dead-letter destination is set without an attempt limit"
-	case e.retry.State == RouteRefused:
-		return "none, because the retry destination was refused"
+		return RetryNack
 	case e.source.Unsettled == UnsettledOnTimeout && path.has(ActRelease):
-		return "redelivery after the ack timeout, because the transport has no nack; " + counter
-	case e.policy.Empty():
-		return "none, because the transport has no nack and no retry policy is set"
-	default:
-		return "none, because the transport has no nack and copies cannot be used"
+		return RetryTimeout
 	}
+	return RetryNone
 }
 
-// reasonForCopies names the missing capability that makes copies necessary.
-func (e *explainer) reasonForCopies() string {
+// route returns the retry route of the explainer's capability set, which is one of profiles.
+func (e *explainer) route(profiles []Capabilities) Choice {
+	choice := ChooseRoute(*e.policy, append([]Capabilities{*e.source}, profiles...), *e.declared)
+	if taken := e.firstRetryRoute(); taken != choice.Kind {
+		// The host follows ChooseRoute, but another caller of Explain may not.
+		return Choice{Kind: taken, Reason: "the given policy and destinations lead to that"}
+	}
+	return choice
+}
+
+// describeRetries says how a first failure is retried, why, and who counts the attempts.
+func (e *explainer) describeRetries(route Choice) string {
+	because := ", because " + route.Reason
+	counter := "; attempts are not counted"
 	switch {
-	case e.source.Requeue == RequeueNone:
-		return "has no nack"
-	case e.policy.hasLimit():
-		return "does not count redeliveries"
+	case e.source.Recounts:
+		counter = "; the transport counts attempts, but a restart or reconnect can reset the count"
+	case e.source.Overcounts:
+		counter = "; the transport counts attempts, and a restart counts one for each prefetched message"
+	case e.source.Counts == CountNative:
+		counter = "; the transport counts attempts"
+	case route.Kind == RetryCopy:
+		counter = "; the host counts attempts"
+	}
+	switch route.Kind {
+	case RetryLocal:
+		return "local" + because + e.describeLocalRetries()
+	case RetryCopy:
+		return "republished copies" + because + counter
+	case RetryNack:
+		return "native nacks" + because + counter
+	case RetryTimeout:
+		return "redelivery after the ack timeout" + because + counter
 	default:
-		return "cannot delay a nack that long"
+		return "none" + because
 	}
 }
 

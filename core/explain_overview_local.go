@@ -2,22 +2,14 @@
 
 package core
 
-// describeLocalRetries says why retries are local and how they are ordered, for
+// describeLocalRetries says where local retries run and how they are ordered, for
 // [Overview.Retries].
 func (e *explainer) describeLocalRetries() string {
-	text := "local, because the subscription has no address for copies"
+	text := "; nothing is published, and the host counts attempts"
 	order := "; within this instance, later"
-	switch {
-	case e.declared.SharedJournal:
-		text, order = "local, on any replica that shares the journal", "; later"
-	case e.source.FansOut:
-		text = "local, because a copy would reach other consumer groups"
-	case e.source.MaxDeliveries > 0 && e.policy.MaxAttempts == 0:
-		text = "local, so that the broker's delivery limit is not reached"
-	case e.policy.Local && (e.source.Address != "" || e.source.Requeue != RequeueNone):
-		text = "local, as configured"
+	if e.declared.SharedJournal {
+		text, order = "; they run on any replica"+text, "; later"
 	}
-	text += "; nothing is published, and the host counts attempts"
 	if e.declared.KeepOrder {
 		text += order + " messages of a key wait for a failed one"
 	}

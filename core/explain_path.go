@@ -10,8 +10,6 @@ import (
 )
 
 // Path is a sequence of executed steps and their results.
-//
-// Deprecated: It is internal to the host.
 type Path []Done
 
 // Path simulates the plan. It calls the result function to get the result of each step,
@@ -44,8 +42,6 @@ func (p Path) has(a Action) bool {
 }
 
 // Names customizes how a path is printed. Zero fields select the defaults.
-//
-// Deprecated: It is internal to the host.
 type Names struct {
 	Retry string // the destination of copies
 	Dead  string // the dead-letter destination

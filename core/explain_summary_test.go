@@ -70,6 +70,7 @@ func TestSummaryNamesTheRetryMechanism(t *testing.T) {
 		{core.Capabilities{}, core.Policy{}, "none, because the transport has no nack and no retry policy is set"},
 		{outcometable.Kinds()["T"], core.Policy{}, "redelivery after the ack timeout, because the transport has no nack; attempts are not counted"},
 	} {
+		tt.source.Address = "own"
 		table := core.Explain(tt.policy, []core.Capabilities{tt.source}, open, open, core.Declared{LongestBackoff: time.Second})
 		if got := table.Profiles[0].Overview.Retries; got != tt.want {
 			t.Errorf("got %q, want %q", got, tt.want)

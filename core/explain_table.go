@@ -38,6 +38,9 @@ type Profile struct {
 	Name       string      `json:"name,omitempty"` // distinguishes a subscription's capability sets
 	Overview   Overview    `json:"overview"`
 	Guarantees []Guarantee `json:"guarantees"` // what a crash can lose or duplicate, for each [Party] that can crash and each [Stage] of a message
+
+	Route  RetryKind `json:"route"`  // how an ordinary handler error is retried; see [ChooseRoute]
+	Reason string    `json:"reason"` // why; the wording may change between releases
 }
 
 // Row describes the plan for one outcome over a range of attempts.

@@ -116,7 +116,7 @@ var goldenCases = []struct {
 	{
 		"local-in-place", core.Policy{MaxAttempts: 3, Backoff: true, Local: true},
 		[]core.Capabilities{outcometable.Kinds()["M"], {}}, localInPlace, core.Route{},
-		core.Declared{Cap: true, LongestBackoff: time.Minute},
+		core.Declared{Cap: true, LongestBackoff: time.Minute, LocalRetries: true},
 	},
 	{ // the host chose it, because there is no address
 		"local-chosen", core.Policy{},

@@ -45,8 +45,6 @@ var causeHeaders = [...]string{
 
 // DeadLetter describes why a message was dead-lettered. Zero fields produce no
 // header.
-//
-// Deprecated: It is internal to the host.
 type DeadLetter struct {
 	Endpoint     string
 	Subscription string

@@ -38,8 +38,6 @@ type Outcome struct {
 }
 
 // Attempt counts a message's deliveries.
-//
-// Deprecated: It is internal to the host.
 type Attempt struct {
 	Native uint32 // the source's own count, first delivery = 1; 0 = unknown
 	Copies uint64 // copies published so far, from the count header
@@ -47,8 +45,6 @@ type Attempt struct {
 
 // Void says whether a delivery became invalid while in flight, for example through
 // a lost connection.
-//
-// Deprecated: It is internal to the host.
 type Void uint8
 
 // The states of an in-flight delivery.
@@ -74,8 +70,6 @@ const (
 // Policy is the part of a handler's retry options that [Decide] reads. The caller
 // resolves destinations, backoff and jitter first, so a retry with a Backoff
 // reaches Decide as [OutcomeRetryAfter].
-//
-// Deprecated: It is internal to the host. Use the rules of package host.
 type Policy struct {
 	MaxAttempts uint32 // attempt limit, including the first delivery; 0 = unlimited
 	DeadLetter  bool   // DeadLetterTo is set

@@ -5,8 +5,6 @@ package host
 import (
 	"slices"
 	"time"
-
-	"github.com/longshore-go/longshore/core"
 )
 
 // The defaults of a service. With this jitter, ten attempts span 7m14s to 8m31s, which outlasts a
@@ -54,22 +52,11 @@ func (s *ruleSet) dropDefaultAttempts() {
 	}
 }
 
-// localByRule reports whether the rules make all retries local. The service defaults do so
-// until the source is known to count attempts and delay retries by itself. A source that limits
-// the delay usually keeps the message unacked meanwhile, which would slow down the others.
-func (s *servedSubscription) localByRule() bool {
-	rules := s.rules()
-	native := len(s.profiles) > 0 && !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
-		return c.Counts != core.CountNative || c.Requeue != core.RequeueDelayed || c.MaxDelay > 0
-	})
-	return rules.local || rules.prefersLocal && !rules.redirectsRetries() && !native
-}
-
 // addNativePolicies gives the plugins the retry policies that the service defaults have
 // left to them, once the sources are known. It reports whether there are any.
 func (top *topology) addNativePolicies() (added bool) {
 	for _, s := range top.subs {
-		if s.rules().prefersLocal && len(s.profiles) > 0 && !s.localByRule() {
+		if s.rules().prefersLocal && len(s.profiles) > 0 && !s.requestsLocalRetries() {
 			s.endpoint.usage.request.Registrations[s.id], added = s.registration(), true
 		}
 	}

@@ -2,12 +2,6 @@
 
 package host
 
-import (
-	"slices"
-
-	"github.com/longshore-go/longshore/core"
-)
-
 type localRules struct {
 	local            bool
 	prefersLocal     bool // set by WithServiceDefaults
@@ -71,44 +65,6 @@ func KeepOrder(opts ...KeepOrderOption) Rule {
 		}
 		return nil
 	}}
-}
-
-// retriesLocally reports whether the subscription uses local retries, because of a rule
-// or because it cannot use copies. HandleReply subscriptions do not fall back
-// to them for lack of an address: the requester has usually stopped waiting by the time
-// a stored retry runs.
-func (s *servedSubscription) retriesLocally() bool {
-	if s.avoidsRequeues() {
-		return true
-	}
-	if s.rules().redirectsRetries() {
-		return false
-	}
-	// Copies would reach other consumer groups. A source that requeues and counts needs none.
-	if slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
-		return c.FansOut && (c.Counts != core.CountNative || c.Requeue == core.RequeueNone)
-	}) {
-		return true
-	}
-	// Replicas avoid copies, because a copy can be stranded in the broker session of a
-	// replica that never returns.
-	if s.journal().IsShared() && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Counts != core.CountNative }) {
-		return true
-	}
-	if !s.journal().StoresLocalRetries() || s.config.handler.funcName == "HandleReply" || !s.ownAddress().IsZero() {
-		return false
-	}
-	return slices.ContainsFunc(core.Check(s.policy, s.profiles, core.Route{}, s.deadLetterRoute, s.declared),
-		func(f core.Finding) bool { return f.Option == "RetryTo" && !f.Warning })
-}
-
-// avoidsRequeues reports whether retries are local even if the source can requeue. A rule can ask
-// for that. Otherwise it keeps unlimited retries from reaching the broker's delivery limit.
-func (s *servedSubscription) avoidsRequeues() bool {
-	unlimited := s.policy.MaxAttempts == 0 && !s.neverRetries() && !s.rules().redirectsRetries()
-	return s.localByRule() || unlimited && slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
-		return c.MaxDeliveries > 0 && c.Reject != core.RejectDeadLetters
-	})
 }
 
 // orderFindings reports a KeepOrder rule whose requirements are not met.

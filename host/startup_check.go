@@ -32,9 +32,8 @@ func (top *topology) check(known []Finding) []Finding {
 	return slices.Concat(found, top.checkStore(), top.checkDeadLetters(), top.checkForwards(), top.checkRenamedRetries(), top.checkAttemptCounts(), top.checkReplies())
 }
 
-// resolvePolicy derives s.policy, s.declared and the routes from the rules. It returns
-// false if a destination was not inspected.
-func (s *servedSubscription) resolvePolicy() bool {
+// describeRules returns the subscription's rules as package core takes them, without the routes.
+func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 	rules := s.rules()
 	_, hasFloor := rules.given["Floor"]
 	floor := rules.floor
@@ -42,18 +41,17 @@ func (s *servedSubscription) resolvePolicy() bool {
 		floor = defaultFloor
 	}
 	_, hasLimit := rules.given["MaxAttempts"]
-	s.policy = core.Policy{
+	policy := core.Policy{
 		MaxAttempts: rules.maxAttempts,
 		DeadLetter:  !rules.deadLetter.IsZero() || rules.storeDeadLetters,
 		RetryTo:     rules.redirectsRetries(),
 		Backoff:     rules.backoff.isSet(),
 		Elapsed:     rules.maxElapsed > 0,
-		Local:       s.localByRule(),
 	}
-	s.declared = core.Declared{
+	declared := core.Declared{
 		Cap:            hasLimit,
 		RetryTo:        rules.redirectsRetries(),
-		DeadLetter:     s.policy.DeadLetter,
+		DeadLetter:     policy.DeadLetter,
 		LongestBackoff: rules.backoff.longest,
 		MaxElapsed:     rules.maxElapsed,
 		Panic:          rules.onPanic.declared(),
@@ -70,30 +68,38 @@ func (s *servedSubscription) resolvePolicy() bool {
 		Inbox:          rules.inbox != nil,
 		DropsOverflow:  s.dropsOverflow(),
 		Batch:          s.config.handler.batchSize,
+
+		LocalRetries:     rules.local,
+		PreferLocal:      rules.prefersLocal,
+		LocalJournal:     s.journal().StoresLocalRetries(),
+		StoreDeadLetters: rules.storeDeadLetters,
 	}
 	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {
-		s.declared.Undecodable = core.Reaction{} // only a drop that nobody chose is a risk
+		declared.Undecodable = core.Reaction{} // only a drop that nobody chose is a risk
 	}
 	if !s.config.handler.nilHandler { // without a handler, nothing can snooze
-		s.declared.Snooze = core.Snooze{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
+		declared.Snooze = core.Snooze{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}
 	}
+	return policy, declared
+}
+
+// requestsLocalRetries reports whether a rule or default makes all retries local. The answer can
+// change once the plugin has reported the source's capabilities.
+func (s *servedSubscription) requestsLocalRetries() bool {
+	policy, declared := s.describeRules()
+	return core.ChooseRoute(policy, s.profiles, declared).Requested
+}
+
+// resolvePolicy derives s.policy, s.declared and the routes from the rules. It returns
+// false if a destination was not inspected.
+func (s *servedSubscription) resolvePolicy() bool {
+	rules := s.rules()
+	s.policy, s.declared = s.describeRules()
 	known := true
 	to := func(d core.Destination, p transportpb.Purpose) core.Route {
 		route, ok := s.routeTo(d, p)
 		known = known && ok
 		return route
-	}
-	switch own := s.ownAddress(); {
-	case !rules.retryTo.IsZero():
-		s.retryRoute = to(s.resolve(rules.retryTo), transportpb.Purpose_PURPOSE_RETRY)
-	case rules.retryFunc != nil:
-		s.retryRoute = core.Route{
-			To:    core.Destination{Endpoint: s.endpoint.config.name, Name: retryFuncPlaceholder},
-			Caps:  convert.ToPublishing(s.endpoint.spec.GetPublishing()),
-			State: core.RouteOpen, Restarts: s.endpoint.restarts(), Own: true,
-		}
-	case !own.IsZero() && !s.localByRule():
-		s.retryRoute = to(own, transportpb.Purpose_PURPOSE_RETRY)
 	}
 	for _, d := range rules.publishes {
 		s.declared.Publishes = append(s.declared.Publishes, to(s.resolve(d), transportpb.Purpose_PURPOSE_APPLICATION))
@@ -123,11 +129,22 @@ func (s *servedSubscription) resolvePolicy() bool {
 	if rules.storeDeadLetters {
 		s.deadLetterRoute = settlement.StoreRoute()
 	}
-	if s.retriesLocally() {
-		s.retryRoute = settlement.LocalRoute(s.journal().StoresLocalRetries())
-		// If the source can requeue, keep using that where it is safe. Otherwise retry
-		// locally even without a retry policy, so that failed messages are not discarded.
-		s.policy.Local = s.avoidsRequeues() || !slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Requeue != core.RequeueNone })
+
+	choice := core.ChooseRoute(s.policy, s.profiles, s.declared)
+	s.policy.Local = choice.NoNacks
+	switch own := s.ownAddress(); {
+	case choice.NoCopies:
+		s.retryRoute = settlement.LocalRoute(s.declared.LocalJournal)
+	case !rules.retryTo.IsZero():
+		s.retryRoute = to(s.resolve(rules.retryTo), transportpb.Purpose_PURPOSE_RETRY)
+	case rules.retryFunc != nil:
+		s.retryRoute = core.Route{
+			To:    core.Destination{Endpoint: s.endpoint.config.name, Name: retryFuncPlaceholder},
+			Caps:  convert.ToPublishing(s.endpoint.spec.GetPublishing()),
+			State: core.RouteOpen, Restarts: s.endpoint.restarts(), Own: true,
+		}
+	case !own.IsZero():
+		s.retryRoute = to(own, transportpb.Purpose_PURPOSE_RETRY)
 	}
 	s.retryRoute = s.endpoint.run.annotateRoute(s.retryRoute, transportpb.Purpose_PURPOSE_RETRY)
 	return known

@@ -130,7 +130,7 @@ func (top *topology) checkAttemptCounts() (found []Finding) {
 		// A transport that counts deliveries itself starts again at 1, unless it continues
 		// from the count header.
 		startsAtOne := slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool {
-			return c.Counts == core.CountNative && (!c.ContinuesCount || s.localByRule())
+			return c.Counts == core.CountNative && (!c.ContinuesCount || s.requestsLocalRetries())
 		})
 		if n == 0 || limit <= 1 || limit > n || startsAtOne {
 			continue
@@ -156,9 +156,4 @@ func (s *servedSubscription) deadLetterAttempts() uint32 {
 // limits returns the rules that end a message's retries.
 func (s *servedSubscription) limits() *fate.Rules {
 	return &fate.Rules{MaxAttempts: s.policy.MaxAttempts, MaxElapsed: s.rules().maxElapsed, DeadLetter: s.policy.DeadLetter}
-}
-
-// neverRetries reports whether every failure is dead-lettered.
-func (s *servedSubscription) neverRetries() bool {
-	return fate.Decide(s.limits(), &fate.Source{}, &fate.Case{}).Reason == fate.NoRetries
 }

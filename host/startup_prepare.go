@@ -357,7 +357,7 @@ func (u destinationUser) finding(a *attachedEndpoint, to core.Destination, f *tr
 func (top *topology) addOwnAddresses() bool {
 	added := false
 	for _, s := range top.subs {
-		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.localByRule() {
+		if own := s.ownAddress(); !own.IsZero() && !s.rules().redirectsRetries() && !s.requestsLocalRetries() {
 			top.addDestination(destinationUser{s, "RetryTo", s.config.location}, own, transportpb.Purpose_PURPOSE_RETRY)
 			added = true
 		}

@@ -101,7 +101,7 @@ func (s *servedSubscription) registration() *transportpb.Registration {
 		KeepOrder: s.rules().keepOrder, KeepsDeadLetters: s.deadLetterName() != "",
 		Workers: uint32(max(s.rules().workers, 1)), MaxWindow: uint32(min(s.maxWindow().Messages, math.MaxUint32)),
 	}
-	if !s.localByRule() {
+	if !s.requestsLocalRetries() {
 		rules := s.rules()
 		r.Attempts, r.DeadLetter, r.RetryTo = rules.maxAttempts, s.deadLetterName(), s.formatDestination(rules.retryTo)
 		r.Backoff, r.Elapsed = int64(rules.backoff.longest), int64(rules.maxElapsed)

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package core
+
+import (
+	"slices"
+	"time"
+)
+
+// RetryKind is the route that a failed message takes back to its handler.
+type RetryKind string
+
+// The retry routes. Their values are part of the JSON output.
+const (
+	RetryNack    RetryKind = "nack"        // the transport redelivers the message on request
+	RetryCopy    RetryKind = "copy"        // the host republishes the message, and acks the original
+	RetryLocal   RetryKind = "local"       // the host keeps the message, in the journal or else in memory
+	RetryTimeout RetryKind = "ack-timeout" // the message stays unacked until the transport redelivers it
+	RetryNone    RetryKind = "none"        // the message is not retried
+)
+
+// Choice is the result of [ChooseRoute].
+type Choice struct {
+	Kind   RetryKind // the route of an ordinary handler error
+	Reason string    // why, as a phrase that follows "because"
+
+	// A handler can ask for a delay that needs another route than Kind. These fields limit the
+	// routes of every retry. Each implies the ones before it.
+	NoCopies  bool // local retries replace copies: the Route in [Case] is Local
+	NoNacks   bool // local retries replace nacks too: the [Policy] is Local
+	Requested bool // a rule or default asks for that, so the transport need not support the policy
+}
+
+// ChooseRoute chooses how a subscription retries: by a nack, a copy or a local retry. It is a
+// pure function of the retry policy, the source's capability sets, and the rules and journal in d.
+// It ignores p.Local, which the caller sets from the result.
+//
+// Kind and Reason describe the first capability set. The other fields hold for all of them.
+// Without a capability set, ChooseRoute assumes the weakest.
+func ChooseRoute(p Policy, profiles []Capabilities, d Declared) Choice {
+	if len(profiles) == 0 {
+		profiles = []Capabilities{{}}
+	}
+	source := &profiles[0]
+	var c Choice
+	nackProblem := whyNackFails(&p, source, p.Backoff, d.LongestBackoff)
+	copyProblem := whyNoCopies(&p, profiles, &d)
+
+	switch request := whyLocalIsRequested(&p, profiles, &d); {
+	case request != "":
+		c = Choice{Kind: RetryLocal, Reason: request, NoNacks: true, Requested: true}
+	case reachesDeliveryLimit(&p, profiles):
+		c = Choice{Kind: RetryLocal, Reason: "unlimited nacks would reach the broker's delivery limit", NoNacks: true}
+	case copyProblem != "" && !slices.ContainsFunc(profiles, canNack):
+		// This holds even without a retry policy, so that failed messages are not discarded.
+		c = Choice{Kind: RetryLocal, Reason: noNack + ", and " + copyProblem, NoNacks: true}
+	case nackProblem != "" && copyProblem != "":
+		c = Choice{Kind: RetryLocal, Reason: nackProblem + ", and " + copyProblem}
+	case nackProblem != "" && (p.RetryTo || slices.ContainsFunc(profiles, hasAddress)):
+		c = Choice{Kind: RetryCopy, Reason: nackProblem}
+	case canNack(*source):
+		c = Choice{Kind: RetryNack, Reason: "the transport can requeue"}
+	case source.Unsettled == UnsettledOnTimeout && source.Ack != AckCumulative:
+		c = Choice{Kind: RetryTimeout, Reason: noNack}
+	case !p.hasLimit() && !p.Backoff:
+		c = Choice{Kind: RetryNone, Reason: noNack + " and no retry policy is set"}
+	default:
+		c = Choice{Kind: RetryNone, Reason: noNack + " and copies cannot be used"}
+	}
+	c.NoCopies = c.NoNacks || copyProblem != ""
+
+	// The policy may give up at the first failure, whichever route is open.
+	switch {
+	case p.MaxAttempts == 1:
+		c.Kind, c.Reason = RetryNone, "the attempt limit is 1"
+	case p.neverRetries():
+		c.Kind, c.Reason = RetryNone, "a dead-letter destination is set without an attempt limit"
+	}
+	return c
+}
+
+const (
+	noNack  = "the transport has no nack"
+	noCount = "the transport does not count redeliveries"
+)
+
+// whyLocalIsRequested names the rule or default that makes all retries local, or returns "".
+func whyLocalIsRequested(p *Policy, profiles []Capabilities, d *Declared) string {
+	switch {
+	case d.KeepOrder:
+		return "each key is kept in order"
+	case d.LocalRetries:
+		return "the subscription asks for local retries"
+	case !d.PreferLocal || p.RetryTo:
+		return ""
+	}
+	// The service defaults leave retries only to a transport that can do all the work.
+	for _, source := range profiles {
+		switch {
+		case !canNack(source):
+			return noNack
+		case source.Counts != CountNative:
+			return noCount
+		case source.Requeue != RequeueDelayed:
+			return "the transport cannot delay a nack"
+		case source.MaxDelay > 0:
+			// Such a transport usually keeps the message unacked meanwhile, which slows down the others.
+			return "the transport limits the delay of a nack"
+		}
+	}
+	return ""
+}
+
+// reachesDeliveryLimit reports whether nacks could go on until the broker discards the message.
+func reachesDeliveryLimit(p *Policy, profiles []Capabilities) bool {
+	if p.MaxAttempts > 0 || p.neverRetries() || p.RetryTo {
+		return false
+	}
+	return slices.ContainsFunc(profiles, func(source Capabilities) bool {
+		return source.MaxDeliveries > 0 && source.Reject != RejectDeadLetters
+	})
+}
+
+// whyNackFails says why one retry needs a copy or a local retry. It returns "" if the retry is left
+// to the transport. [Decide] asks again for each retry, with that retry's delay.
+func whyNackFails(p *Policy, source *Capabilities, delayed bool, delay time.Duration) string {
+	switch {
+	case source.Counts == CountNative:
+		return "" // a copy would reset the transport's count
+	case !delayed && !p.hasLimit():
+		return "" // there is no delay to apply, and no attempt to count
+	case source.Requeue == RequeueNone:
+		return noNack
+	case p.hasLimit():
+		return noCount
+	case source.Requeue != RequeueDelayed || !belowLimit(delay, source.MaxDelay):
+		return "the transport cannot delay a nack that long"
+	}
+	return ""
+}
+
+// whyNoCopies says why local retries must replace copies, or returns "".
+func whyNoCopies(p *Policy, profiles []Capabilities, d *Declared) string {
+	lacksCount := func(source Capabilities) bool { return source.Counts != CountNative }
+	copiesFanOut := func(source Capabilities) bool { return source.FansOut && (lacksCount(source) || !canNack(source)) }
+	needsAddress := func(source Capabilities) bool { return needsCopies(p, &source, d.StoreDeadLetters) }
+	switch {
+	case p.RetryTo:
+		return "" // the user has chosen copies
+	case slices.ContainsFunc(profiles, copiesFanOut):
+		return "a copy would reach other consumer groups"
+	case d.SharedJournal && slices.ContainsFunc(profiles, lacksCount):
+		// A copy could be stranded in the broker session of a replica that never returns.
+		return "replicas share the journal"
+	case !d.LocalJournal:
+		return ""
+	case d.Reply.State != RouteNone:
+		return "" // the requester has usually stopped waiting by the time a stored retry runs
+	case !slices.ContainsFunc(profiles, hasAddress) && slices.ContainsFunc(profiles, needsAddress):
+		return "the subscription has no address for copies"
+	}
+	return ""
+}
+
+// needsCopies reports whether some retry on the source would need a destination for its copy. Any
+// handler may ask for a delay, so this can be true even without a retry policy.
+func needsCopies(p *Policy, source *Capabilities, storesDeadLetters bool) bool {
+	if storesDeadLetters && !p.hasLimit() {
+		return false // the first failure becomes a stored dead letter
+	}
+	return whyNackFails(p, source, true, 0) != ""
+}
+
+func canNack(source Capabilities) bool { return source.Requeue != RequeueNone }
+
+func hasAddress(source Capabilities) bool { return source.Address != "" }
