@@ -22,14 +22,11 @@ import (
 
 var errEndpointDown = errors.New("its plugin is not connected: try again when the endpoint is up")
 
-// describeBrokers answers a tool that has used queue.WithRequest. r may be nil.
-func (r *run) describeBrokers(ctx context.Context) {
-	if into := queue.RequestOf(ctx); into != nil && r != nil {
-		*into = nil
-		for _, a := range r.endpoints {
-			*into = append(*into, a.broker())
-		}
+func (r *run) brokers() (all []queue.Broker) {
+	for _, a := range r.endpoints {
+		all = append(all, a.broker())
 	}
+	return all
 }
 
 func (a *attachedEndpoint) broker() queue.Broker {

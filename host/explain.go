@@ -40,7 +40,9 @@ func (h *Host) whilePrepared(ctx context.Context, f func(ctx context.Context, r 
 	ctx, cancel := h.cancelOnAbort(ctx)
 	defer cancel()
 	found := r.prepare(ctx)
-	if refused := errorsOnly(found); ctx.Err() != nil || len(refused) > 0 {
+	refused := errorsOnly(found)
+	r.recordCheck(len(refused) == 0)
+	if ctx.Err() != nil || len(refused) > 0 {
 		return startError(ctx, refused)
 	}
 	return f(ctx, r, found)

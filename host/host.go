@@ -38,6 +38,7 @@ type Host struct {
 	shutdownAt time.Time
 	builtRun   *run // read by Health; nil until startup has built the engine
 
+	link    linkState
 	changed broadcast // notified when readiness may have changed
 }
 

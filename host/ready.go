@@ -34,7 +34,6 @@ func (h *Host) Ready() bool {
 // as a [*StartError]. If ctx is done first, WaitReady returns ctx.Err().
 func (h *Host) WaitReady(ctx context.Context) error {
 	h.mustExist("WaitReady")
-	h.startedRun("WaitReady").describeBrokers(ctx)
 	recheck := time.NewTicker(journalRecheck)
 	defer recheck.Stop()
 	for {

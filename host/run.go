@@ -11,13 +11,11 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 	"github.com/longshore-go/longshore/internal/base/memlimit"
 	"github.com/longshore-go/longshore/internal/base/monitor"
-	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
 // run holds the state of one call of Run or Explain.
@@ -84,7 +82,7 @@ func (h *Host) Run(ctx context.Context) error {
 	if ran {
 		return errAlreadyRun
 	}
-	h.notifyTestKit(ctx)
+	h.notifyTestKit()
 	h.setState(StateStarting, nil)
 	r := newRun(h)
 	ctx, cancel := h.cancelOnAbort(ctx)
@@ -100,35 +98,6 @@ func (h *Host) Run(ctx context.Context) error {
 	}
 	h.setState(StateStopped, err)
 	return err
-}
-
-// notifyTestKit passes parts of the host to hosttest, if it supplied ctx.
-func (h *Host) notifyTestKit(ctx context.Context) {
-	notify := hostlink.Observer(ctx)
-	if notify == nil {
-		return
-	}
-	h.mu.Lock()
-	parts := hostlink.Parts{Plugin: h.livePlugin}
-	for _, e := range h.endpoints {
-		if t := e.plugin.InProcess; t != nil {
-			parts.InProcess = append(parts.InProcess, t)
-		}
-	}
-	h.mu.Unlock()
-	if j := &h.options.journal; j.KeepsNames() {
-		parts.ReadScheduled = j.ReadScheduled
-	}
-	notify(parts)
-}
-
-func (h *Host) livePlugin(endpoint string) process.Generation {
-	if r := h.run.Load(); r != nil {
-		if g := r.byName[endpoint].supervisor.Current(); g != nil {
-			return g.Generation
-		}
-	}
-	return nil
 }
 
 func (h *Host) cancelOnAbort(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -102,12 +102,10 @@ func (h *Host) abortOnSignal(s os.Signal, ran <-chan error) error {
 
 // runWithApp calls Run, or lets package service call it between an application's setup and cleanup.
 func (h *Host) runWithApp(ctx context.Context) error {
-	run := hostlink.RunnerFrom(ctx)
-	if run == nil {
+	if h.link.runner == nil {
 		return h.Run(ctx)
 	}
-	ctx = hostlink.WithRunner(ctx, nil) // the application may pass ctx to another host
-	return run(ctx, appLifecycle{h, h.abortCtx})
+	return h.link.runner(ctx, appLifecycle{h, h.abortCtx})
 }
 
 // appLifecycle implements [hostlink.Lifecycle].

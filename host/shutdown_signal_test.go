@@ -238,7 +238,8 @@ func TestDrainGetsTheTimeThatTheApplicationLeaves(t *testing.T) {
 			defer release()
 			return <-ran
 		}
-		if err := h.RunUntil(hostlink.WithRunner(t.Context(), slowRequests), nil); err != nil || cancelledAfter != 19*time.Second {
+		h.Internal().SetRunner(slowRequests)
+		if err := h.RunUntil(t.Context(), nil); err != nil || cancelledAfter != 19*time.Second {
 			t.Errorf("got %v, and the handler was cancelled after %v; want nil and 19s", err, cancelledAfter)
 		}
 	})

@@ -14,15 +14,11 @@ import (
 // checkDestinations warns of fixed destinations that do not exist. It asks the brokers in the
 // background, so that a slow one cannot delay startup.
 func (r *run) checkDestinations(ctx context.Context) {
-	view := probe.ViewOf(ctx)
+	if r.host.link.skipsDestinationCheck {
+		return
+	}
 	for _, a := range r.endpoints {
-		if view == nil {
-			r.goroutines.Go(func() { a.warnOfMissingDestinations(ctx) })
-		} else if g := a.supervisor.Current(); g != nil && g.FindsDestinations {
-			e := view[a.config.name]
-			e.Finder, e.FindsSources = g.Link(), g.FindsSources
-			view[a.config.name] = e
-		}
+		r.goroutines.Go(func() { a.warnOfMissingDestinations(ctx) })
 	}
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
-	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/plugin/schemacheck"
 	"github.com/longshore-go/longshore/internal/wire/convert"
@@ -50,30 +49,7 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	}
 	found = append(found, r.collectUsage()...)
 	found = append(found, r.inspectAll(ctx)...)
-	found = append(found, r.check(found)...)
-	if len(errorsOnly(found)) == 0 {
-		r.describeBrokers(ctx)
-	}
-	if view := probe.ViewOf(ctx); view != nil {
-		for _, a := range r.endpoints {
-			view[a.config.name] = a.view(len(errorsOnly(found)) == 0)
-		}
-	}
-	return found
-}
-
-// view describes the endpoint to a tool.
-func (a *attachedEndpoint) view(isValid bool) probe.Endpoint {
-	e := probe.Endpoint{Description: a.spec}
-	for _, s := range a.config.subs {
-		if s.handler != nil && s.handler.rules.inbox != nil {
-			e.InboxRetentions = append(e.InboxRetentions, s.handler.rules.inbox.Retention)
-		}
-	}
-	if isValid {
-		e.Fixed = append(a.sources(), a.fixedDestinations()...)
-	}
-	return e
+	return append(found, r.check(found)...)
 }
 
 // inspectAll has every plugin validate its subscriptions and destinations. The first

@@ -117,8 +117,8 @@ func register(api router, h *host.Host, o Options, hidden redaction) {
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
 	j := operator.Of(o.Inspector)
-	j.Connect, j.Confined = operator.Through(h), true // this service's token must not give access to other services' topics
-	j.Health = h.Health
+	j.Connect, j.Confined = operator.Through(h.Internal().Brokers), true // this service's token must not give access to other services' topics
+	j.LiveProblems = func() []host.Problem { return h.Health().Problems }
 	findAPI{j, hidden, audit}.register(api)
 	if o.Inspector != nil {
 		retryAPI{j, audit}.register(api)

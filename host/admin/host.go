@@ -9,7 +9,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
 // hostAPI serves the routes that read or control the running host.
@@ -44,10 +43,10 @@ func (a hostAPI) status(r *http.Request) (any, error) {
 	}, nil
 }
 
-func (a hostAPI) endpoints(r *http.Request) (any, error) {
+func (a hostAPI) endpoints(*http.Request) (any, error) {
 	all := []endpoint{}
 	described := a.host.Describe()
-	brokers := operator.BrokersOf(r.Context(), a.host) // in the same order as the endpoints
+	brokers := a.host.Internal().Brokers() // in the same order as the endpoints
 	for i, d := range described {
 		if a.reword != nil {
 			d.Tables = a.reword(d.Tables)

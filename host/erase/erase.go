@@ -155,7 +155,7 @@ func newJob(i journal.Inspector, q Query, limit int) *job {
 		listed: make(map[ref]*listing), erasedMessages: make(map[string]bool), erasedReplays: make(map[string]bool),
 	}
 	if j.queues.Host != nil {
-		j.journal.Connect = operator.Through(j.queues.Host)
+		j.journal.Connect = operator.Through(j.queues.Host.Internal().Brokers)
 	}
 	term, by := q.Text, search.ByText
 	if q.Key != "" {

@@ -110,7 +110,7 @@ func (s *Service) launch(h *host.Host) (inProcess []pluginapi.Transport, reporte
 	running, ended := context.WithCancel(context.Background())
 	s.host, s.cancel, s.running = h, cancel, running
 	notified := make(chan struct{})
-	ctx = hostlink.WithObserver(ctx, func(p hostlink.Parts) {
+	h.Internal().OnRun(func(p hostlink.Parts) {
 		inProcess, reported, s.readScheduled = p.InProcess, true, p.ReadScheduled
 		close(notified)
 	})

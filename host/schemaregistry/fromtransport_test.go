@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -108,7 +107,7 @@ func TestEndpointThatSuppliesSchemasCannotMove(t *testing.T) {
 	s, _ := newTransportShop(t)
 	s.route()
 	hosttest.Start(t, s.host, s.broker)
-	if got := operator.BrokersOf(t.Context(), s.host)[0].Unmovable; !strings.Contains(got, "schemas from the old broker") {
+	if got := s.host.Internal().Brokers()[0].Unmovable; !strings.Contains(got, "schemas from the old broker") {
 		t.Errorf("got the reason %q, want the schemas", got)
 	}
 }

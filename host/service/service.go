@@ -89,20 +89,20 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 	}
 	ctx = serve.WithMemoryLimits(ctx, c.Log)
 	app := &App{log: s.logger()}
-	var startExport func()
-	if s.Setup != nil {
-		c.DelayExport = true // Setup may set the program's own providers
-		ctx = hostlink.WithRunner(ctx, func(ctx context.Context, h hostlink.Lifecycle) error {
-			return lifecycle{app, h, startExport}.run(ctx, s.Setup)
-		})
-	}
+	c.DelayExport = s.Setup != nil // Setup may set the program's own providers
 	return serve.Run(ctx, c, func(p serve.Parts) (*host.Host, error) {
-		app.database, startExport = p.Postgres, p.StartExport
+		app.database = p.Postgres
 		defaults := []host.Option{p.Meter}
 		if p.Tracer != nil {
 			defaults = append(defaults, host.WithTracer(p.Tracer))
 		}
-		return s.newHost(defaults, p.Journal), nil
+		h := s.newHost(defaults, p.Journal)
+		if s.Setup != nil {
+			h.Internal().SetRunner(func(ctx context.Context, l hostlink.Lifecycle) error {
+				return lifecycle{app, l, p.StartExport}.run(ctx, s.Setup)
+			})
+		}
+		return h, nil
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/kafka"
@@ -60,8 +59,9 @@ func TestSourceIsASharedQueueIfNoGroupCanSeparateServices(t *testing.T) {
 		{file.New(), "orders", values{"path": "unused.ss"}, group, false},
 	} {
 		t.Run(tt.transport.Describe().Name+" "+tt.name, func(t *testing.T) {
-			var brokers []queue.Broker
-			found, err := subscriber(tt.transport, tt.settings, tt.name, tt.options).Check(queue.WithRequest(t.Context(), &brokers))
+			h := subscriber(tt.transport, tt.settings, tt.name, tt.options)
+			found, err := h.Check(t.Context())
+			brokers := h.Internal().Checked().Brokers
 			if len(brokers) != 1 {
 				t.Fatalf("Check described no broker: %v, %v", found, err)
 			}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
@@ -47,7 +46,7 @@ func (d *destinations) findUnread(ctx context.Context, h *host.Host, timeout tim
 	if len(d.connected.Description.GetTools().GetGroups()) == 0 { // no queue has a group
 		return
 	}
-	for _, q := range queue.Open(ctx, operator.BrokersOf(ctx, h)).Queues {
+	for _, q := range queue.Open(ctx, h.Internal().Brokers()).Queues {
 		if q.Group == "" && !slices.ContainsFunc(d.fixed, func(f probe.Fixed) bool { return f.To.Name == q.Topic }) {
 			d.unread = append(d.unread, q.Topic)
 		}

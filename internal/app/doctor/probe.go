@@ -61,8 +61,8 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if probe.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
-	view := probe.View{}
-	running, stop := context.WithCancel(probe.WithView(ctx, view))
+	h.Internal().SkipDestinationCheck() // the report includes them
+	running, stop := context.WithCancel(ctx)
 	defer stop()
 	connecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -70,7 +70,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	go func() { ran <- h.Run(running) }()
 	connected := h.WaitReady(connecting) == nil
 	if connected {
-		e.destinations.connected = view[e.name]
+		e.destinations.connected = h.Internal().Endpoint(e.name)
 		e.destinations.find(ctx, s.Timeout)
 		e.destinations.findUnread(ctx, h, s.Timeout)
 	}

@@ -19,9 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
-	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
-	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
 // The help texts and defaults of the command's flags.
@@ -51,9 +49,8 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		endpoints = append(endpoints, endpoint{name: name, plugin: p, settings: settings})
 		return p, settings
 	}))
-	view := probe.View{}
-	var brokers []queue.Broker
-	broken := r.checkConfiguration(queue.WithRequest(probe.WithView(ctx, view), &brokers), h, problems, s.Format)
+	broken := r.checkConfiguration(ctx, h, problems, s.Format)
+	checked := h.Internal().Checked()
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return
@@ -62,19 +59,19 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		all, _ := h.Explain(ctx) // an error is already reported
 		return all
 	})
-	names := configuredNames{endpoints, tables, brokers}
+	names := configuredNames{endpoints, tables, checked.Brokers}
 	if s.Journal.Postgres != "" {
-		r.checkPostgres(ctx, s.Journal, s.Timeout, names, view)
+		r.checkPostgres(ctx, s.Journal, s.Timeout, names, checked.View)
 	} else if s.Journal.Path != "" {
 		r.checkJournal(ctx, s.Journal.Path, names)
 	}
 	for _, e := range endpoints {
-		e.description = view[e.name].Description
+		e.description = checked.View[e.name].Description
 		if broken[e.name] || e.description == nil {
 			r.Skip("endpoint "+e.name, "fix its configuration first")
 			continue
 		}
-		e.destinations = &destinations{fixed: view[e.name].Fixed}
+		e.destinations = &destinations{fixed: checked.View[e.name].Fixed}
 		detail, err := s.checkEndpoint(ctx, e, func() bool {
 			return slices.ContainsFunc(tables(), func(t core.Table) bool { return t.Endpoint == e.name })
 		})

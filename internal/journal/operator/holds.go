@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/sources"
 )
 
@@ -18,7 +18,7 @@ const pausedKind = "paused"
 // Holds are the moves and pauses that keep messages waiting.
 type Holds struct {
 	state    sources.State
-	problems []host.Problem
+	problems []journaltype.Problem
 }
 
 // Holds returns the current moves, and the pauses that running replicas have reported.
@@ -33,8 +33,8 @@ func (j *Journal) Holds(ctx context.Context) (h Holds, err error) {
 		}
 	}
 	switch {
-	case j.Health != nil:
-		h.problems = j.Health().Problems
+	case j.LiveProblems != nil:
+		h.problems = j.LiveProblems()
 	case j.Builtin != nil:
 		h.problems, err = j.Builtin.Problems(ctx)
 	}
@@ -46,7 +46,7 @@ func (h *Holds) Moving(endpoint string) bool { return h.state.Moving(endpoint) }
 
 // Paused reports whether a subscription is paused on every replica that has it.
 func (h *Holds) Paused(at core.Destination) bool {
-	i := slices.IndexFunc(h.problems, func(p host.Problem) bool {
+	i := slices.IndexFunc(h.problems, func(p journaltype.Problem) bool {
 		return p.Kind == pausedKind && p.Endpoint == at.Endpoint && p.Subscription == at.Name
 	})
 	if i < 0 {

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/erasure"
 	"github.com/longshore-go/longshore/internal/journal/sources"
@@ -25,7 +24,7 @@ type Builtin interface {
 	journaltype.Inspector
 	journaltype.Editor
 	Mover
-	Problems(ctx context.Context) ([]host.Problem, error)
+	Problems(ctx context.Context) ([]journaltype.Problem, error)
 	Erasure() erasure.Store
 	Sources() sources.Store
 }
@@ -67,8 +66,8 @@ type Journal struct {
 	Connect Connector
 	// Confined keeps the tool to the service's own topics, and its changes to the service's own groups.
 	Confined bool
-	// Health is set if the tool runs inside the service.
-	Health func() host.Health
+	// LiveProblems returns the host's problems. It is set if the tool runs inside the service.
+	LiveProblems func() []journaltype.Problem
 }
 
 // Of finds out what a built-in or a third party's Inspector can do. If i is nil, only the queues

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journaltype"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/sources"
@@ -19,18 +18,10 @@ import (
 // that the journal has recorded.
 type Connector func(ctx context.Context, recorded []queue.Broker) []queue.Broker
 
-// BrokersOf returns a host's brokers in the order of its endpoints, or nil until its plugins have started.
-func BrokersOf(ctx context.Context, h *host.Host) (brokers []queue.Broker) {
-	ctx, cancel := context.WithCancel(queue.WithRequest(ctx, &brokers))
-	cancel()
-	_ = h.WaitReady(ctx) // an unready host has brokers too
-	return brokers
-}
-
-// Through returns the Connector that uses the plugins of a running host.
-func Through(h *host.Host) Connector {
-	return func(ctx context.Context, recorded []queue.Broker) []queue.Broker {
-		return queue.Merge(BrokersOf(ctx, h), recorded)
+// Through returns the Connector that uses the plugins of a running host. running returns that host's brokers.
+func Through(running func() []queue.Broker) Connector {
+	return func(_ context.Context, recorded []queue.Broker) []queue.Broker {
+		return queue.Merge(running(), recorded)
 	}
 }
 

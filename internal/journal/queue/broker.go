@@ -31,20 +31,6 @@ type Broker struct {
 var ErrNoConnection = errors.New("this program has no connection to it: use the longshore command, or erase.Queues with a host that has it; " +
 	`if it is gone, run "longshore queue forget"`)
 
-type requestKey struct{}
-
-// WithRequest returns a context that makes Host.Check store the host's brokers, or Host.WaitReady before it waits.
-// Unlike a method, a context adds nothing to the public API.
-func WithRequest(ctx context.Context, into *[]Broker) context.Context {
-	return context.WithValue(ctx, requestKey{}, into)
-}
-
-// RequestOf returns the argument of WithRequest, or nil.
-func RequestOf(ctx context.Context) *[]Broker {
-	into, _ := ctx.Value(requestKey{}).(*[]Broker)
-	return into
-}
-
 // Recorded returns the brokers in a journal's record, without connections. An endpoint yields one
 // broker for each transport and store that it has used.
 func Recorded(sources []stored.Source) (all []Broker) {

@@ -71,9 +71,8 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 // not start, it sets startErr. That is reported later, so that usage errors come first.
 func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 	h, _ := c.newHost(slog.New(slog.DiscardHandler))
-	view := probe.View{}
-	_, err := h.Check(probe.WithView(ctx, view))
-	described := view[c.target.Endpoint].Description
+	_, err := h.Check(ctx)
+	described := h.Internal().Checked().View[c.target.Endpoint].Description
 	if described == nil {
 		c.startErr = err
 		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
@@ -210,9 +209,10 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	h.Internal().SkipDestinationCheck() // a publish itself reports a missing destination
 	ran := make(chan error, 1)
 	go func() {
-		ran <- h.Run(probe.WithView(ctx, probe.View{})) // a publish itself reports a missing destination
+		ran <- h.Run(ctx)
 		stop()
 	}()
 	timeout := c.target.Timeout

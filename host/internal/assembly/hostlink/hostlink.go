@@ -1,25 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package hostlink connects package host to packages hosttest, service and telemetry, without
-// adding to the public API.
+// Package hostlink defines what longshore's own tools, package service, telemetry and the test kits
+// may use of a host beyond its public API.
 package hostlink
 
 import (
 	"context"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-type key struct{}
+// Host is the result of host.Host.Internal.
+type Host interface {
+	// Checked returns what the latest call of Host.Check or Host.Explain has found.
+	Checked() Checked
+	// Brokers returns the running host's brokers in the order of its endpoints, or nil until its
+	// plugins have started. The host need not be ready.
+	Brokers() []queue.Broker
+	// Endpoint describes an endpoint of the running host.
+	Endpoint(name string) probe.Endpoint
+	// Plugin returns the live plugin of an endpoint, or nil.
+	Plugin(endpoint string) process.Generation
 
-// Parts are what a test may see of a host.
+	// Call the following methods before the host runs.
+
+	// SkipDestinationCheck keeps Run from looking for missing destinations, for a tool that reports them itself.
+	SkipDestinationCheck()
+	// SetRunner makes host.RunUntilSignal call run in place of Host.Run.
+	SetRunner(run Runner)
+	// OnRun makes Run call observe once, before it starts anything.
+	OnRun(observe func(Parts))
+}
+
+// Checked is what a host has learned from its plugins without connecting them.
+type Checked struct {
+	View    probe.View
+	Brokers []queue.Broker // nil unless the configuration is valid
+}
+
+// Parts are what package hosttest may see of a host.
 type Parts struct {
 	InProcess     []pluginapi.Transport
 	ReadScheduled ScheduleReader // nil unless the journal keeps named messages
-	// Plugin returns the live plugin of an endpoint, or nil.
-	Plugin func(endpoint string) process.Generation
 }
 
 // ScheduleReader queries a journal about the messages for some endpoints.
@@ -30,17 +56,6 @@ type Scheduled struct {
 	Unnamed   int       // includes named messages whose publish has begun
 	NextNamed time.Time // the earliest due time of a named message
 	NextCopy  time.Time // that of any other, including retry copies
-}
-
-// WithObserver returns a context that makes Host.Run call observe once, before it starts anything.
-func WithObserver(ctx context.Context, observe func(Parts)) context.Context {
-	return context.WithValue(ctx, key{}, observe)
-}
-
-// Observer returns the function that was passed to WithObserver, or nil.
-func Observer(ctx context.Context) func(Parts) {
-	observe, _ := ctx.Value(key{}).(func(Parts))
-	return observe
 }
 
 // Repeatable marks a transport whose subscriptions get a fixed window by default. The order of

@@ -35,16 +35,3 @@ const (
 
 // Runner takes the place of Host.Run in host.RunUntilSignal.
 type Runner func(context.Context, Lifecycle) error
-
-type runnerKey struct{}
-
-// WithRunner returns a context that makes host.RunUntilSignal call run.
-func WithRunner(ctx context.Context, run Runner) context.Context {
-	return context.WithValue(ctx, runnerKey{}, run)
-}
-
-// RunnerFrom returns the function that was passed to WithRunner, or nil.
-func RunnerFrom(ctx context.Context) Runner {
-	run, _ := ctx.Value(runnerKey{}).(Runner)
-	return run
-}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -29,8 +27,6 @@ type Service struct {
 	Stop  context.CancelFunc
 	Done  chan error
 	ended time.Time // when Run returned; read it only after receiving from Done
-
-	parts atomic.Pointer[hostlink.Parts] // set once the host runs
 }
 
 // StopTook returns the time from began until Run returned.
@@ -44,7 +40,7 @@ func (s *Service) Launch(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		err := s.Run(hostlink.WithObserver(ctx, func(p hostlink.Parts) { s.parts.Store(&p) }))
+		err := s.Run(ctx)
 		s.ended = time.Now()
 		s.Done <- err
 	}()
@@ -75,14 +71,14 @@ func (s *Service) Serve(t *testing.T) {
 
 // Crash kills the plugin of an endpoint that is up.
 func (s *Service) Crash(endpoint string) {
-	if g := s.parts.Load().Plugin(endpoint); g != nil {
+	if g := s.Internal().Plugin(endpoint); g != nil {
 		g.Kill()
 	}
 }
 
 // Generation returns the number of an endpoint's live generation, or 0 if it is down.
 func (s *Service) Generation(endpoint string) uint64 {
-	if g := s.parts.Load().Plugin(endpoint); g != nil {
+	if g := s.Internal().Plugin(endpoint); g != nil {
 		return g.Generation()
 	}
 	return 0

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package host
+
+import (
+	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/journal/queue"
+	"github.com/longshore-go/longshore/internal/plugin/probe"
+	"github.com/longshore-go/longshore/internal/plugin/process"
+)
+
+// Internal gives longshore's own tools and test kits access to the host. Services must not use the
+// result, because its methods can change in any release.
+func (h *Host) Internal() hostlink.Host {
+	h.mustExist("Internal")
+	return internals{h}
+}
+
+// internals implements [hostlink.Host], which documents its methods.
+type internals struct{ host *Host }
+
+// linkState is the part of a host that only internals sets or reads.
+type linkState struct {
+	skipsDestinationCheck bool
+	runner                hostlink.Runner
+
+	// The host's mutex guards these.
+	onRun   func(hostlink.Parts)
+	checked hostlink.Checked
+}
+
+func (i internals) SkipDestinationCheck() { i.host.link.skipsDestinationCheck = true }
+
+func (i internals) SetRunner(run hostlink.Runner) { i.host.link.runner = run }
+
+func (i internals) OnRun(observe func(hostlink.Parts)) {
+	i.host.mu.Lock()
+	defer i.host.mu.Unlock()
+	i.host.link.onRun = observe
+}
+
+func (i internals) Checked() hostlink.Checked {
+	i.host.mu.Lock()
+	defer i.host.mu.Unlock()
+	return i.host.link.checked
+}
+
+func (i internals) Brokers() []queue.Broker {
+	if r := i.host.startedRun("Brokers"); r != nil {
+		return r.brokers()
+	}
+	return nil
+}
+
+func (i internals) Endpoint(name string) probe.Endpoint {
+	r := i.host.startedRun("Endpoint")
+	if r == nil {
+		return probe.Endpoint{}
+	}
+	a := r.byName[name]
+	e := a.view(true)
+	if g := a.supervisor.Current(); g != nil && g.FindsDestinations {
+		e.Finder, e.FindsSources = g.Link(), g.FindsSources
+	}
+	return e
+}
+
+func (i internals) Plugin(endpoint string) process.Generation {
+	if r := i.host.run.Load(); r != nil {
+		if g := r.byName[endpoint].supervisor.Current(); g != nil {
+			return g.Generation
+		}
+	}
+	return nil
+}
+
+// recordCheck keeps the result of prepare for Checked.
+func (r *run) recordCheck(isValid bool) {
+	checked := hostlink.Checked{View: probe.View{}}
+	for _, a := range r.endpoints {
+		checked.View[a.config.name] = a.view(isValid)
+	}
+	if isValid {
+		checked.Brokers = r.brokers()
+	}
+	r.host.mu.Lock()
+	defer r.host.mu.Unlock()
+	r.host.link.checked = checked
+}
+
+// view describes the endpoint to a tool.
+func (a *attachedEndpoint) view(isValid bool) probe.Endpoint {
+	e := probe.Endpoint{Description: a.spec}
+	for _, s := range a.config.subs {
+		if s.handler != nil && s.handler.rules.inbox != nil {
+			e.InboxRetentions = append(e.InboxRetentions, s.handler.rules.inbox.Retention)
+		}
+	}
+	if isValid {
+		e.Fixed = append(a.sources(), a.fixedDestinations()...)
+	}
+	return e
+}
+
+// notifyTestKit calls the function that was passed to OnRun, if any.
+func (h *Host) notifyTestKit() {
+	var parts hostlink.Parts
+	h.mu.Lock()
+	observe := h.link.onRun
+	for _, e := range h.endpoints {
+		if t := e.plugin.InProcess; t != nil {
+			parts.InProcess = append(parts.InProcess, t)
+		}
+	}
+	h.mu.Unlock()
+	if observe == nil {
+		return
+	}
+	if j := &h.options.journal; j.KeepsNames() {
+		parts.ReadScheduled = j.ReadScheduled
+	}
+	observe(parts)
+}
