@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/lograte"
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
 // maxDisconnected bounds the messages in a disconnectCounts. An entry stays if its message
@@ -23,35 +23,15 @@ type inboxState struct {
 	duplicates  atomic.Uint64 // skipped messages
 	disconnects disconnectCounts
 
-	splitLog, lockLog, disconnectLog, conflictLog inboxLog
-}
-
-// inboxLog limits one kind of warning to a line a second.
-type inboxLog struct {
-	mu       sync.Mutex
-	loggedAt time.Time
-	events   int // since loggedAt
-}
-
-// due counts an event. It returns how many events a line stands for, or 0 if it is too early for one.
-func (l *inboxLog) due() (events int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.events++
-	if time.Since(l.loggedAt) < time.Second {
-		return 0
-	}
-	events = l.events
-	l.loggedAt, l.events = time.Now(), 0
-	return events
+	splitLog, lockLog, disconnectLog, conflictLog loglimit.Limiter
 }
 
 // warn logs a failure that costs no attempt, unless the handler was cancelled.
-func (r inboxRunner) warn(ctx context.Context, log *inboxLog, text string, attrs ...any) {
+func (r inboxRunner) warn(ctx context.Context, log *loglimit.Limiter, text string, attrs ...any) {
 	if ctx.Err() != nil {
 		return
 	}
-	if events := log.due(); events > 0 {
+	if events := log.Allow(); events > 0 {
 		lograte.Log(r.served.endpoint.log.With("subscription", r.subscription.name), slog.LevelWarn, core.LogJournal, text, append(attrs, "since", events)...)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/consume/engine"
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 	"github.com/longshore-go/longshore/internal/wire/frame"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -123,7 +124,7 @@ func WithMeter(m Meter) Option {
 		if m == nil {
 			return &problem{"is nil", "pass a meter, or omit the option"}
 		}
-		o.meter = &guardedMeter{meter: m}
+		o.meter = &guardedMeter{meter: m, panics: loglimit.Limiter{Interval: meterPanicLogInterval}}
 		return nil
 	}}
 }

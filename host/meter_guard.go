@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
-	"sync"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
 // meterPanicLogInterval is the minimum interval between logs of meter panics, which may occur
@@ -16,12 +17,9 @@ const meterPanicLogInterval = time.Minute
 
 // guardedMeter shields the engine's goroutines from a meter's panics.
 type guardedMeter struct {
-	meter Meter
-	log   *slog.Logger
-
-	mu       sync.Mutex
-	loggedAt time.Time
-	panics   int // the number of panics since loggedAt
+	meter  Meter
+	log    *slog.Logger
+	panics loglimit.Limiter
 }
 
 // handled calls f, which is Meter.Handled or the result of PollingMeter.HandledFunc.
@@ -68,16 +66,7 @@ func (g *guardedMeter) recoverPanic(method string, returned *bool) {
 		panic("longshore: Meter." + method + " called runtime.Goexit on one of the host's goroutines; " +
 			"t.FailNow and t.Fatal do so: call them in the test's own goroutine")
 	}
-	g.mu.Lock()
-	now := time.Now()
-	g.panics++
-	n := g.panics
-	quiet := !g.loggedAt.IsZero() && now.Sub(g.loggedAt) < meterPanicLogInterval
-	if !quiet {
-		g.loggedAt, g.panics = now, 0
-	}
-	g.mu.Unlock()
-	if !quiet {
+	if n := g.panics.Allow(); n > 0 {
 		g.log.Error("meter panicked; the event was not recorded", "method", method, "panic", fmt.Sprint(recovered),
 			"count", n, "stack", string(debug.Stack()))
 	}

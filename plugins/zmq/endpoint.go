@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -27,7 +28,7 @@ type endpoint struct {
 	framing       message.Framing
 	lost          *pluginapi.LossCounter
 
-	misframedLog    peering.LogLimiter
+	misframedLog    loglimit.Limiter
 	warnHeadersOnce sync.Once
 }
 

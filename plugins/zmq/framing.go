@@ -45,7 +45,7 @@ func (e *endpoint) prepare(m *pluginapi.Outgoing, via route) (*core.Message, *co
 
 // warnMisframed logs that a message does not fit the default framing.
 func (e *endpoint) warnMisframed(p *peering.Peer, frames int) {
-	if n, due := e.misframedLog.Allow(); due {
+	if n := e.misframedLog.Allow(); n > 0 {
 		e.log.Warn("message does not match the default framing", "peer", p.Remote, "frames", frames, "fix", message.FramingFix, "times", n)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 	"github.com/longshore-go/longshore/internal/base/monitor"
 	"github.com/longshore-go/longshore/plugins/internal/fault"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/message"
@@ -41,7 +42,7 @@ type dealer struct {
 	lastID  atomic.Uint64
 	skipped atomic.Uint64 // unmatched or unreadable replies
 
-	unreadableLog peering.LogLimiter
+	unreadableLog loglimit.Limiter
 
 	mu      sync.Mutex
 	waiting map[string]*request // by correlation id
@@ -95,7 +96,7 @@ func (d *dealer) handleReply(p *peering.Peer, decoder *message.Decoder, frames [
 	if f != nil {
 		d.skipped.Add(1)
 		d.endpoint.lost.Add(1)
-		if n, due := d.unreadableLog.Allow(); due {
+		if n := d.unreadableLog.Allow(); n > 0 {
 			d.endpoint.log.Warn("discarded an unreadable reply", "peer", p.Remote, "reason", f.Error(), "times", n)
 		}
 		return

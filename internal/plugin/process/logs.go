@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"strings"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
 // RawStderrMessage is the log message for a line of a plugin's stderr that is not
@@ -29,12 +31,12 @@ const (
 // log records. Other lines become rate-limited warnings.
 type logBridge struct {
 	log        *slog.Logger
-	rawLimiter *limiter
+	rawLimiter loglimit.Limiter
 	tail       *tail
 }
 
 func newLogBridge(log *slog.Logger) *logBridge {
-	return &logBridge{log: log, rawLimiter: newLimiter(rawLineBurst, time.Now()), tail: newTail()}
+	return &logBridge{log: log, rawLimiter: loglimit.Limiter{Burst: rawLineBurst}, tail: newTail()}
 }
 
 func (l *logBridge) stderr(line []byte) {
@@ -48,7 +50,7 @@ func (l *logBridge) stderr(line []byte) {
 	}
 	switch l.tail.addRaw(string(line)) {
 	case panicBegins:
-		l.rawLimiter.reset() // let the stack trace through
+		l.rawLimiter.Reset() // let the stack trace through
 		l.logRaw(slog.LevelError, "plugin panicked", line)
 	case panicContinues:
 		l.logRaw(slog.LevelError, "plugin panicked", line)
@@ -64,8 +66,8 @@ func (l *logBridge) stdout(line []byte) {
 }
 
 func (l *logBridge) logRaw(level slog.Level, msg string, line []byte) {
-	ok, dropped := l.rawLimiter.allow(time.Now())
-	if !ok {
+	lines := l.rawLimiter.Allow()
+	if lines == 0 {
 		return
 	}
 	text := string(line[:min(len(line), maxRawLineBytes)])
@@ -73,8 +75,8 @@ func (l *logBridge) logRaw(level slog.Level, msg string, line []byte) {
 	if len(line) > maxRawLineBytes {
 		attrs = append(attrs, slog.Int("bytes", len(line)))
 	}
-	if dropped > 0 {
-		attrs = append(attrs, slog.Int("dropped", dropped))
+	if lines > 1 {
+		attrs = append(attrs, slog.Int("dropped", lines-1))
 	}
 	l.log.LogAttrs(context.Background(), level, msg, attrs...)
 }

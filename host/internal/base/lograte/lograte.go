@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package lograte keeps per-message log lines from flooding the log. Suppressed
-// lines are counted, and the count is logged.
+// Package lograte writes the host's log lines that have a code, and keeps those that can occur for
+// every message from flooding the log.
 package lograte
 
 import (
@@ -12,39 +12,25 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
-const (
-	limitInterval   = time.Second
-	summaryInterval = time.Minute
-)
+const summaryInterval = time.Minute
 
-// Limiter logs a burst of lines per second. Beyond that it logs one line per second,
-// whose "since" attribute is the number of lines it stands for.
+// Limiter logs the lines of one code through a loglimit.Limiter. Beyond the limit it logs one
+// line per second, whose "since" attribute is the number of lines it stands for.
 type Limiter struct {
 	log   *slog.Logger
 	clock *clock.Clock
 	code  core.LogCode
-	burst int
+	limit loglimit.Limiter
 	alarm clock.Alarm
-
-	mu         sync.Mutex
-	start      time.Time // of the current interval
-	logged     int
-	suppressed uint64
-	pending    line // the most severe suppressed line, so warnings hide no error
 }
 
-type line struct {
-	level slog.Level
-	text  string
-	attrs []any
-}
-
-// NewLimiter returns a Limiter for lines with the given code.
+// NewLimiter returns a Limiter for lines with the given code. It allows burst lines per second.
 func NewLimiter(log *slog.Logger, c *clock.Clock, code core.LogCode, burst int) *Limiter {
-	l := &Limiter{log: log, clock: c, code: code, burst: burst}
-	l.alarm.Fire = l.Flush
+	l := &Limiter{log: log, clock: c, code: code, limit: loglimit.Limiter{Lines: burst}}
+	l.alarm.Fire = l.limit.Flush
 	return l
 }
 
@@ -53,40 +39,20 @@ func (l *Limiter) Warn(text string, attrs ...any) { l.Log(slog.LevelWarn, text, 
 
 // Log logs a line now or counts it for the end of the interval.
 func (l *Limiter) Log(level slog.Level, text string, attrs ...any) {
-	now := time.Now()
-	l.mu.Lock()
-	end := l.start.Add(limitInterval)
-	if !now.Before(end) {
-		l.start, l.logged = now, 0
-	}
-	if l.suppressed == 0 && l.logged < l.burst {
-		l.logged++
-		l.mu.Unlock()
+	summarize := func(lines int) { Log(l.log, level, l.code, text, append(attrs, "since", uint64(lines))...) }
+	switch l.limit.Hold(level, summarize) {
+	case 0:
 		Log(l.log, level, l.code, text, attrs...)
-		return
+	case 1:
+		due, _ := l.limit.Due()
+		l.clock.Set(&l.alarm, due)
 	}
-	defer l.mu.Unlock()
-	l.suppressed++
-	if l.suppressed == 1 {
-		l.clock.Set(&l.alarm, end)
-	} else if level < l.pending.level {
-		return
-	}
-	l.pending = line{level, text, attrs}
 }
 
 // Flush logs the count of suppressed lines, if any.
 func (l *Limiter) Flush() {
-	l.mu.Lock()
-	p, n := l.pending, l.suppressed
-	if n > 0 {
-		l.clock.Unset(&l.alarm)
-		l.start, l.logged, l.suppressed, l.pending = time.Now(), l.burst, 0, line{}
-	}
-	l.mu.Unlock()
-	if n > 0 {
-		Log(l.log, p.level, l.code, p.text, append(p.attrs, "since", n)...)
-	}
+	l.clock.Unset(&l.alarm)
+	l.limit.Flush()
 }
 
 // Once logs the first occurrence of an expected event at the info level, and a count

@@ -94,7 +94,7 @@ func (p *Peering) watch() {
 		case <-p.wake:
 		case <-p.watchCtx.Done():
 			for _, l := range p.limiters.all() {
-				l.flush(time.Now().Add(logInterval)) // force out any deferred line
+				l.Flush()
 			}
 			return
 		}
@@ -126,8 +126,10 @@ func (p *Peering) check(known map[*Peer]*watchState, now time.Time) time.Duratio
 		}
 	}
 	for _, l := range p.limiters.all() {
-		if due := l.flush(now); !due.IsZero() {
+		if due, held := l.Due(); held && due.After(now) {
 			next = earlier(next, due)
+		} else if held {
+			l.Flush()
 		}
 	}
 	return max(next.Sub(now), time.Millisecond)
