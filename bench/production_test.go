@@ -72,7 +72,7 @@ func distantKafka(b *testing.B, roundTrip time.Duration) string {
 		if err := config.Setup(server); err != nil {
 			return err
 		}
-		go serveLate(b.Context(), proxy, server.URL, roundTrip/2)
+		delayingProxy(b, proxy, server.URL, roundTrip/2)
 		return nil
 	})
 	return address

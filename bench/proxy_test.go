@@ -10,8 +10,11 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/client/proxy"
 )
 
 // BenchmarkProxy measures the actual round-trip times through the delaying proxy.
@@ -23,7 +26,7 @@ func BenchmarkProxy(b *testing.B) {
 
 func echoThroughProxy(s *sample, roundTrip time.Duration) {
 	listener := listen(s.B)
-	client, err := new(net.Dialer).DialContext(s.ctx, "tcp", delayingProxy(s.B, listener.Addr().String(), roundTrip/2))
+	client, err := new(net.Dialer).DialContext(s.ctx, "tcp", delayingProxy(s.B, listen(s.B), listener.Addr().String(), roundTrip/2))
 	s.check(err)
 	defer client.Close()
 	server, err := listener.Accept()
@@ -51,15 +54,20 @@ func distantURL(b *testing.B, server string, roundTrip time.Duration) string {
 	if err != nil {
 		b.Fatal(err)
 	}
-	u.Host = delayingProxy(b, u.Host, roundTrip/2)
+	u.Host = delayingProxy(b, listen(b), u.Host, roundTrip/2)
 	return u.String()
 }
 
-// delayingProxy returns the address of a proxy that adds a delay in each direction.
-func delayingProxy(b *testing.B, target string, delay time.Duration) string {
-	listener := listen(b)
-	go serveLate(b.Context(), listener, target, delay)
-	return listener.Addr().String()
+// delayingProxy serves the clients of l with a delay in each direction, and returns its address.
+func delayingProxy(b *testing.B, l net.Listener, target string, delay time.Duration) string {
+	p := proxy.Start(l, target, func(_ context.Context, client, server net.Conn) {
+		var replies sync.WaitGroup
+		replies.Go(func() { copyLate(client, server, delay) })
+		copyLate(server, client, delay)
+		replies.Wait()
+	})
+	b.Cleanup(p.Close)
+	return p.Address()
 }
 
 func listen(b *testing.B) net.Listener {
@@ -69,22 +77,6 @@ func listen(b *testing.B) net.Listener {
 	}
 	b.Cleanup(func() { listener.Close() })
 	return listener
-}
-
-func serveLate(ctx context.Context, listener net.Listener, target string, delay time.Duration) {
-	for {
-		client, err := listener.Accept()
-		if err != nil {
-			return
-		}
-		server, err := new(net.Dialer).DialContext(ctx, "tcp", target)
-		if err != nil {
-			client.Close()
-			continue
-		}
-		go copyLate(server, client, delay)
-		go copyLate(client, server, delay)
-	}
 }
 
 // copyLate forwards bytes after a delay. It keeps reading meanwhile, so the delay does not limit throughput.

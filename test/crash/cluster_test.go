@@ -157,7 +157,7 @@ func (c *cluster) start(n int) {
 	for range n {
 		config, database := c.config, c.pool.Config().ConnConfig
 		address := fmt.Sprintf("%s:%d", database.Host, database.Port)
-		m := &member{network: tcpproxy.Start(c.t, address, readChunk)}
+		m := &member{network: tcpproxy.Start(c.t, address, tcpproxy.Chunks)}
 		config.Database = strings.Replace(config.Database, address, m.network.Address(), 1)
 		if config.Settings["url"] == c.config.Database { // the broker is the same database, so proxy it too
 			config.Settings = object{"url": config.Database}
@@ -170,16 +170,6 @@ func (c *cluster) start(n int) {
 		})
 	}
 	c.await("replicas to start", func() bool { return c.count(func(m *member) bool { return m.ready }) == want })
-}
-
-// readChunk is a tcpproxy.Protocol that forwards whatever bytes are available.
-func readChunk(from *bufio.Reader, _ string) ([]byte, int, error) {
-	if _, err := from.Peek(1); err != nil {
-		return nil, 0, err
-	}
-	chunk := make([]byte, from.Buffered())
-	_, err := io.ReadFull(from, chunk)
-	return chunk, 0, err
 }
 
 func (c *cluster) runProcess(m *member, r replica) error {

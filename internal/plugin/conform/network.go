@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/backoff"
-	"github.com/longshore-go/longshore/internal/plugin/conform/proxy"
 )
 
 func needBroker(info *PluginInfo) string {
@@ -46,7 +45,7 @@ func (s Subject) checkBroker() error {
 	if s.Broker == "" {
 		return nil
 	}
-	if err := proxy.CheckAddress(s.Broker); err != nil {
+	if _, err := parseAddress(s.Broker); err != nil {
 		return &SubjectError{Field: "broker", Reason: err.Error(), Fix: "write it like 127.0.0.1:9092"}
 	}
 	if !s.settingsContain(s.Broker) {
@@ -59,10 +58,10 @@ func (s Subject) checkBroker() error {
 // subject's callbacks still reach the broker directly.
 func (t *Trial) startProxy() {
 	var err error
-	if t.proxy, err = proxy.Start(t.Ctx, t.Subject.Broker); err != nil {
+	if t.proxy, err = startBrokerProxy(t.Ctx, t.Subject.Broker); err != nil {
 		t.abortf(fixEnvironment, "could not start a proxy for the broker: %v", err)
 	}
-	t.cleanup(t.proxy.Close)
+	t.cleanup(t.proxy.tcp.Close)
 }
 
 // pluginSettings returns the settings, with the proxy's address if the trial has one.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/base/backoff"
-	"github.com/longshore-go/longshore/internal/plugin/conform/proxy"
 )
 
 // Trial is one run of one case. Like testing.T, it records failures and cleans up
@@ -36,7 +35,7 @@ type Trial struct {
 	fix          string // the Fix of the running case
 	keepsOrder   bool   // the KeepsOrder of the running case
 	log          *pluginLog
-	proxy        *proxy.Proxy  // nil unless the case is Proxied and Subject.Broker is set
+	proxy        *brokerProxy  // nil unless the case is Proxied and Subject.Broker is set
 	messageCount atomic.Uint64 // numbers the test messages
 	killed       atomic.Bool   // the case has killed a plugin process
 	// payloadHashes maps the key of each test message to the SHA-256 of its payload.

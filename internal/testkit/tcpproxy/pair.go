@@ -5,7 +5,6 @@ package tcpproxy
 import (
 	"bufio"
 	"net"
-	"sync"
 	"time"
 )
 
@@ -13,14 +12,14 @@ import (
 type pair struct {
 	p      *Proxy
 	ends   [2]net.Conn // the broker's connection at index ToServer, and the client's at ToClient
-	closed chan struct{}
-	once   sync.Once
+	closed <-chan struct{}
+	cancel func() // signals closed
 
 	stalled bool // by StallClients; guarded by p.mu
 }
 
 func (c *pair) close() {
-	c.once.Do(func() { close(c.closed) })
+	c.cancel()
 	for _, end := range c.ends {
 		_ = end.Close() // may be closed already
 	}
@@ -30,7 +29,7 @@ func (c *pair) forward(d Direction) {
 	defer c.close()
 	from := bufio.NewReader(c.ends[1-d])
 	for {
-		packet, kind, err := c.p.readPacket(from, c.p.Address())
+		packet, kind, err := c.p.readPacket(from, c.ends[ToClient].LocalAddr().String())
 		if err != nil {
 			return
 		}

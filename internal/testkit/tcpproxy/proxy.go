@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package tcpproxy injects network faults between a client and its broker in tests. A
-// [Proxy] splits each connection into packets with a [Protocol]. It counts and forwards
-// them, and can stall or drop them, or cut the connection at a chosen one.
+// Package tcpproxy adds packet faults to a [proxy.Proxy], for tests. A [Proxy] splits each
+// connection into packets with a [Protocol]. It counts and forwards them, and can stall or drop
+// them, or cut the connection at a chosen one.
 package tcpproxy
 
 import (
@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/client/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -58,25 +59,20 @@ const (
 // Proxy is a TCP proxy that stops with the test. It is safe for concurrent use, but
 // Await and AwaitThat must be called from the test's goroutine.
 type Proxy struct {
+	*proxy.Proxy
 	tb         testing.TB
-	l          net.Listener
-	target     string
 	readPacket Protocol
-	goroutines sync.WaitGroup
 	pace       [2]atomic.Int64 // a time.Duration for each direction
 
 	mu          sync.Mutex
 	changed     chan struct{}  // closed and replaced by update
 	started     [2]map[int]int // number of packets written or being written, by direction and type
 	written     [2]map[int]int
-	accepted    int
 	pairs       map[*pair]bool
 	cuts        []*cut
 	stalled     [2]bool
 	stalls      func(client net.Addr) bool // set by StallClients
-	refusing    bool
-	closed      bool
-	recordKinds map[int]bool // packet types to record
+	recordKinds map[int]bool               // packet types to record
 	recorded    []Packet
 }
 
@@ -101,21 +97,11 @@ func Start(tb testing.TB, target string, read Protocol) *Proxy {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	p := &Proxy{tb: tb, l: l, target: target, readPacket: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
+	p := &Proxy{tb: tb, readPacket: read, changed: make(chan struct{}), pairs: make(map[*pair]bool)}
 	p.started, p.written = [2]map[int]int{{}, {}}, [2]map[int]int{{}, {}}
-	p.goroutines.Go(p.accept)
-	tb.Cleanup(p.close)
+	p.Proxy = proxy.Start(l, target, p.forward)
+	tb.Cleanup(p.Close)
 	return p
-}
-
-// Address returns the proxy's host and port.
-func (p *Proxy) Address() string { return p.l.Addr().String() }
-
-func (p *Proxy) close() {
-	p.update(func() { p.closed = true })
-	_ = p.l.Close()
-	p.Cut()
-	p.goroutines.Wait()
 }
 
 // update runs f under the lock and wakes all waiters.
@@ -127,40 +113,12 @@ func (p *Proxy) update(f func()) {
 	p.changed = make(chan struct{})
 }
 
-func (p *Proxy) accept() {
-	for {
-		client, err := p.l.Accept()
-		if err != nil {
-			return
-		}
-		p.goroutines.Go(func() { p.serve(client) })
-	}
-}
-
-// serve connects one client to the broker and forwards in both directions.
-func (p *Proxy) serve(client net.Conn) {
-	defer func() { _ = client.Close() }()
-	var refusing bool
-	p.update(func() {
-		p.accepted++
-		refusing = p.refusing || p.closed
-	})
-	if refusing {
-		return
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), waittest.Timeout)
-	server, err := new(net.Dialer).DialContext(ctx, "tcp4", p.target)
-	cancel()
-	if err != nil {
-		return // the client sees a closed connection
-	}
-	c := &pair{p: p, ends: [2]net.Conn{server, client}, closed: make(chan struct{})}
-	p.update(func() {
-		p.pairs[c] = true
-		if p.closed {
-			c.close()
-		}
-	})
+// forward implements proxy.Forward.
+func (p *Proxy) forward(ctx context.Context, client, server net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c := &pair{p: p, ends: [2]net.Conn{server, client}, closed: ctx.Done(), cancel: cancel}
+	p.update(func() { p.pairs[c] = true })
 	p.stallIfChosen(c)
 	var both sync.WaitGroup
 	both.Go(func() { c.forward(ToServer) })
@@ -195,20 +153,6 @@ func (p *Proxy) Recorded() []Packet {
 	return slices.Clone(p.recorded)
 }
 
-// Accepted returns the number of connections so far, including refused ones.
-func (p *Proxy) Accepted() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.accepted
-}
-
-// Open returns the number of open connections.
-func (p *Proxy) Open() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.pairs)
-}
-
 // Await waits until n packets of a type have passed in a direction.
 func (p *Proxy) Await(d Direction, kind, n int) {
 	p.tb.Helper()
@@ -226,15 +170,6 @@ func (p *Proxy) AwaitThat(what string, ok func() bool) {
 	waittest.Until(p.tb, what, ok)
 }
 
-// Cut closes all current connections. The proxy still accepts new ones.
-func (p *Proxy) Cut() {
-	p.update(func() {
-		for c := range p.pairs {
-			c.close()
-		}
-	})
-}
-
 // CutAt cuts the connection that carries the n-th packet of a type in a direction,
 // counted from now.
 func (p *Proxy) CutAt(d Direction, kind, n int, at CutPoint) {
@@ -248,7 +183,7 @@ func (p *Proxy) CutAt(d Direction, kind, n int, at CutPoint) {
 func (p *Proxy) Drop(d Direction, kind, n int) { p.CutAt(d, kind, n, dropPacket) }
 
 // Refuse makes the proxy close new connections at once. Existing ones stay open.
-func (p *Proxy) Refuse() { p.update(func() { p.refusing = true }) }
+func (p *Proxy) Refuse() { p.SetRefusing(true) }
 
 // Pace makes each packet in a direction take an interval, as on a slow link. Zero restores full speed.
 func (p *Proxy) Pace(d Direction, interval time.Duration) { p.pace[d].Store(int64(interval)) }
@@ -290,8 +225,9 @@ func (p *Proxy) stallIfChosen(c *pair) {
 
 // Resume ends Stall, StallClients and Refuse.
 func (p *Proxy) Resume() {
+	p.SetRefusing(false)
 	p.update(func() {
-		p.stalled, p.stalls, p.refusing = [2]bool{}, nil, false
+		p.stalled, p.stalls = [2]bool{}, nil
 		for c := range p.pairs {
 			c.stalled = false
 		}

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package proxy
+package conform
 
 import "testing"
 
 func TestAdvertisedAddressPointsToTheProxy(t *testing.T) {
-	p := &Proxy{broker: address{"127.0.0.1", 9092}, own: address{"127.0.0.1", 4096}}
+	p := &brokerProxy{broker: address{"127.0.0.1", 9092}, own: address{"127.0.0.1", 4096}}
 	for reply, want := range map[string]string{
 		"pulsar://127.0.0.1:9092":       "pulsar://127.0.0.1:4096",
 		"\x0a127.0.0.1\x00\x00\x23\x84": "\x0a127.0.0.1\x00\x00\x10\x00",
@@ -17,14 +17,14 @@ func TestAdvertisedAddressPointsToTheProxy(t *testing.T) {
 	}
 }
 
-// A reply's length prefix would be wrong otherwise. No client connects, so nothing is dialed.
-func TestAddressIsAsLongAsTheBrokers(t *testing.T) {
+// An address of another length would break the length prefix of a reply that contains it.
+func TestProxyAddressIsAsLongAsTheBrokers(t *testing.T) {
 	for _, broker := range []string{"127.0.0.1:6650", "localhost:26650"} {
-		p, err := Start(t.Context(), broker)
+		p, err := startBrokerProxy(t.Context(), broker)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.Close()
+		p.tcp.Close()
 		if got := p.Address(); len(got) != len(broker) {
 			t.Errorf("got %s for the broker %s, want the same length", got, broker)
 		}
