@@ -44,7 +44,7 @@ func (a retryAPI) move(r *http.Request) (any, []any, error) {
 	if body.To == "" && body.ToEndpoint == "" {
 		return nil, nil, errorf(http.StatusBadRequest, "the new name is missing: add to or to_endpoint")
 	}
-	_, moved, err := a.journal.Move(r.Context(), operator.Move{IDs: []string{id}, To: body.To, ToEndpoint: body.ToEndpoint})
+	_, moved, err := a.journal.Rename(r.Context(), operator.Rename{IDs: []string{id}, To: body.To, ToEndpoint: body.ToEndpoint})
 	if err == nil && moved == 0 {
 		err = notStored(id)
 	}

@@ -49,7 +49,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() (Store, error))) {
 }
 
 func allChecks() []check {
-	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, moveChecks,
+	return slices.Concat(plainChecks, copyChecks, letterChecks, editChecks, replayChecks, localChecks, adminChecks, renameChecks,
 		scheduleChecks, scheduleAdminChecks, eraseChecks, waitChecks, modelChecks())
 }
 
@@ -62,7 +62,7 @@ const (
 	needsLocal
 	needsInspector
 	needsEditor
-	needsMover
+	needsRenamer
 	needsSchedule
 	needsErasure
 	needsWaits
@@ -98,7 +98,7 @@ func (c check) run(tb testing.TB, open func() (Store, error)) {
 		{needsLocal, s.local != nil, "localretry.Store"},
 		{needsInspector, s.admin != nil, "journal.Inspector"},
 		{needsEditor, s.editor != nil, "journal.Editor"},
-		{needsMover, s.mover != nil, "Move method"},
+		{needsRenamer, s.renamer != nil, "Move method"},
 		{needsSchedule, s.named != nil, "named messages"},
 		{needsErasure, s.builtin != nil, "Erasure method"},
 	} {

@@ -20,7 +20,7 @@ var scheduleAdminChecks = []check{
 	{"Scheduled/AreFoundByMessageID", needsSchedule | needsInspector, checkFindScheduledByMessageID},
 	{"Scheduled/PageEndsAtItsByteLimit", needsSchedule | needsInspector, checkScheduledPageByteLimit},
 	{"Scheduled/ChangesSpanPages", needsSchedule | needsInspector, checkNamedChangesSpanPages},
-	{"Scheduled/MoveWithTheirEndpoint", needsSchedule | needsLocal | needsMover, checkMoveScheduled},
+	{"Scheduled/MoveWithTheirEndpoint", needsSchedule | needsLocal | needsRenamer, checkRenameScheduled},
 }
 
 // farAhead is a due time, for timeAt, that no run of the suite reaches.
@@ -139,8 +139,8 @@ func checkNamedChangesSpanPages(s *suite) {
 	equal(s, "Count", must(s.named.Count(s.ctx)), map[string]int{"b": 1})
 }
 
-func checkMoveScheduled(s *suite) {
-	move := func(from, to core.Destination) journal.Moved { return must(s.mover.Move(s.ctx, from, to)) }
+func checkRenameScheduled(s *suite) {
+	move := func(from, to core.Destination) journal.Moved { return must(s.renamer.Move(s.ctx, from, to)) }
 	s.add(unnamed("a", "own", 5), unnamed("b", "moved", 4), otherEndpointEntry("retry", 3))
 	s.changeNamed(named("a", "x", 2), named("b", "y", 1), named("c", "z", 0))
 	a, b, c, d := core.Destination{Endpoint: "a"}, core.Destination{Endpoint: "b"}, core.Destination{Endpoint: "c"}, core.Destination{Endpoint: "d"}

@@ -33,7 +33,7 @@ type suite struct {
 	local   localretry.Store
 	admin   journal.Inspector
 	editor  journal.Editor
-	mover   operator.Mover
+	renamer operator.Renamer
 	named   schedule.Store
 	builtin operator.Builtin
 }
@@ -50,7 +50,7 @@ func (s *suite) open() {
 	parts := durable.PartsOf(s.plain)
 	s.batch, s.letters, s.counter, s.local, s.named = parts.Batches, parts.Letters, parts.Counter, parts.Local, parts.Named
 	tools := operator.Of(s.admin)
-	s.editor, s.mover, s.builtin = tools.Editor, tools.Mover, tools.Builtin
+	s.editor, s.renamer, s.builtin = tools.Editor, tools.Renamer, tools.Builtin
 }
 
 func (s *suite) close() {

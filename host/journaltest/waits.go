@@ -15,7 +15,7 @@ var waitChecks = []check{
 	{"Waits/AnyBytesRoundTrip", needsLocal | needsWaits, checkWaitsRoundTrip},
 	{"Waits/StrandNoEntry", needsLocal | needsWaits, checkWaitsStrandNothing},
 	{"Waits/EndWithRunNow", needsLocal | needsWaits | needsInspector, checkRunNowEndsWait},
-	{"Waits/AreMergedByAMove", needsLocal | needsWaits | needsMover, checkMoveMergesWaits},
+	{"Waits/AreMergedByAMove", needsLocal | needsWaits | needsRenamer, checkRenameMergesWaits},
 	{"Waits/EndWithErasure", needsLocal | needsWaits | needsErasure, checkErasureEndsWait},
 }
 
@@ -139,11 +139,11 @@ func checkRunNowEndsWait(s *suite) {
 	equal(s, "due entries", s.finishDue(), names("m"))
 }
 
-func checkMoveMergesWaits(s *suite) {
+func checkRenameMergesWaits(s *suite) {
 	s.addLocal(awaiting(uplink, entryOf(oldName, "first", "k", 0)), awaiting(uplinkTopic, entryOf(oldName, "other", "", 0)))
 	s.addLocal(awaiting(uplink, entryOf(newName, "held", "k", 0)), awaiting(uplink, entryOf(newName, "second", "", 0)))
 	s.addLocal(awaiting(uplink, entryOf(oldName, "third", "", 0)))
-	equal(s, "Move", must(s.mover.Move(s.ctx, oldName, newName)), journal.Moved{Retries: 3})
+	equal(s, "Move", must(s.renamer.Move(s.ctx, oldName, newName)), journal.Moved{Retries: 3})
 	equal(s, "Waits", s.waits(), []localretry.Wait{{Awaits: uplink, Entries: 4, Ready: true}, {Awaits: uplinkTopic, Entries: 1, Ready: true}})
 	equal(s, "ClaimLocal of the merged group", s.finishWaiting(uplink), names("first second third"))
 	equal(s, "the next ClaimLocal", s.finishWaiting(uplink), names("held"))

@@ -143,14 +143,14 @@ func (a admin) DeleteOutbox(ctx context.Context, f operator.OutboxFilter) (int, 
 	return a.changeOutbox(ctx, "DELETE FROM longshore.outbox WHERE "+c.String(), c)
 }
 
-func (a admin) MoveOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (int, error) {
+func (a admin) RenameOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (int, error) {
 	switch {
 	case len(to.Endpoint) > maxEndpointBytes:
-		return 0, stored.NotMoved("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
+		return 0, stored.NotRenamed("the endpoint's name exceeds %d bytes: use a shorter one", maxEndpointBytes)
 	case to.Name != "" && len(f.IDs) == 0 && (f.Endpoint == "" || f.Destination == ""):
-		return 0, stored.NotMoved("the old destination is incomplete: give its endpoint and its name")
+		return 0, stored.NotRenamed("the old destination is incomplete: give its endpoint and its name")
 	case cmp.Or(f.Service, a.d.service) == a.d.service && cmp.Or(to.Endpoint, f.Endpoint) == f.Endpoint && cmp.Or(to.Name, f.Destination) == f.Destination:
-		return 0, stored.NotMoved("the messages already have that name: change the service, endpoint or destination")
+		return 0, stored.NotRenamed("the messages already have that name: change the service, endpoint or destination")
 	}
 	if err := a.refuseRunningService(ctx, f.Service); err != nil {
 		return 0, err

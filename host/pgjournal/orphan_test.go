@@ -115,7 +115,7 @@ func TestMistypedOutboxMessagesAreReportedAndPublishedInOrderOnceMoved(t *testin
 		{operator.OutboxFilter{Endpoint: "bsu"}, core.Destination{Endpoint: "bus"}, 5},
 		{operator.OutboxFilter{Service: "shpo"}, core.Destination{}, 2},
 	} {
-		if moved, err := a.MoveOutbox(ctx, move.from, move.to); err != nil || moved != move.want {
+		if moved, err := a.RenameOutbox(ctx, move.from, move.to); err != nil || moved != move.want {
 			t.Fatalf("moved %d, %v from %+v, want %d", moved, err, move.from, move.want)
 		}
 	}

@@ -43,7 +43,7 @@ func TestMessagesInTheLanesOfKeysAreCountedAndMovedByDestination(t *testing.T) {
 	}
 	move := func(from, to string, want int) {
 		t.Helper()
-		got, err := a.MoveOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: from}, n.bus.To(to))
+		got, err := a.RenameOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: from}, n.bus.To(to))
 		if got != want || err != nil {
 			t.Fatalf("moved %d messages to %s with %v, want %d", got, to, err, want)
 		}

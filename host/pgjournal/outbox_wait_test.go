@@ -89,7 +89,7 @@ func TestEndlessOutboxWaitStopsNoOtherMessageAndAnOperatorCanSeeAndEndIt(t *test
 			listed := n.wantOutbox("cancelled", "moved", "parked", "left")
 
 			_, cancelErr := a.DeleteOutbox(ctx, only(listed[0]))
-			_, moveErr := a.MoveOutbox(ctx, only(listed[1]), n.bus.To("events"))
+			_, moveErr := a.RenameOutbox(ctx, only(listed[1]), n.bus.To("events"))
 			retryID, parkErr := a.ParkOutbox(ctx, listed[2].ID)
 			succeed(t, cancelErr, moveErr, parkErr)
 			n.awaitPublished("events", "unrelated", "moved")

@@ -190,7 +190,7 @@ func (in *interleaving) read() {
 		lanes, _, err := in.old.Shared().ReadOutbox(ctx, "bus", nil, 64)
 		in.checkAndDelete(lanes, err)
 	case step == 27 && in.rng.IntN(3) == 0:
-		moved, err := in.old.Admin().(operator.Outbox).MoveOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: "0"}, core.Destination{Name: "1"})
+		moved, err := in.old.Admin().(operator.Outbox).RenameOutbox(ctx, operator.OutboxFilter{Endpoint: "bus", Destination: "0"}, core.Destination{Name: "1"})
 		succeed(in.t, err)
 		in.counts["moved"] += moved
 	case step < 34:

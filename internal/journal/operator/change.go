@@ -181,8 +181,8 @@ func (j *Journal) Delete(ctx context.Context, messages []*stored.Message) (delet
 	return deleted, nil
 }
 
-// Move gives stored messages a new name. An empty new name leaves the old one unchanged.
-type Move struct {
+// Rename gives stored messages a new name, as "retries move" does. An empty new name leaves the old one unchanged.
+type Rename struct {
 	Endpoint     string
 	Subscription string
 	Destination  string   // selects only outbox messages
@@ -192,23 +192,23 @@ type Move struct {
 	To           string // the new Subscription or Destination
 }
 
-// Move applies m to a built-in journal. After an error, the results count what has moved so far.
-func (j *Journal) Move(ctx context.Context, m Move) (moved journaltype.Moved, outboxMessages int, err error) {
+// Rename applies m to a built-in journal. After an error, the results count the messages renamed so far.
+func (j *Journal) Rename(ctx context.Context, m Rename) (renamed journaltype.Moved, outboxMessages int, err error) {
 	from := core.Destination{Endpoint: m.Endpoint, Name: m.Subscription}
 	if m.Destination == "" && m.FromService == "" && len(m.IDs) == 0 {
-		moved, err = j.Mover.Move(ctx, from, core.Destination{Endpoint: cmp.Or(m.ToEndpoint, from.Endpoint), Name: cmp.Or(m.To, from.Name)})
+		renamed, err = j.Renamer.Move(ctx, from, core.Destination{Endpoint: cmp.Or(m.ToEndpoint, from.Endpoint), Name: cmp.Or(m.To, from.Name)})
 		if err != nil || from.Name != "" || j.Replicated == nil {
-			return moved, 0, err
+			return renamed, 0, err
 		}
 	}
 	outbox, err := j.Outbox()
 	if err := cmp.Or(err, checkOutboxIDs(m.IDs)); err != nil {
-		return moved, 0, err
+		return renamed, 0, err
 	}
 	if err := j.CheckIDs(ctx, journaltype.Filter{IDs: m.IDs}); err != nil {
-		return moved, 0, err
+		return renamed, 0, err
 	}
 	f := OutboxFilter{Service: m.FromService, Endpoint: m.Endpoint, Destination: m.Destination, IDs: m.IDs}
-	outboxMessages, err = outbox.MoveOutbox(ctx, f, core.Destination{Endpoint: m.ToEndpoint, Name: m.To})
-	return moved, outboxMessages, err
+	outboxMessages, err = outbox.RenameOutbox(ctx, f, core.Destination{Endpoint: m.ToEndpoint, Name: m.To})
+	return renamed, outboxMessages, err
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package operator finds, cancels, parks and moves stored messages of any kind, in any journal or queue. The
+// Package operator finds, cancels, parks and renames stored messages of any kind, in any journal or queue. The
 // CLI, the admin API, doctor and package erase go through it, so none of them needs to know which
 // table has a message.
 package operator
@@ -23,14 +23,14 @@ import (
 type Builtin interface {
 	journaltype.Inspector
 	journaltype.Editor
-	Mover
+	Renamer
 	Problems(ctx context.Context) ([]journaltype.Problem, error)
 	Erasure() erasure.Store
 	Sources() sources.Store
 }
 
-// Mover is the optional method of an Inspector that journal.Admin.Move documents.
-type Mover interface {
+// Renamer is the optional method of an Inspector that journal.Admin.Move documents.
+type Renamer interface {
 	Move(ctx context.Context, from, to core.Destination) (journaltype.Moved, error)
 }
 
@@ -58,7 +58,7 @@ type Replicated interface {
 type Journal struct {
 	journaltype.Inspector
 	Editor     journaltype.Editor
-	Mover      Mover
+	Renamer    Renamer
 	Builtin    Builtin
 	Replicated Replicated
 
@@ -78,7 +78,7 @@ func Of(i journaltype.Inspector) *Journal {
 	}
 	j := &Journal{Inspector: i}
 	j.Editor, _ = i.(journaltype.Editor)
-	j.Mover, _ = i.(Mover)
+	j.Renamer, _ = i.(Renamer)
 	j.Builtin, _ = i.(Builtin)
 	j.Replicated, _ = i.(Replicated)
 	return j

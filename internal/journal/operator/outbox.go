@@ -27,10 +27,10 @@ type Outbox interface {
 	CountOutbox(ctx context.Context, f OutboxFilter) (n int, lastID int64, err error)
 	// DeleteOutbox permanently deletes the matching messages.
 	DeleteOutbox(ctx context.Context, f OutboxFilter) (int, error)
-	// MoveOutbox gives the matching messages to the journal's service, and changes their endpoint
+	// RenameOutbox gives the matching messages to the journal's service, and changes their endpoint
 	// and destination to the non-empty fields of to. They keep their order. After an error, the
 	// result counts the messages moved so far.
-	MoveOutbox(ctx context.Context, f OutboxFilter, to core.Destination) (int, error)
+	RenameOutbox(ctx context.Context, f OutboxFilter, to core.Destination) (int, error)
 }
 
 // OutboxFilter selects the outbox messages that match all of its non-empty fields.

@@ -3,41 +3,44 @@
 package stored
 
 import (
-	"cmp"
+	"fmt"
+	"time"
 
-	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// NotMoved returns the error for a move that is refused.
-func NotMoved(format string, args ...any) error {
-	return Invalid("nothing was moved: "+format, args...)
-}
+// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queued message. Without
+// attempts or a history, such an entry is a delayed message. The prefix is stored, so it must not change.
+const DelayedKeyPrefix = "moved " + queuedPrefix
 
-// CheckMove checks the old and the new name of a move.
-func CheckMove(from, to core.Destination) error {
-	switch {
-	case from.Endpoint == "" || to.Endpoint == "":
-		return NotMoved("an endpoint is missing: give the old and the new one")
-	case (from.Name == "") != (to.Name == ""):
-		return NotMoved("only one side has a subscription: give both, or neither to move the whole endpoint")
-	case from == to:
-		return NotMoved("the new name is the same as the old one: change one of them")
+// MovedEntry returns the local entry that a move makes from m, without its State and OrderKey.
+// With localRetries, a queue's deliveries do not count as attempts.
+func MovedEntry(m *Message, localRetries bool) localretry.Entry {
+	from := m.Entry
+	e := localretry.Entry{
+		Endpoint: m.At.Endpoint, Subscription: m.At.Name, Message: from.Copy.Message, Due: from.Due, History: from.History,
+		// Replicas of all releases must agree on the key, or each would store the message.
+		Key: fmt.Sprint("moved ", m.ID, " ", DecodeHostData(from.HostData).PublishedAt),
 	}
-	return nil
-}
-
-// CheckReplays refuses a move while one of the running replays reads from the old name, or delivers
-// to it. Its host keeps the old name in memory.
-func CheckReplays(running []dlq.Replay, from core.Destination) error {
-	matches := func(endpoint, subscription string) bool {
-		return endpoint == from.Endpoint && (from.Name == "" || subscription == from.Name)
+	if m.Kind != KindQueued || !localRetries {
+		e.Attempts = from.Attempt
 	}
-	for i := range running {
-		r := &running[i]
-		if matches(r.Endpoint, r.Subscription) || matches(cmp.Or(r.ToEndpoint, r.Endpoint), cmp.Or(r.ToSubscription, r.Subscription)) {
-			return NotMoved("replay %s uses the old name: wait for it to end, or cancel it", r.ID)
+	if m.Kind == KindQueued && from.Attempt > 0 {
+		lastError := from.Reason
+		if lastError == "" && localRetries { // without a history, it would look like a delayed message
+			lastError = "was waiting in its queue for a retry when the endpoint moved"
 		}
+		e.History = QueuedHistory(e.Attempts, lastError)
 	}
-	return nil
+	return e
+}
+
+// QueuedHistory returns the history for a retry that moves from its source into the journal, or nil if
+// the source stored no error. It uses the current time, because the source does not store the failure's.
+func QueuedHistory(attempts uint64, lastError string) []dlq.Attempt {
+	if lastError == "" {
+		return nil
+	}
+	return []dlq.Attempt{{Number: attempts, Time: time.Now().UTC(), Error: lastError}}
 }

@@ -17,7 +17,7 @@ var errNoNewName = errors.New("the new name is missing: add --to or --to-endpoin
 
 func (a *App) retriesMoveCommand() *cobra.Command {
 	var (
-		m      operator.Move
+		m      operator.Rename
 		output string
 	)
 	cmd := &cobra.Command{
@@ -46,7 +46,7 @@ the new name can keep running, and notice within a second.`,
 			return cmp.Or(checkOutboxIDs(m.IDs...), checkMoveFlags(m))
 		},
 		RunE: a.withJournalStore(func(cmd *cobra.Command, s *retries.Store) error {
-			moved, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Moved, error) { return s.Move(ctx, m) })
+			moved, err := interruptible(cmd.Context(), func(ctx context.Context) (retries.Renamed, error) { return s.Rename(ctx, m) })
 			if err != nil && moved.Empty() {
 				return usageIfInvalid(err)
 			}
@@ -65,7 +65,7 @@ the new name can keep running, and notice within a second.`,
 	return cmd
 }
 
-func checkMoveFlags(m operator.Move) error {
+func checkMoveFlags(m operator.Rename) error {
 	named := m.Subscription != "" || m.Destination != ""
 	switch {
 	case len(m.IDs) > 0 && (named || m.Endpoint != "" || m.FromService != ""):

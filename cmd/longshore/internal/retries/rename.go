@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Moved is the output of retries move.
-type Moved struct {
+// Renamed is the output of retries move.
+type Renamed struct {
 	Retries     int `json:"retries"`
 	DeadLetters int `json:"dead_letters"`
 	Outbox      int `json:"outbox"`
@@ -27,7 +27,7 @@ type Moved struct {
 }
 
 // Text returns the counts as a sentence.
-func (m Moved) Text() string {
+func (m Renamed) Text() string {
 	var parts []string
 	if m.Retries > 0 {
 		parts = append(parts, Retries.Count(m.Retries))
@@ -51,19 +51,19 @@ func (m Moved) Text() string {
 	}
 }
 
-// Empty reports whether nothing was moved.
-func (m Moved) Empty() bool { return m.Retries+m.Scheduled+m.DeadLetters+m.Outbox == 0 }
+// Empty reports whether nothing was renamed.
+func (m Renamed) Empty() bool { return m.Retries+m.Scheduled+m.DeadLetters+m.Outbox == 0 }
 
-// Move reassigns stored messages to another endpoint or subscription. After an error, the result counts the
-// messages moved so far.
-func (s *Store) Move(ctx context.Context, m operator.Move) (Moved, error) {
+// Rename gives stored messages to another endpoint or subscription. After an error, the result counts the
+// messages renamed so far.
+func (s *Store) Rename(ctx context.Context, m operator.Rename) (Renamed, error) {
 	if m.Subscription != "" && m.Endpoint == "" {
 		endpoints, err := s.endpointsOf(ctx, m.Subscription)
 		if err != nil || len(endpoints) == 0 {
-			return Moved{}, err
+			return Renamed{}, err
 		}
 		if len(endpoints) > 1 {
-			return Moved{}, stored.NotMoved("several endpoints have the subscription %q: add --endpoint with one of %q", m.Subscription, endpoints)
+			return Renamed{}, stored.NotRenamed("several endpoints have the subscription %q: add --endpoint with one of %q", m.Subscription, endpoints)
 		}
 		m.Endpoint = endpoints[0]
 	}
@@ -71,25 +71,25 @@ func (s *Store) Move(ctx context.Context, m operator.Move) (Moved, error) {
 	if m.Subscription != "" {
 		to = core.Destination{Endpoint: cmp.Or(m.ToEndpoint, m.Endpoint), Name: cmp.Or(m.To, m.Subscription)}
 	}
-	if err := s.checkMoveTarget(to); err != nil {
-		return Moved{}, err
+	if err := s.checkNewName(to); err != nil {
+		return Renamed{}, err
 	}
-	n, outbox, err := s.Journal.Move(ctx, m)
-	moved := Moved{Retries: n.Retries, DeadLetters: n.DeadLetters, Scheduled: n.Scheduled, Outbox: outbox}
-	if err == nil && !moved.Empty() && to.Endpoint != "" {
-		moved.Note, err = s.unservedNote(ctx, to)
+	n, outbox, err := s.Journal.Rename(ctx, m)
+	renamed := Renamed{Retries: n.Retries, DeadLetters: n.DeadLetters, Scheduled: n.Scheduled, Outbox: outbox}
+	if err == nil && !renamed.Empty() && to.Endpoint != "" {
+		renamed.Note, err = s.unservedNote(ctx, to)
 	}
-	return moved, err
+	return renamed, err
 }
 
-// checkMoveTarget checks that the service file, if there is one, has the new endpoint or subscription.
-func (s *Store) checkMoveTarget(to core.Destination) error {
+// checkNewName checks that the service file, if there is one, has the new endpoint or subscription.
+func (s *Store) checkNewName(to core.Destination) error {
 	switch {
 	case s.file == nil || to.Endpoint == "":
 	case to.Name != "" && !s.file.MayHave(to.Endpoint, to.Name):
-		return stored.NotMoved("%s", s.unknownTarget("retries move", to))
+		return stored.NotRenamed("%s", s.unknownTarget("retries move", to))
 	case s.file.Endpoints[to.Endpoint] == nil:
-		return stored.NotMoved("%s has no endpoint %q: use --to-endpoint with one of %q", s.file.Name(), to.Endpoint, slices.Sorted(maps.Keys(s.file.Endpoints)))
+		return stored.NotRenamed("%s has no endpoint %q: use --to-endpoint with one of %q", s.file.Name(), to.Endpoint, slices.Sorted(maps.Keys(s.file.Endpoints)))
 	}
 	return nil
 }

@@ -18,10 +18,10 @@ import (
 // Move is like journal.Admin.Move. It does not move the outbox. Named messages move last, in
 // transactions of their own, so after an error the result counts what has moved so far.
 func (a admin) Move(ctx context.Context, from, to core.Destination) (journal.Moved, error) {
-	if err := stored.CheckMove(from, to); err != nil {
+	if err := stored.CheckRename(from, to); err != nil {
 		return journal.Moved{}, err
 	}
-	m := &mover{d: a.d, from: from, to: to}
+	m := &renamer{d: a.d, from: from, to: to}
 	if err := a.d.writeLock.with(ctx, func() error {
 		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {
 			m.tx = tx
@@ -33,12 +33,12 @@ func (a admin) Move(ctx context.Context, from, to core.Destination) (journal.Mov
 	if from.Name != "" {
 		return m.Moved, nil
 	}
-	named, err := a.moveNamed(ctx, from.Endpoint, to.Endpoint)
+	named, err := a.renameNamed(ctx, from.Endpoint, to.Endpoint)
 	m.Scheduled += named
 	return m.Moved, err
 }
 
-func (a admin) moveNamed(ctx context.Context, from, to string) (moved int, err error) {
+func (a admin) renameNamed(ctx context.Context, from, to string) (moved int, err error) {
 	r, err := a.changeNamed(ctx, stored.Selection{Filter: journal.Filter{Endpoint: from}}, func(c *condition) string {
 		return "UPDATE longshore.scheduled SET endpoint = " + c.arg([]byte(to))
 	})
@@ -48,8 +48,8 @@ func (a admin) moveNamed(ctx context.Context, from, to string) (moved int, err e
 	return r.Changed, err
 }
 
-// mover holds the state of one Move call.
-type mover struct {
+// renamer holds the state of one Move call.
+type renamer struct {
 	journal.Moved
 	d        *database
 	tx       pgx.Tx
@@ -65,13 +65,13 @@ type sourceQueue struct {
 	scheduled    int // how many of the entries are scheduled messages
 }
 
-func (m *mover) send(ctx context.Context, queue func(b *pgx.Batch)) error {
+func (m *renamer) send(ctx context.Context, queue func(b *pgx.Batch)) error {
 	var b pgx.Batch
 	queue(&b)
 	return m.tx.SendBatch(ctx, &b).Close()
 }
 
-func (m *mover) run(ctx context.Context) error {
+func (m *renamer) run(ctx context.Context) error {
 	var (
 		live    []shared.Replica
 		q       sourceQueue
@@ -88,7 +88,7 @@ func (m *mover) run(ctx context.Context) error {
 		return err
 	}
 	if r := servedBy(live, m.from); r != nil {
-		return stored.NotMoved("the replica %q still uses the old name: stop it first", r.Name)
+		return stored.NotRenamed("the replica %q still uses the old name: stop it first", r.Name)
 	}
 	replays, err := m.d.readReplays(ctx, "state = $2", "running") // replays cannot change while this transaction holds the lock
 	if err != nil {
@@ -98,15 +98,15 @@ func (m *mover) run(ctx context.Context) error {
 		return err
 	}
 	for _, q := range sources {
-		if err := m.moveQueue(ctx, q); err != nil {
+		if err := m.renameQueue(ctx, q); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// moveQueue leaves dead replicas' claims in place. A later takeover finds them in the new queue.
-func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
+// renameQueue leaves dead replicas' claims in place. A later takeover finds them in the new queue.
+func (m *renamer) renameQueue(ctx context.Context, source sourceQueue) error {
 	subscription := cmp.Or(m.to.Name, source.subscription)
 	queues := m.d.newQueueSet()
 	target := queues.id(source.local, m.to.Endpoint, subscription)
@@ -134,12 +134,12 @@ func (m *mover) moveQueue(ctx context.Context, source sourceQueue) error {
 	m.Retries += source.entries - source.scheduled
 	m.Scheduled += source.scheduled
 	m.DeadLetters += letters
-	return m.moveLines(ctx, source.id, target, subscription)
+	return m.renameLines(ctx, source.id, target, subscription)
 }
 
-// moveLines moves a queue's lines (the entries of one order key), a page at a time. A line's ID is a
+// renameLines rewrites a queue's lines (the entries of one order key), a page at a time. A line's ID is a
 // hash that includes the queue's names, so its entries and reservations must get the new ID.
-func (m *mover) moveLines(ctx context.Context, source, target int64, subscription string) error {
+func (m *renamer) renameLines(ctx context.Context, source, target int64, subscription string) error {
 	// Each page starts after the previous page's last key, to skip the rows that were already deleted.
 	const page = "SELECT id, key, sha256(key) FROM longshore.lines WHERE queue = $1 AND sha256(key) > $2 ORDER BY sha256(key) LIMIT $3"
 	last := []byte{}
@@ -163,7 +163,7 @@ func (m *mover) moveLines(ctx context.Context, source, target int64, subscriptio
 }
 
 // mergeLines merges the line oldIDs[i] into the line newIDs[i], which belongs to the queue target.
-func (m *mover) mergeLines(ctx context.Context, oldIDs, newIDs []int64, target int64) error {
+func (m *renamer) mergeLines(ctx context.Context, oldIDs, newIDs []int64, target int64) error {
 	const pairs = " FROM unnest($1::bigint[], $2::bigint[]) u (before, after)"
 	return m.send(ctx, func(b *pgx.Batch) {
 		// All entries of the merged lines become held, and change_lines releases the oldest one.

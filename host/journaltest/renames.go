@@ -13,11 +13,11 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-var moveChecks = []check{
-	{"Moves/MergeKeysInStoredOrder", needsLocal | needsMover, checkMoveMergesKeys},
-	{"Moves/TakeAWholeEndpoint", needsLocal | needsMover, checkMoveEndpoint},
-	{"Moves/SpanPages", needsLocal | needsMover, checkMoveSpansPages},
-	{"Moves/RefuseBadNamesAndRunningReplays", needsLetters | needsMover, checkMoveRefusals},
+var renameChecks = []check{
+	{"Moves/MergeKeysInStoredOrder", needsLocal | needsRenamer, checkRenameMergesKeys},
+	{"Moves/TakeAWholeEndpoint", needsLocal | needsRenamer, checkRenameEndpoint},
+	{"Moves/SpanPages", needsLocal | needsRenamer, checkRenameSpansPages},
+	{"Moves/RefuseBadNamesAndRunningReplays", needsLetters | needsRenamer, checkRenameRefusals},
 }
 
 // The source and target subscriptions of a Move. The target is the one that localEntry and claimLocal use.
@@ -44,7 +44,7 @@ func (s *suite) finishDue() []string {
 	return mapSlice(claimed, localName)
 }
 
-func checkMoveMergesKeys(s *suite) {
+func checkRenameMergesKeys(s *suite) {
 	s.addLocal(entryOf(newName, "done", "", 100))
 	s.finishDue() // the moved entries are due before this claim
 	other := core.Destination{Endpoint: "a", Name: "other"}
@@ -60,8 +60,8 @@ func checkMoveMergesKeys(s *suite) {
 	}
 	letter := s.deadLetters(journal.DeadLetterFilter{Subscription: "old"})[0]
 
-	equal(s, "Move", must(s.mover.Move(s.ctx, oldName, newName)), journal.Moved{Retries: 5, DeadLetters: 1})
-	equal(s, "a second Move", must(s.mover.Move(s.ctx, oldName, newName)), journal.Moved{})
+	equal(s, "Move", must(s.renamer.Move(s.ctx, oldName, newName)), journal.Moved{Retries: 5, DeadLetters: 1})
+	equal(s, "a second Move", must(s.renamer.Move(s.ctx, oldName, newName)), journal.Moved{})
 	untouched := localretry.Stats{Endpoint: "a", Subscription: "other", Waiting: 1, HeldKeys: 1, NextDue: timeAt(0)}
 	equal(s, "LocalStats", s.localStats(), []localretry.Stats{untouched, {Endpoint: "a", Subscription: "s", Waiting: 8, Held: 5, HeldKeys: 4, NextDue: timeAt(2)}})
 	equal(s, "lines", s.lineLengths("a", "s"), map[string]int{"a": 3, "b": 2, "reserved": 3, "own": 1})
@@ -78,7 +78,7 @@ func checkMoveMergesKeys(s *suite) {
 	equal(s, "LocalStats at the end", s.localStats(), []localretry.Stats{untouched})
 }
 
-func checkMoveEndpoint(s *suite) {
+func checkRenameEndpoint(s *suite) {
 	parked := otherEndpointEntry("parked", 1)
 	parked.Failures = 1
 	s.add(copyEntry("own", 0), parked, otherEndpointEntry("waiting", 2))
@@ -86,14 +86,14 @@ func checkMoveEndpoint(s *suite) {
 	s.addLocal(entryOf(core.Destination{Endpoint: from, Name: "s"}, "local", "k", 0))
 	s.addLetters(dlq.Letter{Endpoint: from, Subscription: "t", Time: timeAt(0), Message: message("letter")})
 
-	equal(s, "Move", must(s.mover.Move(s.ctx, core.Destination{Endpoint: from}, core.Destination{Endpoint: "a"})), journal.Moved{Retries: 3, DeadLetters: 1})
+	equal(s, "Move", must(s.renamer.Move(s.ctx, core.Destination{Endpoint: from}, core.Destination{Endpoint: "a"})), journal.Moved{Retries: 3, DeadLetters: 1})
 	equal(s, "Stats", s.stats(), []host.JournalStats{{Endpoint: "a", Waiting: 2, Parked: 1, NextDue: timeAt(0)}})
 	equal(s, "copies", s.claim(timeAt(9), 9), names("own parked waiting"))
 	equal(s, "local retries", s.finishDue(), names("local"))
 	equal(s, "letters under the new name", len(s.deadLetters(journal.DeadLetterFilter{Endpoint: "a", Subscription: "t"})), 1)
 }
 
-func checkMoveSpansPages(s *suite) {
+func checkRenameSpansPages(s *suite) {
 	keys, want := edgeCaseStrings(), make(map[string]int)
 	for len(keys) < moreThanAPage {
 		keys = append(keys, fmt.Sprint("key", len(keys)))
@@ -103,14 +103,14 @@ func checkMoveSpansPages(s *suite) {
 		want[key] = 1
 		return entryOf(from, "m", key, 0)
 	})...)
-	must(s.mover.Move(s.ctx, from, newName))
+	must(s.renamer.Move(s.ctx, from, newName))
 	equal(s, "lines", s.lineLengths("a", "s"), want)
 	equal(s, "due entries", len(s.finishDue()), len(keys))
 }
 
-func checkMoveRefusals(s *suite) {
+func checkRenameRefusals(s *suite) {
 	refused := func(what string, from, to core.Destination) {
-		s.expectError("Move "+what, errorOf(s.mover.Move(s.ctx, from, to)), fs.ErrInvalid)
+		s.expectError("Move "+what, errorOf(s.renamer.Move(s.ctx, from, to)), fs.ErrInvalid)
 	}
 	refused("to the same name", newName, newName)
 	refused("without an endpoint", core.Destination{Name: "old"}, newName)
@@ -119,5 +119,5 @@ func checkMoveRefusals(s *suite) {
 	replay := s.startReplay(allLetters)
 	refused("during a replay", oldName, newName)
 	mustSucceed(s.admin.CancelReplay(s.ctx, replay.ID))
-	equal(s, "Move after the replay", must(s.mover.Move(s.ctx, oldName, newName)), journal.Moved{DeadLetters: 1})
+	equal(s, "Move after the replay", must(s.renamer.Move(s.ctx, oldName, newName)), journal.Moved{DeadLetters: 1})
 }

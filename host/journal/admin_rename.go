@@ -20,13 +20,13 @@ import (
 // are merged in the order they were stored. Move uses one transaction, and the host cannot write
 // meanwhile. If a host or a replay is using the old name, the error matches [fs.ErrInvalid].
 func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, error) {
-	if err := stored.CheckMove(from, to); err != nil {
+	if err := stored.CheckRename(from, to); err != nil {
 		return Moved{}, err
 	}
 	if err := a.checkVersion(ctx, editVersion, "move messages"); err != nil {
 		return Moved{}, err
 	}
-	m := &mover{from: from, to: to}
+	m := &renamer{from: from, to: to}
 	if err := a.withWriter(func(w *database) error {
 		m.d = w
 		return w.write(ctx, synced, m.run)
@@ -36,14 +36,14 @@ func (a *Admin) Move(ctx context.Context, from, to core.Destination) (Moved, err
 	return m.Moved, nil
 }
 
-// mover holds the state of one Move call.
-type mover struct {
+// renamer holds the state of one Move call.
+type renamer struct {
 	Moved
 	d        *database
 	from, to core.Destination
 }
 
-func (m *mover) run() error {
+func (m *renamer) run() error {
 	if err := m.checkUnused(); err != nil {
 		return err
 	}
@@ -55,21 +55,21 @@ func (m *mover) run() error {
 		return err
 	}
 	for _, name := range names {
-		if err := m.moveLocal(name); err != nil {
+		if err := m.renameLocal(name); err != nil {
 			return err
 		}
-		if err := m.moveLetters(name); err != nil {
+		if err := m.renameLetters(name); err != nil {
 			return err
 		}
 	}
 	if m.from.Name == "" {
-		return m.moveCopies()
+		return m.renameCopies()
 	}
 	return nil
 }
 
 // checkUnused returns an error if a running host or replay is still using messages under the old name.
-func (m *mover) checkUnused() error {
+func (m *renamer) checkUnused() error {
 	running, err := hostRunning(m.d.path)
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (m *mover) checkUnused() error {
 		return err
 	}
 	if running && claimed {
-		return stored.NotMoved("the service is running retries under the old name: remove that name from the service first")
+		return stored.NotRenamed("the service is running retries under the old name: remove that name from the service first")
 	}
 	replays, err := m.d.readReplays(running, "state = 'running'")
 	if err != nil {
@@ -93,9 +93,9 @@ func (m *mover) checkUnused() error {
 // newLineSQL maps a row's line, which is the ID of an order key, to the ID of the same key in the queue ?2.
 const newLineSQL = "(SELECT b.id FROM local_lines a CROSS JOIN local_lines b ON b.queue = ?2 AND b.key = a.key WHERE a.id = line)"
 
-// moveLocalSQL moves the queue ?1 into the queue ?2. It marks all entries of the merged order keys as held.
+// renameLocalSQL merges the queue ?1 into the queue ?2. It marks all entries of the merged order keys as held.
 // Updating the counts then fires the trigger that releases each key's oldest entry.
-var moveLocalSQL = [...]string{
+var renameLocalSQL = [...]string{
 	"INSERT OR IGNORE INTO local_lines (queue, key) SELECT ?2, key FROM local_lines WHERE queue = ?1",
 	"UPDATE local_entries SET held = TRUE WHERE NOT held AND line IN (SELECT id FROM local_lines WHERE queue = ?2 AND key IN (SELECT key FROM local_lines WHERE queue = ?1))",
 	"UPDATE local_entries SET queue = ?2, held = line IS NOT NULL, line = " + newLineSQL + " WHERE queue = ?1",
@@ -106,14 +106,14 @@ var moveLocalSQL = [...]string{
 	"UPDATE local_queues SET waiting = 0 WHERE id = ?1",
 }
 
-// moveWaitsSQL runs after moveLocalSQL. It recreates the moved entries' awaited destinations in the new queue.
-var moveWaitsSQL = [...]string{
+// renameWaitsSQL runs after renameLocalSQL. It recreates the moved entries' awaited destinations in the new queue.
+var renameWaitsSQL = [...]string{
 	"INSERT OR IGNORE INTO local_waits (queue, endpoint, name) SELECT ?2, endpoint, name FROM local_waits WHERE queue = ?1",
 	`UPDATE local_entries SET wait = (SELECT b.id FROM local_waits a JOIN local_waits b USING (endpoint, name) WHERE a.id = wait AND b.queue = ?2)
 		WHERE wait IN (SELECT id FROM local_waits WHERE queue = ?1)`,
 }
 
-func (m *mover) moveLocal(subscription string) error {
+func (m *renamer) renameLocal(subscription string) error {
 	var source int64
 	var waiting int
 	err := m.d.queryRow("SELECT id, waiting FROM local_queues WHERE endpoint = ? AND subscription = ?", []any{m.from.Endpoint, subscription}, &source, &waiting)
@@ -128,13 +128,13 @@ func (m *mover) moveLocal(subscription string) error {
 		return err
 	}
 	m.Retries += waiting
-	if err := m.execAll(moveLocalSQL[:], source, target); err != nil {
+	if err := m.execAll(renameLocalSQL[:], source, target); err != nil {
 		return err
 	}
-	return m.d.ifVersionAtLeast(waitVersion, func() error { return m.execAll(moveWaitsSQL[:], source, target) })
+	return m.d.ifVersionAtLeast(waitVersion, func() error { return m.execAll(renameWaitsSQL[:], source, target) })
 }
 
-func (m *mover) execAll(statements []string, args ...any) error {
+func (m *renamer) execAll(statements []string, args ...any) error {
 	for _, statement := range statements {
 		if _, err := m.d.exec(statement, args...); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (m *mover) execAll(statements []string, args ...any) error {
 	return nil
 }
 
-func (m *mover) moveLetters(subscription string) error {
+func (m *renamer) renameLetters(subscription string) error {
 	var pattern string
 	var patterns []string
 	if err := m.d.eachRow("SELECT pattern FROM letter_groups WHERE endpoint = ? AND subscription = ? ORDER BY id", []any{m.from.Endpoint, subscription}, []any{&pattern},
@@ -165,8 +165,8 @@ func (m *mover) moveLetters(subscription string) error {
 	return nil
 }
 
-// moveCopies moves the copies and the scheduled messages of an endpoint.
-func (m *mover) moveCopies() error {
+// renameCopies gives the new endpoint the copies and the scheduled messages of the old one.
+func (m *renamer) renameCopies() error {
 	from, to := m.from.Endpoint, m.to.Endpoint
 	if err := m.d.queryRow("SELECT count(*) FROM entries WHERE endpoint = ? AND "+isUnnamed, []any{from}, &m.Scheduled); err != nil {
 		return err
@@ -180,15 +180,15 @@ func (m *mover) moveCopies() error {
 		ON CONFLICT DO UPDATE SET total = total + excluded.total, parked = parked + excluded.parked`, from, to); err != nil {
 		return err
 	}
-	if err := m.d.ifVersionAtLeast(scheduleVersion, m.moveNamed); err != nil {
+	if err := m.d.ifVersionAtLeast(scheduleVersion, m.renameNamed); err != nil {
 		return err
 	}
 	_, err = m.d.exec("DELETE FROM counts WHERE endpoint = ?", from)
 	return err
 }
 
-// moveNamed moves the named messages, and the counts of both kinds of scheduled messages.
-func (m *mover) moveNamed() error {
+// renameNamed does the same for the named messages, and for the counts of both kinds of scheduled messages.
+func (m *renamer) renameNamed() error {
 	n, err := m.d.exec("UPDATE scheduled SET endpoint = ?2 WHERE endpoint = ?1", m.from.Endpoint, m.to.Endpoint)
 	if err != nil {
 		return err
