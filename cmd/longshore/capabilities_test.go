@@ -67,7 +67,7 @@ func (s transportSetup) capabilityCells(t *testing.T, transport string, j *journ
 		map[core.AckMode]string{core.AckNone: "No", core.AckSingle: "Single", core.AckCumulative: "Cumulative"}[c.Ack],
 		map[core.RequeueMode]string{core.RequeueNone: "No", core.RequeueNow: "Immediate", core.RequeueDelayed: "Delayed"}[c.Requeue],
 		yesNo[c.Counts != core.CountNone], yesNo[c.Address != ""], yesNo[publishing.MaxDelay > 0], order,
-		retryRoute(t, limited), retryRoute(t, profile(nil, defaults...)),
+		retryRoute(limited), retryRoute(profile(nil, defaults...)),
 	}
 }
 
@@ -97,12 +97,10 @@ func (s transportSetup) inspect(t *testing.T, transport string, keepOrder bool) 
 	return convert.ToProfiles(r.GetRegistrations()[0].GetProfiles())[0], convert.ToPublishing(r.GetDestinations()[0].GetPublishing())
 }
 
-func retryRoute(t *testing.T, p core.Profile) string {
-	for prefix, route := range map[string]string{"native nacks": "Nack", "republished copies": "Copy", "local": "Local"} {
-		if strings.HasPrefix(p.Overview.Retries, prefix) {
-			return route
-		}
+func retryRoute(p core.Profile) string {
+	route := strings.ToUpper(string(p.Route[:1])) + string(p.Route[1:])
+	if p.Route == core.RetryNack {
+		return route
 	}
-	t.Fatalf("unknown retry route %q", p.Overview.Retries)
-	return ""
+	return route + ": " + strings.TrimPrefix(p.Reason, "the transport ")
 }

@@ -204,7 +204,7 @@ func TestExplainLocalRetries(t *testing.T) {
 		want        string
 	}{
 		{"", "retry: local", 0, "Retries local, "},
-		{journal, "", 0, "local, because the subscription has no address"},
+		{journal, "", 0, "local, because the transport has no nack, and the subscription has no address"},
 		{journal, "by_key: k, keep_order: {hold_on_dead_letter: true}, dead_letter: {store: true}", 0, "and for its dead letter"},
 		{"", "by_key: k, keep_order: true", 0, "keep_order: order is kept only within one instance"},
 		{"", "keep_order: false", 3, "; set retry: local, add journal: {path: FILE}, or set retry_to to a destination"},

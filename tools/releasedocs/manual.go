@@ -23,7 +23,7 @@ var linkOrCode = regexp.MustCompile("(?s)```.*?```|`[^`\n]*`|\\]\\([^)\\s]+\\)")
 func copyManual(source fs.FS, dir, revision string) error {
 	files := []string{"LICENSE", "README.md", "CHANGELOG.md", "SECURITY.md"}
 	err := fs.WalkDir(source, "docs", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && path.Ext(name) != ".go" && entry.Name()[0] != '.' {
+		if err == nil && !entry.IsDir() && entry.Name()[0] != '.' {
 			files = append(files, name)
 		}
 		return err

@@ -76,17 +76,17 @@ func (t transport) rules(policy ...host.Rule) []host.Rule {
 
 func transports(dir string, b *broker) []transport {
 	return []transport{{
-		name: "file", about: "a consumer group can nack, so retries are native requeues",
+		name: "file", about: "a consumer group",
 		settings: file.Settings{Path: filepath.Join(dir, "orders.ss")},
 		options:  []host.SubscriptionOption{host.Options(file.Subscription{Group: "demo"})},
 		killAt:   43,
 	}, {
-		name: "mqtt", about: "others may share the topic, so retries are local and publish nothing",
+		name: "mqtt", about: "a topic that others may share",
 		settings:     b.settings(),
 		localRetries: true,
 		restartAt:    63,
 	}, {
-		name: "zmq", about: "ZeroMQ has no acks, so retries are copies republished to its own queue",
+		name: "zmq", about: "a queue of its own",
 		settings: zmq.Settings{Pattern: zmq.PatternQueue, Bind: "ipc://" + filepath.Join(dir, "queue")},
 	}}
 }
@@ -109,9 +109,6 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	for _, t := range transports(dir, b) {
-		if err := o.printf("\n%s: %s\n", o.Style.Bold(t.name), t.about); err != nil {
-			return err
-		}
 		sum, err := t.run(ctx, dir, o)
 		if err != nil {
 			return fmt.Errorf("run the demo on %s: %w", t.name, err)

@@ -23,6 +23,7 @@ const orderTimeout = 30 * time.Second
 // every run prints the same totals.
 type service struct {
 	options        Options
+	title          string
 	localRetries   bool
 	killAt         uint64
 	restartAt      uint64
@@ -37,6 +38,7 @@ type service struct {
 
 func newService(t transport, dir string, j host.Journal, before totals, o Options) *service {
 	s := &service{options: o, localRetries: t.localRetries, killAt: t.killAt, restartAt: t.restartAt, previousTotals: before, plugin: pluginProcess{endpoint: t.name}}
+	s.title = fmt.Sprintf("%s, %s", o.Style.Bold(t.name), t.about)
 	var log slog.Handler = slog.NewJSONHandler(&s.plugin, nil)
 	if o.Log.Enabled(context.Background(), slog.LevelInfo) { // by default, hide the expected warnings
 		log = slog.NewMultiHandler(log, o.Log.Handler())
@@ -103,6 +105,11 @@ func (s *service) run(ctx context.Context) (totals, error) {
 // feed sends orders until all are sent, the host must restart or the user interrupts.
 // It returns the number of the last order sent.
 func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64, error) {
+	if s.previousTotals.sent == 0 {
+		if err := s.printRoute(ctx); err != nil {
+			return 0, err
+		}
+	}
 	pause := time.NewTicker(max(s.options.Pace, time.Microsecond))
 	defer pause.Stop()
 	for id := s.previousTotals.sent + 1; id <= orders; id++ {
@@ -121,6 +128,15 @@ func (s *service) feed(ctx context.Context, interrupted <-chan struct{}) (uint64
 		}
 	}
 	return orders, nil
+}
+
+// printRoute prints the section's title, with the retry route that the host has chosen.
+func (s *service) printRoute(ctx context.Context) error {
+	if err := poll(ctx, s.host.Ready); err != nil {
+		return err
+	}
+	chosen := s.host.Describe()[0].Tables[0].Profiles[0]
+	return s.options.printf("\n%s\n  retry route: %s, because %s\n", s.title, chosen.Route, chosen.Reason)
 }
 
 // send publishes an order and waits until it is acked, dropped or dead-lettered.

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 )
@@ -68,7 +69,7 @@ func TestKeepOrderComesFromTheNearestLevel(t *testing.T) {
 			t.Fatal(err)
 		}
 		text, got := strings.Join(strings.Fields(tables[0].Summary()), " "), ""
-		if strings.Contains(text, "local, as configured") {
+		if tables[0].Profiles[0].Route == core.RetryLocal {
 			got = "local"
 		}
 		if strings.Contains(text, "later messages of a key wait") {
