@@ -85,7 +85,9 @@ linters:
             - {pkg: github.com/hashicorp/go-plugin, desc: go-plugin is used in internal/plugin/process and pluginapi only}
         below-host:
           files: ["${config-path}/internal/{journal,plugin,wire,client,text,base}/**", "!$test"]
-          deny: [{pkg: github.com/longshore-go/longshore/host$, desc: package host imports these layers}]
+          deny:
+            - {pkg: github.com/longshore-go/longshore/host$, desc: it is in a higher layer}
+            - {pkg: github.com/longshore-go/longshore/internal/hostlink, desc: it is in a higher layer}
         # The layers of docs/internals/architecture.md. Each rule keeps the lower layers from importing one.
         layer-assembly:
           files: ["${config-path}/host/internal/{consume,store,pluginio,health,codec,base}/**", "!$test"]

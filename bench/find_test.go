@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/bench/workload"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
@@ -58,7 +59,7 @@ func seconds(f func()) float64 {
 func (s *sample) startFinder(url string, n int) finder {
 	f, pool := finder{loop: s.startLoop(url)}, postgres.Pool(s, url)
 	f.journal = operator.Of(s.pgJournal(pool).Admin())
-	f.journal.Connect = operator.Through(f.host.Internal().Brokers)
+	f.journal.Connect = operator.Through(hostlink.Of(f.host).Brokers)
 	order, _ := workload.Message(0)
 	_, err := pool.Exec(f.ctx, `INSERT INTO longshore_queue.messages (xid, published_at, key, slot, topic, headers, payload)
 		SELECT pg_current_xact_id(), now(), i, 0, 'idle', ARRAY['partition-key', i::text]::bytea[], $2 FROM generate_series(1, $1) i`, n, order)

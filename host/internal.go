@@ -3,18 +3,20 @@
 package host
 
 import (
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// Internal gives longshore's own tools and test kits access to the host. Services must not use the
-// result, because its methods can change in any release.
-func (h *Host) Internal() hostlink.Host {
+// Internal is for longshore's own tools and test kits. Services must not use its result, which can
+// change in any release.
+func (h *Host) Internal() any {
 	h.mustExist("Internal")
 	return internals{h}
 }
+
+var _ hostlink.Host = internals{}
 
 // internals implements [hostlink.Host], which documents its methods.
 type internals struct{ host *Host }

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // abortTimeout limits the wait for Run to return after an abort. Plugins get the same

@@ -18,8 +18,8 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // untilSignal starts RunUntilSignal in the background. Test cleanup aborts the host.
@@ -238,7 +238,7 @@ func TestDrainGetsTheTimeThatTheApplicationLeaves(t *testing.T) {
 			defer release()
 			return <-ran
 		}
-		h.Internal().SetRunner(slowRequests)
+		hostlink.Of(h).SetRunner(slowRequests)
 		if err := h.RunUntil(t.Context(), nil); err != nil || cancelledAfter != 19*time.Second {
 			t.Errorf("got %v, and the handler was cancelled after %v; want nil and 19s", err, cancelledAfter)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/longshore-go/longshore/host/internal/assembly/durable"
 	"github.com/longshore-go/longshore/host/internal/assembly/endpoint"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/budget"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 	"github.com/longshore-go/longshore/host/internal/consume/dispatch"
@@ -17,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 	"github.com/longshore-go/longshore/host/internal/store/relay"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/wire/convert"

@@ -14,6 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 )
 
@@ -117,7 +118,7 @@ func register(api router, h *host.Host, o Options, hidden redaction) {
 		api.Handle("GET /counters", jsonHandler(s.list))
 	}
 	j := operator.Of(o.Inspector)
-	j.Connect, j.Confined = operator.Through(h.Internal().Brokers), true // this service's token must not give access to other services' topics
+	j.Connect, j.Confined = operator.Through(hostlink.Of(h).Brokers), true // this service's token must not give access to other services' topics
 	j.LiveProblems = func() []host.Problem { return h.Health().Problems }
 	findAPI{j, hidden, audit}.register(api)
 	if o.Inspector != nil {

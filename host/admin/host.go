@@ -9,6 +9,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // hostAPI serves the routes that read or control the running host.
@@ -46,7 +47,7 @@ func (a hostAPI) status(r *http.Request) (any, error) {
 func (a hostAPI) endpoints(*http.Request) (any, error) {
 	all := []endpoint{}
 	described := a.host.Describe()
-	brokers := a.host.Internal().Brokers() // in the same order as the endpoints
+	brokers := hostlink.Of(a.host).Brokers() // in the same order as the endpoints
 	for i, d := range described {
 		if a.reword != nil {
 			d.Tables = a.reword(d.Tables)

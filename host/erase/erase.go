@@ -36,6 +36,7 @@ import (
 
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/journaltype"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/operator"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/search"
@@ -155,7 +156,7 @@ func newJob(i journal.Inspector, q Query, limit int) *job {
 		listed: make(map[ref]*listing), erasedMessages: make(map[string]bool), erasedReplays: make(map[string]bool),
 	}
 	if j.queues.Host != nil {
-		j.journal.Connect = operator.Through(j.queues.Host.Internal().Brokers)
+		j.journal.Connect = operator.Through(hostlink.Of(j.queues.Host).Brokers)
 	}
 	term, by := q.Text, search.ByText
 	if q.Key != "" {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -110,7 +110,7 @@ func (s *Service) launch(h *host.Host) (inProcess []pluginapi.Transport, reporte
 	running, ended := context.WithCancel(context.Background())
 	s.host, s.cancel, s.running = h, cancel, running
 	notified := make(chan struct{})
-	h.Internal().OnRun(func(p hostlink.Parts) {
+	hostlink.Of(h).OnRun(func(p hostlink.Parts) {
 		inProcess, reported, s.readScheduled = p.InProcess, true, p.ReadScheduled
 		close(notified)
 	})

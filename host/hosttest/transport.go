@@ -4,7 +4,7 @@ package hosttest
 
 import (
 	"github.com/longshore-go/longshore/core"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"

@@ -18,6 +18,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -107,7 +108,7 @@ func TestEndpointThatSuppliesSchemasCannotMove(t *testing.T) {
 	s, _ := newTransportShop(t)
 	s.route()
 	hosttest.Start(t, s.host, s.broker)
-	if got := s.host.Internal().Brokers()[0].Unmovable; !strings.Contains(got, "schemas from the old broker") {
+	if got := hostlink.Of(s.host).Brokers()[0].Unmovable; !strings.Contains(got, "schemas from the old broker") {
 		t.Errorf("got the reason %q, want the schemas", got)
 	}
 }

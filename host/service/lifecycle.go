@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/base/monitor"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // minCleanupTime lets the cleanups run even if a stuck handler has used up the shutdown timeout.

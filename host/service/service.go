@@ -25,10 +25,10 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/admin"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/internal/app/otlp"
 	"github.com/longshore-go/longshore/internal/app/serve"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // Service describes a service. Name, Journal and Register are required.
@@ -98,7 +98,7 @@ func (s Service) run(ctx context.Context, flags admin.Options) error {
 		}
 		h := s.newHost(defaults, p.Journal)
 		if s.Setup != nil {
-			h.Internal().SetRunner(func(ctx context.Context, l hostlink.Lifecycle) error {
+			hostlink.Of(h).SetRunner(func(ctx context.Context, l hostlink.Lifecycle) error {
 				return lifecycle{app, l, p.StartExport}.run(ctx, s.Setup)
 			})
 		}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // Tracer creates a "process" span for each attempt and a "send" span for each publish. Pass

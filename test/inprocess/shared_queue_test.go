@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/kafka"
@@ -61,7 +62,7 @@ func TestSourceIsASharedQueueIfNoGroupCanSeparateServices(t *testing.T) {
 		t.Run(tt.transport.Describe().Name+" "+tt.name, func(t *testing.T) {
 			h := subscriber(tt.transport, tt.settings, tt.name, tt.options)
 			found, err := h.Check(t.Context())
-			brokers := h.Internal().Checked().Brokers
+			brokers := hostlink.Of(h).Checked().Brokers
 			if len(brokers) != 1 {
 				t.Fatalf("Check described no broker: %v, %v", found, err)
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
@@ -46,7 +47,7 @@ func (d *destinations) findUnread(ctx context.Context, h *host.Host, timeout tim
 	if len(d.connected.Description.GetTools().GetGroups()) == 0 { // no queue has a group
 		return
 	}
-	for _, q := range queue.Open(ctx, h.Internal().Brokers()).Queues {
+	for _, q := range queue.Open(ctx, hostlink.Of(h).Brokers()).Queues {
 		if q.Group == "" && !slices.ContainsFunc(d.fixed, func(f probe.Fixed) bool { return f.To.Name == q.Topic }) {
 			d.unread = append(d.unread, q.Topic)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
@@ -61,7 +62,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if probe.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
-	h.Internal().SkipDestinationCheck() // the report includes them
+	hostlink.Of(h).SkipDestinationCheck() // the report includes them
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	connecting, cancel := context.WithTimeout(ctx, timeout)
@@ -70,7 +71,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	go func() { ran <- h.Run(running) }()
 	connected := h.WaitReady(connecting) == nil
 	if connected {
-		e.destinations.connected = h.Internal().Endpoint(e.name)
+		e.destinations.connected = hostlink.Of(h).Endpoint(e.name)
 		e.destinations.find(ctx, s.Timeout)
 		e.destinations.findUnread(ctx, h, s.Timeout)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
@@ -50,7 +51,7 @@ func (r *Report) CheckService(ctx context.Context, s Service) {
 		return p, settings
 	}))
 	broken := r.checkConfiguration(ctx, h, problems, s.Format)
-	checked := h.Internal().Checked()
+	checked := hostlink.Of(h).Checked()
 	if s.Offline {
 		r.Skip("connections", "--offline skips the journal, endpoints and HTTP handlers")
 		return

@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/config"
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/journal/queue"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/plugins/postgres"
@@ -189,7 +190,7 @@ func (b *Brokers) open(ctx context.Context, c *Client) (queue.Broker, error) {
 	b.stops = append(b.stops, stop, func() { <-ended })
 	select {
 	case <-ready:
-		return h.Internal().Brokers()[0], nil
+		return hostlink.Of(h).Brokers()[0], nil
 	case <-ended:
 		if errors.Is(err, context.DeadlineExceeded) { // Explain would suggest --timeout, which these commands lack
 			return queue.Broker{}, fmt.Errorf("not connected after %v: check the broker and its address", brokerTimeout)

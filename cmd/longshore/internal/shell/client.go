@@ -15,6 +15,7 @@ import (
 	"github.com/longshore-go/longshore/cmd/longshore/internal/service"
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/plugin/fallback"
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 	"github.com/longshore-go/longshore/internal/text/settingvalue"
@@ -72,7 +73,7 @@ func New(ctx context.Context, t Target, log *slog.Logger) (*Client, error) {
 func (c *Client) describe(ctx context.Context) *transportpb.DescribeResponse {
 	h, _ := c.newHost(slog.New(slog.DiscardHandler))
 	_, err := h.Check(ctx)
-	described := h.Internal().Checked().View[c.target.Endpoint].Description
+	described := hostlink.Of(h).Checked().View[c.target.Endpoint].Description
 	if described == nil {
 		c.startErr = err
 		return fallback.Description(&transportpb.DescribeResponse{Name: c.endpoint.Transport})
@@ -209,7 +210,7 @@ func (c *Client) whileRunning(ctx context.Context, h *host.Host, work func(conte
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	h.Internal().SkipDestinationCheck() // a publish itself reports a missing destination
+	hostlink.Of(h).SkipDestinationCheck() // a publish itself reports a missing destination
 	ran := make(chan error, 1)
 	go func() {
 		ran <- h.Run(ctx)

@@ -6,8 +6,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/longshore-go/longshore/host/internal/assembly/hostlink"
 	"github.com/longshore-go/longshore/host/internal/base/clock"
+	"github.com/longshore-go/longshore/internal/hostlink"
 )
 
 // ReadScheduled implements hostlink.ScheduleReader. The journal must keep named messages.

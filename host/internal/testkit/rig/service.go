@@ -16,6 +16,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/hostlink"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -71,14 +72,14 @@ func (s *Service) Serve(t *testing.T) {
 
 // Crash kills the plugin of an endpoint that is up.
 func (s *Service) Crash(endpoint string) {
-	if g := s.Internal().Plugin(endpoint); g != nil {
+	if g := hostlink.Of(s).Plugin(endpoint); g != nil {
 		g.Kill()
 	}
 }
 
 // Generation returns the number of an endpoint's live generation, or 0 if it is down.
 func (s *Service) Generation(endpoint string) uint64 {
-	if g := s.Internal().Plugin(endpoint); g != nil {
+	if g := hostlink.Of(s).Plugin(endpoint); g != nil {
 		return g.Generation()
 	}
 	return 0

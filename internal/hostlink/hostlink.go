@@ -14,7 +14,10 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Host is the result of host.Host.Internal.
+// Of returns the internal methods of h, which is a *host.Host.
+func Of(h interface{ Internal() any }) Host { return h.Internal().(Host) }
+
+// Host has the methods that a host offers only to this module.
 type Host interface {
 	// Checked returns what the latest call of Host.Check or Host.Explain has found.
 	Checked() Checked
