@@ -94,7 +94,7 @@ func TestReceiptsExactlyOnce(t *testing.T) {
 					done(i, Receipt{})
 				}
 				mu.Lock()
-				next++ // count last, so that all delayed calls of done are recorded once the count is complete
+				next++ // increment last, so that a complete count implies that every delayed done call is recorded
 				mu.Unlock()
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A seek that moves only some scopes returns a fault and the next delivery ID. If it moves none, the ID is 0.
+// A seek that fails after moving some scopes returns a fault and the next delivery ID. If it moved none, the ID is 0.
 func TestPartialSeekReturnsAFaultAndTheNextID(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	tr.spec.Seeks = true

@@ -43,7 +43,7 @@ func TestVoidsBecomeRuns(t *testing.T) {
 			st.got(6)
 			st.settle(ack(3))
 			st.results(1)
-			// The delivery follows the void, so the void has reached the host once the delivery has.
+			// Send a delivery after the void. Once the host has that delivery, it must also have the void.
 			q.putBatch(Batch{Voids: []Void{tc.void}})
 			q.put(Delivery{Scope: "c"})
 			st.got(7)

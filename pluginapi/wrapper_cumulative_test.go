@@ -172,7 +172,7 @@ func TestCumulativeThroughTheSDK(t *testing.T) {
 	st.finish()
 }
 
-// If the source fails a cumulative ack, only the verdict that triggered it fails. A later ack covers it.
+// If a cumulative ack fails at the source, only the verdict that triggered it fails. A later ack covers its message.
 func TestCumulativeAckFails(t *testing.T) {
 	src := newSource(cumulativeCaps())
 	sub := Cumulative(src)

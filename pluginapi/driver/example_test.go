@@ -39,7 +39,7 @@ func (s *session) Read(_ context.Context, sub *driver.Subscription) error {
 func (s *session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	for i, v := range verdicts {
 		if v.Kind == core.VerdictRequeue {
-			fail(i, s.add(v.Handle.(core.Message))) // nil is not a failure
+			fail(i, s.add(v.Handle.(core.Message))) // fail ignores a nil error
 		}
 	}
 }

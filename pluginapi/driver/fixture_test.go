@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// The capabilities of the three kinds of broker, and of a socket.
+// The capabilities of a queue, a consumer group, a broker with leases, and a socket.
 var (
 	queue  = core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect}
 	group  = core.Capabilities{Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Order: core.OrderPerScope, FansOut: true}
@@ -35,7 +35,7 @@ var (
 var (
 	wide         = pluginapi.Room{Messages: 1 << 16, Bytes: 1 << 30}
 	errBroken    = errors.New("connection reset")
-	errWrongType = errors.New("wrong type") // Read turns it into a fault
+	errWrongType = errors.New("wrong type") // the fake's Read returns this error as a fault
 )
 
 // broker is a scripted Session that records its calls. The test plays the SDK.
@@ -62,7 +62,7 @@ type broker struct {
 	mu       sync.Mutex
 	calls    []string
 	reading  *driver.Subscription
-	receipts []func(pluginapi.Receipt) // a function that sends the receipt, for each message passed to Send
+	receipts []func(pluginapi.Receipt) // one done callback for each message passed to Send
 	link     pluginapi.LinkState
 	problem  error // the problem that the subscription last reported
 	lost     pluginapi.LossCounter

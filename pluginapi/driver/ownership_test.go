@@ -14,11 +14,11 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// plainQueue needs no wrapper, so the tests can call the optional interfaces of its subscription.
+// plainQueue has no requeue, so the driver does not wrap its subscription and hide the optional interfaces.
 var plainQueue = core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect}
 
-// beginHandover starts a handover of scope a, which lasts until the test sends its result on host.
-// wait returns the result of HandOver.
+// beginHandover starts a handover of scope a. The test plays the host, and ends the handover by sending on
+// the host channel. wait returns the result of HandOver.
 func (b *broker) beginHandover() (host chan<- error, wait func() error) {
 	finished, result := make(chan error), make(chan error, 1)
 	b.sub.(pluginapi.HandoverRequester).SetHandoverFunc(func(ctx context.Context, scopes []string) error {
@@ -124,7 +124,7 @@ func TestOwnershipIsUnconfirmedWhileReadRestarts(t *testing.T) {
 		b.set(&b.dialErr, errBroken)
 		reading := b.reading
 		time.AfterFunc(time.Millisecond, func() { reading.Fail(errBroken) })
-		b.wantOwnership(0) // Read ended during the call
+		b.wantOwnership(0) // the result is 0, because Read fails during the call
 		b.wantOwnership(0)
 		b.set(&b.dialErr, nil)
 		time.Sleep(time.Minute)

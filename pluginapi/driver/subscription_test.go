@@ -159,7 +159,7 @@ func TestSourceLostVoidsPermanently(t *testing.T) {
 		b.deliver("a2")
 		b.reading.SourceLost()
 		b.wantReceive(wide, "void all, returns false")
-		b.settle(ack, "a1", stale) // a recreated stream could reuse the message's ID
+		b.settle(ack, "a1", stale) // the ack is not sent, because a recreated stream could reuse the message's ID
 		b.settle(ack, "a2", stale)
 	})
 }

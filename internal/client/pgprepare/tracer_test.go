@@ -138,7 +138,7 @@ func TestNothingFailsThatWorksWithoutPreparing(t *testing.T) {
 		"DO $$ BEGIN EXECUTE 'DEALLOCATE ALL'; END $$",
 		"DISCARD ALL",
 	} {
-		// failures reports which statements fail, in one round before the change and three after it.
+		// failures reports which statements fail. It runs them once before the SQL in change, and three times after.
 		failures := func(url string, tracer pgx.QueryTracer) (failed [4][4]bool) {
 			c := connect(t, url, tracer)
 			c.run("DROP TABLE IF EXISTS t; " + createTable)

@@ -27,7 +27,7 @@ type transportConfig struct {
 	collect     bool // read published messages directly from the broker
 	shared      bool // all cases use one subscription name
 	idle        bool // a second consumer receives nothing, so shorten the wait for it (Subject.Late)
-	// cases lists prefixes of the ids of the cases that this configuration affects.
+	// cases lists the ID prefixes of the conformance cases to run with this configuration.
 	cases string
 }
 
@@ -118,7 +118,7 @@ func destinationConfigs() []transportConfig {
 // This test runs the cases for capabilities that no other tested transport has. The whole suite runs in
 // TestHonest (package faulty) and in "make reports".
 func TestCorrectTransportsPass(t *testing.T) {
-	slots := make(chan struct{}, 4) // more than -parallel, because cases mostly wait
+	slots := make(chan struct{}, 4) // the cases mostly wait, so run more at once than -parallel would
 	var runs sync.WaitGroup
 	for _, k := range slices.Concat(sourceConfigs(), destinationConfigs()) {
 		slots <- struct{}{}

@@ -27,7 +27,7 @@ func TestLeasesMayExpireInTheMiddleOfACase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The first skip calls of Inject void nothing. settle/beside skips two, because it starts without credit.
+	// Inject voids nothing in its first skip calls. The case settle/beside starts without credit, so it skips two.
 	for id, skip := range map[string]int{"credit/release": 0, "settle/release": 0, "settle/identity": 0, "settle/beside": 2, "unsettled/after-close": 0} {
 		t.Run(id, func(t *testing.T) {
 			trial := newTrial(t.Context(), subject, Options{}, unsafeNameChars.ReplaceAllString(id, "-"))

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// mayNameTransports lists the directories that the test skips.
+// mayNameTransports lists the directories whose code may name a transport. The test skips them.
 var mayNameTransports = []string{"internal/plugin/fallback", "internal/testkit", "cmd/longshore/internal/demo"}
 
 // otherMeanings lists, by file, the string literals that equal a transport's name but mean something else.
@@ -27,7 +27,7 @@ var otherMeanings = map[string][]string{
 	"host/pgjournal/import_source.go":            {"file"},                             // SQLite's URL scheme
 }
 
-// ownDatabase lists the one file that may import a transport. It opens the queue in a journal's database.
+// ownDatabase lists the one file that may import a transport. That file opens the queue in a journal's database.
 var ownDatabase = map[string][]string{"cmd/longshore/internal/shell/brokers.go": {"github.com/longshore-go/longshore/plugins/postgres"}}
 
 func TestHostKnowsTransportsByNameOnlyThroughTheTable(t *testing.T) {

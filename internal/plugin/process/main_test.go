@@ -71,8 +71,8 @@ func buildPlugin(dir string) error {
 // pluginPath is the path of the plugin under test.
 func pluginPath() string { return filepath.Join(os.Getenv(envBin), handshake.FilePrefix+"test") }
 
-// noRacePluginPath returns a build of the test plugin without the race detector, which
-// makes startup four times slower. Use it in tests that start many processes.
+// noRacePluginPath returns a build of the test plugin without the race detector. It starts
+// four times faster, so use it in tests that start many processes.
 func noRacePluginPath(t *testing.T) string {
 	t.Helper()
 	if !raceEnabled {

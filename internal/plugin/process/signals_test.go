@@ -36,8 +36,8 @@ func (s slots) idle(f func()) {
 // This test signals the plugin or the host at each step between exec and exit. Nothing may hang or be left
 // behind, and only a fatal signal may end the plugin.
 //
-// If a plugin dies by Describe, startup fails. From Configure to "load", it is restarted. At Close and
-// "leash" (End without Close), the host is shutting it down anyway. Each row covers these three phases.
+// Each row covers three phases. A plugin that dies up to Describe fails the startup. One that dies later is
+// restarted, unless the host is shutting down: at Close, or at "leash", where the host only closes stdin.
 // The host is killed at every step, because each step interrupts a different SDK call.
 func TestSignalsAtEveryStep(t *testing.T) {
 	t.Parallel()

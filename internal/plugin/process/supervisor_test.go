@@ -112,7 +112,7 @@ func TestSupervisorEndsWithItsContext(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- sup.Run(ctx) }()
 		<-sup.First()
-		time.Sleep(time.Hour) // heartbeats are answered
+		time.Sleep(time.Hour) // the fake answers every heartbeat, so it is not restarted
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -157,7 +157,7 @@ func TestCrashLoopOpensTheBreaker(t *testing.T) {
 
 func TestCrashesFarApartDoNotOpenTheBreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &supervisorFixture{up: diesAfter(40 * time.Second)} // three crashes in two minutes
+		s := &supervisorFixture{up: diesAfter(40 * time.Second)} // only three crashes in each two-minute window
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		if err := s.supervisor(RestartPolicy{}).Run(ctx); err != nil {

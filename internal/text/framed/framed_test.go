@@ -14,7 +14,7 @@ var samples = map[string]string{
 	frame + `{"name":"Zoë"}`:          `258 text {"name":"Zoë"}`,
 	frame + `{"cut`:                   `258 text {"cut`,
 	frame + "\x00\x0a\x03A-1\x10\x2a": `258 protobuf 1:"A-1" 2:42`,
-	frame + "\x04\x02\x00\x08\x07":    `258 protobuf 1:7`, // a nested message type
+	frame + "\x04\x02\x00\x08\x07":    `258 protobuf 1:7`, // the message indexes select a nested protobuf type
 	frame + "\x06A-1\x08Zoë\xff\x1b":  `258 binary .A-1.Zoë..`,
 	frame[:4]:                         "",
 	"\x00\x00\x00\x00\x00{}":          "",

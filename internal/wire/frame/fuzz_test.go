@@ -123,7 +123,7 @@ func FuzzPublishResponse(f *testing.F) {
 	})
 }
 
-// Two-byte entries need the most memory per input byte. A flood of them is rejected before it uses much.
+// Two-byte entries need the most memory per input byte. The decoder rejects a flood of them before it allocates much.
 func TestFloodOfTinyEntriesUsesBoundedMemory(t *testing.T) {
 	const n = 1 << 20
 	flood := make([]byte, 0, 2*n+16)

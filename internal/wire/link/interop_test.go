@@ -124,7 +124,7 @@ func TestStatusWithoutFault(t *testing.T) {
 // A message that cannot be decoded ends its stream with a fault, but the connection stays usable.
 func TestMalformedMessageEndsOnlyItsStream(t *testing.T) {
 	conn := serve(t, foreign(func(s grpc.ServerStream) error {
-		return s.SendMsg(&healthpb.HealthCheckRequest{Service: "\x01\x02"}) // its field 1 is decoded as an invalid Started
+		return s.SendMsg(&healthpb.HealthCheckRequest{Service: "\x01\x02"}) // the host decodes this message's field 1 as an invalid Started
 	}, nil))
 	l := link.NewClient(conn)
 	s, err := l.Subscribe(t.Context())

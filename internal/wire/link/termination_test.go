@@ -58,7 +58,7 @@ func TestDeadlineEndsACall(t *testing.T) {
 	forEachLink(t, func(t *testing.T, open opener) {
 		stuck := make(chan struct{})
 		l, _ := open(t, &server{request: func(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) {
-			<-stuck // ignores its context
+			<-stuck // the server ignores the call's context
 			return nil, nil
 		}})
 		t.Cleanup(func() { close(stuck) })

@@ -179,7 +179,7 @@ func TestCollectFails(t *testing.T) {
 	}
 }
 
-// No process of a command survives its end, even if it ignores SIGTERM.
+// When a command ends, all of its processes are killed, even those that ignore SIGTERM.
 func TestNoProcessOutlivesItsCommand(t *testing.T) {
 	for name, text := range map[string]string{
 		"one":                `echo '{"ready":true}'; exec sleep 1000`,
