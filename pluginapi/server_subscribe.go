@@ -86,7 +86,7 @@ type subscription struct {
 	totalRunsApplied uint64             // number of verdict runs applied so far
 	settling         bool               // the settler is applying verdicts
 	lateAcks         lateAckTable
-	notices          []*notice     // wait for the receiver to send them
+	notices          []*notice     // queued until the receiver goroutine sends them
 	ledgerChanged    chan struct{} // closed when deliveries may have been settled; nil unless a handover waits
 
 	wakeReceiver  chan struct{}
@@ -125,7 +125,7 @@ func (s *server) Subscribe(stream link.ServerSubscribeStream) error {
 	}
 	defer s.unregister(r.Start.GetRegistration().GetId(), sub)
 	health := s.supervision.watch(sub, r.Start)
-	defer health.close() // before the registration can be opened again
+	defer health.close() // runs before unregister lets the registration be opened again
 	return sub.run()
 }
 

@@ -101,7 +101,7 @@ func (h *subscriptionHealth) set(stats Stats, problem string) {
 	if h.acceptsProblem || !problemChanged {
 		return
 	}
-	// An older host ignores the problem, and would stay ready unless the link went down.
+	// An older host ignores a subscription's problem, so report the link as down to make that host unready.
 	s.down = slices.DeleteFunc(s.down, func(other *subscriptionHealth) bool { return other == h })
 	if problem != "" {
 		s.down = append(s.down, h)

@@ -25,15 +25,15 @@ const (
 	confirmTimeout = 5 * time.Second
 )
 
-// notice is a message for the host that must follow the result of the running Receive.
-// The receiver therefore sends it.
+// notice is a message for the host that must be sent after the batch of the running Receive.
+// The receiver goroutine therefore sends it.
 type notice struct {
 	send func() // runs on the receiver's goroutine
 	sent chan struct{}
 }
 
-// notify has the receiver call send, and waits for that. If ctx ends first, it cancels
-// the notice, because a late handover could hit the deliveries of a later assignment.
+// notify makes the receiver goroutine call send, and waits for that. If ctx ends first, it cancels the
+// notice, because a late handover could affect deliveries that arrived after the scope was reassigned.
 func (sub *subscription) notify(ctx context.Context, send func()) error {
 	n := &notice{send: send, sent: make(chan struct{})}
 	sub.mu.Lock()

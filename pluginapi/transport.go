@@ -386,7 +386,7 @@ type Delivery struct {
 	PublishedAt time.Time
 	// Undecodable is set if the transport could not parse the message.
 	Undecodable *core.Fault
-	// LastError is as in [QueuedMessage]. A move stores it with a retry that it receives.
+	// LastError is as in [QueuedMessage]. "longshore move" keeps it when it stores the delivery as a retry.
 	LastError string
 }
 

@@ -205,7 +205,7 @@ type Stats struct {
 	// CountedAt, an operator must check the broker.
 	CountedAt time.Time
 	// BacklogIndirect reports that the backlog comes from another service, such as an admin API.
-	// Otherwise the host takes a backlog that becomes unknown for a sign of a silent broker.
+	// Without it, the host treats a backlog that becomes unknown as a sign that the broker is unresponsive.
 	BacklogIndirect bool
 	// Stall says why new messages are held back although the subscription works, and ends with the
 	// fix. The host reports a stall once it has been set for a minute, and stays ready.

@@ -95,9 +95,9 @@ type QueuedState int32
 
 // The states of a queued message.
 const (
-	QueuedReady    QueuedState = iota + 1 // a consumer with room
-	QueuedDelayed                         // the end of the delay with which it was published
-	QueuedRetrying                        // its redelivery
-	QueuedHeld                            // an earlier message of its key
-	QueuedLeased                          // the verdict of the consumer that has it
+	QueuedReady    QueuedState = iota + 1 // waits for a consumer with room
+	QueuedDelayed                         // waits for the end of the delay with which it was published
+	QueuedRetrying                        // waits for its redelivery
+	QueuedHeld                            // waits for an earlier message of its key
+	QueuedLeased                          // waits for the verdict of the consumer that has it
 )

@@ -96,7 +96,7 @@ func (c *cumulative) track(deliveries []Delivery) {
 			}
 		}
 		n.list, n.handle, c.unsettled[d.Handle] = list, d.Handle, n
-		if !list.blocked { // otherwise Settle accepts its ack but does not forward it
+		if !list.blocked { // in a blocked scope, Settle accepts the delivery's ack but does not forward it
 			list.push(n)
 		}
 	}

@@ -90,7 +90,7 @@ type held struct {
 // ReportProblem lets a transport's tests watch the wrapped subscription without a host.
 func (h *held) ReportProblem(report func(error)) { h.sourceFeatures.reportProblem(report) }
 
-// Stats returns the source's statistics, and a stall while requeues over the limit fill the window.
+// Stats returns the source's statistics. It sets Stall while requeues over the limit fill the window.
 func (h *held) Stats() (stats Stats) {
 	if source := h.sourceFeatures.stats; source != nil {
 		stats = source.Stats()

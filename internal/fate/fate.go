@@ -72,7 +72,7 @@ type Case struct {
 	Refused  time.Duration // with BlameDestination: how long the destination has been refusing messages
 	Handled  bool          // the handler has succeeded, so only its publishes are left
 	Leaving  bool          // the delivery cannot stay in this host, as at shutdown
-	Renewing bool          // the waiting publish is the one that WaitInQueue started
+	Renewing bool          // the waiting publish is the message's own republish, for WaitInQueue
 	Probe    bool          // the delivery tests an open circuit breaker, and stays unacked if it fails
 }
 
@@ -111,8 +111,8 @@ type Fate struct {
 	Action Action
 	Reason Reason        // set if Action is GiveUp
 	Delay  time.Duration // until the next try, if the message waits
-	// Refuge is where the message must wait once its outage has lasted for Patience. It is None if
-	// the message stays unacked however long the outage lasts.
+	// Refuge is the action to take once the outage has lasted for Patience, such as WaitInJournal. It is
+	// None if the message stays unacked however long the outage lasts.
 	Refuge   Action
 	Patience time.Duration
 	// Urgent means that the source loses or repeats messages if they stay unacked for long.

@@ -6,9 +6,9 @@ import "time"
 
 const (
 	// destinationPatience is how long a destination may fail before its publishes are stored in the
-	// journal. It outlasts a failover, because a stored message loses its place in the order.
+	// journal. It is longer than a failover, because a stored message loses its place in the order.
 	destinationPatience = time.Minute
-	// OverflowPatience is how long an outage or a slow link may delay a source that drops its overflow.
+	// OverflowPatience limits how long an outage or a slow link may block a source with DropsOverflow.
 	OverflowPatience = time.Second
 	// spareDeliveries is the safety margin below a source's delivery limit, at which a message is
 	// republished. A prefetched message can lose one more delivery to an ack timeout.
@@ -43,7 +43,8 @@ func snooze(r *Rules, s *Source, c *Case, delay time.Duration) Fate {
 	return Fate{Action: Snooze, Delay: delay}
 }
 
-// waitOutOutage keeps a message unacked during an outage while that is safe, and then applies Fate.Refuge.
+// waitOutOutage keeps a message unacked during an outage. Once that is no longer safe, the message waits in
+// the journal or its queue instead.
 func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 	waited := c.Outage
 	if !c.Handled { // the delivery has been snoozed since the outage began, or since it arrived
@@ -60,8 +61,8 @@ func waitOutOutage(r *Rules, s *Source, c *Case) Fate {
 		return snooze(r, s, c, f.Delay)
 	case f.Refuge == None:
 		return f
-	case s.Origin == FromJournal: // move at once: a claimed entry blocks other entries and cannot be cancelled
-	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // move at once: there is no publish in flight to wait for
+	case s.Origin == FromJournal: // use the refuge at once: a claimed entry blocks others and cannot be cancelled
+	case !c.Handled && (s.DropsOverflow || !s.Redelivers): // use the refuge at once: there is no publish in flight to wait for
 	case s.DropsOverflow:
 		f.Urgent, f.Patience = true, min(r.PublishTimeout, OverflowPatience)
 	case s.AckTimeout > 0: // leave most of the ack timeout for the prefetched messages, which are aging too

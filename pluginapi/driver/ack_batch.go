@@ -19,8 +19,8 @@ const ackLinger = 100 * time.Millisecond
 // Use it if the broker bills each request. Call it before Poll. It has an effect only with
 // [core.UnsettledOnTimeout].
 //
-// A smaller batch is sent 100 ms after its latest ack, before any other verdict, at shutdown, and
-// when no delivery is left to join it. After a crash, the messages of waiting acks are redelivered.
+// An incomplete batch is sent 100 ms after its latest ack, before any other verdict, at shutdown, and when
+// no unsettled delivery is left to join it. After a crash, the messages of waiting acks are redelivered.
 // The host does not learn that an ack failed, so report a lasting cause with [Subscription.Fail].
 func (s *Subscription) BatchAcks(size int) { s.ackBatch = size }
 
@@ -38,7 +38,7 @@ func (s *stream) batchAcks(ctx context.Context, session *session, vs []pluginapi
 	return ok
 }
 
-// joinBatch adds vs to the unsent acks, and takes those that are due.
+// joinBatch adds vs to the unsent acks. It then removes and returns the acks that should be sent now.
 func (buf *receiveBuffer) joinBatch(vs []pluginapi.Verdict, size int) (due []unsentAck, ok bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()

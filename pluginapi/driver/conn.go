@@ -27,9 +27,9 @@ type conn struct {
 	catalog catalog
 	link    *link
 	lost    *pluginapi.LossCounter
-	resume  []byte // Endpoint.InstanceID
+	resume  []byte // the resume state, which holds Endpoint.InstanceID
 
-	retriesReads bool // Driver.RetriesReads
+	retriesReads bool // a copy of Driver.RetriesReads
 
 	reading     context.Context //nolint:containedctx // ends every Read at Close
 	stopReading context.CancelFunc

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// extensionsPerLease is how many times per lease a buffered delivery is extended. Its lease must stay almost
-// full, because the host assumes that it starts on receipt and first extends it at half time.
+// extensionsPerLease is how often a buffered delivery is extended within one lease period. The host assumes
+// that a delivery arrives with a full lease, and first extends it when half of that has passed.
 const extensionsPerLease = 10
 
 // extendBuffered extends the leases of deliveries that are waiting for room at the host, until ctx ends.
@@ -47,8 +47,8 @@ func (buf *receiveBuffer) extensions(leaseTime time.Duration) []pluginapi.Verdic
 	return verdicts
 }
 
-// beginRefunds empties the buffer if its oldest delivery has waited for age, and returns a refund for
-// each. Nothing is fetched until endRefunds, because later messages would overtake them.
+// beginRefunds empties the buffer if its oldest delivery has waited for age, and returns an uncounted requeue
+// for each delivery. Nothing is fetched until endRefunds, because later messages would overtake them.
 func (buf *receiveBuffer) beginRefunds(age time.Duration) (verdicts []pluginapi.Verdict) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()

@@ -63,8 +63,8 @@ func (l *ledger) linkKeys(deliveries []pluginapi.Delivery) {
 	}
 }
 
-// expireFollowers voids the later deliveries of e's key. Their leases can outlast that of e, and
-// they would then run before its redelivery.
+// expireFollowers voids the later deliveries of e's key. Their leases can outlast e's lease, so they
+// would otherwise run before e is redelivered.
 func (l *ledger) expireFollowers(e *entry) {
 	for next := e.nextOfKey; next != nil; next = next.nextOfKey {
 		if next.lease != nil && !next.released {
@@ -77,7 +77,7 @@ func (l *ledger) expireFollowers(e *entry) {
 	}
 }
 
-// refundOrphan refunds a void delivery whose lease would otherwise keep its key blocked. buf.mu is held.
+// refundOrphan requeues a void delivery uncounted, so that its lease does not block its key. buf.mu is held.
 func (buf *receiveBuffer) refundOrphan(e *entry) {
 	if buf.caps.Refunds && buf.caps.Requeue == core.RequeueDelayed {
 		v := refund(e.handle)

@@ -18,7 +18,7 @@ type ledger struct {
 	cumulative bool
 	ordered    bool          // the subscription restores order; see Subscription.OnUnacked
 	ordersKeys bool          // the source locks a key while its messages are leased
-	locksKeys  bool          // the host relies on those key locks; see keyedStream
+	locksKeys  bool          // the host relies on the source's key locks; see keyedStream
 	leaseTime  time.Duration // length of a new lease; 0 without leases
 	onExpiry   func(*lease)  // runs on a timer's goroutine
 	onOrphan   func(*entry)  // called for a void delivery that is still leased at the broker
@@ -67,7 +67,7 @@ type entry struct {
 // delivery gets its own.
 type lease struct {
 	timer     *time.Timer
-	sureUntil time.Time // the earliest that the broker can end the lease; its clock started before timer
+	sureUntil time.Time // the earliest time that the broker can end the lease, which may be before timer fires
 	entries   []*entry  // includes entries that were settled or extended since
 	unsettled int
 }
@@ -94,7 +94,7 @@ func (l *ledger) accepts(e *entry, kind core.VerdictKind) bool {
 }
 
 func (l *ledger) revoked(e *entry) bool {
-	if e.expired { // revoke no longer marks its scope if that has left l.scopes
+	if e.expired { // a revoke can miss an expired entry's scope, so any revoke since the expiry counts
 		return e.revokesBefore != l.revokes
 	}
 	return e.scope.revoked
@@ -159,7 +159,7 @@ func (l *ledger) settle(v *pluginapi.Verdict, status pluginapi.ResultStatus, sen
 		if newer := l.identities[e.identity]; done && isFinal(v.Kind) && newer != nil {
 			l.finish(newer)
 			newer.expired = true
-			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack has removed its message, so it does not return
+			l.voids = append(l.voids, pluginapi.Void{Handles: []any{newer}}) // the late ack removed the message, so it will not be redelivered
 		}
 	case v.Kind == core.VerdictExtend && l.locksKeys && e.lease != nil && (!done || time.Now().After(e.lease.sureUntil)):
 		l.expireEntry(e) // another consumer may have had its key meanwhile
@@ -298,7 +298,7 @@ func (l *ledger) expireEntry(e *entry) {
 		return
 	}
 	e.expired, e.revokesBefore = true, l.revokes
-	if !e.acking { // the host has already settled an acking entry, and needs no void
+	if !e.acking { // the host has already settled an entry whose ack is waiting, so it needs no void
 		l.expired = append(l.expired, e)
 	}
 	l.expireFollowers(e)

@@ -50,8 +50,8 @@ type unsentAck struct {
 }
 
 // NeverAckUnseen passes every redelivery to the host. By default, the driver acks a redelivery itself if the
-// host has finished the message and only the ack was lost. Use it if the broker can refuse an ack so that a
-// message runs again. OrdersKeys implies it. Call it before Poll.
+// host has finished the message and only the ack was lost. Use NeverAckUnseen if the broker can deliberately
+// refuse an ack to make a message run again. OrdersKeys implies it. Call it before Poll.
 func (s *Subscription) NeverAckUnseen() { s.neverAckUnseen = true }
 
 func isFinal(kind core.VerdictKind) bool {

@@ -45,7 +45,7 @@ func (s *Subscription) OnUnacked(count func(ctx context.Context) (int, error)) {
 // Skipped reports that the broker has made deliveries that this consumer did not get. Call it during
 // Poll, before passing later deliveries to Put. If mayBeLost is true, the subscription waits for their
 // redelivery; see [Subscription.OnUnacked]. False means that another consumer has them. Order cannot be
-// kept then, so the subscription waits for no missing messages until a minute after the last call.
+// kept then, so for a minute after the last call the subscription does not wait for missing messages.
 func (s *Subscription) Skipped(mayBeLost bool) {
 	if s.reader.current.Load() != s {
 		return
@@ -89,7 +89,7 @@ func (g *gap) note(deliveries []pluginapi.Delivery) {
 
 func (buf *receiveBuffer) shared() bool { return time.Now().Before(buf.sharedUntil) }
 
-// suspectGap starts or prolongs a search, if order can be kept. buf.mu is held.
+// suspectGap starts or prolongs a search for missing messages, if order can be kept. buf.mu is held.
 func (buf *receiveBuffer) suspectGap() {
 	if !buf.ledger.ordered || buf.shared() {
 		return
@@ -126,7 +126,7 @@ func (buf *receiveBuffer) rewindIfExpired(before int) {
 	}
 }
 
-// searchGap takes one step of the search: a fetch, unless nothing is missing.
+// searchGap fetches once in search of missing messages, or ends the search if none is missing.
 func (s *Subscription) searchGap(g *gap, fetch fetchFunc) error {
 	began := time.Now()
 	room, fruitless, err := s.measureGap(g)
@@ -176,8 +176,8 @@ func (s *Subscription) measureGap(g *gap) (room int, fruitless bool, err error) 
 	switch {
 	case buf.shared():
 	case g.missing <= 0 && moreDue && len(buf.next.Deliveries) < maxHeldBack:
-		// Keep fetching: a held-back message that was slow to arrive may be due for redelivery too. If the
-		// host already had it, that redelivery would make all later messages run again.
+		// Keep fetching, because a buffered message that arrived late may be due for redelivery too. If that
+		// redelivery came after the host got the message, all later messages would run again.
 		return g.streak, false, nil
 	case g.missing <= 0 && g.suspected == suspected:
 	case g.lateProbes > lastProbes, len(buf.next.Deliveries) >= maxHeldBack:

@@ -20,7 +20,7 @@ type reader struct {
 	link         *link
 	registration pluginapi.Registration
 	inspected    core.Capabilities
-	retries      bool        // Driver.RetriesReads
+	retries      bool        // a copy of Driver.RetriesReads
 	hostSilent   func() bool // see pluginapi.HostSilent
 
 	ctx     context.Context //nolint:containedctx // ends when the subscription closes

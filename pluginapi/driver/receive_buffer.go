@@ -23,7 +23,7 @@ const (
 
 // receiveBuffer connects two goroutines: Poll fills it, and the SDK's Receive empties
 // it. Poll fetches only while Receive waits with room, so the buffer holds at most one
-// fetch, except while there is a gap.
+// fetch, except during a search for missing messages (see gap).
 type receiveBuffer struct {
 	caps           core.Capabilities
 	log            *slog.Logger
@@ -141,8 +141,8 @@ func (buf *receiveBuffer) take(room pluginapi.Room, waiting bool) (b pluginapi.B
 	return b, ok, err
 }
 
-// awaitDemand waits until the host has room, and returns wanted = true. If had is true, it also returns
-// when the host pauses, with wanted = false. ok is false if ctx ends first.
+// awaitDemand waits until the host has room, and returns wanted = true. If the host wanted messages so far
+// (had), it also returns at a pause, with wanted = false. ok is false if ctx ends first.
 func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok bool) {
 	for ctx.Err() == nil {
 		buf.mu.Lock()
@@ -159,8 +159,8 @@ func (buf *receiveBuffer) awaitDemand(ctx context.Context, had bool) (wanted, ok
 	return false, false
 }
 
-// beginFetch returns the arguments for fetch. It reports false if the host has no room, or if g is
-// not the current gap.
+// beginFetch returns the arguments for fetch. It reports false if the host has no room, or if a search
+// for missing messages has begun or ended since the caller read g.
 func (buf *receiveBuffer) beginFetch(ctx context.Context, g *gap) (context.Context, pluginapi.Room, bool) {
 	buf.mu.Lock()
 	defer buf.mu.Unlock()

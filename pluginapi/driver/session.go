@@ -109,7 +109,7 @@ func (s *session) flush(ctx context.Context) {
 func (s *session) close(ctx context.Context) error {
 	s.fail(errors.New("the connection was closed"))
 	err := callDriver(s.log, "Close", func() error { return s.Close(ctx) })
-	// If ctx ends first, this goes on in the background.
+	// If ctx ends first, the wait continues in the background.
 	if monitor.Join(ctx, func() { s.calls.Wait(); s.abandonSends() }) != nil {
 		return cmp.Or(err, ctx.Err())
 	}

@@ -138,8 +138,7 @@ func (s *Subscription) Poll(fetch func(ctx context.Context, room pluginapi.Room)
 	}
 }
 
-// fetchOnce calls fetch if the host has room and g is the current gap. It reports whether fetch
-// found messages.
+// fetchOnce calls fetch if beginFetch allows it, and reports whether fetch found messages.
 func (s *Subscription) fetchOnce(g *gap, fetch fetchFunc) (found bool, err error) {
 	buf := s.reader.buffer
 	ctx, room, ok := buf.beginFetch(s.ctx, g)

@@ -82,7 +82,7 @@ func (l Letter) decode() (out dlq.Letter, err error) {
 	case l.Damaged:
 		return out, errors.New(`the dead letter was exported damaged: remove it, or repair it and remove "damaged"`)
 	}
-	// Go parses some time zones that it cannot write, and a journal would then fail in mid-import.
+	// Go can parse some time zones that it cannot marshal. A journal would then fail partway through the import.
 	if _, err := json.Marshal(l.Details); err != nil {
 		return out, errors.New("a time has an invalid zone: " + useTime)
 	}

@@ -13,7 +13,8 @@ const (
 	keepAliveIdle = unix.TCP_KEEPIDLE
 	userTimeout   = unix.TCP_USER_TIMEOUT // in milliseconds
 
-	// checksPerTimeout makes the checks frequent enough to set the user timeout before the last retransmission.
+	// checksPerTimeout is how many times per timeout limitRetransmission checks the peer. That is often
+	// enough to set the user timeout before the last retransmission.
 	checksPerTimeout = 6
 )
 

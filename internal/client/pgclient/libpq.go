@@ -36,7 +36,7 @@ func applyClientSettings(c *pgconn.Config) error {
 		// Ignoring one of these would weaken a check, or connect to another server.
 		case "hostaddr", "requiressl", "requirepeer", "sslcrl", "sslcrldir", "ssl_min_protocol_version", "ssl_max_protocol_version":
 			return &ParseError{name + " is not supported", "remove it, and use host, sslmode and sslrootcert"}
-		// pgx would connect to its default host instead.
+		// These keys do not set the host, so pgx would connect to its default host.
 		case "host", "server", "pghost":
 			return &ParseError{name + " is not a setting", "use postgres://USER:PASSWORD@HOST:5432/DATABASE, or host=HOST user=USER dbname=DATABASE"}
 		default:

@@ -21,10 +21,10 @@ const ErasedReason = "(erased)"
 // Row identifies a message to delete, in the version that the caller has just read.
 type Row struct {
 	ID string
-	// The fields below identify one version of a named message or a dead letter.
+	// The fields below identify one version of a dead letter, or of a scheduled message with a name.
 	Message []byte    // the message column, or nil if it is damaged
-	Due     time.Time // of a named message
-	Error   string    // of a dead letter
+	Due     time.Time // the scheduled message's due time
+	Error   string    // the dead letter's error
 }
 
 // RowOf returns the Row that identifies this version of m.

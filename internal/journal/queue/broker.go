@@ -16,12 +16,12 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// Broker is a tool's view of one endpoint of a service. The zero value means that the endpoints are unknown.
+// Broker is a tool's view of one endpoint of a service. A zero Broker stands for all unknown endpoints.
 type Broker struct {
 	stored.Source
 	Subscriptions []stored.Source
 	Destinations  []string  // the destinations that the service has declared, if a host described the endpoint
-	Unknown       bool      // Searchable is unknown, because of Err
+	Unknown       bool      // it is unknown whether the broker is searchable; Err says why
 	Changeable    bool      // the transport can change queued messages
 	Link          link.Link // nil without a connection
 	Err           error     // why Link is nil; its message ends with the fix
@@ -77,10 +77,10 @@ type Status string
 // The statuses.
 const (
 	Searched    Status = "searched"
-	Pending     Status = "pending"     // a later page covers it
-	Skipped     Status = "skipped"     // the request leaves it out
+	Pending     Status = "pending"     // a later page of results will search this place
+	Skipped     Status = "skipped"     // the request excludes this place
 	Unreachable Status = "unreachable" // the search failed
-	Unsupported Status = "unsupported" // no tool can search it
+	Unsupported Status = "unsupported" // no tool can search this place
 )
 
 // Place is a location where messages can wait, such as a queue or a journal.
@@ -170,7 +170,7 @@ func (s *Set) addQueues(ctx context.Context, b *Broker) error {
 // Lacks reports whether the service certainly lacks the endpoint or, if one is given, the subscription.
 func (s *Set) Lacks(endpoint, subscription string) bool {
 	return !slices.ContainsFunc(s.brokers, func(b Broker) bool {
-		// An endpoint from a service file has no subscriptions if the journal has no record.
+		// Without a journal record, the subscriptions of a service file's endpoint are unknown, so any may exist.
 		return b.Endpoint == "" || b.Endpoint == endpoint && (subscription == "" || len(b.Subscriptions) == 0 || b.subscription(subscription) != nil)
 	})
 }

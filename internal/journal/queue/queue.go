@@ -19,7 +19,7 @@ import (
 const (
 	// callTimeout keeps an unresponsive broker from delaying the search of other places.
 	callTimeout = 15 * time.Second
-	// pageSize is the protocol's limit. The tools' batches fit in one call, so they keep their order.
+	// pageSize is the protocol's limit on messages per call. A tool's batch fits in one call, which keeps its order.
 	pageSize = stored.PageEntries
 )
 

@@ -63,7 +63,7 @@ func skipShortRuns(data []byte, size int) []byte {
 // base64Run is a run of base64 characters.
 type base64Run struct {
 	digits   []byte   // in the standard alphabet, without line breaks
-	starts   []int    // the first possible start of each alignment
+	starts   []int    // offsets at which to start decoding: the first for each offset modulo 4
 	segments [][2]int // the ranges between slashes and line breaks
 }
 
@@ -138,7 +138,7 @@ func textRuns(data []byte, size int) iter.Seq[[]byte] {
 // signatures are the magic numbers of zstd, zip, xz, LZ4 and Snappy.
 var signatures = []string{"\x28\xb5\x2f\xfd", "PK\x03\x04", "\xfd7zXZ", "\x04\x22\x4d\x18", "\xff\x06\x00\x00sNaPpY"}
 
-// maxInflated is how much of a zlib stream must be valid.
+// maxInflated is how many bytes of a zlib stream isCompressed decompresses to check it.
 const maxInflated = 64 << 10
 
 // isCompressed reports whether data starts like compressed data. The magic numbers of gzip, bzip2 and

@@ -42,7 +42,7 @@ func payloadText(m *core.Message) (text []byte, binary bool) {
 	return text, hasBinaryEventData(text)
 }
 
-// hasBinaryEventData reports whether text is a CloudEvent whose data is not text.
+// hasBinaryEventData reports whether text is a CloudEvent with binary data.
 func hasBinaryEventData(text []byte) bool {
 	var event struct {
 		Data []byte `json:"data_base64"`

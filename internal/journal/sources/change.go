@@ -79,8 +79,8 @@ func (s *State) isRead(source *Source) bool {
 		s.first(func(other *Source) bool { return other.readsSame(&source.Source) && s.inUse(other) }) != nil
 }
 
-// splitOutbox reports that replicas use different brokers for an endpoint, so the outbox may go to a
-// broker that nobody reads. It returns nil if a subscription of the endpoint already gets that notice.
+// splitOutbox returns a notice that replicas use different brokers for an endpoint, so outbox messages may
+// go to a broker that nobody reads. It returns nil if one of the endpoint's subscriptions gets that notice.
 func (s *State) splitOutbox(from, to *Source) []Notice {
 	read := s.all(func(other *Source) bool {
 		return other.Endpoint == from.Endpoint && other.keepsMessages() && s.inUse(other)
@@ -107,7 +107,7 @@ func (s *State) ChangesWith(planned []stored.Source) []Notice {
 		switch j := slices.IndexFunc(actual, func(other Notice) bool { return other.from == c.from && other.to == c.to }); {
 		case j >= 0:
 			all[i] = actual[j]
-		case s.Members[plannedReplica].has(c.from): // the plan returns to an earlier source
+		case s.Members[plannedReplica].has(c.from): // the planned settings return to an earlier source
 			all[i] = describePlan(c.to, c.from)
 		default:
 			all[i] = describePlan(c.from, c.to)

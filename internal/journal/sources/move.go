@@ -140,7 +140,7 @@ func (s *State) Begin(endpoint string, limit int) error {
 	return nil
 }
 
-// ignoring names the live replicas that would ignore a move of the endpoint: they have reported no sources.
+// ignoring returns the names of the live replicas that would ignore a move, because they report no sources.
 func (s *State) ignoring(endpoint string) (names []string) {
 	for _, r := range s.Live {
 		if s.Members[r.ID] == nil && (len(r.Endpoints) == 0 || slices.Contains(r.Endpoints, endpoint)) {
@@ -161,7 +161,7 @@ func (s *State) ApplyPart(replica int64, endpoint string, r *PartReport) (room i
 	if !slices.Contains(m.Replicas, replica) {
 		m.Check.AddDestinations(r.Destinations...)
 	}
-	if !s.IsNew(replica, endpoint) { // an old replica's publishes can reach any old source, also those of other programs
+	if !s.IsNew(replica, endpoint) { // a replica with the old settings may publish to any old source, even another program's
 		for _, source := range s.oldSources(endpoint) {
 			source.noteActivity(s.journalTime(r.PublishedAt))
 		}

@@ -35,7 +35,7 @@ type Progress struct {
 	// Warnings lists the risks that the operator should review before finishing.
 	Warnings []string `json:"warnings,omitempty"`
 
-	Deployed bool `json:"-"` // only the check of stored publishes can still block the move
+	Deployed bool `json:"-"` // nothing blocks the move, except possibly the check of stored publishes
 	Checked  bool `json:"-"` // see Move.Checked
 }
 
@@ -138,7 +138,8 @@ func (p *Progress) block(format string, args ...any) {
 	p.Blockers = append(p.Blockers, fmt.Sprintf(format, args...))
 }
 
-// leaving returns the old sources that a move must drain. If only some groups change, it omits the others.
+// leaving returns the old sources that a move must drain. If only some consumer groups change, it omits the
+// sources that stay in use.
 func (s *State) leaving(endpoint string) []*Source {
 	old := s.oldSources(endpoint)
 	replaced := slices.DeleteFunc(slices.Clone(old), func(source *Source) bool { return s.rival(source) == nil })

@@ -88,7 +88,7 @@ func (s *State) findOrAdd(reading *Reading) *Source {
 
 func (s *State) noteUse(source *Source, r *Report, reading *Reading) {
 	switch rival := s.rival(source); {
-	case r.Leaving && rival != nil: // the rival must stay the current source even if its replicas crash
+	case r.Leaving && rival != nil: // keep the other source of this name current, even if its replicas crash
 		rival.Seen = s.Now()
 	case r.Starting && rival == nil: // the source is in normal use again, so an earlier dismissal ends
 		source.Seen, source.Dismissed = s.Now(), false
@@ -138,8 +138,8 @@ func (s *State) removeGone() {
 	maps.DeleteFunc(s.Members, func(id int64, _ *Member) bool { return s.isGone(id) })
 }
 
-// hasCrashedPublisher reports whether a replica crashed before a move could halt it. It may have
-// published to source at any time, so only a count taken after it is removed from the record is valid.
+// hasCrashedPublisher reports whether a replica crashed before a move could halt it. That replica may have
+// published to source at any time, so only counts taken after its removal from the record are valid.
 func (s *State) hasCrashedPublisher(source *Source) bool {
 	for id, m := range s.Members {
 		if !s.isGone(id) || m.Left || m.Parts[source.Endpoint].Halted {

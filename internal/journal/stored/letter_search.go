@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/redact"
 )
 
-// These limit one step of a search to a few milliseconds.
+// One step of a search covers at most this many letters or bytes, so that it takes a few milliseconds.
 const (
 	stepLetters = 2048
 	stepBytes   = 4 << 20
@@ -123,7 +123,7 @@ func ReadPage(s *LetterSearch, limit int, read func(ids []int64, size int) ([]jo
 		page = append(page, more...)
 		if len(more) > 0 && len(more) < len(ids) {
 			id := ParseID(more[len(more)-1].ID)
-			s.pass(id, id) // read may have stopped early, at a damaged letter whose size is unknown here
+			s.pass(id, id) // continue after the last letter read, because read may have stopped early
 		}
 	}
 	return page, nil

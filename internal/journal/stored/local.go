@@ -81,7 +81,7 @@ func AwaitsName(awaits core.Destination) string {
 	return awaits.String()
 }
 
-// Waits returns the groups of a subscription's entries that await a destination.
+// Waits returns a summary of the local retries that wait for each destination, or nil.
 func Waits(s localretry.Stats) []localretry.Wait {
 	if s.Waits == nil {
 		return nil

@@ -55,7 +55,7 @@ type Role string
 const (
 	Own       Role = ""
 	Original  Role = "original" // an edited dead letter as it first failed
-	Published Role = "publish"  // see Publishes
+	Published Role = "publish"  // a message that the handler has published; see Publishes
 )
 
 // Content is a message inside a stored message, with every other part that can hold personal data.

@@ -10,12 +10,12 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// DelayedKeyPrefix begins the Key of a local entry that a move has made from a queued message. Without
-// attempts or a history, such an entry is a delayed message. The prefix is stored, so it must not change.
+// DelayedKeyPrefix begins the Key of a local retry that a broker move has made from a queued message. If it
+// has no attempts or history, it is a delayed message. The prefix is stored, so it must not change.
 const DelayedKeyPrefix = "moved " + queuedPrefix
 
-// MovedEntry returns the local entry that a move makes from m, without its State and OrderKey.
-// With localRetries, a queue's deliveries do not count as attempts.
+// MovedEntry returns the local retry that a broker move stores for m, without its State and OrderKey.
+// If localRetries is set, the broker's earlier deliveries do not count as attempts.
 func MovedEntry(m *Message, localRetries bool) localretry.Entry {
 	from := m.Entry
 	e := localretry.Entry{
@@ -28,7 +28,7 @@ func MovedEntry(m *Message, localRetries bool) localretry.Entry {
 	}
 	if m.Kind == KindQueued && from.Attempt > 0 {
 		lastError := from.Reason
-		if lastError == "" && localRetries { // without a history, it would look like a delayed message
+		if lastError == "" && localRetries { // an entry without a history would look like a delayed message
 			lastError = "was waiting in its queue for a retry when the endpoint moved"
 		}
 		e.History = QueuedHistory(e.Attempts, lastError)

@@ -24,7 +24,7 @@ type Outgoing struct {
 
 	// The outbox sets the remaining fields.
 	ID, Lane int64
-	Server   int64  // identifies the start of the database server that it was read from
+	Server   int64  // the start time of the database server that the row was read from
 	Reason   string // why it is parked
 	// Token is a random deduplication ID. Message IDs and row numbers would not do, because they can
 	// repeat. It is empty in the rows of earlier releases.

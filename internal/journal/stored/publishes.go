@@ -21,7 +21,7 @@ type Publishes struct {
 	// encoded is a stored format. Each publish has four varints (purpose, carry, delay and the number
 	// of headers), five length-prefixed fields, and two more fields for each header.
 	encoded []byte
-	// delaysFrom is zero in the entries of earlier releases, whose delays count from the publish.
+	// delaysFrom is when the delays began. It is zero in entries of earlier releases, whose delays begin on sending.
 	delaysFrom time.Time
 	// waits has three varints for each publish: Chosen, Tries.Suspicion and Tries.Flight. Earlier releases
 	// leave it out, and store only publishes to fixed topics.
@@ -31,7 +31,7 @@ type Publishes struct {
 // Tries describes the unconfirmed attempts to send a publish.
 type Tries struct {
 	Suspicion uint8  // grows with each attempt that may have broken the connection
-	Flight    uint64 // identifies the attempt in flight to the process that sent it; 0 if there is none
+	Flight    uint64 // the sending process's ID for the attempt in flight; 0 if there is none
 }
 
 // EncodePublishes encodes all into new memory. It stores only whether each message has a Carry,

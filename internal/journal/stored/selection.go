@@ -13,11 +13,11 @@ type Selection struct {
 	// If the filter asks for scheduled messages, its State is cleared so that those being published match too.
 	journaltype.Filter
 
-	Retries bool // the local entries and copies that are not Unnamed
+	Retries bool // local retries and copies, except the scheduled messages among them
 	Unnamed bool // scheduled messages without a name: see IsScheduled and DelayedKeyPrefix
-	Named   bool // scheduled messages with a name, for which only Endpoint and Names remain to check
+	Named   bool // scheduled messages with a name; filter them only by Endpoint and Names
 
-	Names []string // the names in IDs; if it is empty, any name matches
+	Names []string // the schedule names in Filter.IDs; if there are none, any name matches
 }
 
 // Select checks f and decides which kinds of entries it selects. Scheduled messages are left out,

@@ -79,7 +79,7 @@ func (t *Trial) watchEmptyBacklog() *backlogWatch {
 	return w
 }
 
-// checkRetry requeues the message of a dead consumer's delivery.
+// checkRetry waits for d's message to be redelivered, requeues it with a delay, and expects it in the backlog.
 func (w *backlogWatch) checkRetry(d *Delivery) {
 	t := w.t
 	if !t.canAwaitRedelivery(d.Caps) {
@@ -94,7 +94,7 @@ func (w *backlogWatch) checkRetry(d *Delivery) {
 }
 
 // expectCounted calls refresh, and ends the case unless the backlog then includes the message. Like
-// longshore move, it trusts a count that omits the message only if counted_at is recent enough.
+// "longshore move", it ignores a count that omits the message if counted_at is too old.
 func (w *backlogWatch) expectCounted(what string, refresh func(), includes func(*transportpb.SubscriptionStats) bool) {
 	since := time.Now()
 	refresh()
@@ -120,7 +120,7 @@ func (w *backlogWatch) recount() {
 	w.restart()
 }
 
-// restart kills the plugin. The new one gets no credit, so the message stays in its state.
+// restart replaces the plugin process. The new one gets no credit, so the message's state does not change.
 func (w *backlogWatch) restart() {
 	w.sub.p.Kill()
 	w.sub = w.t.StartConnected().Open(w.t.registration())

@@ -59,7 +59,7 @@ func caseKeyOrderAcrossOutage(t *Trial) {
 	expired := k.leaseMayHaveExpired()
 	reordered := !k.endsOnNewest()
 
-	// A message whose ack was lost returns when its lease expires, or else to the next process.
+	// A message whose ack was lost is redelivered when its lease expires, or after the plugin restarts.
 	k.handleFor(k.lease + t.Subject.Quiet)
 	k.sub.End()
 	k.sub.p.Close()
@@ -82,8 +82,8 @@ func caseKeyOrderAcrossOutage(t *Trial) {
 	}
 }
 
-// caseKeyOrderAcrossRestart shuts down with one message interrupted and others not started. The
-// protocol allows late and unordered redeliveries, so those normally leave the case unproved.
+// caseKeyOrderAcrossRestart shuts down with one message interrupted and others not started. The protocol
+// allows late and unordered redeliveries, so these normally skip the case instead of failing it.
 func caseKeyOrderAcrossRestart(t *Trial) {
 	successor := t.StartConfigured() // started early, so that its startup does not use up a lease
 	successor.Inspect(t.InspectRequest())

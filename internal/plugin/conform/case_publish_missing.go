@@ -48,7 +48,7 @@ func casePublishToMissing(t *Trial) {
 	if accepted && isNotFound(p.findDestination()) {
 		t.Fatalf("%d messages were confirmed, but FindDestination reports that their destination does not exist", len(sent))
 	}
-	if !accepted { // a broker that accepted the messages must deliver them without this step
+	if !accepted { // a broker that accepted the messages must have created the destination itself
 		t.mustCreate(nil)
 	}
 	c := t.Collect(p)

@@ -93,8 +93,8 @@ type handoverReply struct {
 	verdicts []*verdict // one for each of the handover's deliveries
 }
 
-// caseHandover subscribes in a second process while the first has unsettled deliveries
-// and a backlog. Only this case accepts handovers, so the others test an older host.
+// caseHandover subscribes in a second process while the first has unsettled deliveries and a backlog.
+// Only this case accepts handovers. In the other cases, the suite acts like an older host.
 func caseHandover(t *Trial) {
 	p := t.StartConnected()
 	p.acceptsHandover = true
@@ -138,8 +138,8 @@ func caseHandover(t *Trial) {
 }
 
 // answerHandovers answers each handover like a host with slow handlers, until ctx ends.
-// It opens the window, so that the plugin could deliver from the scopes, and waits before
-// it sends the verdicts.
+// It grants credit, so that a faulty plugin could still deliver from the departing scopes. It then waits
+// before it sends the verdicts.
 func (s *Sub) answerHandovers(ctx context.Context) []handoverReply {
 	var replies []handoverReply
 	for {
@@ -183,8 +183,8 @@ func ackFirstHalves(ds []*Delivery) []frame.VerdictRun {
 	return runs
 }
 
-// awaitHandover waits for a handover of unsettled deliveries, and returns those. It
-// returns nil if other gets deliveries without one, or if no rebalance happens.
+// awaitHandover waits for a handover and returns its unsettled deliveries. It returns nil if the other
+// consumer gets deliveries without a handover, or if no rebalance happens.
 func (s *Sub) awaitHandover(other *Sub) []*Delivery {
 	more := s.t.poller(min(scaleByLoad(s.t.Subject.Late), s.t.Subject.Wait))
 	for {
@@ -226,7 +226,7 @@ func (s *Sub) awaitMoved(other *Sub, ds []*Delivery) {
 	}
 }
 
-// redeliveryOf returns the next delivery of d's message to other or else to s, or nil.
+// redeliveryOf returns a redelivery of d's message, or nil. It looks at the other consumer first, and then at s.
 func (s *Sub) redeliveryOf(d *Delivery, other *Sub) *Delivery {
 	later := slices.DeleteFunc(s.deliveries(), func(own *Delivery) bool { return own.ID <= d.ID })
 	for _, again := range slices.Concat(other.deliveries(), later) {
@@ -237,8 +237,8 @@ func (s *Sub) redeliveryOf(d *Delivery, other *Sub) *Delivery {
 	return nil
 }
 
-// checkHandover checks that the plugin waited for the reply and committed its acks. The
-// results of the reply's verdicts have arrived.
+// checkHandover checks that the plugin waited for the reply and committed its acks. Call it
+// after the results of the reply's verdicts have arrived.
 func (s *Sub) checkHandover(other *Sub, reply handoverReply) {
 	t := s.t
 	if len(reply.deliveries) > 0 && reply.sentAt.Sub(reply.at) > reply.timeout/2 {

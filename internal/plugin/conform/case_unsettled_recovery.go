@@ -75,7 +75,7 @@ func (t *Trial) feedPastProxy(n int) []string {
 	if t.Subject.Inject != nil {
 		return t.Feed(nil, n)
 	}
-	// A trial of its own has no proxy, and keeps its resume state apart.
+	// Use a separate trial, because it has no proxy and has its own resume state.
 	direct := newTrial(t.Ctx, t.Subject, t.options, t.ID)
 	direct.Info, direct.Settings, direct.Options, direct.SendOptions = t.Info, t.Settings, t.Options, t.SendOptions
 	ms := t.Messages(t.Destination(), n, 0)
@@ -91,8 +91,7 @@ func (t *Trial) feedPastProxy(n int) []string {
 	return Keys(ms)
 }
 
-// expectAllAgain acks deliveries until the messages of all the given ones have arrived, and then
-// shuts down.
+// expectAllAgain acks deliveries until every message of ds has been redelivered, and then shuts down.
 func (s *Sub) expectAllAgain(ds []*Delivery, event string) {
 	if lost := s.awaitAll(keysOf(ds), s.t.redeliveryTimeout(ds), func(d *Delivery) { s.Finish(d) }); len(lost) > 0 {
 		s.t.Fatalf("%d of %d unsettled messages were not redelivered after %s: %s%s", len(lost), len(ds), event, abbreviate(lost), s.stateSuffix())

@@ -125,7 +125,7 @@ func (p *brokerProxy) awaitHealing(ctx context.Context, client net.Conn) bool {
 	}
 }
 
-// wasReset relies on a socket losing its peer at a reset, but not at an orderly close.
+// wasReset reports whether conn was reset. Getpeername fails after a reset, but not after an orderly close.
 func wasReset(conn net.Conn) bool {
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err != nil {

@@ -18,7 +18,7 @@ type PluginInfo struct {
 	Profiles          []core.Capabilities // from the started message; empty if the plugin cannot subscribe
 	Publishing        *core.Publishing    // nil if the plugin cannot publish
 	ConfirmsOwnership bool                // from the started message
-	FindsSources      bool                // from the answer to Connect
+	FindsSources      bool                // the Connect response declared that the plugin can look for sources
 	OrdersKeys        bool                // every profile of a subscription with KeepOrder has OrdersKeys
 	Loopback          bool                // the subscription receives messages published to the destination
 	SharedNames       bool                // all cases use the same subscription and destination

@@ -28,7 +28,7 @@ func checkSettings(d *transportpb.DescribeResponse, settings []byte) error {
 // secretKeyword is the JSON Schema keyword that marks a secret.
 const secretKeyword = "writeOnly"
 
-// redactValue replaces the secrets in a setting's value, and whatever else may be one, in place.
+// redactValue replaces the secrets and possible secrets in a setting's value, in place.
 // schemas are the parts of s that may describe the value.
 func (s jsonSchema) redactValue(name string, value any, schemas []any) any {
 	nodes := s.alternatives(schemas)
@@ -62,8 +62,8 @@ func (s jsonSchema) redactValue(name string, value any, schemas []any) any {
 	return value
 }
 
-// alternatives returns schemas, and all that they refer to or combine. Generators put an optional
-// secret in anyOf, for example.
+// alternatives returns schemas, plus every schema that they include through $ref, allOf, anyOf or oneOf.
+// Schema generators put an optional secret in anyOf, for example.
 func (s jsonSchema) alternatives(schemas []any) (nodes []map[string]any) {
 	const maxNodes = 1000 // references may form a cycle
 	for i := 0; i < len(schemas) && len(nodes) < maxNodes; i++ {

@@ -79,7 +79,7 @@ type Sub struct {
 	err            error
 
 	handovers         []*handover
-	confirmsOwnership bool // the started message declared it
+	confirmsOwnership bool // the plugin's "started" message declared that it confirms ownership
 	ownershipRequests int
 	ownerships        []*transportpb.Ownership
 }

@@ -254,8 +254,8 @@ func (s *Sub) recordLateRemoval(v *verdict) {
 	}
 }
 
-// withoutLateRemovals returns the redelivered keys that no late verdict explains. If late
-// verdicts let all the watched messages return, the case ends as not proved.
+// withoutLateRemovals returns the redelivered keys, except those acked or rejected after their lease may
+// have ended. If that explains the redelivery of all the watched messages, it skips the case.
 func (t *Trial) withoutLateRemovals(redelivered []string, watched int) []string {
 	unexplained := slices.DeleteFunc(slices.Clone(redelivered), func(key string) bool {
 		_, late := t.lateRemovals.Load(key)

@@ -14,7 +14,7 @@ import (
 type handover struct {
 	at         time.Time
 	timeout    time.Duration
-	deliveries []*Delivery // those of its scopes that were unsettled at the time, in id order
+	deliveries []*Delivery // the unsettled deliveries of the handover's scopes, in id order
 }
 
 // handleHandover records a handover. The caller holds s.mu.

@@ -250,7 +250,7 @@ func preflight(ctx context.Context, s Subject, o Options, runID string) (info *P
 	if err := t.expandSettings(); err != nil {
 		return nil, err
 	}
-	first, err := t.start() // without the host's stdin and stdout, until Describe asks for them
+	first, err := t.start() // start without the host's stdin and stdout; Describe shows whether it needs them
 	if err != nil {
 		return nil, err
 	}

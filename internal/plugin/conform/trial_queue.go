@@ -125,7 +125,7 @@ func (q *trialQueue) expectAsDelivered(d *Delivery) {
 	}
 }
 
-// expectLastError checks the latest listing of a retry, from a plugin that stores errors.
+// expectLastError checks that the latest listing of a retry has awkwardError as its last error.
 func (q *trialQueue) expectLastError(key, when string) {
 	if got := q.seen[key].GetLastError(); got != awkwardError {
 		q.p.t.failf(fixLastError, "%s, %s is listed with the last_error %.40q (%d bytes), want %.40q (%d bytes)",

@@ -111,7 +111,7 @@ func completeMQTTReport(d *transportpb.DescribeResponse, options []byte, r *tran
 		}
 	}
 	if d.GetPublishing().GetDrops() {
-		return // this plugin also declares Exclusive where it applies
+		return // a plugin that is new enough to declare Drops sets Exclusive itself
 	}
 	var mqtt struct {
 		Group string `json:"group"`

@@ -11,7 +11,7 @@ import (
 // own repeats hosttest.Own, because services must not link that test package.
 const own = "own"
 
-// Group is a stream file that a consumer group reads.
+// Group returns the capabilities of a stream file that a consumer group reads.
 func Group() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: own,
@@ -19,14 +19,14 @@ func Group() core.Capabilities {
 	}
 }
 
-// Kafka is a Kafka consumer group.
+// Kafka returns the capabilities of a Kafka consumer group.
 func Kafka() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckCumulative, Unsettled: core.UnsettledOnRebalance, Durable: true, Order: core.OrderPerScope, FansOut: true,
 	}
 }
 
-// NATS is a JetStream consumer with the default ack wait.
+// NATS returns the capabilities of a JetStream consumer with the default ack wait.
 func NATS() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, Reject: core.RejectDrops,
@@ -35,7 +35,7 @@ func NATS() core.Capabilities {
 	}
 }
 
-// RabbitMQ is a quorum queue with the broker's default limits.
+// RabbitMQ returns the capabilities of a quorum queue with the broker's default limits.
 func RabbitMQ() core.Capabilities {
 	const consumerTimeout = 30 * time.Minute
 	return core.Capabilities{
@@ -52,7 +52,7 @@ func postgres() core.Capabilities {
 	}
 }
 
-// sqs is a queue with a redrive policy whose limit is never reached.
+// sqs returns the capabilities of a queue with a redrive policy whose limit is never reached.
 func sqs() core.Capabilities {
 	return core.Capabilities{
 		Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: 12 * time.Hour, Reject: core.RejectDeadLetters,

@@ -32,13 +32,13 @@ func Inherited(allowed []string) []string {
 // EnvProblem is a likely mistake in the variables that the user has allowed a plugin to inherit.
 type EnvProblem struct{ Message, Fix string }
 
-// CheckEnv returns a problem for each pattern in listed that matches no variable, and one if variables in
-// asked are set but not passed to the plugin. Variables in implied are passed without being listed.
+// CheckEnv reports the listed patterns that match no variable. It also reports the variables that the plugin
+// has asked for, if they are set but not passed to it. Variables in implied are passed without being listed.
 func CheckEnv(listed, implied, asked []string) (problems []EnvProblem) {
 	add := func(message, fix string) { problems = append(problems, EnvProblem{message, fix}) }
 	for _, pattern := range listed {
 		switch name, _, hasValue := strings.Cut(pattern, "="); {
-		case hasValue: // the value may be a secret
+		case hasValue: // leave the value out of the message, because it may be a secret
 			add(fmt.Sprintf("the entry for %q has a value, and passes nothing", name), "list only the name, and set the variable for the host")
 		case pattern == "*":
 			add(`"*" passes nothing`, `list names, or prefixes such as "AWS_*"`)

@@ -38,8 +38,8 @@ type heartbeater interface {
 type Hooks struct {
 	// Up is called for each started generation, with a context that ends if the
 	// generation is lost. An error ends the generation. A permanent *core.Fault also
-	// stops the supervisor. The exception is a fault that indicates a broker outage
-	// after an earlier generation was up, or of an Optional plugin, which is retried.
+	// stops the supervisor, unless it indicates a broker outage and either an earlier
+	// generation was up or the plugin is Optional.
 	Up func(ctx context.Context, g Generation) error
 	// UpFailed is called after an error from Up, unless the supervisor is stopping. If outage is
 	// set, the plugin works, and the error does not count as a crash.
@@ -240,7 +240,7 @@ func (s *Supervisor) handleUpError(ctx context.Context, g Generation, m *supervi
 }
 
 // isOutage reports whether to wait for the broker after an error from Up. A plugin that has never been up
-// waits only if it is Optional, and even then a permanent fault fails a startup that is waiting for g.
+// waits only if it is Optional. Even then, a permanent fault is fatal while the host's startup waits for g.
 func (s *Supervisor) isOutage(g Generation, err error) bool {
 	optional := s.breaker.policy.Optional
 	fault, isFault := errors.AsType[*core.Fault](err)

@@ -26,7 +26,7 @@ var (
 	markUTF32LE = []byte("\xff\xfe\x00\x00")
 )
 
-// windows1252 holds the characters of the bytes 0x80 to 0x9f. Five of them have none.
+// windows1252 holds the characters of the bytes 0x80 to 0x9f. The five unassigned bytes are NUL.
 var windows1252 = []rune("€\x00‚ƒ„…†‡ˆ‰Š‹Œ\x00Ž\x00\x00‘’“”•–—˜™š›œ\x00žŸ")
 
 var errUTF16 = errors.New("the text is not valid UTF-16; have its producer send UTF-8")

@@ -11,7 +11,7 @@ import (
 
 // DecodeSecret returns the secret in a file's content, without a byte order mark or final blank
 // lines. It converts UTF-16, which PowerShell writes, to UTF-8. Other bytes stay as they are,
-// because a password may be binary. An error completes a sentence about the file.
+// because a password may be binary. An error's text, such as "is empty", is meant to follow the file's name.
 func DecodeSecret(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
 		return nil, errors.New("is UTF-32 text")

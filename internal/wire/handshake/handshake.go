@@ -8,7 +8,7 @@ package handshake
 const (
 	// CookieKey is the environment variable that tells a plugin that a host started it.
 	CookieKey = "LONGSHORE_PLUGIN"
-	// CookieValue is its value.
+	// CookieValue is the value that a host gives CookieKey.
 	CookieValue = "6c6f6e6773686f7265"
 
 	// Version is the protocol version. It corresponds to the proto package
