@@ -31,7 +31,7 @@ func readerUsage(keys ...string) pluginapi.Usage {
 
 // Several endpoints can read a file while another endpoint writes it. No lock file is left behind.
 func TestManyReadersOfOneWriter(t *testing.T) {
-	t.Parallel() // each refused publish waits for the lock
+	t.Parallel() // this test is slow, because each refused publish first waits for the lock
 	path := newPath(t)
 	var readers []*harness
 	var subs []pluginapi.Subscription
@@ -44,7 +44,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 	for i, b := range readers {
 		ds, _ := b.take(subs[i], 2)
 		servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k 1 stream-sequence=1", "k 2 stream-sequence=2")
-		// An undeclared publish is refused while another endpoint holds the write lock.
+		// A reader's publish is refused while another endpoint holds the write lock.
 		r := b.publish(servicetest.Message("k", "3"))[0]
 		if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultConflict || r.Fault.Transient || !strings.Contains(r.Fault.Error(), "endpoint in") {
 			t.Errorf("published with %v, %v", r.Status, r.Fault)

@@ -235,7 +235,7 @@ func TestConnectLocksOnlyIfTheServiceWillPublish(t *testing.T) {
 		{"another endpoint's copies", pluginapi.Usage{Destinations: []pluginapi.Target{{Name: "k", Purpose: pluginapi.PurposeRetry}}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			t.Parallel() // each refusal waits for the lock
+			t.Parallel() // the cases in which Connect fails are slow, because they first wait for the lock
 			// With another writer holding the lock, Connect fails exactly when it needs the lock.
 			path := newPath(t)
 			holder := open(t, settings.Settings{Path: path}, writerUsage("k"))
@@ -268,7 +268,7 @@ func TestInspectWarnsOfAnEmptyReplay(t *testing.T) {
 	}
 }
 
-// atStartup returns the findings that a host acts on at startup. It omits risks that are not also warnings.
+// atStartup returns the findings that a host acts on at startup: all except those marked only as a Risk.
 func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

@@ -81,7 +81,7 @@ func TestGroupRedeliversUnackedRecordsAfterAPluginCrash(t *testing.T) {
 		return nil
 	})
 	s.Launch()
-	waittest.Receive(t, hold) // handlers run in order, so the first nine acks are in flight
+	waittest.Receive(t, hold) // handlers run in order, so records 1 to 9 have been handled
 	waittest.Until(t, "the first nine acks are saved", func() bool { return savedPosition(t, path).Unsettled() <= records-9 })
 	first := positionHolder(t, path)
 	if err := syscall.Kill(first, syscall.SIGKILL); err != nil {

@@ -142,7 +142,7 @@ func (w *childLog) read(line string) {
 	}
 }
 
-// round runs a child and kills it after a number of lines, or never if that is 0.
+// round runs a child process, and kills it after it has printed the given number of lines (0 = never).
 func (w *childLog) round(path string, lines int, meanwhile func(pid int)) {
 	w.t.Helper()
 	child := exec.CommandContext(w.t.Context(), os.Args[0])

@@ -35,8 +35,7 @@ func (s *service) counters() host.Counters {
 	return s.Health().Endpoints[0].Subscriptions[0].Counters
 }
 
-// beginShutdown starts shutdown and waits until the service has released the messages
-// that no handler started.
+// beginShutdown starts shutdown, and waits until the service has released its unstarted messages.
 func (s *service) beginShutdown() {
 	before := s.counters().Released
 	s.Cancel()

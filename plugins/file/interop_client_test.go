@@ -119,7 +119,7 @@ func TestReaderContinuesPastTheClientsEndMark(t *testing.T) {
 // the file. Longshore can still read the file and append to it.
 func TestAppendAfterTheClientsPartlyOverwrittenEndMark(t *testing.T) {
 	t.Parallel()
-	for _, n := range []int{0, 10, 20, 22, 23, 24} { // at 23 the record is as long as the mark
+	for _, n := range []int{0, 10, 20, 22, 23, 24} { // a 23-byte payload makes the record as long as an end mark
 		path := filepath.Join(t.TempDir(), fmt.Sprint(n, ".ss"))
 		first := writer.Entry{Key: "k", Payload: random(1, 1200)}
 		short := writer.Entry{Key: "k", Payload: random(2, n)}

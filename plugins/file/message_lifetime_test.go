@@ -28,7 +28,7 @@ import (
 func patternedMessage(key string, n uint64) core.Message {
 	size := int(n*37%1500) + 8
 	if n%97 == 0 {
-		size += int(n * 911 % 300_000) // larger than a frame and a chunk
+		size += int(n * 911 % 300_000) // some messages must exceed one gRPC frame and one file read
 	}
 	m := core.Message{Name: key, Payload: binary.BigEndian.AppendUint64(nil, n)}
 	m.Payload = fill(m.Payload, key, n, size)

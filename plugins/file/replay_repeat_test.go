@@ -17,8 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// growth counts, by attempt, the records that a replay handled and the records in the
-// file afterwards.
+// growth describes one replay: its handler runs, and the records that are in the file afterwards.
 type growth struct {
 	Runs [4]int // handler runs at attempt 1, 2, 3, and beyond
 	Held [3]int // originals, first copies, second copies
@@ -32,7 +31,7 @@ func TestRepeatedReplaysAppendBoundedCopies(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		sub  settings.Subscription
-		want []growth // after each run
+		want []growth // the expected result of each successive replay
 	}{
 		{"replay", settings.Subscription{Replay: true}, []growth{
 			{Runs: [4]int{n}, Held: [3]int{n, n}},

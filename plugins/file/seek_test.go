@@ -19,8 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/settings"
 )
 
-// numbered returns interleaved records 1..n of two keys, with the timestamps of
-// recordTime.
+// numbered returns records 1 to n of the keys "k" and "other", interleaved.
 func numbered(n int) (records []string) {
 	for i := range n {
 		records = append(records, fmt.Sprintf("k %d", i+1), fmt.Sprintf("other %d", i+1))
@@ -28,8 +27,7 @@ func numbered(n int) (records []string) {
 	return records
 }
 
-// recordTime returns the timestamp of record i of key k in a numbered file, allowing
-// for the priming record.
+// recordTime returns the timestamp of record i of the key "k", in a file that holds the result of numbered.
 func recordTime(i int) time.Time { return time.UnixMilli(formattest.CreatedAt + int64(2*i)) }
 
 // With a real host, each start option begins at exactly the right record, and the stream-sequence header

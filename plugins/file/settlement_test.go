@@ -81,7 +81,7 @@ func TestShutdownWritesDelayedCopyBeforeEndMark(t *testing.T) {
 	servicetest.Expect(t, "file", contents(t, s.path), "k x", copied("k", "x", 1, 1), "END")
 }
 
-// The replay catches up before its copy is due. The next replay reads the copy as attempt 2.
+// The replay reaches the end of the file before its retry copy is due. The next replay reads the copy as attempt 2.
 func TestReplayWaitsForItsDelayedCopy(t *testing.T) {
 	t.Parallel()
 	const d = 300 * time.Millisecond

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
 
-// linear parses a file record by record. The file is valid if no bytes remain.
+// linear parses a file record by record. sound is true if the whole file parses.
 func linear(h format.Header, file []byte) (keys map[string]index.KeyState, mark int64, sound bool) {
 	p := format.Parser{Interval: h.Interval}
 	keys, mark = map[string]index.KeyState{}, -1

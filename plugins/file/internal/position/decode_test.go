@@ -35,11 +35,11 @@ func TestFormat(t *testing.T) {
 	for _, tt := range []struct{ part, want, got string }{
 		{"head", "6c73706f73000001" + "000167" + "00066f7264657273" + "e2bcd341", hex.EncodeToString(appendHead(nil, "g", "orders"))},
 		{"slot", "6c737073" + "0000000000000001" + "0000000a" + "74888c02" +
-			"80b083c59868" + "8002" + "00" + "00" + // state
-			"00000011" + "e27aca0d" + "01" + "03" + "0200" + "0250" + "0252" + "03" + "84b083c59868" + "0058" + // deliver
-			"00000006" + "4facfab5" + "03" + "02" + "0001" + "0101" + // 0 and 2 are settled
-			"00000004" + "385fc5b0" + "02" + "01" + "0101" + // 1 is redelivered
-			"00000004" + "0152aea2" + "04" + "00" + "ae0c", // advance
+			"80b083c59868" + "8002" + "00" + "00" + // snapshot
+			"00000011" + "e27aca0d" + "01" + "03" + "0200" + "0250" + "0252" + "03" + "84b083c59868" + "0058" + // records 0 to 2 are delivered
+			"00000006" + "4facfab5" + "03" + "02" + "0001" + "0101" + // records 0 and 2 are settled
+			"00000004" + "385fc5b0" + "02" + "01" + "0101" + // record 1 is redelivered
+			"00000004" + "0152aea2" + "04" + "00" + "ae0c", // the read position advances
 			hex.EncodeToString(d.bytes[slotsOffset:])},
 	} {
 		if tt.got != tt.want {

@@ -28,7 +28,7 @@ type model struct {
 	now     wantState  // the expected state in memory
 	kept    wantState  // the expected state on disk
 	prior   wantState  // the state on disk before the last write
-	half    *wantState // the state that a failed write tried to save; the disk is between kept and half
+	half    *wantState // the state that a failed write tried to save, and may have saved in part
 	whole   bool       // whether the write before the last one succeeded
 	seen    int        // number of disk writes that the model has processed
 	index   map[Place]int
@@ -224,8 +224,8 @@ func (m *model) tear(t *rapid.T) {
 	m.checkTornState(t, m.prior, m.kept, m.kept, got)
 }
 
-// checkTornState checks the state loaded after interrupted writes, which tried to save the states first to last.
-// It must contain every record that is unsettled in both, and no record that was settled earlier.
+// checkTornState checks got, the state loaded after interrupted writes. prior was on disk before those writes.
+// first and last are the states that the first and the last write tried to save.
 func (m *model) checkTornState(t *rapid.T, prior, first, last, got wantState) {
 	if got.next != prior.next && got.next != first.next && got.next != last.next {
 		t.Fatalf("next is %d, want %d, %d or %d", got.next, prior.next, first.next, last.next)

@@ -42,7 +42,7 @@ func TestDamagedPayload(t *testing.T) {
 	}
 }
 
-// A record with a wrong length loses the records up to the next beacon, or to the end of a file without one.
+// After a corrupt length field, the reader skips to the next beacon, or to the end of the file if there is none.
 func TestDamagedLength(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

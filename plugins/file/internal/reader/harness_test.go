@@ -130,7 +130,7 @@ func cursor(t testing.TB, r *Reader, name string, s Start, replay bool) *Cursor 
 	return c
 }
 
-// got collects copies of a cursor's results.
+// got accumulates the batches that a cursor has returned.
 type got struct {
 	records  []Record
 	problems []*Problem

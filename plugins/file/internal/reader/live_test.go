@@ -219,7 +219,7 @@ func TestFalseLengthAtTheTail(t *testing.T) {
 	readN(t, c, 10)
 	from := len(s.b)
 	s.fill("orders", 1, 100)
-	s.b[from+1+6+24] = 3 // 48 MiB
+	s.b[from+1+6+24] = 3 // corrupt the record's length field, so that it claims 48 MiB
 	for len(s.b) < 1<<20 {
 		s.fill("orders", 50, 1000)
 		appendTo(t, path, s.b[from:])

@@ -232,7 +232,7 @@ func TestReadAgain(t *testing.T) {
 	}
 }
 
-// readSingle reads one record through a cursor that has read nothing.
+// readSingle reads the record at the given location through a new cursor.
 func (r *Reader) readSingle(t *testing.T, at Place) (Record, error) {
 	return cursor(t, r, "none", Start{Kind: End}, false).Read(t.Context(), at)
 }

@@ -107,7 +107,7 @@ func TestLockOfAKilledProcessCanBeAcquired(t *testing.T) {
 	if _, err := os.Stat(path + LockSuffix); err != nil {
 		t.Fatalf("the killed child's file: %v", err)
 	}
-	l := lock(t, path, "x") // shorter than the owner name that the child left in the file
+	l := lock(t, path, "x") // "x" is shorter than the child's owner name, so the file must be truncated
 	b, err := os.ReadFile(path + LockSuffix)
 	if want := fmt.Sprintf("%d\nx\n", os.Getpid()); err != nil || string(b) != want {
 		t.Errorf("lock file: got %q, %v, want %q", b, err, want)

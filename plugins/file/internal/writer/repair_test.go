@@ -147,7 +147,7 @@ func TestSequencesContinueAfterDamage(t *testing.T) {
 
 func TestTheNextRecordTakesTheEndMarksPlace(t *testing.T) {
 	for name, interval := range map[string]uint32{"no beacon": 1 << 20, "beacons": 1024} {
-		for _, payload := range []string{"", strings.Repeat("x", 3000)} { // shorter and longer than a mark
+		for _, payload := range []string{"", strings.Repeat("x", 3000)} { // records shorter and longer than an end mark
 			t.Run(name, func(t *testing.T) {
 				path := filepath.Join(folder(t), "orders.ss")
 				var want []parsed

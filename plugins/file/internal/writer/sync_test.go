@@ -123,7 +123,7 @@ func TestIntervalSyncRunsOnlyAfterWrites(t *testing.T) {
 			want    int64
 		}{{0, 0}, {3, 1}, {0, 1}, {1, 2}} {
 			for range step.records {
-				put(t, w, plain("a", "1")...) // confirmed without waiting
+				put(t, w, plain("a", "1")...) // the record is confirmed without waiting for a sync
 			}
 			time.Sleep(time.Minute)
 			synctest.Wait()
