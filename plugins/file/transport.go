@@ -68,7 +68,7 @@ func (t *Transport) Describe() pluginapi.Spec {
 		Seeks:        true,
 		OriginFormat: originFormat,
 		Tools: &pluginapi.Tools{
-			Identity:  []string{"end_with_eos"}, // an end-of-stream marker would end the service's subscriptions
+			Identity:  []string{"end_with_eos"}, // a CLI tool that wrote the marker would end the service's subscriptions
 			Watches:   []pluginapi.Watch{{}},
 			LocalFile: true,
 		},

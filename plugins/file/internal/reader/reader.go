@@ -109,7 +109,7 @@ func New(path string, o Options) (*Reader, error) {
 		return nil, fmt.Errorf("read stream file: %w", &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist})
 	}
 	switch f, err := segment.Open(list[len(list)-1]); {
-	case errors.Is(err, fs.ErrNotExist): // it was rotated just now
+	case errors.Is(err, fs.ErrNotExist): // the file was rotated after it was listed
 	case err != nil:
 		return nil, err
 	default:
