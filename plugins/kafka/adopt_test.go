@@ -30,7 +30,7 @@ func TestAGroupOfAnotherProgramIsJoinedAndHandedBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := setup(t, 2)
-			// joinOther joins as the other program. Its channel receives the committed offset of its first partition.
+			// joinOther adds the other program's consumer. The channel gets the committed offset of its first partition.
 			joinOther := func() (*kgo.Client, <-chan int64) {
 				found := make(chan int64, 1)
 				assigned := func(_ context.Context, _ *kgo.Client, gained map[string][]int32) {

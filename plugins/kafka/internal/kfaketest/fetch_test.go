@@ -134,7 +134,7 @@ func TestRecordsThatRetentionDeletedAreCountedAsLost(t *testing.T) {
 	waittest.Count(t, "lost messages", 2, func() int { return int(s.Health().Endpoints[0].Lost) })
 }
 
-// After an OffsetOutOfRange error, the client rewinds by one minute, which does not reach the unacked record.
+// After OffsetOutOfRange, the client rewinds only one minute. The unacked record is an hour old.
 func TestTruncationRedeliversTheUnackedRecordsBeforeIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

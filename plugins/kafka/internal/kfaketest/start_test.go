@@ -24,7 +24,7 @@ func TestNewGroupFollowsTheStartOption(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, 1)
 			c.produce(0, "old")
-			// The first member acks nothing, but it fixes the group's start. The second member must begin there.
+			// The first member acks nothing, but commits the group's start position. The second member must begin there.
 			c.joinWith(settings.SubscribeOptions{Start: start}).leave()
 			c.produce(0, "new")
 			c.joinWith(settings.SubscribeOptions{Start: start}).expect(want)
@@ -47,7 +47,7 @@ func TestAdoptedGroupContinuesAtItsCommit(t *testing.T) {
 	}
 }
 
-// A librdkafka consumer leaves such a partly committed group: it commits only partitions that it has read from.
+// librdkafka commits only the partitions that it has read from, so its groups can be partly committed.
 func TestStartAppliesToAPartlyCommittedGroupOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
