@@ -6,8 +6,8 @@ import "github.com/twmb/franz-go/pkg/kgo"
 
 // balancers returns the assignors that a member offers to its group.
 //
-// A cooperative member keeps its partitions during a join. If it also offered range, a new member
-// could switch the group to that, and get partitions whose handlers are still running. A member
+// A cooperative member keeps its partitions during a join. If it also offered the range assignor, a new
+// member could switch the group to range, and get partitions whose handlers are still running. A member
 // is therefore either cooperative or eager for its whole life, as in the Java client.
 //
 // An eager member prefers cooperative-sticky too. The group then switches to it when the last

@@ -22,7 +22,8 @@ type link struct{ chain, index uint64 }
 
 func (p publish) chained() bool { return p.link.chain != 0 }
 
-// breaksChain reports whether p's predecessor is missing. Otherwise p becomes the chain's last record.
+// breaksChain reports whether the record before p in its ordered chain is missing. If it is not missing,
+// p becomes the chain's last record.
 func (d *destination) breaksChain(p publish) bool {
 	if p.link.index > 0 && p.link != d.next {
 		return true
@@ -43,9 +44,9 @@ func refuseChained(round []publish, broken func(publish) bool) []publish {
 	})
 }
 
-// responseGate is a client hook that delays broker responses while a chain is being buffered. The client
-// accepts records one by one. If the first ones failed before the last ones were buffered, the last ones
-// would be stored out of order. Buffering holds the gate, so it must never wait for a response.
+// responseGate is a client hook that delays broker responses while a chain of ordered records is being buffered.
+// The client accepts records one by one. If the first ones failed before the last ones were buffered, the last
+// ones would be stored out of order. Code that holds the buffering lock must never wait for a response.
 type responseGate struct{ buffering sync.RWMutex }
 
 // OnBrokerRead implements [kgo.HookBrokerRead].

@@ -39,9 +39,9 @@ func (c *consumer) deliver(room int) {
 	c.deliveries = c.deliveries[:0]
 }
 
-// divide fills c.shares. The room goes to the partitions with the fewest unacked deliveries, so
-// that one busy key cannot fill the host's window while other partitions have records. The caller
-// must hold c.mu.
+// divide fills c.shares with the records to deliver. The free slots (room) go to the partitions with the
+// fewest unacked deliveries, so that one busy key cannot fill the host's window while other partitions have
+// records. The caller must hold c.mu.
 func (c *consumer) divide(room int) {
 	for _, p := range c.partitions {
 		if len(p.queue) > 0 {
@@ -64,8 +64,8 @@ func (c *consumer) divide(room int) {
 	}
 }
 
-// fillLevel returns how many unacked deliveries the least busy partitions would each have if room were
-// spread over them to even them out. shares must be sorted by their number of unacked deliveries.
+// fillLevel spreads room new deliveries over the least busy partitions to even them out, and returns how many
+// unacked deliveries each of those then has. shares must be sorted by their number of unacked deliveries.
 func fillLevel(shares []share, room int) (level int) {
 	total := room
 	for i, s := range shares {
@@ -124,7 +124,7 @@ func (c *consumer) convert() {
 // pace measures how fast a partition's deliveries are acked.
 type pace struct {
 	since time.Time
-	acked int64 // the partition's ack count at the time since
+	acked int64 // the partition's ack count when the measurement began
 	ahead int64
 }
 
@@ -132,7 +132,7 @@ type pace struct {
 func (p *pace) readAhead(now time.Time, acked int64) int {
 	if elapsed := now.Sub(p.since); elapsed >= readAheadTime {
 		fit := (acked - p.acked) * int64(readAheadTime) / int64(elapsed)
-		// Grow gradually, because the ack of one slow record can cover thousands after it.
+		// Grow gradually, because acks are cumulative: finishing one slow record can ack thousands at once.
 		*p = pace{since: now, acked: acked, ahead: min(fit, 2*p.ahead+1)}
 	}
 	return int(p.ahead)

@@ -45,7 +45,7 @@ type member struct {
 	instanceID string          // static member ID; a restarted plugin replaces its old session at once
 	replaces   bool            // an earlier member may have had this instanceID; false after the first join
 	eager      bool            // the member gives up all its partitions before each join; see balancers
-	polling    atomic.Bool     // startup no longer waits for joinDone
+	polling    atomic.Bool     // startup has finished, and no longer waits for joinDone
 	joinDone   chan error      // receives nil after a join, or a permanent join error
 
 	// id is the member ID that was assigned the partitions. It is written with both

@@ -109,8 +109,8 @@ func (p *producer) forget(topic string) {
 	}
 }
 
-// refreshBrokers updates the client's broker list if it has more than working entries. That ends the client's
-// requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
+// refreshBrokers updates the client's broker list if it is longer than the number of working brokers. That ends
+// the client's requests to a broker that the cluster has removed. The client's own refresh can ask a frozen
 // broker several times in a row, and waits ten seconds each time.
 func (p *producer) refreshBrokers(ctx context.Context, working int) {
 	p.mu.Lock()

@@ -33,11 +33,11 @@ const (
 // sendRound uses it.
 type destination struct {
 	name    string
-	id      [16]byte    // the topic's ID at the last successful check
+	id      [16]byte    // the topic's ID when openDestination last checked it successfully
 	via     *producers  // the producers in use at that check
 	client  *kgo.Client // the producer's client at that check
 	checked bool        // the last check succeeded, and no publish has had an unknown outcome since
-	next    link        // the link expected next in the latest chain; zero if there was no chain since that check
+	next    link        // the position expected next in the latest ordered chain; zero if there was none since that check
 }
 
 // publish is a queued record and the callback for its receipt.
@@ -105,8 +105,8 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// sendRound publishes the records that were queued for a topic during its previous round. Only one
-// round is in flight, so if the broker rejects a batch, its records can be resent before any later
+// sendRound publishes a round: all records that were queued for a topic while the previous round ran.
+// Only one round is in flight, so if the broker rejects a batch, its records can be resent before any later
 // round.
 func (s *session) sendRound(name string, round []publish, _ <-chan struct{}) {
 	via := round[len(round)-1].via

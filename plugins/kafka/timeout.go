@@ -14,11 +14,11 @@ import (
 // batches. On a slow link, queued records would otherwise time out although earlier ones are getting through.
 type roundTimeouts struct {
 	mu     sync.Mutex
-	timers map[string]*time.Timer // by topic, while its round runs
+	timers map[string]*time.Timer // by topic, while its records are being sent
 }
 
-// start returns the context of a topic's round. After publishTimeout without a confirmation, it is
-// canceled with the cause [context.DeadlineExceeded]. Call stop before the topic's next round.
+// start returns the context for one call of sendRound. After publishTimeout without a confirmation, it is
+// canceled with the cause [context.DeadlineExceeded]. Call stop before starting the same topic again.
 func (r *roundTimeouts) start(ctx context.Context, topic string) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(publishTimeout, func() { cancel(context.DeadlineExceeded) })

@@ -98,7 +98,7 @@ func checkSource(s *settings.Settings, r pluginapi.Registration, source *driver.
 	return cmp.Or(checkTopicName(r.Name), err)
 }
 
-// queueIDs identifies a topic in a consumer group.
+// queueIDs returns the IDs of a group's subscription to a topic, one for each bootstrap server.
 func queueIDs(s *settings.Settings, group, topic string) (ids []string) {
 	brokers, _ := parseBrokers(s.Brokers) // checkSettings has accepted them
 	for _, address := range brokers.addresses {

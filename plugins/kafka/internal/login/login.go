@@ -28,8 +28,8 @@ type Login struct {
 	Exposes string
 }
 
-// Error is a failed login. Its message holds no secret and ends with the fix. It wraps nothing, so
-// that a network error of a token endpoint is not mistaken for one of a broker.
+// Error describes a failed login. Its message holds no secret and ends with the fix. It wraps no cause, so
+// that a token endpoint's network error is not mistaken for a broker's.
 type Error struct {
 	Message string
 	// Denied is set if the login is unlikely to work when repeated. That matters only at startup.
