@@ -38,7 +38,8 @@ func (c *contract) publishPadded(names string, padding int) {
 	}
 }
 
-// expect receives and checks each batch, with room for the given number of messages. "a1#2" is attempt 2 of "a1".
+// expect receives the given batches, allowing at most the given number of messages in each.
+// "a1#2" means attempt 2 of "a1".
 func (c *contract) expect(messages int, batches ...string) {
 	c.Helper()
 	c.expectWithin(pluginapi.Room{Messages: messages, Bytes: 1 << 20}, batches...)

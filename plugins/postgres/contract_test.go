@@ -89,7 +89,7 @@ func checkCapabilities(c *contract) {
 	}
 }
 
-// Refunded messages (requeued at no cost in attempts) come first, in publish order. Others follow by due time.
+// Messages that were requeued without counting an attempt come first, in publish order. Others follow by due time.
 func checkReturnedMessages(c *contract) {
 	c.publish("a1 b1 c1 d1 e1 f1")
 	c.expect(5, "a1 b1 c1 d1 e1")
@@ -129,7 +129,7 @@ func checkByteRoom(c *contract) {
 	c.expect(1, "5")
 }
 
-// The size of recent messages limits a claim. The second claim takes only two messages, and leaves 4 untouched.
+// A fetch estimates how many messages fit from the size of recent ones, so the second fetch does not lease message 4.
 func checkClaimSize(c *contract) {
 	c.publishPadded("1 2 3 4", 1000)
 	c.expect(1, "1")
@@ -138,7 +138,7 @@ func checkClaimSize(c *contract) {
 	c.expect(1, "1#2", "4")
 }
 
-// A claim that is full of retries still admits one new message, which is then delivered before later retries.
+// A fetch that is full of retries still queues one new message, which is then delivered before later retries.
 func checkAdmission(c *contract) {
 	c.publish("1 2 3 4")
 	c.expect(2, "1 2")
@@ -161,7 +161,7 @@ func checkKeyLocks(c *contract) {
 	c.expect(10, "1") // keys a and b are locked, because a2 and b1 are leased
 	c.requeue("b1", time.Hour)
 	c.refund("a2", 0)
-	c.expect(10, "a1#2 a2") // a3 is missing, because no claim has admitted it yet
+	c.expect(10, "a1#2 a2") // a3 is missing, because no fetch has added it to the deliveries table yet
 	c.refund("a1", 0)
 	c.refund("a2", time.Hour)
 	c.publish("2")
@@ -202,7 +202,8 @@ func checkReleasedKey(c *contract) {
 	c.expect(1, "b1#2", "a2")
 }
 
-// Leases survive a server restart, but an ack from before it is refused, and the message keeps its attempt.
+// Leases survive a server restart. An ack for an earlier delivery is refused, and its message is redelivered
+// with the same attempt number.
 func checkRestart(c *contract) {
 	c.publish("a1 b1")
 	c.expect(2, "a1 b1")

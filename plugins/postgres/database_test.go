@@ -126,8 +126,8 @@ func TestRestoredDumpKeepsUnackedMessages(t *testing.T) {
 
 func TestWorksThroughPgBouncer(t *testing.T) {
 	t.Parallel()
-	f := fixtureAt(t, server.PgBouncer(t)+"&default_query_exec_mode=cache_describe") // for the test's own connections
-	// Two open transactions make PgBouncer open a second connection, so that it can alternate.
+	f := fixtureAt(t, server.PgBouncer(t)+"&default_query_exec_mode=cache_describe") // the parameter is for the test's own connections
+	// Two open transactions make PgBouncer open a second server connection, so that queries can use either one.
 	other := f.newClient()
 	other.exec("BEGIN")
 	f.db.exec("BEGIN; COMMIT")

@@ -27,12 +27,12 @@ const (
 	settleRequest
 )
 
-// proxyClaims makes later connections go through a proxy, which delays the reply to each claim.
+// proxyClaims makes later connections go through a proxy, which delays the reply to each query that leases messages.
 func (f *fixture) proxyClaims(delay time.Duration) (proxy *tcpproxy.Proxy) {
 	classify := func(from *bufio.Reader, address string) ([]byte, int, error) {
 		packet, kind, err := tcpproxy.Chunks(from, address)
 		switch {
-		case bytes.Contains(packet, []byte("locations\x00")): // a column name that only the reply to a claim contains
+		case bytes.Contains(packet, []byte("locations\x00")): // a column name that only the result of the SQL function claim contains
 			kind = claimReply
 			time.Sleep(delay)
 		case bytes.Contains(packet, []byte(".read(")):
@@ -72,7 +72,7 @@ func TestMessagesOfAFailedClaimKeepTheirPlacesAndAttempts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			f.produce("0", "1", "2", "3", "4")
-			newQueue(f.db, "t").claim(true, 1, lease) // another replica leases message 0, which must not be refunded
+			newQueue(f.db, "t").claim(true, 1, lease) // another replica leases message 0, which must not be requeued
 			proxy := f.proxyClaims(c.delay)
 			proxy.CutAt(c.direction, c.kind, 1, tcpproxy.Before)
 			f.subscribe(f.connect(), options{Group: "g", Lease: core.Duration(lease)}).expectFirstAttempts("1", "2")

@@ -82,7 +82,7 @@ func TestDocumentedGrantsSufficeWithoutExecuteForPublic(t *testing.T) {
 	r.expectLeastPrivileges()
 }
 
-// The roles were granted privileges at schema version 1. An earlier upgrade to version 2 did not extend them.
+// The roles get their grants at schema version 1. Some cases then apply version 2 without updating the grants.
 func TestUpgradeGivesNewFunctionsTheGrantsOfTheirSiblings(t *testing.T) {
 	tables, _ := documentedGrants(t)
 	forEachOldVersion(t, func(t *testing.T, version int) {

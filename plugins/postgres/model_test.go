@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/postgres"
 )
 
-// modelLease is the lease of every claim. The model moves time in whole hours, so real time does not matter.
+// modelLease is the lease duration. The model advances time in whole hours, so real time does not matter.
 const modelLease = 2 * time.Hour
 
 // modelMessage is the expected state of one message.
@@ -30,9 +30,9 @@ type modelMessage struct {
 	// When each event happened, as a value of the counter model.events; 0 if it has not happened yet.
 	published, committed, firstLeased int
 
-	unordered bool // a claim without KeepOrder may have admitted the message, so its order is not checked
+	unordered bool // the message may have been fetched without KeepOrder, so its order is not checked
 	due       time.Duration
-	token     int64 // the token of the claim that leased the message, or 0 after a verdict ends the lease
+	token     int64 // identifies the message's current lease; 0 after a verdict ends the lease
 	attempt   int
 }
 
@@ -172,7 +172,7 @@ func (m *model) wait(t *rapid.T) {
 func (m *model) pass(d time.Duration) {
 	for _, p := range m.publishers {
 		for _, msg := range p.pending {
-			msg.due += d // advance cannot update uncommitted rows, so they stay as far from due as before
+			msg.due += d // advance cannot update uncommitted rows, so their remaining delay must stay the same
 		}
 	}
 	m.now += d
@@ -183,7 +183,7 @@ func drawRoom(t *rapid.T) int { return rapid.SampledFrom([]int{2, 1, 3, 5, 100})
 
 func (m *model) claimOnce(t *rapid.T) { m.checkClaim(m.ordered.Draw(t, "ordered"), drawRoom(t)) }
 
-// checkClaim runs one claim and checks it against the model. It reports whether the claim found no work.
+// checkClaim leases messages once, and checks the result against the model. It reports whether there was no work.
 func (m *model) checkClaim(ordered bool, room int) (idle bool) {
 	for _, msg := range m.unacked {
 		msg.unordered = msg.unordered || !ordered && msg.firstLeased == 0
@@ -215,10 +215,10 @@ func (m *model) find(number int) *modelMessage {
 	return nil
 }
 
-// claimAll claims until no work is left, then checks that every message is leased, delayed or blocked by its key.
+// claimAll leases messages until none is available. Every message must then be leased, delayed or blocked by its key.
 func (m *model) claimAll(t *rapid.T) {
 	ordered, room := m.ordered.Draw(t, "ordered"), drawRoom(t)
-	for idle := 0; idle < 2; { // repeat once, because an empty claim may still have admitted messages that committed late
+	for idle := 0; idle < 2; { // try twice, because an empty fetch may have just queued messages that committed late
 		if m.checkClaim(ordered, room) {
 			idle++
 		}
@@ -304,7 +304,7 @@ func (m *model) listAll(t *rapid.T) map[int]string {
 
 func (m *model) isLeased(msg *modelMessage) bool { return msg.token != 0 && msg.due > m.now }
 
-// changeSome deletes messages or runs them now, as an operator would. Later claims check the order of keys.
+// changeSome deletes messages or runs them now, as an operator would. Later fetches check the order of keys.
 func (m *model) changeSome(t *rapid.T) {
 	if len(m.unacked) == 0 {
 		t.Skip()
@@ -345,7 +345,7 @@ func (m *model) checkKeyHolders(*rapid.T) {
 	}
 }
 
-// finish acks every message, and checks that the tables are empty once their marker rows have expired.
+// finish acks every message, and checks that the tables are empty once the rows that mark idle keys have expired.
 func (m *model) finish(t *rapid.T) {
 	for _, p := range m.publishers {
 		m.commit(p)

@@ -122,7 +122,7 @@ func TestSQLPublishFollowsItsTransaction(t *testing.T) {
 	f := newFixture(t)
 	sub := f.subscribe(f.connect(), options{Group: "g"})
 	for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
-		// Both transactions publish after the other has taken its snapshot.
+		// Each transaction publishes after the other has taken its snapshot.
 		first, second := f.newClient(), f.newClient()
 		first.exec("BEGIN; SELECT publish('t', 'rolled back', dedup_id => '" + level + "'); ROLLBACK")
 		first.exec("BEGIN ISOLATION LEVEL " + level + "; SELECT")
@@ -169,7 +169,7 @@ func TestOnlyOneConcurrentPublisherNotifiesWhateverItsTopic(t *testing.T) {
 	for i := range publishers {
 		f.newClient().exec(fmt.Sprintf("BEGIN; SELECT publish('topic %d', '')", i))
 	}
-	seconds := int(time.Since(began)/time.Second) + 2 // the notify lock changes every second, so each second can add one notifier
+	seconds := int(time.Since(began)/time.Second) + 2 // the lock that picks the notifier changes every second, allowing one more
 	const locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 	if got := value[int](f.db, locks); got < 1 || got > seconds {
 		t.Errorf("%d of %d publishers notify, want 1 to %d", got, publishers, seconds)

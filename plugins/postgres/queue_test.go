@@ -27,7 +27,7 @@ type queue struct {
 	group int32
 }
 
-// leased is a message that a claim has returned. Its payload is a number.
+// leased is a message that the SQL function claim has leased. Its payload is a number.
 type leased struct {
 	id, token       int64
 	number, attempt int
@@ -175,7 +175,7 @@ func TestRefundedMessagesKeepTheirPlacesUnlessDelayed(t *testing.T) {
 	}
 }
 
-// The two keys get one message each out of a room of three. A new message must not take the remaining slot.
+// With room for three messages, keys a and b get one each. A new message must not take the third slot.
 func TestNewMessageDoesNotOvertakeARefundedOneBehindKeys(t *testing.T) {
 	q := newQueue(newFixture(t).db, "t")
 	q.publish(1, []string{"a", "a", "b", "", ""}, 0)
@@ -203,7 +203,7 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing
 	f := emptyFixture(t)
 	f.createVersion(1)
 	var (
-		holders [keys]atomic.Int64 // the token of the claim that has each key
+		holders [keys]atomic.Int64 // for each key, the token of the lease that currently holds it
 		acked   [keys]atomic.Int64
 		total   atomic.Int64
 		running sync.WaitGroup
@@ -273,7 +273,7 @@ func TestConcurrentPublishersAndConsumersKeepKeyOrderThroughAnUpgrade(t *testing
 	f.db.expectRows("SELECT max(version) FROM migrations", fmt.Sprintf("(%d)", latestVersion))
 }
 
-// If 1000 or more messages commit after the cursor has passed them, it rewinds instead of admitting all at once.
+// If 1000 or more messages commit after the group's cursor has passed their IDs, the cursor rewinds to read them.
 func TestLargeLateCommitIsDeliveredOnceAndInOrder(t *testing.T) {
 	f := newFixture(t)
 	for _, late := range []int{999, 1000, 1500} {

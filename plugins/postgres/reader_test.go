@@ -142,7 +142,7 @@ func TestMessagesArriveAfterTheListenerHasFailed(t *testing.T) {
 	sub.expect("1")
 }
 
-// countClaimsAndPolls makes later connections go through a proxy that counts those queries.
+// countClaimsAndPolls sends later connections through a proxy that counts calls of the SQL functions claim and poll.
 func (f *fixture) countClaimsAndPolls() (claims, polls *atomic.Int64) {
 	claims, polls = new(atomic.Int64), new(atomic.Int64)
 	f.editURL(func(u *url.URL) {

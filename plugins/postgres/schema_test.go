@@ -137,7 +137,7 @@ func checkOldSchemaStaysInUse(t *testing.T, version int) {
 	}
 }
 
-// The upgrade runs while an open transaction holds the locks of a backup, a publisher and a claim.
+// The upgrade runs while an open transaction holds the locks of a backup, a publisher and a consumer.
 func TestUpgradeWaitsForNoTransactionAndKeepsLeases(t *testing.T) {
 	f := emptyFixture(t)
 	f.createVersion(1)
@@ -239,7 +239,7 @@ func TestRunningServiceCreatesADroppedSchemaAgain(t *testing.T) {
 	f.produce("1")
 	s.AwaitRuns(1)
 	f.awaitRows(statusQuery, "(t,g,0)")
-	s.Eventually("the schema is dropped", func() bool { // the drop can deadlock with a claim
+	s.Eventually("the schema is dropped", func() bool { // retry, because DROP can deadlock with the service's queries
 		_, err := f.db.conn.Exec(t.Context(), "DROP SCHEMA longshore_queue CASCADE")
 		return err == nil
 	})

@@ -12,7 +12,7 @@ import (
 
 const (
 	holdSnapshot = "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT"
-	// shortLease expires at once, so claims move past its dead index entries. Acks still succeed after it expires.
+	// shortLease expires at once, so that later scans start past the dead index entries. Acks still succeed.
 	shortLease = time.Microsecond
 )
 
@@ -60,7 +60,7 @@ func checkSteadyWork(f *fixture, ordered bool, keyCount int) {
 			q.drain(ordered, 1000, shortLease)
 		}
 		for i := range 50 {
-			if i == 30 { // discard the warm-up, in which busy keys get the marker rows that end their index scans
+			if i == 30 { // discard the warm-up, during which busy keys get the marker rows that shorten their index scans
 				work = 0
 			}
 			q.publish(0, keys[i:i+2], 0)
