@@ -140,8 +140,8 @@ func (db *database) call(ctx context.Context, query string, args []any, results 
 	return db.transact(ctx, func(b *pgx.Batch) { queueRow(b, query, args, results...) })
 }
 
-// transact runs the statements that queue adds. The whole transaction is one message of the
-// protocol, so it never waits for the client while it holds locks.
+// transact runs the statements that the function queue adds to a batch. The whole transaction is sent in
+// one protocol message, so the server never waits for the client while it holds locks.
 func (db *database) transact(ctx context.Context, queue func(*pgx.Batch)) error {
 	batch := new(pgx.Batch)
 	batch.Queue("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")

@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// failedClaim is a claim that may have leased messages which the driver never got. A subscription
-// refunds them before it claims again, so it has at most one such claim.
+// failedClaim is a claim (a query that leases messages) whose messages may not have reached the driver.
+// A subscription requeues them before it claims again, so it has at most one failedClaim.
 type failedClaim struct {
 	pending   bool
 	token     int64

@@ -68,7 +68,7 @@ const withGroup = `WITH g AS MATERIALIZED (
 	SELECT NULL, $1, 0 WHERE $2 = '' AND NOT EXISTS (SELECT FROM groups WHERE topic = $1 AND slot = 0)
 )`
 
-// withIDs and withNewest add the CTE listed: some of the group's messages, with their positions in the list.
+// withIDs and withNewest add a CTE named listed, with some of the group's messages and their list positions.
 // withIDs selects the IDs $3. withNewest selects the $5 messages before the ID $3, in one scan.
 // Each OFFSET 0 forces the planner to look rows up by ID.
 const (
@@ -83,7 +83,7 @@ const (
 )`
 )
 
-// andQueued adds the CTE queued, which gives each listed message its state. No other query computes states.
+// andQueued adds a CTE named queued, which gives each listed message its state. No other query computes states.
 const andQueued = `, queued AS (
 	SELECT m.*, coalesce(d.attempt, 0) AS attempt, d.message_id IS NOT NULL AS admitted, wait.due, CASE
 		WHEN wait.due > now() AND d.lease IS NOT NULL THEN 'leased'

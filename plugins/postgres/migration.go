@@ -33,13 +33,13 @@ var schemaFiles embed.FS
 //go:embed schema/grants.sql
 var grantsBlock string
 
-// oldestCompatible has one element for each schema version. The element is the oldest plugin schema version
-// that still works with it.
+// oldestCompatible gives, for each version of the database schema, the oldest schema version that a plugin
+// may have been built for and still work with it.
 var oldestCompatible = []int{1, 1, 1, 1}
 
 // migrationScript is a single statement, so it is atomic with any tool. The annotations keep goose
-// from splitting it. The lock's number spells "longqueu". Its arguments are the latest version,
-// the steps and grantsBlock.
+// from splitting it. The advisory lock's number spells "longqueu". The format arguments are the latest
+// version, the steps and grantsBlock.
 const migrationScript = `-- Creates the schema longshore_queue, or upgrades it to version %[1]d. It is safe to repeat.
 -- +goose Up
 -- +goose StatementBegin

@@ -100,7 +100,7 @@ func (r *reader) await(ctx context.Context, wait time.Duration) {
 }
 
 // claimQuery leases nothing and returns no row unless the server's start time is $6. After a restart or
-// failover, the next ping closes the session, which could interrupt the claim.
+// failover, the next ping closes the session, which could strand messages that the query had just leased.
 const claimQuery = "SELECT * FROM longshore_queue.claim($1, $2, $3, $4, $5) WHERE " + pgclient.ServerStartSQL + " = $6"
 
 // claim leases messages and passes them to the driver. more means that another claim may find some.
@@ -129,20 +129,20 @@ func (r *reader) claim(ctx context.Context, room pluginapi.Room) (found, more bo
 	return len(deliveries) > 0, more, err
 }
 
-// load returns the claimed messages that fit in maxBytes, and refunds the others. It can return some
-// together with an error.
+// load returns the claimed messages that fit in maxBytes, and requeues the others without counting an attempt.
+// It can return some messages together with an error.
 func (r *reader) load(ctx context.Context, c claimed, maxBytes int64, began time.Time) ([]pluginapi.Delivery, error) {
 	deliveries, others, readErr := r.read(ctx, c, maxBytes)
 	_, settleErr := r.db.settle(ctx, others)
 	var renewErr error
-	// The driver times the leases from now, assuming that at most a tenth of each has passed. Renew them otherwise.
+	// The driver assumes that at most a tenth of a lease has passed on delivery. Renew the leases if more has.
 	if time.Since(began) > r.lease/10 {
 		deliveries, renewErr = r.renew(ctx, deliveries)
 	}
 	return deliveries, cmp.Or(readErr, settleErr, renewErr)
 }
 
-// read returns the first claimed messages, up to about maxBytes, and the changes that refund the others.
+// read returns the first claimed messages, up to about maxBytes, and the changes that requeue the others.
 // It returns those changes even with an error.
 func (r *reader) read(ctx context.Context, c claimed, maxBytes int64) (deliveries []pluginapi.Delivery, others []change, err error) {
 	deliveries = make([]pluginapi.Delivery, 0, len(c.ids))
@@ -197,7 +197,7 @@ func (r *reader) renew(ctx context.Context, deliveries []pluginapi.Delivery) ([]
 }
 
 // handBack requeues deliveries without a delay. Their attempts still count, because a handler has run.
-// It also refunds a failed claim, because no further fetch will do that.
+// It also requeues the messages of a failed claim, because no further fetch will do that.
 func (r *reader) handBack(ctx context.Context, handles []any) error {
 	changes := make([]change, len(handles))
 	for i, h := range handles {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// settlePause is the pause between batches of acks: several local commits long, and far below the shortest lease.
+// settlePause is the pause between batches of acks. It lasts for several commits, but far less than any lease.
 const settlePause = 10 * time.Millisecond
 
 // settlePacer keeps a subscription's acks from delaying its new messages.

@@ -69,7 +69,8 @@ func connectionVariables() []string {
 // checkSettings checks only the URL's form, because parsing it reads files. pgx would take an empty
 // URL to mean a local server.
 func checkSettings(s *settings.Settings) error {
-	// Accept an ambiguous URL, because existing services use such URLs. Its connection errors are redacted instead.
+	// Accept a URL whose password boundary is ambiguous, because existing services use such URLs. Its connection
+	// errors are redacted instead.
 	if problem, fix := pgclient.CheckForm(s.URL.Reveal()); problem != "" && !pgclient.IsAmbiguous(s.URL.Reveal()) {
 		return invalid("url", problem, fix)
 	}
