@@ -49,7 +49,7 @@ func TestSecuredBroker(t *testing.T) {
 	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
 	b := pulsarbroker.Start(t, pulsarbroker.Config{Tokens: true, Authorize: true, TLS: true, Lines: []string{
 		"authenticationProviders=" + provider + "Token," + provider + "Tls," + provider + "Basic",
-		"basicAuthConf=" + tempFile(t, "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // hunter2
+		"basicAuthConf=" + tempFile(t, "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // the hash of the password "hunter2"
 		"acknowledgmentAtBatchIndexLevelEnabled=true",
 	}})
 	for name, test := range map[string]func(*testing.T, *pulsarbroker.Broker){
@@ -140,7 +140,7 @@ func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
 	s.stop(0)
 }
 
-// A forward waits while the permission to publish is revoked. Waiting must not use up its only attempt.
+// A forwarded message waits while the permission to publish is revoked. Waiting must not use up its only attempt.
 func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 	s := isolated(t, serviceOptions{broker: b, set: func(set *settings.Settings) {
 		set.Token, set.TLSCA = core.NewSecret(b.Token("shop")), b.CA()

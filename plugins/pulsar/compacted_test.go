@@ -81,7 +81,7 @@ func TestRestartDoesNotRepeatTheCompactedView(t *testing.T) {
 	}
 }
 
-// After a restart the broker redelivers 9, although it was acked. The newer 11 must then be redelivered too.
+// After a restart, message 9 is redelivered although it was acked. Message 11, with the same key, must follow it.
 func TestCompactedKeysEndOnTheirNewestValueAfterAnUnfinishedMessage(t *testing.T) {
 	t.Parallel()
 	o := compactedView(settings.TypeExclusive)
@@ -170,7 +170,7 @@ func TestStandbyContinuesTheCompactedViewAtTheUnfinishedMessage(t *testing.T) {
 	t.Parallel()
 	o := compactedView(settings.TypeFailover)
 	first := newService(t, serviceOptions{})
-	first.b.CreatePartitioned(first.topic("t"), 1) // a partition goes to the first consumer by name
+	first.b.CreatePartitioned(first.topic("t"), 1) // the broker assigns the partition to the consumer whose name sorts first
 	partition := first.topic("t-partition-0")
 	first.put("t", &lib.ProducerMessage{Key: "other", Payload: []byte("finished")})
 	first.put("t", onTwoKeys(0, 9)...)

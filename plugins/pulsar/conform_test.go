@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
 )
 
-// `make cards` runs the whole suite on a shared subscription. This test adds the cases that need control
-// over the broker, and those that depend on the subscription type or the ack timeout.
+// `make cards` runs the whole conformance suite on a shared subscription. This test adds the cases that need
+// control over the broker, and those that depend on the subscription type or the ack timeout.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	const timeout, timeoutCases = core.Duration(3 * time.Second), `unsettled/(after-timeout|void)|honesty/max-delay`

@@ -55,7 +55,7 @@ func TestChunkedMessagesAreRetriedWhole(t *testing.T) {
 	out := host.To[[]byte](s.Host, s.in.To(s.topic("t")))
 	s.Start()
 	s.putWith(lib.ProducerOptions{DisableBatching: true, EnableChunking: true}, "t", &lib.ProducerMessage{Payload: payload})
-	// This payload is too small to prove by its size that no chunk is missing, so the recorded size is needed.
+	// This payload is barely larger than one chunk, so only the size that longshore records can prove it complete.
 	if _, err := out.Publish(t.Context(), payload[:5<<20+1]); err != nil {
 		t.Fatal(err)
 	}

@@ -88,7 +88,7 @@ func TestFindSourceReportsATopicThatTheBrokerWouldNotCreate(t *testing.T) {
 	if err := find(strict.topic("orders")); err != nil {
 		t.Errorf("got %v for a topic that exists", err)
 	}
-	for range 2 { // the first request must not make the broker create it
+	for range 2 { // check twice, in case the first request made the broker create the topic
 		if f, ok := errors.AsType[*pluginapi.Finding](find(creating.topic("new"))); !ok || f.Risk {
 			t.Errorf("got %v for a topic that the broker would create, want a warning", f)
 		}

@@ -237,11 +237,11 @@ func TestInspectShares(t *testing.T) {
 // Inspect reports which subscriptions receive the messages published to a topic. Patterns match whole names.
 func TestInspectDestinations(t *testing.T) {
 	u := usage(
-		registration(t, "orders", settings.SubscribeOptions{}),                                                // 0
-		registration(t, "public/default/orders.*", settings.SubscribeOptions{Pattern: true}),                  // 1
-		registration(t, "public/default/orders", settings.SubscribeOptions{Pattern: true, Subscription: "p"}), // 2
-		registration(t, "mails", settings.SubscribeOptions{Topics: []string{"orders-partition-2"}}),           // 3
-		registration(t, "acme/eu/orders", settings.SubscribeOptions{Type: "failover"}),                        // 4
+		registration(t, "orders", settings.SubscribeOptions{}),                                                // ID 0
+		registration(t, "public/default/orders.*", settings.SubscribeOptions{Pattern: true}),                  // ID 1
+		registration(t, "public/default/orders", settings.SubscribeOptions{Pattern: true, Subscription: "p"}), // ID 2
+		registration(t, "mails", settings.SubscribeOptions{Topics: []string{"orders-partition-2"}}),           // ID 3
+		registration(t, "acme/eu/orders", settings.SubscribeOptions{Type: "failover"}),                        // ID 4
 	)
 	for _, tt := range []struct {
 		name    string

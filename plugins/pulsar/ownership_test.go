@@ -34,15 +34,15 @@ const (
 )
 
 // replicas is a set of services that share a topic with two partitions and a backlog. The first replica's
-// handlers block at a gate, so it still holds prefetched messages when its keys are reassigned.
+// handlers block until gate is closed, so it still holds prefetched messages when its keys are reassigned.
 type replicas struct {
 	*service // the first replica
 	kind     string
 	rules    []host.Rule
 
-	open      func() // opens the gate
+	open      func() // unblocks the handlers
 	gate      chan struct{}
-	waiting   atomic.Int64 // handlers blocked at the gate
+	waiting   atomic.Int64 // the number of blocked handlers
 	cancelled atomic.Int64 // blocked handlers that were cancelled with ErrReassigned
 	lapsed    atomic.Int64 // cancellations caused by a late ownership confirmation, as on a busy machine
 
@@ -109,7 +109,7 @@ func (r *replicas) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// join starts a second replica, which has no gate.
+// join starts a second replica, whose handlers do not block.
 func (r *replicas) join() *service {
 	s := r.add(r.t, "b", "", nil)
 	s.Start()
@@ -122,7 +122,7 @@ func (r *replicas) awaitEmpty(partitions ...int) {
 	}
 }
 
-// finish opens the gate, shuts down the replicas, and checks that each key's newest message was handled last.
+// finish unblocks the handlers, shuts down the replicas, and checks that each key's newest message was handled last.
 func (r *replicas) finish(running ...*service) {
 	r.open()
 	r.awaitEmpty(0, 1)

@@ -326,7 +326,7 @@ func TestSlowConsumerSharesItsPrefetchedBacklog(t *testing.T) {
 }
 
 // A third host joins a key_shared subscription after 30% of the messages, and one leaves after 60%.
-// Every message is handled, and each key's first attempts are in order. Only one delayed retry runs twice.
+// Every message is handled, and each key's first attempts are in order. Only the one retried message runs twice.
 func TestKeySharedWhileScaling(t *testing.T) {
 	t.Parallel()
 	const keys, each = 10, 40

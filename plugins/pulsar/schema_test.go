@@ -455,7 +455,7 @@ func TestForwardAtTheSizeLimitIsSentWithoutItsSchemaAndLogged(t *testing.T) {
 	s := newService(t, serviceOptions{set: func(set *settings.Settings) { set.MaxMessageSize = 1024 }})
 	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil), host.Forward(s.in.To(s.topic("next"))))
 	s.Start()
-	m := to(s.topic("t"), strings.Repeat("x", 450)) // the header fits the host's limit, but not with its checksum
+	m := to(s.topic("t"), strings.Repeat("x", 450)) // the message fits the limit until the plugin adds the schema checksum
 	m.Message.Headers = core.Headers{{Name: core.SchemaHeader, Value: []byte("public/default/origin@7")}}
 	confirm(t, connection(t, s.b, settings.Settings{}, pluginapi.Usage{}), m)
 

@@ -118,7 +118,7 @@ var (
 	counting = []string{settings.TypeShared, settings.TypeKeyShared}
 	ordered  = []string{settings.TypeExclusive, settings.TypeFailover}
 	all      = slices.Concat(counting, ordered)
-	// One type for each of the plugin's two retry paths: counting and ordered.
+	// oneOfEach has one subscription type whose deliveries the broker counts, and one that is ordered.
 	oneOfEach = []string{settings.TypeShared, settings.TypeFailover}
 )
 
@@ -216,7 +216,7 @@ func (s *service) stop(left int64) {
 func (s *service) counters() host.Counters { return s.Health().Endpoints[0].Subscriptions[0].Counters }
 
 // expectCodes checks how often each log code appears. A code missing from want must not appear at all.
-// L-CHECK, L-DECL and L-ERR are not checked.
+// The log codes L-CHECK, L-DECL and L-ERR are not checked.
 func (s *service) expectCodes(want map[string]int) {
 	s.t.Helper()
 	for _, code := range []string{

@@ -70,7 +70,7 @@ func TestDelayedRetrySurvivesShutdownAndCrash(t *testing.T) {
 	})
 }
 
-// The second host keeps the subscription in use, so that the broker remembers the count.
+// The second host keeps the subscription in use, so that the broker keeps the redelivery count.
 func TestPluginCrashIsNotAnAttempt(t *testing.T) {
 	t.Parallel()
 	var runs atomic.Int32

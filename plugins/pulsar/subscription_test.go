@@ -231,14 +231,14 @@ func TestSeekForgetsAcks(t *testing.T) {
 	})
 }
 
-// Not parallel, because it measures the heap.
+// This test is not parallel, because it measures the heap.
 func TestDelayedRetriesDoNotKeepTheirPayloads(t *testing.T) {
 	c := newService(t, serviceOptions{}).subscribe("t", settings.SubscribeOptions{Type: settings.TypeShared})
 	payloads := slices.Repeat([]string{strings.Repeat("x", 64<<10)}, 500)
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()
-		runtime.GC() // the second one empties sync.Pools
+		runtime.GC() // a second collection empties the sync.Pools
 		runtime.ReadMemStats(&m)
 		return int64(m.HeapAlloc)
 	}

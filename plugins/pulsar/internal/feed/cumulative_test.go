@@ -13,7 +13,7 @@ import (
 func TestCumulativeAckPassesOnlyEntriesThatReachedTheLane(t *testing.T) {
 	type sent struct {
 		entry, chunks int64
-		passes        bool // this entry completes a message, which is passed to the lane
+		passes        bool // this entry completes a message, which is passed on for delivery
 	}
 	for name, c := range map[string]struct {
 		sent []sent

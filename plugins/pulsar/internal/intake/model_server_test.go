@@ -40,7 +40,7 @@ type modelServer struct {
 	mu      sync.Mutex
 	r       *rand.Rand
 	entries []*modelEntry
-	transit [][]intake.Message // sent, and not yet added to the lane
+	transit [][]intake.Message // entries that were sent, but have not arrived yet
 	down    bool
 	nacks   int
 }

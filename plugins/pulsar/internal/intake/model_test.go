@@ -30,7 +30,7 @@ type model struct {
 	voids []any // void deliveries, which the host may still ack late
 	of    map[any]modelID
 	live  map[modelID]any
-	acked map[modelID]bool // messages whose ack the intake has accepted
+	acked map[modelID]bool // messages whose ack Settle or AckLate has accepted
 	steps []string
 }
 
@@ -139,7 +139,7 @@ func (m *model) void(h any, returns bool) {
 		m.t.Errorf("%v is void but will not be redelivered", id)
 	}
 	if m.live[id] != h {
-		return // the host has already settled it
+		return // the host has already settled this delivery
 	}
 	delete(m.live, id)
 	m.drop(h)

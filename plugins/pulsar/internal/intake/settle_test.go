@@ -66,7 +66,7 @@ func (f *fixture) expect(want string) (handles []any) {
 	ctx, cancel := context.WithCancel(f.t.Context())
 	cancel()
 	var got []string
-	for range 2 { // the first Receive can cause a nack
+	for range 2 { // the first Receive can cause a nack, whose redelivery the second one gets
 		synctest.Wait()
 		f.server.send(plenty.Messages)
 		f.server.arrive()
@@ -192,7 +192,7 @@ func TestRewindSkipsHeldMessages(t *testing.T) {
 	run(t, ordered, []int32{1, 1, 1, 1}, func(_ *testing.T, f *fixture) {
 		ds := f.expect("0:0 1:0 2:0 3:0")
 		f.Hold(ds[2:3])
-		f.requeue(ds[1], ds[3], ds[0]) // requeueing ds[1] has already rewound ds[3]
+		f.requeue(ds[1], ds[3], ds[0]) // requeueing ds[1] already queues ds[3] again
 		again := f.expect("0:0 1:0 3:0")
 		f.requeue(ds[2])
 		f.finish(append(f.expect("-3:0 2:0 3:0"), again[:2]...)...)
