@@ -150,7 +150,7 @@ func (c *conn) Close(ctx context.Context) ([]byte, error) {
 	return nil, nil
 }
 
-// subscription is an open feed. Closing the conn also closes any subscription that the host has left open.
+// subscription wraps a [feed.Feed]. Closing the conn also closes any subscription that the host has left open.
 type subscription struct {
 	*feed.Feed
 	conn *conn

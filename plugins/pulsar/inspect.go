@@ -109,8 +109,8 @@ func (r *reader) checkPolicy(g *pluginapi.Registration) []pluginapi.Finding {
 	return found
 }
 
-// checkConflicts checks r against earlier subscriptions of the same name. The broker rejects a
-// second type, and a second exclusive consumer would wait forever.
+// checkConflicts checks r against earlier subscriptions of the same name. The broker rejects a consumer
+// of a different type, and a second exclusive consumer would wait forever.
 func (e *endpoint) checkConflicts(r *reader) []pluginapi.Finding {
 	var found findings
 	for i := range e.readers {

@@ -21,8 +21,8 @@ import (
 // maxDefinitionBytes limits the schemas that are parsed, because they may come from any producer.
 const maxDefinitionBytes = 1 << 20
 
-// labelChecker refuses an Avro payload that does not match its label, the publish option "schema".
-// That option does not convert the payload, so other clients would misread it.
+// labelChecker refuses an Avro payload that does not match its label, which is the schema given in the publish
+// option "schema". That option does not convert the payload, so other clients would misread it.
 type labelChecker struct {
 	find func(ctx context.Context, reference string) (format, definition string, err error)
 	log  *slog.Logger
@@ -34,7 +34,7 @@ type labelChecker struct {
 	warnedAt time.Time
 }
 
-// relabeling pairs the schema that a payload was written with and the label that it is forwarded under.
+// relabeling pairs the schema that a payload was written with and the schema that it is forwarded under.
 type relabeling struct {
 	reference string
 	label     *avro.Schema
@@ -79,8 +79,8 @@ func (c *labelChecker) label(schema lib.Schema) *avro.Schema {
 	return label
 }
 
-// writerDiffers reports whether the writer's schema conflicts with the label. It returns false if the
-// lookup fails, because forwards must work without the admin API.
+// writerDiffers reports whether the two schemas in r conflict. It returns false if the writer's schema cannot
+// be looked up, because forwards must work without the admin API.
 func (c *labelChecker) writerDiffers(ctx context.Context, r relabeling) bool {
 	c.mu.Lock()
 	known, ok := c.compared[r]
@@ -127,8 +127,8 @@ func fits(payload []byte, schema *avro.Schema) bool {
 	return err == nil && len(rest) == 0
 }
 
-// sameLayout reports whether the label gives each of the writer's values the same meaning. It may
-// have other type names, wider integers, and further symbols or branches.
+// sameLayout reports whether data written with the schema writer means the same when read with the schema
+// label. label may have other type names, wider integers, and further enum symbols or union branches.
 func sameLayout(writer, label *avro.SchemaNode) bool {
 	if writer == nil || label == nil {
 		return writer == label

@@ -46,7 +46,7 @@ var brokerErrors = []struct {
 	{"request timed out", core.FaultTimeout, true, "check the broker, or raise operation_timeout"},
 }
 
-// Explain converts a library error into a fault whose message starts with the operation, doing.
+// Explain converts a library error into a fault. The message starts with doing, the name of the operation.
 // Unknown errors count as temporary.
 func Explain(doing string, err error) *core.Fault {
 	f := fault.Wrap(doing, err)

@@ -87,8 +87,8 @@ func (l *Link) Rejection() *core.Fault {
 	return l.rejection
 }
 
-// Refuse reports the link as down until Accept, because a broker refuses a connection for the consumer
-// or producer given as of. It does not affect Up. It returns why as a temporary fault.
+// Refuse reports the link as down until Accept is called, because a broker refuses a connection. The argument
+// "of" is the refused consumer or producer. Refuse does not affect Up. It returns why, marked as temporary.
 func (l *Link) Refuse(of any, why *core.Fault) *core.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -41,9 +41,9 @@ type observer struct {
 	listing         atomic.Pointer[listing]
 	denials         sync.Map // by topic: why a producer could not reconnect; see Client.ProducerRefusal
 	producers       sync.Map // by ID: the topic of each open producer
-	consumers       sync.Map // by *consumerWatch; see Client.OnDisconnect
+	consumers       sync.Map // the set of *consumerWatch; see Client.OnDisconnect
 	closedConsumers sync.Map // by ID: consumers that a broker has closed; onDisconnect removes them
-	cursorQueries   sync.Map // by *cursorQuery; see Client.MarkDeletePosition
+	cursorQueries   sync.Map // the set of *cursorQuery; see Client.MarkDeletePosition
 	onForbidden     atomic.Pointer[func(topic.Name, *core.Fault)]
 }
 

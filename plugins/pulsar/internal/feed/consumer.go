@@ -26,7 +26,7 @@ const (
 	nackDelay     = 30 * time.Millisecond
 	nackPrecision = 16
 	// chunkTimeout is how long a message may lack chunks before it is logged. The library keeps a goroutine
-	// that long for every chunked message. The client's guard keeps the library from acking the message.
+	// that long for every chunked message. Package client keeps the library from acking the message.
 	chunkTimeout = 10 * time.Minute
 )
 
@@ -47,9 +47,9 @@ type consumer struct {
 	cancel    context.CancelCauseFunc // makes the partition replace this consumer
 	reconnect chan struct{}           // signals the start of a reconnect, then its success
 	prefetch  prefetch
-	passing   sync.Mutex // held while a message moves from prefetch to the lane
+	passing   sync.Mutex // held while a message moves from the library's queue to the intake.Lane
 	arrivals  arrivals
-	asking    atomic.Bool // lastMessageID is running; the library then calls reconnecting without a disconnect
+	asking    atomic.Bool // lastMessageID is running, which makes the library call reconnecting without a disconnect
 
 	activation activation
 	overlooked bool // the result of the previous replaceIfOverlooked check

@@ -18,13 +18,13 @@ const firstEntryTimeout = 10 * time.Second
 
 // tally finds the messages at which a cumulative ack is safe. The library never returns corrupt entries or
 // the chunks of incomplete messages, and the resulting gaps look like those of compaction. The tally
-// therefore compares the number of entries that the broker has sent with the number that reached the lane.
+// therefore compares the number of entries that the broker has sent with the number passed on for delivery.
 type tally struct {
 	mu       sync.Mutex
 	latestID lib.MessageID
 	latest   receivedEntry
 	queued   map[lib.MessageID]receivedEntry // the entry of each message in the library's queue
-	passed   int64                           // entries that have reached the lane
+	passed   int64                           // the number of entries passed on for delivery
 
 	first   lib.MessageID // the first received entry, until it is verified
 	doubted bool          // the broker may have skipped entries before the first one
@@ -64,8 +64,8 @@ func (t *tally) queue(id lib.MessageID) {
 	t.queued[id] = t.latest
 }
 
-// take records that a message has left the queue. passes means that its whole entry now goes to the lane.
-// take reports whether all entries up to this one have reached the lane, so that a cumulative ack is safe.
+// take records that a message has left the library's queue. passes means that its whole entry is passed on for
+// delivery. take reports whether that holds for all entries up to this one, so that a cumulative ack is safe.
 func (t *tally) take(id lib.MessageID, passes bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -105,7 +105,7 @@ func (t *tally) unverified() lib.MessageID {
 	return t.first
 }
 
-// resolve records the result of checking first. It reports false if the broker has rewound since.
+// resolve records whether the first entry was verified. It reports false if the broker has rewound since.
 func (t *tally) resolve(first lib.MessageID, verified bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -130,7 +130,7 @@ func (t *tally) reset() {
 }
 
 // verifyFirstEntry allows cumulative acks only if a failover consumer has started at the oldest unacked
-// entry. verifyStart is too lenient for this, because it trusts any rewind, and a start that repeats.
+// entry. verifyStart is too lenient for this, because it accepts any rewind, and any first message seen twice.
 func (c *consumer) verifyFirstEntry() {
 	if !c.partition.feed.config.Intake.Cumulative || !c.activation.isActive() {
 		return
@@ -170,7 +170,7 @@ func (c *consumer) checkNothingSkipped(first lib.MessageID) error {
 	return nil
 }
 
-// cumulativeAck calls [tally.take], and returns the message's AckThrough for the lane.
+// cumulativeAck returns a function that acks all entries up to id, or nil if that is not safe.
 func (c *consumer) cumulativeAck(id lib.MessageID, complete bool) func() error {
 	if !c.partition.feed.config.Intake.Cumulative {
 		return nil

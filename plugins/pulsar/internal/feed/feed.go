@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package feed implements a subscription. It runs one library consumer for each
-// partition and passes their messages to an intake. The library's multi-topic
+// partition and passes their messages to an [intake.Intake]. The library's multi-topic
 // consumers cannot seek, and do not say which partition has reconnected.
 package feed
 

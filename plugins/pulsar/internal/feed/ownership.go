@@ -44,14 +44,14 @@ func (c *consumer) onFailover(active bool) {
 	}
 }
 
-// awaitsActivation reports whether a consumer's messages must pass its [activation].
+// awaitsActivation reports whether the order of messages must be checked after a failover; see [activation].
 func (p *partition) awaitsActivation() bool {
 	return p.feed.config.Intake.KeepOrder && p.feed.config.Intake.Failover
 }
 
 // admit reports whether to keep a received message. If the broker has rewound, it drops the earlier ones.
 func (c *consumer) admit(id lib.MessageID) bool {
-	// After a rewind, verifyStart is skipped, so only this lock keeps stale messages out of the lane.
+	// After a rewind, verifyStart is skipped, so only this lock keeps stale messages from being delivered.
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	keep, rewound := c.activation.admit(id)
@@ -65,8 +65,8 @@ func (c *consumer) admit(id lib.MessageID) bool {
 // verifyStart checks that the first message after a failover is the oldest unacked one. If that is in
 // doubt, it reports false and ends c. The replacement consumer makes the broker rewind again.
 //
-// A new ledger, compaction or a chunked message also leaves a gap in the positions. Unlike a race, such a
-// gap gives the next consumer the same first message, so a repeated start is accepted.
+// A new ledger, compaction or a chunked message also leaves a gap in the positions. Such a harmless gap
+// gives the next consumer the same first message, so a first message that is seen twice is accepted.
 func (c *consumer) verifyStart() bool {
 	start := c.activation.unverified()
 	if start == nil {
@@ -92,8 +92,8 @@ func previousEntry(id lib.MessageID) lib.MessageID {
 	return lib.NewMessageID(id.LedgerID(), id.EntryID()-1, -1, 0)
 }
 
-// watchActivation replaces a consumer that keeps dropping messages, because the broker has omitted
-// its notice or its rewind. With a new consumer, the broker chooses again and rewinds.
+// watchActivation replaces a consumer that keeps dropping messages, because the broker has not declared it
+// active or has not rewound. With a new consumer, the broker chooses again and rewinds.
 func (c *consumer) watchActivation() {
 	wasDropping := false
 	for backoff.Sleep(c.ctx, activationCheck) {
@@ -106,9 +106,9 @@ func (c *consumer) watchActivation() {
 	}
 }
 
-// replaceIfOverlooked replaces a consumer that the admin API lists as active twice in a row, although it
-// has received neither a notice nor messages. Pulsar 4.0 sends neither if the previous consumer left just
-// as it became active. remote is nil if the admin API has not answered.
+// replaceIfOverlooked replaces a consumer that the admin API lists as active twice in a row, although the
+// broker has sent it neither an activation notice nor messages. Pulsar 4.0 does that if the previous consumer
+// left just as it became active. remote is nil if the admin API has not answered.
 func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	config := &c.partition.feed.config
 	if !config.Intake.Failover || config.Options.Temporary {
@@ -122,8 +122,8 @@ func (c *consumer) replaceIfOverlooked(remote *client.Subscription) {
 	c.overlooked = overlooked
 }
 
-// unannounced describes the stall while the consumer drops messages that may be out of order, or else
-// returns "". Such a stall normally ends within the failover delay.
+// unannounced returns a stall report if the consumer is dropping messages during an unfinished failover,
+// and otherwise "". Such a stall normally ends within the failover delay.
 func (c *consumer) unannounced() string {
 	if !c.activation.isDropping() && !c.partition.unannounced.Load() {
 		return ""
@@ -131,7 +131,7 @@ func (c *consumer) unannounced() string {
 	return c.partition.Scope + " delivers messages, but the broker has not completed the failover; unload the topic, or use the type key_shared"
 }
 
-// startOver drops the prefetched messages, and calls end to void those that have already reached the lane.
+// startOver drops the prefetched messages, and calls end to void those that were already passed on for delivery.
 func (c *consumer) startOver(end func()) {
 	c.passing.Lock()
 	defer c.passing.Unlock()

@@ -63,7 +63,7 @@ func (p *partition) followPace(c *consumer) {
 	began := time.Now()
 	// Wait for nackDelay too. The library delays nacks by that long, and closing c would lose them.
 	if p.awaitSettled(c) && backoff.Sleep(c.ctx, nackDelay) {
-		// Join with a stand-in, because the broker resets redelivery counts when the last consumer leaves.
+		// Add a placeholder consumer, because the broker resets redelivery counts when the last consumer leaves.
 		standIn, err := p.client.Join(c.ctx, p.Topic, p.feed.config.Options.Subscription)
 		if err == nil {
 			p.standIn, p.pace.limit, p.queueSize = standIn, limit, limit
@@ -74,7 +74,7 @@ func (p *partition) followPace(c *consumer) {
 	p.pace.notBefore = time.Now().Add(max(20*time.Since(began), readAhead))
 }
 
-// awaitSettled reports whether the lane's messages are settled within about their expected handling time.
+// awaitSettled reports whether the partition's messages are settled within about their expected handling time.
 func (p *partition) awaitSettled(c *consumer) bool {
 	n, progress, ok := p.lane.Unfinished()
 	timeout := time.NewTimer(time.Second + 2*time.Duration(n)*p.pace.perMessage)

@@ -42,7 +42,7 @@ type partition struct {
 	cancel   context.CancelFunc
 	seeks    chan seekRequest
 	consumer atomic.Pointer[consumer] // nil between consumers
-	// unannounced is true from when watchActivation replaces a consumer until the broker's next notice.
+	// unannounced is true from when watchActivation replaces a consumer until the broker picks an active one.
 	unannounced atomic.Bool
 
 	// Used only by the run goroutine.
@@ -162,7 +162,7 @@ func (p *partition) isProblem(why *core.Fault, tried time.Duration) bool {
 	}
 }
 
-// consume passes messages to the lane until c ends.
+// consume passes c's messages on for delivery until c ends.
 func (p *partition) consume(c *consumer) {
 	if p.awaitsActivation() {
 		var watching sync.WaitGroup
@@ -182,7 +182,7 @@ func (p *partition) consume(c *consumer) {
 				continue
 			}
 			c.verifyFirstEntry()
-			// The stand-in consumer is durable, so it cannot join a temporary subscription.
+			// followPace adds a durable placeholder consumer, which cannot join a temporary subscription.
 			if p.pass(c, m.Message, &entry) && p.feed.config.Intake.Shared && !p.feed.config.Options.Temporary {
 				p.followPace(c)
 			}
@@ -206,7 +206,7 @@ type partialEntry struct {
 	next     lib.MessageID // the ID of the batch's next message
 }
 
-// pass adds m to entry. If that completes the entry, pass hands it to the lane and reports true.
+// pass adds m to entry. If that completes the entry, pass queues it for delivery and reports true.
 func (p *partition) pass(c *consumer, m lib.Message, entry *partialEntry) bool {
 	c.passing.Lock()
 	defer c.passing.Unlock()

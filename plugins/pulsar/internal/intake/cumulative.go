@@ -5,7 +5,7 @@ package intake
 import "container/list"
 
 // A topic's compacted view ignores individual acks, and nobody acks the messages that compaction has
-// removed. Under Config.Cumulative, a lane therefore acks everything before its oldest unfinished entry.
+// removed. Under Config.Cumulative, each partition therefore acks everything before its oldest unfinished entry.
 //
 // The acks of later entries wait. Otherwise the broker would redeliver a key's compacted value
 // without the newer ones. Only an entry that has no Message.AckThrough is acked individually.
@@ -36,7 +36,7 @@ func (c *cumulativeAcks) update(e *entry) {
 	}
 }
 
-// furthest returns the ack to send, or nil.
+// furthest returns the function that sends the newest safe cumulative ack, or nil.
 func (c *cumulativeAcks) furthest() func() error {
 	oldest := c.unfinished.Front()
 	if oldest == nil {

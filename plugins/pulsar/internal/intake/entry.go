@@ -16,7 +16,7 @@ type entryID struct{ ledger, entry int64 }
 type entry struct {
 	lane  *Lane
 	id    entryID
-	epoch int // the lane's epoch when the entry arrived
+	epoch int // the value of Lane.epoch when the entry arrived
 	slots []slot
 	live  int // deliveries that are not finished
 	busy  int // deliveries that are queued or being handled

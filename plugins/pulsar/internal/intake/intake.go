@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// Lanes stop accepting messages at these limits.
+// Partitions stop accepting messages at these limits.
 const (
 	maxQueued      = 256      // messages waiting for Receive
 	maxQueuedBytes = 1 << 20  // total size of the messages waiting for Receive
@@ -63,7 +63,7 @@ type Intake struct {
 	err                                error
 }
 
-// New returns an intake without lanes.
+// New returns an Intake without partitions. Add them with [Intake.NewLane].
 func New(c Config) *Intake {
 	return &Intake{config: c, wake: make(chan struct{}, 1), lanes: map[*Lane]struct{}{}}
 }
@@ -179,7 +179,7 @@ func (in *Intake) Flush(ctx context.Context) int {
 	return in.unconfirmed
 }
 
-// Wait waits for the lanes' goroutines, which end with their contexts.
+// Wait waits for the goroutines that send each partition's acks, which end with their contexts.
 func (in *Intake) Wait() { in.senders.Wait() }
 
 func (in *Intake) full() bool {

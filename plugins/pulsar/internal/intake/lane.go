@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
-// A lane remembers acks for a while, to filter out redeliveries.
+// Acks are remembered for a while, to filter out redeliveries.
 const (
 	duplicateWindow = 10 * time.Second // for redeliveries that were already in transit when the ack was sent
 	batchMemory     = 10 * time.Minute // for partly acked batches
@@ -47,7 +47,7 @@ type Message struct {
 	Content      pluginapi.Delivery
 	Skip         bool // ack the message without delivering it
 	// AckThrough is set on an entry's first message. It acks that entry and all earlier ones, and waits for the
-	// broker. It is nil if a cumulative ack could cover a message that has not reached the lane.
+	// broker. It is nil if a cumulative ack could cover a message that was never passed to [Lane.Add].
 	AckThrough func() error
 }
 
@@ -63,7 +63,7 @@ type Lane struct {
 	rememberedSlots       int
 	duplicatesUntil       time.Time
 	disconnected, removed bool
-	epoch                 int // incremented when the lane drops its acks
+	epoch                 int // incremented by dropAcks, to invalidate acks of earlier deliveries
 	order                 ackOrder
 	cumulative            cumulativeAcks
 }
@@ -89,7 +89,7 @@ func (l *Lane) Blocked() <-chan struct{} {
 	return l.in.nextProgress()
 }
 
-// Unfinished returns how many messages the lane has left to settle, and a channel that is closed when that
+// Unfinished returns how many of the partition's messages are unsettled, and a channel that is closed when that
 // may have changed. ok is false if some wait for a delay or a redelivery. A consumer without unfinished
 // messages can be replaced without causing duplicates.
 func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
@@ -106,7 +106,7 @@ func (l *Lane) Unfinished() (n int, progress <-chan struct{}, ok bool) {
 	return n, l.in.nextProgress(), true
 }
 
-// Unacked counts a lane's unacked messages.
+// Unacked counts a partition's unacked messages.
 type Unacked struct {
 	Retries  int // messages that wait for a delayed retry
 	Behind   int // finished messages whose acks wait for an earlier batch
@@ -230,7 +230,7 @@ func (l *Lane) dropAcks() {
 	l.epoch++
 }
 
-// Remove ends the lane. Its deliveries are void and will not return.
+// Remove stops tracking the partition. Its deliveries are void and will not be redelivered.
 func (l *Lane) Remove() {
 	l.in.mu.Lock()
 	defer l.in.unlock()

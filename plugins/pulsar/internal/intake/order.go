@@ -5,7 +5,7 @@ package intake
 import "slices"
 
 // A key's newest message is handled last only if the broker never redelivers one of its messages without
-// the later ones. Under KeepOrder, a lane therefore sends no ack that could take effect while an
+// the later ones. Under KeepOrder, a [Lane] therefore sends no ack that could take effect while an
 // earlier ack does not:
 //
 //   - It drops its acks when it may have lost the partition. A broker that crashes forgets the

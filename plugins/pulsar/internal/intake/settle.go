@@ -50,7 +50,7 @@ func (in *Intake) ack(d *delivery) pluginapi.ResultStatus {
 		return pluginapi.ResultStale
 	}
 	if !d.outstanding() {
-		e = l.entry(d.id) // the lane may have forgotten d's original entry
+		e = l.entry(d.id) // d's original entry may no longer be tracked
 		l.expectDuplicates()
 	}
 	s := e.slot(d.id)

@@ -24,7 +24,7 @@ const (
 	LedgerInterval = 20 * time.Second
 )
 
-// maxWriters limits the writers that a Source caches. Evicting them only causes extra lookups.
+// maxWriters limits the schema references that a Source caches. Evicting them only causes extra lookups.
 const maxWriters = 1024
 
 // writer identifies messages that share a schema, even if Pulsar has reused its version number. A new schema

@@ -23,7 +23,7 @@ import (
 // post is a message that awaits its receipt.
 type post struct {
 	message  *lib.ProducerMessage
-	done     func(pluginapi.Receipt)           // nil once the post has its receipt
+	done     func(pluginapi.Receipt)           // nil once the message has its receipt
 	check    func(context.Context) *core.Fault // may be nil
 	addedAt  time.Time
 	producer *producer // set once the message is passed to the library
@@ -44,11 +44,11 @@ type lane struct {
 
 	// Guarded by Outbox.mu.
 	posts    []*post     // oldest first; the first has no receipt yet
-	sent     int         // the number of posts that run has taken
+	sent     int         // how many elements of posts the run goroutine has taken
 	timer    *time.Timer // set while a timeout check is due
-	obstacle *core.Fault // why the lane has no producer
+	obstacle *core.Fault // why no producer could be created
 	usedAt   time.Time
-	movedAt  time.Time // when the oldest post was last confirmed
+	movedAt  time.Time // when the oldest message was last confirmed
 }
 
 func newLane(o *Outbox, to Destination) *lane {
@@ -81,7 +81,7 @@ func (l *lane) run() {
 	l.setObstacle(nil)
 	link, delays := o.client.Link, client.Backoff()
 	defer link.Accept(l)
-	// A refused lane reconnects without waiting for a message, because the host sends none while the link is down.
+	// If refused, reconnect without waiting for a message, because the host sends none while the link is down.
 	for l.refused && link.Await(l.ctx, true) || l.await(l.ctx, nil) {
 		p, err := newProducer(l.ctx, o.client, l.to)
 		if err != nil {
@@ -126,8 +126,8 @@ func blameTopic(why *core.Fault) *core.Fault {
 	return why
 }
 
-// refuse reports the link as down until the lane has a producer again, because brokers reject new
-// connections.
+// refuse is called when brokers reject new connections. It reports the link as down until this destination
+// has a producer again.
 func (l *lane) refuse(why *core.Fault) {
 	c := l.outbox.client
 	why = fault.Wrap(l.to.Topic.String(), why)
@@ -161,7 +161,7 @@ func (l *lane) publish(p *producer) {
 	l.fail(why, func(x *post) bool { return x.producer == p })
 }
 
-// passesCheck runs next's check, and reports whether next can be sent. p may fail while the check runs.
+// passesCheck runs the check function of next, and reports whether next can be sent. p may fail meanwhile.
 func (l *lane) passesCheck(next *post, p *producer) bool {
 	if next.check == nil {
 		return true

@@ -31,11 +31,11 @@ type Destination struct {
 // Outbox publishes messages and gives each message exactly one receipt. See lane.deadline for the timeout.
 type Outbox struct {
 	client      *client.Client
-	slots       chan struct{} // a semaphore that limits the open lanes to max_producers
+	slots       chan struct{} // a semaphore that limits the open destinations to max_producers
 	unconfirmed sync.WaitGroup
 	running     sync.WaitGroup
 
-	mu        sync.Mutex // also guards lanes and their posts
+	mu        sync.Mutex // also guards each lane and its queued messages
 	lanes     map[Destination]*lane
 	producers map[*producer]struct{} // the producers that can still send
 	err       error                  // why publishing has ended
@@ -68,7 +68,7 @@ func (o *Outbox) Add(to Destination, m *lib.ProducerMessage, check func(context.
 	return nil
 }
 
-// evict closes the least recently used idle lanes while there are too many.
+// evict closes the least recently used idle destinations while there are too many.
 func (o *Outbox) evict() {
 	for len(o.lanes) > cap(o.slots) {
 		var oldest *lane

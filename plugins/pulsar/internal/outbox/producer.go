@@ -38,7 +38,7 @@ var compressions = map[string]lib.CompressionType{
 type producer struct {
 	inner       lib.Producer
 	ctx         context.Context
-	cancel      context.CancelCauseFunc // makes the lane replace this producer
+	cancel      context.CancelCauseFunc // causes this producer to be replaced
 	topic       topic.Name
 	base        string // the topic's full name
 	partitioned bool
@@ -86,7 +86,7 @@ func producerOptions(c *client.Client, to Destination) lib.ProducerOptions {
 	s := c.Settings
 	o := lib.ProducerOptions{
 		Topic: to.Topic.String(), Schema: to.Schema, Name: s.ProducerName,
-		SendTimeout:                     -1, // the lane applies the timeout itself
+		SendTimeout:                     -1, // lane.expire applies the timeout instead
 		MaxPendingMessages:              s.PublishWindow,
 		CompressionType:                 compressions[s.Compression],
 		DisableBatching:                 !s.Batching,
