@@ -20,7 +20,7 @@ import (
 
 type sale struct{ Item string }
 
-// exchanged is an event with its data.
+// exchanged holds a CloudEvent's attributes and its decoded data.
 type exchanged struct {
 	Event host.CloudEvent
 	Data  any

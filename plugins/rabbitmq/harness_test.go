@@ -46,7 +46,7 @@ type fixture struct {
 	client *amqp.Connection
 	ch     *amqp.Channel
 	prefix string
-	log    servicetest.Log // of the transport, when it runs without a host
+	log    servicetest.Log // the transport's log, when it runs without a host
 }
 
 // newFixture returns a fixture on the shared broker, and makes the test parallel.

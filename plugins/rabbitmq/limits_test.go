@@ -117,7 +117,7 @@ func testPause(f *fixture) {
 	s.Stop()
 }
 
-// The queue has RabbitMQ's default delivery limit, and there is no journal to store failed messages.
+// No message is lost while the circuit breaker stays open for more redeliveries than the queue's limit allows.
 func testProbingBreaker(f *fixture) {
 	const n, defaultDeliveries = 5, 21
 	queue := f.queue("q", "quorum")
@@ -147,7 +147,7 @@ func testProbingBreaker(f *fixture) {
 	s.ExpectCleanExit()
 }
 
-// The queue has RabbitMQ's default delivery limit.
+// No message is lost while the dead-letter queue is missing for more redeliveries than the queue's limit allows.
 func testMissingDeadLetterQueue(f *fixture) {
 	const n, defaultDeliveries = 10, 21
 	queue, dead := f.queue("q", "quorum"), f.prefix+"dead"

@@ -107,9 +107,9 @@ func TestThePrefetchFollowsThePaceOfAcks(t *testing.T) {
 		started := f.log.Lines("started a consumer")
 		return slices.Contains(strings.Fields(started[len(started)-1]), "prefetch=1")
 	}
-	f.inject("", queue, numbered(50)...) // a backlog that outlasts the work
+	f.inject("", queue, numbered(50)...) // keeps the queue from running empty during the test
 	waittest.Until(t, "the prefetch has grown", func() bool { return !work(0) })
-	// On a busy machine the prefetch may grow only to two, so a single job must make the next message stale.
+	// Each job alone must be slow enough to shrink the prefetch, which on a busy machine may have grown only to two.
 	waittest.Until(t, "the prefetch has shrunk", func() bool { return work(3 * slowJob) })
 }
 
