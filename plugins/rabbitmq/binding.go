@@ -56,7 +56,7 @@ func (s *session) bind(c *connection, src *source, b route) error {
 }
 
 // restoreBindings adds the bindings of all running subscriptions again. It runs on the goroutine of
-// watchCluster, because a binding is a change that needs the cluster's majority.
+// watchCluster, because adding a binding blocks unless a majority of the cluster is reachable.
 func (s *session) restoreBindings(ctx context.Context, to server) {
 	for key := range s.bound.Range {
 		if err := s.rebind(ctx, to, key.(*boundQueue)); err != nil {

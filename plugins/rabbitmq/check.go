@@ -57,8 +57,8 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	return nil
 }
 
-// lookUp runs a passive declaration. If the queue or exchange does not exist, it returns a fault whose
-// text is the argument missing.
+// lookUp runs a passive declaration. If the queue or exchange does not exist, it returns a fault with
+// missing as its message.
 func (s *session) lookUp(ctx context.Context, find func(*amqp.Channel) error, missing string) error {
 	// The client takes no context, but the request ends when the connection does. Use the consuming
 	// connection, because the broker stops reading the publishing one during an alarm.
@@ -71,7 +71,7 @@ func (s *session) lookUp(ctx context.Context, find func(*amqp.Channel) error, mi
 		switch e := channelException(err); {
 		case isMissing(err):
 			return faultf(core.FaultNotFound, "%s", missing)
-		case err == nil, e != nil && e.Code == amqp.ResourceLocked: // another client's exclusive queue
+		case err == nil, e != nil && e.Code == amqp.ResourceLocked: // ResourceLocked means that it exists as another client's exclusive queue
 			return nil
 		default:
 			return classify("look it up", err)

@@ -28,10 +28,10 @@ type consumer struct {
 	source  *source
 	ch      *amqp.Channel
 	closed  chan *amqp.Error
-	arrived chan struct{} // wakes fetch
+	arrived chan struct{} // wakes fetch when a message arrives
 	pumps   sync.WaitGroup
 
-	misfit         chan struct{} // wakes regulate
+	misfit         chan struct{} // wakes regulate when the prefetch should change
 	regulating     sync.WaitGroup
 	stopRegulating context.CancelFunc
 	sharing        sharing // used only by regulate, once the first AMQP consumer has started
@@ -230,8 +230,8 @@ func (c *consumer) fetch(ctx context.Context, room pluginapi.Room) error {
 	return nil
 }
 
-// startOnDemand starts the first AMQP consumer, unless it has been started. Waiting for the host's
-// demand keeps a failed startup or a pause from costing deliveries.
+// startOnDemand starts the first AMQP consumer, unless it has been started. It runs only once the host asks for
+// messages, so that a failed startup or a pause does not raise their delivery counts.
 func (c *consumer) startOnDemand(ctx context.Context, room pluginapi.Room) error {
 	if c.consuming.Load() {
 		return nil
@@ -255,7 +255,8 @@ func (c *consumer) put(room pluginapi.Room) bool {
 	return len(batch) > 0
 }
 
-// take removes up to room deliveries from the buffer. It records how long they waited, or that the host waits.
+// take removes up to room deliveries from the buffer, and records how long they waited there. If the buffer is
+// empty, it records that the host is waiting.
 func (c *consumer) take(room int) []pluginapi.Delivery {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,11 +19,11 @@ const (
 	// quietTime is how long a session must see no delivery and no confirm before it checks the
 	// cluster. A check counts as activity, so an idle session checks once in two such periods.
 	quietTime = 5 * time.Second
-	// electionTime is how long a check may take while the cluster replaces one failed node.
+	// electionTime is how long a majority check may take while the cluster replaces one failed node.
 	electionTime = 8 * time.Second
-	// checkTimeout exceeds the 30 seconds after which the broker itself gives up on a check.
+	// checkTimeout exceeds the 30 seconds after which the broker itself gives up on a majority check.
 	checkTimeout = 40 * time.Second
-	// checkKey is the routing key of the binding that a check removes. No such binding exists.
+	// checkKey is the routing key of the binding that a majority check removes. No such binding exists.
 	checkKey = "longshore-majority-check"
 )
 
@@ -43,7 +43,7 @@ type majority struct {
 	refused bool        // the user lacks the permissions for the check
 }
 
-// noteActivity records a delivery or a confirm, which makes a check needless.
+// noteActivity records a delivery or a confirm, which makes the next majority check unnecessary.
 func (m *majority) noteActivity() {
 	if !m.active.Load() {
 		m.active.Store(true)
@@ -86,7 +86,7 @@ func (s *session) watchCluster(ctx context.Context, to server) {
 	}
 }
 
-// updateMajority makes one check, and records that the broker has answered or refused it.
+// updateMajority runs one majority check, and records that the broker has answered or refused it.
 func (s *session) updateMajority(ctx context.Context, to server) {
 	m := &s.majority
 	err := s.checkMajority(ctx, to)
@@ -105,7 +105,7 @@ func (s *session) updateMajority(ctx context.Context, to server) {
 	}
 }
 
-// checkMajority makes one check.
+// checkMajority sends one request that only a node in the cluster's majority can answer.
 func (s *session) checkMajority(ctx context.Context, to server) error {
 	conn, err := s.checkConnection(ctx, to)
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *session) checkMajority(ctx context.Context, to server) error {
 	})
 }
 
-// checkConnection returns the connection for checks, which it opens if needed.
+// checkConnection returns the connection for majority checks, which it opens if needed.
 func (s *session) checkConnection(ctx context.Context, to server) (_ *connection, err error) {
 	m := &s.majority
 	if m.conn == nil {

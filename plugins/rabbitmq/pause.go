@@ -12,13 +12,13 @@ import (
 
 const (
 	// maxPauseGrace is how long a paused subscription keeps its prefetched messages, up to half the consumer
-	// timeout. Returning a message costs it a delivery, so this exceeds a circuit breaker's usual pauses.
+	// timeout. Returning a message raises its delivery count, so this exceeds a circuit breaker's usual pauses.
 	maxPauseGrace = 90 * time.Second
 	// pauseCheckInterval is how often a long pause checks whether it can return the prefetched messages.
 	pauseCheckInterval = time.Second
 )
 
-// setDemand begins or ends a pause. A long pause returns the prefetch to the queue.
+// setDemand begins or ends a pause. A long pause returns the prefetched messages to the queue.
 //
 // A classic queue keeps its consumer, because the broker deletes an auto-delete queue without one. It
 // has no delivery limit that waiting could use up.
@@ -43,7 +43,7 @@ func (r *reader) endPause() {
 	r.pausing.Wait()
 }
 
-// awaitIdle waits until the prefetch may be returned. It reports false if ctx ends first.
+// awaitIdle waits until the prefetched messages may be returned. It reports false if ctx ends first.
 func (r *reader) awaitIdle(ctx context.Context) bool {
 	began := time.Now()
 	delay := min(maxPauseGrace, time.Duration(r.source.ConsumerTimeout)/2)
@@ -60,8 +60,8 @@ func (r *reader) awaitIdle(ctx context.Context) bool {
 func (c *consumer) mayReturn(pause time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Repeated pauses must not use up a message's deliveries, or change its place among other returned
-	// messages. A redelivered one therefore stays until the consumer timeout.
+	// Repeated pauses must not bring a message to its delivery limit, or reorder it among other returned
+	// messages. A redelivered message therefore stays here until the consumer timeout.
 	if slices.ContainsFunc(c.unacked, func(a arrival) bool { return a.redelivered }) {
 		return false
 	}

@@ -13,7 +13,7 @@ import (
 // The prefetch therefore starts at the number of workers, and grows only while the host has to wait.
 
 const (
-	// sparePrefetch is how far a quick handler's prefetch may exceed two of the host's windows. It
+	// sparePrefetch is how far a quick handler's prefetch may exceed twice the host's window. It
 	// covers the round trip of an ack when the window is small.
 	sparePrefetch = 16
 	// prefetchBytes limits the growth of the prefetch when messages are large. RabbitMQ itself can
@@ -22,19 +22,19 @@ const (
 	maxPrefetch   = 1<<16 - 1 // AMQP's limit
 	usualWindow   = 1024      // assumed if the host does not report its window
 
-	// maxReadAhead limits the handler time that the prefetched messages represent, up to a tenth of the
+	// maxReadAhead limits how long the prefetched messages may take to handle, up to a tenth of the
 	// consumer timeout. The prefetch shrinks once a message has waited staleReadAheads times as long.
 	maxReadAhead    = time.Second
 	staleReadAheads = 4
-	// minSamples keeps one quick job among long ones from raising the prefetch.
+	// minSamples is the minimum number of acks to measure, so that one quick job does not raise the prefetch.
 	minSamples = 4
 )
 
 // pace measures the time from the arrival of messages to their acks.
 type pace struct {
-	last     time.Duration // the time to the latest ack
-	slowest  time.Duration // the longest time to any ack
-	fit      int           // the prefetch that holds readAhead of work; 0 if unknown
+	last     time.Duration // the time from arrival to ack, for the latest ack
+	slowest  time.Duration // the longest such time
+	fit      int           // how many messages can be handled within consumer.readAhead; 0 if unknown
 	buffered time.Duration // how long the first message of the latest fetch had waited in the buffer
 
 	// The current sample, which ends after as many acks as the prefetch count.
@@ -88,7 +88,7 @@ func (c *consumer) prefetchUsedUp() bool {
 	return len(current) >= c.prefetch
 }
 
-// timeAcks records n acks, of which the one with the given tag has taken longest.
+// timeAcks records n acks. tag identifies the one that has taken longest.
 func (c *consumer) timeAcks(tag uint64, n int) {
 	i, found := slices.BinarySearchFunc(c.unacked, tag, compareTag)
 	if !found {
@@ -110,8 +110,8 @@ func (c *consumer) timeAcks(tag uint64, n int) {
 
 func (p *pace) restartRound() { p.acks, p.longest = 0, 0 }
 
-// nextPrefetch returns the prefetch of the AMQP consumer that should replace the current one, or 0
-// if none should. If it reports that it is too early to tell, ask again after probeInterval.
+// nextPrefetch returns the prefetch of the AMQP consumer that should replace the current one, or 0 to keep
+// the current one. If early is true, it is too soon to decide, and the caller asks again after probeInterval.
 func (c *consumer) nextPrefetch() (size int, early bool) {
 	if c.fixed || c.generation == 0 {
 		return 0, false

@@ -72,11 +72,11 @@ func (c *consumer) regulate(ctx context.Context) {
 	}
 }
 
-// resize takes the next step toward a new prefetch. It postpones that while the queue has too few
-// messages.
+// resize takes the next step toward a new prefetch count. It postpones the change while the queue has too
+// few messages.
 //
 // The broker ignores prefetch changes for an existing consumer, so resize replaces the AMQP consumer.
-// Messages stay in order, because it delays acks until the old consumer has reached its prefetch
+// Messages stay in order, because resize delays acks until the old consumer has reached its prefetch
 // limit and receives no more.
 func (c *consumer) resize(size int, usedUp bool) (postponed bool, err error) {
 	overdue := time.AfterFunc(resizeTimeout, c.abandonConnection)

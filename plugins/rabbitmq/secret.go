@@ -19,8 +19,8 @@ func readPassword(set *settings.Settings) (string, error) {
 }
 
 // renewSecret passes each new content of password_file to the broker, until ctx is done. An OAuth 2
-// token expires on an open connection too. A reconnect would also renew it, but would cost each
-// unacked message one of its deliveries.
+// token expires on an open connection too. A reconnect would also renew it, but would raise the delivery
+// count of each unacked message.
 //
 // The broker ignores a new password. It refuses a token by closing the connection, and the driver
 // then dials until the file holds a valid one.

@@ -79,8 +79,8 @@ func (s *session) Send(_ context.Context, msgs []pluginapi.Outgoing, done func(i
 	}
 }
 
-// sendBatch is the function of the session's send queue. It returns once the broker has answered
-// all messages, or when more are waiting.
+// sendBatch publishes one batch from the session's send queue. It returns once the broker has answered
+// all messages, or when more messages are queued.
 func (s *session) sendBatch(target route, batch []*publication, more <-chan struct{}) {
 	to := s.senderFor(target)
 	for _, p := range batch {

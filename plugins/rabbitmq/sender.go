@@ -146,7 +146,7 @@ func (s *sender) awaitOldest() {
 		return
 	case p.exchange == "":
 		err = transientf(core.FaultExhausted, "%s: the broker refused the message; the queue may have reached its max-length, or be unavailable", p.action())
-	default: // the exchange's other queues may have stored it
+	default: // the exchange's other queues may have stored the message
 		err = transientf(core.FaultTimeout, "%s: a bound queue refused the message; it may have reached its max-length, or be unavailable", p.action())
 	}
 	s.inFlight[0], s.inFlight = nil, s.inFlight[1:]

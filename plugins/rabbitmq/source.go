@@ -133,7 +133,7 @@ func checkSource(set *settings.Settings, r pluginapi.Registration, out *driver.S
 	return nil
 }
 
-// queueIDs identifies a queue.
+// queueIDs returns the IDs of a queue, one for each configured server.
 func queueIDs(set *settings.Settings, queue string) (ids []string) {
 	servers, _ := parseServers(set.URL) // checkSettings has accepted them
 	for _, s := range servers {

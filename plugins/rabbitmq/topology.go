@@ -72,7 +72,7 @@ func (c *connection) checkQueueType(name, want string) error {
 	}
 }
 
-// checkReadable returns an error if the user may not read a queue. Without it, a denial would show
+// checkReadable returns an error if the user may not read a queue. Without this check, a denial would show
 // only after startup, when the consumer starts.
 func (c *connection) checkReadable(name string) error {
 	err := c.checkQueueType(name, quorum)
