@@ -29,7 +29,7 @@ var motoServer = daemon.Shared{Setup: moto.Setup}
 
 func init() { closeMoto = motoServer.Close }
 
-// fixture is a service on moto.
+// fixture is a service connected to moto, an AWS emulator.
 type fixture struct {
 	*servicetest.Service
 	t   *testing.T

@@ -194,7 +194,7 @@ func failEntries(codes map[string]string) func(call) any {
 	}
 }
 
-// offer answers one poll. Each string is a message's ID, body and receipt handle.
+// offer queues the response to one poll. Each string serves as a message's ID, body and receipt handle.
 func (s *stub) offer(ids ...string) {
 	var messages []object
 	for _, id := range ids {
