@@ -28,7 +28,7 @@ type entry interface {
 	orderKey() string
 }
 
-// sendRound sends as many leading entries as one round allows, in concurrent batches of at most batchBytes.
+// sendRound sends as many leading entries as the concurrency limits allow, in batches of at most batchBytes.
 // It returns one error for each entry that it sent, which is nil for a success.
 func sendRound[E entry](entries []E, batchBytes int, send func([]E) []error) []error {
 	batches := nextRound(entries, batchBytes)

@@ -51,7 +51,7 @@ func loadConfig(ctx context.Context, s *settings.Settings) (aws.Config, error) {
 	return cfg, nil
 }
 
-// newRetryer returns a retryer that never repeats a request that timed out. That would hide an outage for minutes.
+// newRetryer returns a retryer that never retries after a timeout, since that would hide an outage for minutes.
 func newRetryer() aws.Retryer {
 	notTimeouts := retry.IsErrorRetryableFunc(func(err error) aws.Ternary {
 		if errors.Is(err, context.DeadlineExceeded) {

@@ -17,14 +17,14 @@ import (
 
 const (
 	keyHeader = "partition-key"
-	// unkeyedPrefix starts the ID of the separate group that each message without a key gets on a FIFO queue.
+	// unkeyedPrefix starts the group ID of a message without a key. On a FIFO queue, each gets its own group.
 	unkeyedPrefix = "longshore-unkeyed-"
 
 	// headersAttribute holds the headers that cannot be attributes; see core.Headers.Encode.
 	headersAttribute = "longshore.headers"
 	// encodingAttribute names the body's encoding, if the body is not the payload itself.
 	encodingAttribute = "longshore.encoding"
-	// groupCarry is the key under which a carry stores a fair queue's group. No attribute can have this name.
+	// groupCarry is the carry's key for the message group on a standard (fair) queue. No attribute can have this name.
 	groupCarry     = "AWS.MessageGroupId"
 	base64Encoding = "base64"
 	emptyEncoding  = "empty"

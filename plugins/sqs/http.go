@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// shortTimeout leaves time to repeat a lost extension before the default visibility timeout ends.
+	// shortTimeout leaves time to repeat a lost lease extension before the default visibility timeout ends.
 	shortTimeout = 10 * time.Second
 	// longTimeout applies to long polls and publishes.
 	longTimeout = maxPoll + shortTimeout

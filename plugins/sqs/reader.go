@@ -23,8 +23,8 @@ import (
 const (
 	// stateLifetime is how long the backlog and the redrive policy are cached.
 	stateLifetime = time.Minute
-	// countLag is how long AWS may take to count a new message. A count is backdated by this much, so that
-	// a move between brokers does not consider the queue drained too early.
+	// countLag is how long AWS may take to count a new message. The backlog's time is backdated by this much,
+	// so that a migration to another broker does not consider the queue drained too early.
 	countLag = time.Minute
 	// busyPoll is how long a poll waits while the subscription has work. Shutdown lets such a poll finish,
 	// because a canceled poll could still receive the messages that shutdown hands back, and hide them.
@@ -151,7 +151,7 @@ func (r *reader) poll(ctx context.Context, limit int) ([]types.Message, error) {
 	if r.sub.Unsettled() > 0 || r.pace.lastSecond() > 0 {
 		wait, grace = busyPoll, 2*busyPoll
 	}
-	if r.keepsOrder() { // leave time for renew
+	if r.keepsOrder() { // end the poll early enough to renew the leases before they expire
 		wait = min(wait, (r.sub.Capabilities.MaxHold * 2 / 3).Truncate(time.Second))
 	}
 	closer := time.AfterFunc(grace, func() {

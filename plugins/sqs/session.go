@@ -57,7 +57,7 @@ func (s *session) probe(ctx context.Context) error {
 }
 
 // Ping makes no request. It returns any earlier refusal of the credentials, so that the driver reloads them.
-// A refused verdict would not otherwise end the session.
+// Without this, a refusal during an ack or requeue would not end the session.
 func (s *session) Ping(context.Context) error {
 	if refusal := s.client.refusal.Load(); refusal != nil {
 		return *refusal

@@ -30,7 +30,7 @@ type change struct {
 
 func (change) size() int { return 0 }
 
-// orderKey makes a FIFO group's deletes run in order, so that a failure never leaves only its older messages.
+// orderKey makes a FIFO group's deletes run in order, so that a message is never deleted while an older one stays.
 func (c change) orderKey() string {
 	if !c.reader.queue.isFIFO() {
 		return ""
@@ -94,7 +94,8 @@ func (s *session) remove(ctx context.Context, removals []change) {
 	}
 }
 
-// possibleDelay shortens a delay to the longest that SQS accepts. A refused delay would end much sooner.
+// possibleDelay shortens a delay to the longest that SQS accepts. If SQS refused the delay, the message would
+// be redelivered much sooner.
 func (s *session) possibleDelay(h *handle, delay time.Duration) time.Duration {
 	left := max(maxInvisible-time.Since(h.polledAt)-shortTimeout, 0)
 	if delay > left {
