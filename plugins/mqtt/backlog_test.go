@@ -24,7 +24,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// backlog is a journal of due retries for the topic "orders" of a broker with default limits.
+// backlog is a journal full of due retries for the topic "orders", plus a broker with default queue limits.
 type backlog struct {
 	t      *testing.T
 	broker *mosquitto.Broker
@@ -34,7 +34,7 @@ type backlog struct {
 	receiveMaximum int
 	duplicates     int // the number of duplicate runs that the test tolerates
 
-	handled atomic.Int64 // retries, counting duplicates
+	handled atomic.Int64 // the number of retries handled, including duplicates
 	seen    sync.Map     // the payloads of the handled retries
 }
 
@@ -71,8 +71,8 @@ func (b *backlog) open() *journal.Journal {
 	return j
 }
 
-// service returns a service with a persistent session that calls each for every message.
-func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal.Journal) {
+// service returns a service with a persistent session. Its handler calls onMessage for every message.
+func (b *backlog) service(onMessage func(retry bool)) (*servicetest.Service, *journal.Journal) {
 	j := b.open()
 	s := servicetest.New(b.t, host.WithJournal(j))
 	s.CloseAtExit(j)
@@ -80,7 +80,7 @@ func (b *backlog) service(each func(retry bool)) (*servicetest.Service, *journal
 	set.ReceiveMaximum = b.receiveMaximum
 	in := s.Endpoint("in", host.Plugin{Name: "mqtt", Path: pluginPath(b.t)}, set)
 	host.Handle(in.Subscription(b.broker.Name("orders")), func(_ context.Context, m *host.Message[[]byte]) error {
-		each(m.Attempt() > 1)
+		onMessage(m.Attempt() > 1)
 		if m.Attempt() > 1 {
 			b.seen.Store(string(m.Value), true)
 			b.handled.Add(1)
@@ -158,7 +158,7 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 		case n == 20:
 			b.broker.Publish(mosquitto.Message{Topic: "orders", Payload: []byte("new"), QoS: 1})
 		default:
-			time.Sleep(20 * time.Millisecond) // the handler's work
+			time.Sleep(20 * time.Millisecond) // simulate a slow handler
 		}
 	})
 	s.Start()
@@ -170,7 +170,8 @@ func TestNewMessageTakesTurnsWithDueRetries(t *testing.T) {
 	}
 }
 
-// The journal normally keeps a retry until it is handled. In a group it cannot, as another member may get it.
+// The journal normally keeps a published retry until it is handled. With a shared subscription it cannot,
+// because another group member may receive the retry. Explain must describe both cases.
 func TestExplainSaysWhetherCopiesAreAwaited(t *testing.T) {
 	t.Parallel()
 	b := newBacklog(t, 0)

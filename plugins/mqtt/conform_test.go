@@ -21,14 +21,14 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// runConformance runs the conformance cases whose names match the pattern only, against the broker
-// at address. A proxy cuts the connection, and a Paho client reads what the plugin publishes.
-func runConformance(t *testing.T, address string, change func(*settings.Settings), o settings.SubscribeOptions, only string) {
+// runConformance runs the conformance cases whose names match pattern, against the broker at address.
+// A proxy cuts the connection, and a Paho client reads what the plugin publishes.
+func runConformance(t *testing.T, address string, change func(*settings.Settings), o settings.SubscribeOptions, pattern string) {
 	t.Helper()
 	collect := external.Collect([]string{programtest.Path(t, "github.com/longshore-go/longshore/internal/testkit/mosquitto/longshore-mqtt-outside"), "collect"})
 	cut := proxy.Start(t, address)
 	set := settings.Settings{URL: settings.URL(cut.URL()), ClientID: plugintest.CaseWord}
-	smallPackets(&set) // the default size is slow to test, and "make cards" covers it
+	smallPackets(&set) // the default packet limit is slow to test, and "make cards" covers it
 	change(&set)
 	responder := "echo/" + rand.Text()
 	connectAs(t, "mqtt://"+address, responder).responder(responder, echo)
@@ -41,11 +41,11 @@ func runConformance(t *testing.T, address string, change func(*settings.Settings
 			cut.Cut()
 			return nil
 		},
-	}, plugintest.Only(regexp.MustCompile(only)))
+	}, plugintest.Only(regexp.MustCompile(pattern)))
 }
 
-// "make cards" runs the whole suite on Mosquitto with a persistent session, at QoS 0 and
-// 1. This test adds the cases that need hooks, and those that other settings affect.
+// "make cards" runs the whole conformance suite on Mosquitto with a persistent session, at QoS 0 and 1. This
+// test adds the cases that need test hooks, such as a responder, and reruns some cases with other settings.
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	// The suite publishes bursts that exceed the default queue limit.

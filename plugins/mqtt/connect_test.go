@@ -83,7 +83,7 @@ func TestShorterSessionExpiryIsLogged(t *testing.T) {
 	}
 }
 
-// The embedded broker repeats the headers in its ack.
+// The embedded broker echoes a message's headers in its PUBACK. The client must accept that oversized ack.
 func TestPublishWithLargeHeadersIsConfirmed(t *testing.T) {
 	t.Parallel()
 	value := strings.Repeat("x", 60_000)

@@ -79,8 +79,8 @@ func TestExpiredMessageIsDeadLetteredButNotRetried(t *testing.T) {
 	}
 }
 
-// The copy of a message that the broker will redeliver is not sent. The copy of an
-// acked or lost message is sent, because nothing else is left of it.
+// After a reconnect, a retry copy is not sent if the broker will redeliver the original. If the original
+// was acked or lost with the session, the copy is sent, because the message would otherwise be lost.
 func TestCopiesOverReconnect(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -113,7 +113,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 			})
 			p.Refuse()
 			p.Cut()
-			<-down // a copy written before the disconnect might reach the broker
+			<-down // wait for the disconnect, because a copy written earlier might reach the broker
 			waiting := make(chan pluginapi.Receipt, 1)
 			d.conn.Publish(d.ctx, []pluginapi.Outgoing{copyOf(&x, b.Name("retry"), pluginapi.PurposeRetry)}, func(_ int, r pluginapi.Receipt) { waiting <- r })
 			p.Resume()
@@ -132,7 +132,7 @@ func TestCopiesOverReconnect(t *testing.T) {
 	}
 }
 
-// A retry copy goes out on its original's connection, which alone knows if the original will be redelivered.
+// A retry copy uses the connection that delivered its original. Only that session tracks pending redeliveries.
 func TestCopyUsesTheConnectionOfItsDelivery(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
-// embedded is an in-process broker. Untagged tests run on it, and it can also
+// embedded is an in-process broker for tests without the integration build tag. It can also
 // misbehave in ways that Mosquitto cannot.
 type embedded struct {
 	t       *testing.T

@@ -23,7 +23,7 @@ func TestHiveMQ(t *testing.T) {
 	broker := hivemq.Start(t)
 	url := "mqtt://" + broker.Address
 
-	// Most consumer cases hold a message while they wait for more, which stalls HiveMQ.
+	// Most consumer cases are skipped. They leave a message unacked while waiting for more, which stalls HiveMQ.
 	t.Run("conformance", func(t *testing.T) {
 		runConformance(t, broker.Address, persistentSession, settings.SubscribeOptions{},
 			"^(inspect/|request/|publish/(receipts|order|confirms|flush|half-close|headers|payload))")

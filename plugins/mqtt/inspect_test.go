@@ -100,7 +100,7 @@ func TestInspectProfiles(t *testing.T) {
 			ceilings := mqtt.New().Describe().Ceilings
 			for _, p := range got.Profiles {
 				if p.Address != "" {
-					p.Address = ceilings[0].Address // the ceiling's address is a placeholder for any address
+					p.Address = ceilings[0].Address // Describe declares only a placeholder address, so ignore the real one
 				}
 				if p.Wider(ceilings[0]) != "" && p.Wider(ceilings[1]) != "" && p.Wider(ceilings[2]) != "" {
 					t.Errorf("%+v is wider than every ceiling", p)
@@ -128,7 +128,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	for _, tt := range []struct {
 		name, reg string
 		o         settings.SubscribeOptions
-		words     string // expected in the finding
+		words     string // words that the finding must contain
 	}{
 		{"+ in a topic", "a/+", settings.SubscribeOptions{}, "name; a/+; filter: true"},
 		{"# in a topic", "#", settings.SubscribeOptions{}, "name; #; filter: true"},
@@ -172,7 +172,7 @@ func TestInspectSameFilter(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
 		first, second pluginapi.Registration
-		words         string // expected in the second registration's finding; "" means no finding
+		words         string // words that the second registration's finding must contain; "" means no finding
 	}{
 		{"alike", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{QoS: new(1), RetainHandling: "new"}), ""},
 		{"topic and filter", registration(t, "a", plain), registration(t, "a", settings.SubscribeOptions{Filter: true}), ""},
@@ -215,15 +215,15 @@ func TestInspectListsSubscriptionsThatReceiveADestination(t *testing.T) {
 	filter := func(o settings.SubscribeOptions) settings.SubscribeOptions { o.Filter = true; return o }
 	plain := settings.SubscribeOptions{}
 	u := usage(
-		registration(t, "orders/new", plain), // 0
+		registration(t, "orders/new", plain), // registration 0
 		registration(t, "orders/#", filter(plain)),
-		registration(t, "+/new", filter(settings.SubscribeOptions{Group: "g"})),                      // 2
-		registration(t, "orders/new", settings.SubscribeOptions{Group: "g"}),                         // 3
-		registration(t, "orders/new", settings.SubscribeOptions{NoLocal: true, Connection: "quiet"}), // 4
-		registration(t, "mails", settings.SubscribeOptions{NoLocal: true, Connection: "quiet"}),      // 5
-		registration(t, "orders/late", settings.SubscribeOptions{NoLocal: true}),                     // 6
-		registration(t, "#", filter(settings.SubscribeOptions{Connection: "all", QoS: new(0)})),      // 7
-		registration(t, "orders", settings.SubscribeOptions{Connection: "other"}),                    // 8
+		registration(t, "+/new", filter(settings.SubscribeOptions{Group: "g"})),                      // registration 2
+		registration(t, "orders/new", settings.SubscribeOptions{Group: "g"}),                         // registration 3
+		registration(t, "orders/new", settings.SubscribeOptions{NoLocal: true, Connection: "quiet"}), // registration 4
+		registration(t, "mails", settings.SubscribeOptions{NoLocal: true, Connection: "quiet"}),      // registration 5
+		registration(t, "orders/late", settings.SubscribeOptions{NoLocal: true}),                     // registration 6
+		registration(t, "#", filter(settings.SubscribeOptions{Connection: "all", QoS: new(0)})),      // registration 7
+		registration(t, "orders", settings.SubscribeOptions{Connection: "other"}),                    // registration 8
 	)
 	for _, tt := range []struct {
 		name    string
@@ -240,7 +240,7 @@ func TestInspectListsSubscriptionsThatReceiveADestination(t *testing.T) {
 		{"mails", pluginapi.PurposeReply, nil, []uint32{5, 7}, []uint32{5}},
 		{"orders/late", pluginapi.PurposeApplication, nil, []uint32{1, 7}, nil},
 		{"orders/late", pluginapi.PurposeRetry, []uint32{8}, []uint32{1, 6, 7}, []uint32{6}},
-		{"orders", pluginapi.PurposeDeadLetter, []uint32{0}, []uint32{1, 7, 8}, []uint32{8}}, // a/# matches a
+		{"orders", pluginapi.PurposeDeadLetter, []uint32{0}, []uint32{1, 7, 8}, []uint32{8}}, // the filter orders/# also matches the topic orders
 		{"$SYS/x", pluginapi.PurposeApplication, nil, nil, nil},
 	} {
 		u.Destinations = []pluginapi.Target{{Name: tt.name, Purpose: tt.purpose, For: tt.users}}
@@ -331,7 +331,7 @@ func TestInspectReplacesThePreviousUsage(t *testing.T) {
 	}
 }
 
-// atStartup returns the findings that a host acts on at startup. It omits those that are only risks.
+// atStartup returns the findings that a host acts on at startup. It omits risks that are not also warnings.
 func atStartup(all []pluginapi.Finding) []pluginapi.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(f pluginapi.Finding) bool { return f.Risk && !f.Warning })
 }

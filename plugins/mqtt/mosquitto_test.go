@@ -86,7 +86,7 @@ func (s *service) AwaitStarted(n int) []string {
 
 func (s *service) RemainingRuns() []string { return s.local(s.Service.RemainingRuns()) }
 
-// local removes the namespace from runs.
+// local strips the test's topic prefix on the shared broker from each recorded handler run.
 func (s *service) local(runs []string) (out []string) {
 	for _, r := range runs {
 		out = append(out, strings.TrimPrefix(r, s.b.Name("")))

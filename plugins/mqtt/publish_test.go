@@ -122,7 +122,7 @@ func TestPublishWithoutSubscribersIsConfirmedAsUnrouted(t *testing.T) {
 	}
 }
 
-// Mosquitto disconnects after it denies a publish.
+// Mosquitto disconnects after it denies a publish. The denial must be transient, and the next publish must work.
 func TestDeniedPublishIsTransient(t *testing.T) {
 	t.Parallel()
 	b := mosquitto.Start(t, mosquitto.Config{Users: map[string]string{"ann": "secret"}, ACL: []string{"user ann", "topic write ok/#"}})
@@ -175,7 +175,7 @@ func TestExactlyOnceOverCuts(t *testing.T) {
 	}
 }
 
-// With cuts under load, QoS 2 messages arrive exactly once and QoS 1 messages at least once.
+// With repeated disconnects under load, QoS 2 messages arrive exactly once and QoS 1 messages at least once.
 func TestCutsUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)
@@ -221,7 +221,7 @@ func TestCutsUnderLoad(t *testing.T) {
 	t.Logf("%d connections, %d duplicates at QoS 1", p.Accepted(), doubled)
 }
 
-// With a clean session, a cut loses no QoS 1 message. An interrupted QoS 2 publish is reported as unknown.
+// With a clean session, a disconnect loses no QoS 1 message. An interrupted QoS 2 publish is reported as unknown.
 func TestNewSessionOverCuts(t *testing.T) {
 	t.Parallel()
 	b := shared.For(t)

@@ -19,16 +19,16 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/settings"
 )
 
-// held is a service that connects through a proxy and subscribes to t. Its handler's first run blocks
-// until the test sends a result.
+// held is a service that connects through a proxy and subscribes to the topic "t". Its handler's first run
+// blocks until the test sends a result.
 type held struct {
 	*service
 	p    *proxy.Proxy
 	goOn chan error // the result of the first run
 }
 
-// hold starts a held service and waits for the first run to begin. Later runs return the error then.
-func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), then error, rules ...host.Rule) *held {
+// hold starts a service and waits until its handler blocks in the first run. Later runs return laterResult.
+func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), laterResult error, rules ...host.Rule) *held {
 	t.Helper()
 	h := &held{p: proxy.Start(t, b.Address()), goOn: make(chan error, 1)}
 	h.service = newService(t, b, session, through(h.p))
@@ -37,7 +37,7 @@ func hold(t *testing.T, b *mosquitto.Broker, session func(*settings.Settings), t
 		if !ran.Swap(true) {
 			return <-h.goOn
 		}
-		return then
+		return laterResult
 	}, append(rules, host.MaxAttempts(2))...)
 	h.Start()
 	h.put("t", "x", 1)
@@ -222,7 +222,7 @@ func TestQoS2IsHandledOnceWhereverPUBRECIsCut(t *testing.T) {
 		s.put("t", payload, 2)
 	}
 	runs := s.AwaitRuns(n)
-	// The handler can finish before the cuts take effect.
+	// All handlers can finish before the proxy has cut the connection, so wait for the reconnects too.
 	waittest.Until(t, "the plugin has reconnected twice", func() bool { return p.Accepted() >= 3 })
 	s.Stop()
 	slices.Sort(runs)

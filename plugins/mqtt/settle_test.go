@@ -34,7 +34,7 @@ func TestAckAndDropSendOneAck(t *testing.T) {
 			for i, payload := range []string{"ack", "drop"} {
 				s.put("t", payload, qos)
 				servicetest.Expect(t, "runs", s.AwaitRuns(1), "t 1 "+payload)
-				if qos == 2 { // shutdown does not wait for PUBREL
+				if qos == 2 { // wait for the QoS 2 handshake to finish, because shutdown does not
 					s.b.Await(i+1, "Received PUBCOMP from "+clientID)
 				}
 			}

@@ -48,7 +48,8 @@ func (s *service) trace() []string {
 	return out
 }
 
-// cutAny cuts text around first or, failing that, second. If text starts with that word, before is the word.
+// cutAny is like strings.Cut, but tries two separators in turn. If text starts with the separator, before
+// is the separator instead of "".
 func cutAny(text, first, second string) (before, after string, ok bool) {
 	for _, word := range []string{first, second} {
 		if before, after, ok := strings.Cut(text, word); ok {

@@ -370,7 +370,7 @@ func TestSlowHandshake(t *testing.T) {
 	if got := l.Server(); got != want {
 		t.Errorf("the limits are %+v, want %+v", got, want)
 	}
-	p.expect(packets.PUBACK) // written by onUp
+	p.expect(packets.PUBACK) // the ack that s.onUp sent when the link came up
 	for range 2 {
 		if q := waittest.Receive(t, s.packets); q.body != "hi" {
 			t.Errorf("%+v", q)

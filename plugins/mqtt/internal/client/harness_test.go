@@ -136,7 +136,7 @@ func newSubject(t *testing.T, c Config, tune ...func(*Client)) *subject {
 	}
 	c.Log = slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	if c.Addresses == nil {
-		c.Addresses = []Address{{}} // c.Dial is set
+		c.Addresses = []Address{{}} // a placeholder, because these tests connect through c.Dial
 	}
 	s.Client = New(c)
 	s.times.backoffFirst, s.times.backoffLast = 5*time.Millisecond, 20*time.Millisecond

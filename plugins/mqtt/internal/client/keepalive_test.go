@@ -177,7 +177,7 @@ func TestStalledServer(t *testing.T) {
 						t.Errorf("the link has ended: %v", <-s.downs)
 					}
 					s.mustClose(t)
-					return // the goroutine of record reads the DISCONNECT
+					return // p.record has already consumed the DISCONNECT, so there is nothing left to check
 				}
 				err := <-s.downs
 				if d := time.Since(began); d != c.after {
@@ -260,7 +260,7 @@ func TestSlowLinkStaysUp(t *testing.T) {
 	const (
 		messages = 60
 		size     = 50_000
-		transfer = size * 8 * time.Second / 128_000 // at 128 kbit/s
+		transfer = size * 8 * time.Second / 128_000 // the time to send size bytes at 128 kbit/s
 	)
 	synctest.Test(t, func(t *testing.T) {
 		s, peers := piped(t, paho.Connect{KeepAlive: 60})

@@ -170,7 +170,7 @@ func incoming(qos byte, properties, payload string) string {
 	return string([]byte{0x30 | qos<<1}) + sized("\x00\x01t"+strings.Repeat("\x00\x01", int(min(qos, 1)))+sized(properties)+payload)
 }
 
-// Paho delivers QoS 0 on another goroutine, and keeps one identifier per message.
+// Paho by itself would reorder QoS 0 messages, and keep only one subscription identifier per message.
 func TestMessagesKeepOrderAndAllSubscriptionIdentifiers(t *testing.T) {
 	s, _, p := startConnected(t, serve(t), Config{})
 	const n = 1000

@@ -26,7 +26,7 @@ func TestReadsDoNotPauseWhereThatHoldsUpOtherTraffic(t *testing.T) {
 			l := &Link{in: new(reader), out: newWriter(nil), socket: socket{stream: tcp, tcp: tcp}}
 			s, start := source{link: l, pacer: coalesce.Pacer{Pause: pause}}, time.Now()
 			s.pacer.Record(1, start.Add(-time.Second))
-			s.pacer.Record(1, start) // two reads a second apart count as busy, given a pause of a minute
+			s.pacer.Record(1, start) // with a one-minute pause, two reads a second apart make the connection count as busy
 			change(l)
 			s.pace()
 			if time.Since(start) >= pause {
@@ -45,8 +45,8 @@ func TestLowLatencyTurnsOffReadPauses(t *testing.T) {
 	}
 }
 
-// On one core, the plugin reads the host's credit only while its goroutines are idle. The synctest
-// clock also advances only then, so elapsed time proves that the reader yielded.
+// On one core, the plugin receives new credit from the host only while its goroutines are idle. The synctest
+// clock also advances only when they are idle, so elapsed time proves that the reader yielded.
 func TestQoS0BurstLeavesASingleCoreIdleWithinEachWindow(t *testing.T) {
 	const window = 1024
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

@@ -15,7 +15,7 @@ func TestResendOnTheSameLink(t *testing.T) {
 	tests := map[string]struct {
 		do      func(b *fixture, rc *receiver)
 		again   serverPacket
-		want    []string // deliveries
+		want    []string // the payloads that must be delivered
 		answers []string
 	}{
 		"queued":    {func(*fixture, *receiver) {}, q1(7, "a", "x", "a").resent(), []string{"a x"}, nil},

@@ -143,7 +143,7 @@ func (m *model) serverReads(n int) {
 		_, _ = fmt.Sscanf(s, "%s %d", &typ, &id)
 		x := m.byID(id)
 		switch {
-		case x == nil: // a second PUBCOMP
+		case x == nil: // a duplicate PUBCOMP for a message that is already complete
 		case typ == "PUBREC":
 			x.state = "received"
 		default:
@@ -160,7 +160,7 @@ func (m *model) reconnect(present bool) {
 	m.serverReads(m.r.IntN(len(m.unread) + 1))
 	m.unread = nil
 	m.link.die()
-	for range m.r.IntN(2) { // the intake has not noticed the disconnect yet
+	for range m.r.IntN(2) { // the host may ack before the intake notices the disconnect
 		m.ackSome()
 	}
 	m.down()

@@ -34,7 +34,7 @@ type modelMessage struct {
 	link    uint64          // the link that it was last sent on
 	arrived bool            // it has been sent on at least one link
 	written bool            // the intake has written its PUBACK or PUBREC
-	state   string          // the server's view: sent, received (PUBREL is next), over, given up or lost
+	state   string          // the server's view: "sent", "received" (PUBREL is next), "over" (acked), "given up" or "lost"
 }
 
 func (m *modelMessage) text() string { return fmt.Sprintf("m%d", m.n) }

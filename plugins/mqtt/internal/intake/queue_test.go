@@ -174,8 +174,8 @@ func TestMessageThatExpiresInTheQueueIsAckedNotDelivered(t *testing.T) {
 	})
 }
 
-// The server may grant QoS 0 and still send QoS 1 and 2 messages that it had queued. The intake acks
-// those itself on delivery.
+// The server may grant QoS 0 and still send QoS 1 and 2 messages that it had queued. The host does not ack
+// on a QoS 0 subscription, so the intake acks each one when it delivers it.
 func TestGrantedQoS0(t *testing.T) {
 	b := newFixture(t)
 	rt := b.route("a", 1)
@@ -269,7 +269,7 @@ func TestReceiveWaits(t *testing.T) {
 // Receive must wake up for events other than a new message.
 func TestReceiveWakesUp(t *testing.T) {
 	for name, f := range map[string]func(b *fixture, x, y *receiver){
-		"its session is lost": func(b *fixture, x, _ *receiver) { // queued messages become deliverable
+		"its session is lost": func(b *fixture, x, _ *receiver) { // losing the session makes queued messages deliverable
 			b.send(q1(1, "a", "x", "a"), q1(2, "a", "x", "a"))
 			b.down()
 			go b.up(intake.Session{})

@@ -288,7 +288,7 @@ func TestMergedPacketStaysUnackedIfOneReceiverReleasesIt(t *testing.T) {
 				}
 				want(t, "slots", b.in.State().Flight, 1)
 				b.resumeSession()
-				// z has not settled its delivery, which is voided with a promise of redelivery.
+				// Receiver z has not settled its delivery, so it gets a void that announces a redelivery.
 				_, voids := z.receive(pluginapi.Room{})
 				want(t, "voids", voids, []pluginapi.Void{{Handles: []any{dz.handle}, Returns: true}}, sameHandles)
 				b.send(s.resent())
@@ -306,7 +306,7 @@ func TestSharedFilterMatchesByTopic(t *testing.T) {
 	b := newFixture(t)
 	rc := b.open("$share/g/a/+", 1)
 	b.up(intake.Session{})
-	b.send(q1(1, "a/x", "m")) // a server without subscription identifiers
+	b.send(q1(1, "a/x", "m")) // sent without a subscription identifier, as some servers do
 	rc.mustAck(rc.one())
 	want(t, "acks", b.takeAcks(), []string{"PUBACK 1"})
 }

@@ -26,7 +26,7 @@ type wire struct {
 	all     []byte
 	written int
 	dead    bool
-	stuck   bool // Flush writes nothing
+	stuck   bool // if true, Flush writes nothing, as on a stalled connection
 }
 
 func (w *wire) Publish(p *packets.Publish) (uint64, bool) { return w.send(p) }

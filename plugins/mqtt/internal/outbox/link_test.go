@@ -138,8 +138,8 @@ func TestFormerProcess(t *testing.T) {
 	r.want(1, pluginapi.ReceiptConfirmed)
 }
 
-// Packet identifiers start at Config.FirstID, as do the PUBRELs for an earlier process. Acks for other
-// identifiers are ignored.
+// Packet identifiers start at Config.FirstID, including those of the PUBRELs that clean up after an earlier
+// process. Acks for identifiers outside that range are ignored.
 func TestFirstID(t *testing.T) {
 	r := newRig(t, Config{Window: 2, FirstID: MaxID - 1})
 	r.up(Server{Present: true})

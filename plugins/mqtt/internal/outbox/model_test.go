@@ -297,7 +297,7 @@ func (m *model) check(i int) {
 			m.t.Fatal(what)
 		}
 	case pluginapi.ReceiptRefused:
-		if m.arrived[i] > 0 && (m.qos[i] == 2 || !m.refused[i]) { // a resent QoS 1 message may be refused
+		if m.arrived[i] > 0 && (m.qos[i] == 2 || !m.refused[i]) { // a QoS 1 message may arrive once, and then be refused when resent
 			m.t.Fatal(what)
 		}
 	case pluginapi.ReceiptUnknown:

@@ -33,8 +33,8 @@ func TestAcksCompleteEachQoS(t *testing.T) {
 		t.Error("got Unrouted, want a routed receipt")
 	}
 	r.ack(packets.PUBACK, 1, 0)  // a late duplicate, which is ignored
-	r.ack(packets.PUBCOMP, 2, 0) // also ignored
-	r.ack(packets.PUBREC, 9, 0)  // meant for an earlier process
+	r.ack(packets.PUBCOMP, 2, 0) // a duplicate PUBCOMP, which is ignored too
+	r.ack(packets.PUBREC, 9, 0)  // an unknown identifier, as if an earlier process had published it
 	r.wantSent("PUBREL #9 0x92\n")
 	if n := r.o.count; n != 0 {
 		t.Errorf("%d messages are left", n)
@@ -162,7 +162,7 @@ func TestReceiveMaximum(t *testing.T) {
 	r.wantSent("PUBREL #2\n")
 	r.ack(packets.PUBCOMP, 2, 0)
 	r.wantSent("PUBLISH q1 #3 t/3\nPUBLISH q0 t/4\n")
-	r.ack(packets.PUBACK, 3, packet.CodeQuota) // out of order, and refused
+	r.ack(packets.PUBACK, 3, packet.CodeQuota) // refuse packet 3, out of order
 	r.add(1)
 	r.wantSent("PUBLISH q1 #4 t/5\n")
 	r.down()

@@ -162,7 +162,7 @@ func TestSubscribeOverlapping(t *testing.T) {
 		limits client.Limits
 		other  Filter
 		f      Filter
-		words  string // expected in the refusal; "" means no refusal
+		words  string // words that the refusal must contain; "" means no refusal
 	}{
 		{"overlapping", client.Limits{Wildcards: true, Shared: true}, Filter{Name: "a/b"}, Filter{Name: "a/+", QoS: 1}, `"a/+"; "a/b"; subscription identifiers; connection`},
 		{"with a group", client.Limits{Wildcards: true, Shared: true}, Filter{Name: "a", Group: "g"}, Filter{Name: "a", QoS: 1}, `"a"; "$share/g/a"`},

@@ -21,7 +21,7 @@ func TestSubscribeSendsOnePacketPerFilter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, w := newFixture(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})
-		first, second := d.begin(a), d.begin(a) // both wait for a connection
+		first, second := d.begin(a), d.begin(a) // both subscribe calls wait for a connection
 		d.up(w, true, fullFeatured)
 		other := d.begin(b)
 		expect(t, w.sent(t), "65280: "+askJobs, "65281: "+askGroup)
@@ -41,7 +41,7 @@ func TestResubscribesOnlyIfSessionIsLost(t *testing.T) {
 		d, w := newFixture(t), &wire{}
 		a, b := d.declare(jobs(), &target{}), d.declare(group(), &target{})
 		d.up(w, false, fullFeatured)
-		expect(t, w.sent(t)) // declare alone sends nothing
+		expect(t, w.sent(t)) // a filter that is only declared sends no SUBSCRIBE
 		got := d.begin(a)
 		d.reply(65280, 1)
 		<-got
@@ -51,7 +51,7 @@ func TestResubscribesOnlyIfSessionIsLost(t *testing.T) {
 		expect(t, w.sent(t))
 		waits := d.begin(b)
 		expect(t, w.sent(t), "65281: "+askGroup)
-		d.down() // before the SUBACK
+		d.down() // disconnect before the SUBACK arrives
 		d.up(w, true, fullFeatured)
 		expect(t, w.sent(t), "65282: "+askGroup)
 		if err := d.acked(packets.SUBACK, &packet.Suback{ID: 65281, Codes: []byte{2}}); err == nil {
@@ -115,7 +115,7 @@ func TestUnsubscribe(t *testing.T) {
 		d.up(w, false, fullFeatured)
 		expect(t, w.sent(t))
 		got := d.begin(a)
-		d.unsubscribe(a) // before the SUBACK
+		d.unsubscribe(a) // after the SUBSCRIBE is sent, but before its SUBACK
 		if f := <-got; f == nil {
 			t.Error("subscribe succeeded after unsubscribe")
 		}
