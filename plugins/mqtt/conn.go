@@ -22,7 +22,7 @@ type conn struct {
 	links    links
 	options  publishOptions
 	requests *requests
-	resident atomic.Int64 // bytes that the intakes of all connections keep in memory
+	resident atomic.Int64 // bytes of queued QoS 1 and 2 messages in memory, across all connections
 
 	turn sync.Mutex // serializes the opening of further connections
 
@@ -126,7 +126,7 @@ func (c *conn) enter(o *connection, r *reader) (*route, *core.Fault) {
 		case len(found) == 0:
 		case rt.members > 0:
 			return nil, refused(doing, found)
-		default: // the conflicting route is unused
+		default: // no subscription uses the conflicting route, so remove it
 			rt.Forget()
 			delete(o.routes, wire)
 		}

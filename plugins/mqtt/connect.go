@@ -25,7 +25,7 @@ import (
 // abandonLimit is the timeout for closing an unused connection.
 const abandonLimit = 2 * time.Second
 
-// Connect opens the connections that the last Inspect found. It retries transient
+// Connect opens the connections that the subscriptions of the last Inspect call need. It retries transient
 // failures until ctx ends.
 func (e *endpoint) Connect(ctx context.Context, _ []byte) (pluginapi.Conn, error) {
 	c := &conn{endpoint: e, connections: make(map[string]*connection)}
@@ -106,7 +106,7 @@ func (c *conn) open(ctx context.Context, name string, readers []reader) (*connec
 func (c *conn) drop(name string, o *connection) {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonLimit)
 	defer cancel()
-	_ = o.Close(ctx, false) // the caller has a more useful error
+	_ = o.Close(ctx, false) // ignored, because the caller already has a more useful error
 	c.links.remove(name)
 }
 
@@ -125,14 +125,14 @@ func (e *endpoint) session(name string) session.Config {
 		},
 		Outbox: outbox.Config{
 			Window: s.PublishWindow, MaxPacket: int(s.MaxPacketSize), Log: e.log, Lost: e.lost,
-			// Use the highest identifiers. Brokers count up from 1, and some confuse ours with theirs.
+			// Use the highest packet identifiers. Brokers count up from 1, and some confuse ours with their own.
 			FirstID: outbox.MaxID + 1 - s.PublishWindow,
 			Birth:   e.birth(name),
 		},
 	}
 }
 
-// birth returns the birth message of a connection, or nil. Only the main one has it.
+// birth returns the message to publish after each connect, or nil. Only the main connection has one.
 func (e *endpoint) birth(name string) *outbox.Post {
 	b := e.settings.Birth
 	if b == nil || name != "" {
@@ -147,7 +147,7 @@ func (e *endpoint) birth(name string) *outbox.Post {
 	}
 }
 
-// connectPacket returns the CONNECT of a connection. Only the main one has the will.
+// connectPacket returns the CONNECT packet for a named connection. Only the main connection sets the will.
 func (e *endpoint) connectPacket(name string) paho.Connect {
 	s := &e.settings
 	c := paho.Connect{

@@ -15,7 +15,7 @@ import (
 )
 
 // Inspect validates subscriptions and destinations and reports their capabilities.
-// Connect opens the connections that the last call found.
+// It remembers the subscriptions, which determine the connections that Connect opens.
 func (e *endpoint) Inspect(u pluginapi.Usage) pluginapi.Inspection {
 	e.readers = e.readers[:0:0]
 	var in pluginapi.Inspection
@@ -122,7 +122,7 @@ func conflict(o, r *reader) []pluginapi.Finding {
 	return nil
 }
 
-// share records which subscriptions compete for one receive maximum.
+// share records in reports which subscriptions use the same connection, and so share its receive maximum.
 func (e *endpoint) share(reports []pluginapi.RegistrationReport) {
 	for i := range e.readers {
 		for k := range e.readers {

@@ -75,8 +75,8 @@ func fill(p *outbox.Post, m *pluginapi.Outgoing, o *settings.PublishOptions) *co
 	return nil
 }
 
-// keepRetainAndExpiry gives a forwarded message the retain flag and expiry of its original. Unlike
-// origin, it accepts a carry from any process.
+// keepRetainAndExpiry gives a forwarded message the retain flag and expiry of its original. The
+// original may have been received by any process.
 func keepRetainAndExpiry(p *outbox.Post, m *pluginapi.Outgoing) {
 	if m.Message.Headers.Value(message.Retained) == "true" {
 		p.Retain = true

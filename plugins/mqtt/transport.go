@@ -20,7 +20,7 @@ const (
 	MaxHeaders = 1 << 16
 	// packetRoom is reserved in each packet for the topic and framing.
 	packetRoom = 512
-	// headerRoom is the assumed size of a header.
+	// headerRoom is the assumed size of a header in bytes, for deriving a header limit from max_packet_size.
 	headerRoom = 64
 )
 

@@ -165,8 +165,8 @@ func (c *Client) run() {
 			return
 		}
 		f := c.diagnose(err)
-		// Give up once every address has failed permanently. Give up at once on a takeover, since trying another
-		// node would evict the other client, and on an unusable TLS or password file.
+		// Give up once every address has failed permanently. Give up at once if a TLS or password file is unusable,
+		// or after a session takeover, where connecting to another node would evict the other client.
 		if f.Transient {
 			refusals = 0
 		} else {

@@ -121,7 +121,7 @@ func (c *Config) connectPacket(reconnect bool) (*paho.Connect, error) {
 type times struct {
 	backoffFirst, backoffLast time.Duration
 	stable                    time.Duration // uptime after which the backoff resets
-	stall                     time.Duration // how long the broker may accept no data
+	stall                     time.Duration // write timeout: how long the broker may go without accepting data
 	linger                    time.Duration // how long to wait for the broker to close after our DISCONNECT
 	abort                     time.Duration // like linger, but during the handshake or after a write error
 	readPause                 time.Duration // time between the reads of a busy connection

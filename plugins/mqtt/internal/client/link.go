@@ -33,9 +33,9 @@ type Link struct {
 	out    *writer
 
 	ready   chan struct{} // closed when Handler.Up has returned
-	closed  chan struct{} // closed with the socket
+	closed  chan struct{} // closed when the socket is closed
 	once    sync.Once
-	cause   atomic.Pointer[error] // the first reason for ending
+	cause   atomic.Pointer[error] // why the link ended; the first cause wins
 	pahoErr chan error
 	aborted atomic.Bool // further input is ignored
 	writing sync.WaitGroup
@@ -61,8 +61,8 @@ func (l *Link) Present() bool { return l.present }
 // Server returns the broker's limits.
 func (l *Link) Server() Limits { return l.limits }
 
-// Publish buffers p until the next Flush. The operating system has the whole
-// packet once Written reaches mark. Calls must not overlap.
+// Publish buffers p until the next Flush. mark is the packet's end offset in the output: the operating
+// system has the whole packet once [Link.Written] reaches it. Calls must not overlap.
 func (l *Link) Publish(p *packets.Publish) (mark uint64, ok bool) {
 	before := l.out.publishEnd.Load()
 	_, err := l.paho.PublishWithOptions(noWait, paho.PublishFromPacketPublish(p), paho.PublishOptions{Method: paho.PublishMethod_AsyncSend})
@@ -139,7 +139,7 @@ func (l *Link) writeLoop() {
 	err := l.out.run(l.socket, l.times.stall, l.closed, func() { l.handler.Progress(l) })
 	l.out.closing.Store(true)
 	if err != nil {
-		// The reader may still find a better reason, such as a DISCONNECT or a TLS alert.
+		// Delay the close, because the reader may still find a clearer cause, such as a DISCONNECT or a TLS alert.
 		l.cutAfter(l.times.abort, err)
 		return
 	}

@@ -19,12 +19,12 @@ import (
 
 const (
 	readBuffer = 64 << 10
-	// maxControl limits packets other than PUBLISH.
+	// maxControl limits the size in bytes of packets other than PUBLISH.
 	maxControl = 64 << 10
 	// maxUnsent limits the buffered output, in case a broker keeps sending but never reads our acks. It
 	// exceeds the largest message that we publish.
 	maxUnsent = 80 << 20
-	// smallRead is less than a full TCP segment on any network.
+	// smallRead is the size in bytes below which a read cannot have been a full TCP segment, on any network.
 	smallRead = 1200
 	// yieldEvery is the number of QoS 0 messages between yields: a quarter of the host's largest default window.
 	yieldEvery = 256
@@ -135,7 +135,7 @@ func (r *reader) scan(f packet.Frame) (packet.Frame, error) {
 func (r *reader) yield() {
 	r.routing.Wait()
 	runtime.Gosched()
-	time.Sleep(100 * time.Microsecond) // Go polls promptly for the host's credit only when idle
+	time.Sleep(100 * time.Microsecond) // the Go runtime polls the host's connection promptly only when it is idle
 }
 
 // identifiersOf returns all subscription identifiers of the message being dispatched.
@@ -208,12 +208,12 @@ func disconnectError(f packet.Frame) error {
 	return &ReasonError{packets.DISCONNECT, d.ReasonCode, d.Properties.ReasonString, d.Properties.ServerReference}
 }
 
-// source fills the read buffer, and does the work that is due once per batch.
+// source fills the read buffer from the socket. Before each read, it calls Handler.Progress and may pause.
 type source struct {
 	link  *Link
 	pacer coalesce.Pacer
 	last  int    // size of the previous read
-	other uint64 // changes with each publish and each QoS 0 message
+	other uint64 // a counter that changes whenever we publish or receive a QoS 0 message; see pace
 }
 
 func (s *source) Read(b []byte) (n int, err error) {
@@ -234,9 +234,9 @@ func (s *source) Read(b []byte) (n int, err error) {
 	return s.last, err
 }
 
-// pace spaces out reads, but only on a plain TCP connection that just consumes QoS 1 and 2. A pause would
-// delay the responses to publishes and requests, and other traffic would hide that from the pacer.
-// TLS and WebSocket are excluded because they return only one record per read.
+// pace pauses between reads, but only on a plain TCP connection that does nothing but receive QoS 1 and 2.
+// A pause would delay the responses to publishes and requests, and the pacer could not detect that among
+// other traffic. TLS and WebSocket are excluded because they return only one record per read.
 func (s *source) pace() {
 	l := s.link
 	if other := l.in.qos0 + l.out.publishEnd.Load(); other != s.other || l.socket.stream != l.socket.tcp {

@@ -180,7 +180,7 @@ func (in *Intake) resume(e *entry) {
 	}
 }
 
-// takeSlot records that e has arrived on the live link.
+// takeSlot records that e has arrived on the current link and uses one of its receive-maximum slots.
 func (in *Intake) takeSlot(e *entry) {
 	e.link = in.number
 	if in.c.OrderedAcks {

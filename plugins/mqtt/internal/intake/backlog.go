@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxExcess bounds the queued messages that arrived beyond the receive maximum. It
-	// counts spilled ones as if they were in memory.
+	// maxExcess limits the bytes of queued messages that arrived beyond the receive maximum. Messages
+	// spilled to disk count as if they were in memory.
 	maxExcess = 64 << 20
 	// itemOverhead is the memory of a queued message beyond its packet size.
 	itemOverhead = 1 << 10
@@ -24,10 +24,10 @@ const (
 // reached. Mosquitto 2.0.11 sends a session's whole queue after a few acks. We cannot
 // stop reading, because the answers to our own packets come after that queue.
 //
-// The backlog extends the socket's buffer: its messages have no entries yet, and they
-// are dropped with their link.
+// The backlog acts as an extension of the socket's buffer: its messages are not tracked in Intake.ids
+// yet, and they are dropped when their link ends.
 type backlog struct {
-	// While full is true, arrivals go to spool. It is set with both mutexes held.
+	// While full is true, new messages go to spool. Setting it requires both mu and Intake.mu.
 	full atomic.Bool
 
 	// mu keeps arrivals in order. It is locked before Intake.mu.

@@ -4,7 +4,7 @@ package intake
 
 import "slices"
 
-// entry is a QoS 1 or 2 packet whose exchange is not complete.
+// entry tracks a received QoS 1 or 2 packet until its ack handshake is complete.
 type entry struct {
 	id       uint16
 	qos      byte
@@ -18,7 +18,7 @@ type entry struct {
 	// A broker may reuse a packet identifier that is in use. Intake.ids holds only the oldest such entry,
 	// and followers lists the later ones, which all arrived on the same link.
 	followers []*entry
-	follows   bool // this entry is in another entry's followers
+	follows   bool // an older entry still has the same packet identifier, so this one's ack must wait
 }
 
 type state uint8
@@ -31,7 +31,7 @@ const (
 
 // handle is one subscription's delivery of a packet.
 type handle struct {
-	serial   uint64 // identifies the delivery, as its carry does
+	serial   uint64 // the message's serial number, which is also in its carry
 	entry    *entry // nil unless fate is fateQueued or fateHanded
 	receiver *Receiver
 	fate     fate
@@ -67,7 +67,7 @@ func (h *handle) release() {
 	h.detach(fateOver)
 }
 
-// complete ends e's exchange. Its first follower, if any, takes over the packet identifier.
+// complete forgets e once its handshake is done. The next entry with the same packet identifier takes its place.
 func (in *Intake) complete(e *entry) {
 	if len(e.followers) == 0 {
 		delete(in.ids, e.id)
@@ -82,8 +82,8 @@ func (in *Intake) complete(e *entry) {
 	}
 }
 
-// void forgets e and its followers, and ends their deliveries with fateReturns or
-// fateGone.
+// void forgets e and the later entries with its packet identifier, and voids their deliveries. f says
+// whether the broker will redeliver them (fateReturns) or not (fateGone).
 func (in *Intake) void(e *entry, f fate) {
 	delete(in.ids, e.id)
 	in.voidHandles(e, f)

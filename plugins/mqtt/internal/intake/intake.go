@@ -65,7 +65,7 @@ type Intake struct {
 	closed     bool
 
 	ids       map[uint16]*entry
-	followers int                 // the total number of followers of the entries in ids
+	followers int                 // the number of entries that wait behind an older one with the same packet identifier
 	order     []*entry            // with OrderedAcks: the live link's unacked packets, oldest first
 	flight    int                 // receive-maximum slots in use on the live link
 	overrun   bool                // the live link has exceeded the receive maximum
@@ -79,7 +79,7 @@ type Intake struct {
 
 	volatile  usage   // queued messages that have no ack
 	excess    int64   // size of queued messages that arrived beyond the receive maximum
-	discarded []*blob // blobs that unlock will release
+	discarded []*blob // messages on disk whose space unlock will free
 	warnings  warnings
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 )
 
-// Profile indexes of a QoS 1 or 2 subscription. A QoS 0 subscription has only one.
+// Indexes into the profiles of a QoS 1 or 2 subscription. A QoS 0 subscription has only one profile.
 const (
 	ProfileAcks   = 0
 	ProfileNoAcks = 1
@@ -124,7 +124,7 @@ func (rc *Receiver) fill(room pluginapi.Room) {
 			continue
 		case !h.queued():
 			it.handle = nil
-		case late || !rc.acks: // the host will never ack it
+		case late || !rc.acks: // the message has expired, or the subscription has no acks, so ack it here
 			in.settle(h)
 			it.handle = nil
 		default:

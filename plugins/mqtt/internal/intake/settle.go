@@ -79,11 +79,11 @@ func (in *Intake) ack(e *entry) {
 	}
 	for len(in.order) > 0 {
 		oldest := in.order[0]
-		current := in.ids[oldest.id] == oldest // false if the entry was voided or is a follower
+		current := in.ids[oldest.id] == oldest // false if it was voided, or waits behind an entry with the same identifier
 		if oldest.follows || current && oldest.state == stateUnsettled {
 			return
 		}
-		in.order = in.order[1:] // remove it before sendAck, which may call ack again for a follower
+		in.order = in.order[1:] // remove it first, because sendAck may call ack again for the next entry
 		if current && oldest.state == stateSettled {
 			in.sendAck(oldest)
 		}

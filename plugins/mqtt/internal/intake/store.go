@@ -17,8 +17,8 @@ const (
 	// So the number of files is logarithmic: about 35 for 1 GiB, and 65 for 64 GiB.
 	minSegment   = 4 << 20
 	segmentShare = 8
-	// compactSlack is how far the files may exceed twice the size of their blobs. It
-	// lets a queue that drains in order empty its segments without any copying.
+	// Compaction starts when the files exceed twice the size of their live blobs by compactSlack bytes.
+	// The slack lets a queue that drains in order empty its segments without any copying.
 	compactSlack = 2 * minSegment
 )
 
@@ -52,7 +52,7 @@ type blob struct {
 	holders atomic.Int32 // a reference count; each holder calls release once
 }
 
-// put stores the concatenation of parts. The caller is the blob's first holder.
+// put stores the concatenation of parts. The caller owns one reference to the returned blob.
 func (s *store) put(parts ...[]byte) (*blob, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,7 +71,7 @@ func (s *store) get(b *blob) ([]byte, error) {
 	return b.read()
 }
 
-// release removes one holder from each blob, and reclaims the space of those that
+// release drops one reference to each blob, and reclaims the space of those that
 // have none left. It overwrites the slice.
 func (s *store) release(blobs ...*blob) {
 	unused := slices.DeleteFunc(blobs, func(b *blob) bool { return b.holders.Add(-1) > 0 })

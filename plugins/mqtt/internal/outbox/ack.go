@@ -70,7 +70,7 @@ func (o *Outbox) pubrec(e *entry, a *packet.Ack) error {
 	switch {
 	case e.post.QoS != 2:
 		return violation(packets.PUBREC, a.ID, "has QoS 1")
-	case e.rel: // repeated
+	case e.rel: // a duplicate PUBREC
 		o.strays++
 		if o.strays > maxStrays {
 			return violation(packets.PUBREC, a.ID, "has too many PUBRECs")

@@ -15,7 +15,7 @@ type entry struct {
 	post   Post
 	packet *packets.Publish
 	size   int
-	since  time.Time // when it was added, if that was while disconnected
+	since  time.Time // when the message was queued; set only if there was no connection then
 
 	id   uint16 // the packet identifier; 0 until assigned
 	mark uint64 // the offset at which the packet ends in the link's output

@@ -29,8 +29,8 @@ const (
 
 const (
 	defaultWindow = 1024
-	// defaultWait outlasts a broker restart, but ends before the host stops retrying a
-	// copy.
+	// defaultWait is the default for Config.Wait. It outlasts a broker restart, but ends before the host
+	// stops retrying a copy.
 	defaultWait = 20 * time.Second
 )
 
@@ -102,11 +102,11 @@ type Outbox struct {
 	broken    bool // link has ended, and Down will follow
 	unflushed bool
 	server    Server
-	quota     int  // the maximum of inflight
+	quota     int  // the upper limit for inflight
 	inflight  int  // unconfirmed QoS 1 and 2 messages on link
-	begun     bool // there has been a connection
+	begun     bool // at least one connection has been made
 	strays    int  // unexpected PUBRECs on link
-	releasing bool // releaseStale has run on link
+	releasing bool // this link has already freed the QoS 2 identifiers of an earlier process
 	birth     birth
 
 	queue     list     // messages that await PUBACK or PUBREC
@@ -122,7 +122,7 @@ type Outbox struct {
 
 	since   time.Time // when the last link ended
 	timer   *time.Timer
-	alarm   uint64 // counts the timers, so that ring can ignore a stopped one
+	alarm   uint64 // the current timer's number, so that the ring method can ignore a stopped timer
 	timers  sync.WaitGroup
 	closed  bool
 	failed  *core.Fault

@@ -85,8 +85,8 @@ func returning(name string) *core.Fault {
 		"%s: the session was resumed, so the original is redelivered; the copy was not sent", fault.PublishTo(name))
 }
 
-// because wraps why as the fault for p. After Fail, a copy's fault is permanent. Retrying would only
-// delay the shutdown, and the original fares the same either way.
+// because returns the publish fault for p, with why as its cause. After Fail, a copy's fault is permanent:
+// retrying the copy would only delay the shutdown, and would not change what happens to its original.
 func (o *Outbox) because(p *Post, why *core.Fault) *core.Fault {
 	f := fault.Wrap(fault.PublishTo(p.Message.Name), why)
 	f.Transient = f.Transient && (o.failed == nil || !p.Copy)

@@ -16,7 +16,7 @@ import (
 // disconnects we resend one message at a time, and score each further disconnect
 // against the message that was alone on the connection.
 //
-// A flapping link disconnects too, but it does so without the message. So once a message
+// An unstable network causes disconnects too, even when nothing is sent. So once a message
 // has a score, each connection starts with a quiet period in which no message is sent. A
 // disconnect in that period clears the score.
 const (
@@ -27,13 +27,13 @@ const (
 	weakScore    = 1 // a bad network could also explain the disconnect
 	// blameWindow is how soon after a message a disconnect must come to count as strong evidence.
 	blameWindow = 2 * time.Second
-	// isolationTimeout is how long an unanswered message delays the others.
+	// isolationTimeout is how long a message that was sent alone may go unacked before the others are sent.
 	isolationTimeout = 5 * time.Second
-	// quietFactor is the quiet period as a multiple of the time that the suspect takes to end a
-	// connection. A flapping link is unlikely to last that much longer several times in a row.
+	// The quiet period is quietFactor times the longest delay between sending the suspect message and a
+	// disconnect. An unstable network is unlikely to stay up for that long several times in a row.
 	quietFactor = 4
-	// blockTime is how long identical messages are refused afterwards. It is longer for
-	// copies, which the host keeps retrying.
+	// blockTime is how long identical messages are refused after a message was given up. Copies are
+	// blocked for longer, because the host keeps retrying them.
 	blockTime     = time.Minute
 	copyBlockTime = 10 * time.Minute
 	maxBlocked    = 64
@@ -47,7 +47,7 @@ const (
 	EndOther    End = iota // unrelated to any message
 	EndReset               // TCP reset
 	EndByServer            // closed by the broker, without a specific reason
-	EndRejected            // DISCONNECT with a reason that describes a publish
+	EndRejected            // a DISCONNECT whose reason code blames a published message
 )
 
 // suspect tracks the oldest unconfirmed message across disconnects.
@@ -59,11 +59,11 @@ type suspect struct {
 	slowest time.Duration
 
 	isolating bool // resending one message at a time
-	quiet     bool // the isolation is in its quiet period
+	quiet     bool // nothing may be sent yet, to see whether the link drops by itself
 	sentAt    time.Time
 	answers   int // acks on this link
 	timer     *time.Timer
-	blocked   map[uint64]time.Time // by message hash: when it was given up
+	blocked   map[uint64]time.Time // when each message was given up, keyed by the message's hash
 	seed      maphash.Seed
 }
 
@@ -98,7 +98,7 @@ func (o *Outbox) blame(written uint64, end End) {
 	}
 }
 
-// track makes e the suspect, with a score of zero. e may be nil.
+// track starts scoring disconnects against e, from zero. e may be nil.
 func (s *suspect) track(e *entry) {
 	s.e, s.links, s.score, s.slowest = e, 0, 0, 0
 }
@@ -123,7 +123,7 @@ func (o *Outbox) scoreOf(e *entry, written uint64, end End) int {
 	return weakScore
 }
 
-// giveUp fails the suspect if its score is high enough.
+// giveUp fails the message that is blamed for the disconnects, if its score is high enough.
 func (o *Outbox) giveUp() {
 	s := &o.suspect
 	e := s.e
@@ -200,7 +200,7 @@ func (o *Outbox) startIsolation() {
 	}
 }
 
-// watch ends the isolation if the broker neither answers nor disconnects.
+// watch ends the one-at-a-time mode if the broker neither acks nor disconnects within isolationTimeout.
 func (s *suspect) watch(o *Outbox) {
 	answers := s.answers
 	s.after(o, isolationTimeout, func() {
@@ -212,7 +212,8 @@ func (s *suspect) watch(o *Outbox) {
 	})
 }
 
-// after calls f with the mutex held and resumes sending, unless the isolation ends within d.
+// after starts a timer for d. It then calls f with the mutex held and resumes sending, unless the link
+// or the one-at-a-time mode has ended.
 func (s *suspect) after(o *Outbox, d time.Duration, f func()) {
 	link := o.link
 	o.timers.Add(1)
@@ -237,7 +238,7 @@ func (s *suspect) endIsolation(o *Outbox) {
 	s.timer = nil
 }
 
-// mustWait reports whether isolation holds e back.
+// mustWait reports whether e must wait because messages are being sent one at a time.
 func (o *Outbox) mustWait(e *entry) bool {
 	s := &o.suspect
 	switch {
@@ -246,7 +247,7 @@ func (o *Outbox) mustWait(e *entry) bool {
 	case s.quiet || o.inflight > 0 || len(o.unwritten) > 0:
 		return true
 	}
-	if !e.tried { // all suspects have been resent
+	if !e.tried { // every message that was sent on an earlier link has now been resent alone
 		s.endIsolation(o)
 	}
 	return false

@@ -46,7 +46,7 @@ func refusal(f *Filter, code byte, reason string) *core.Fault {
 // unsupported returns a fault if the broker lacks a feature that f needs.
 func unsupported(f *Filter, s *client.Limits) *core.Fault {
 	switch {
-	case strings.HasPrefix(f.Wire(), "$share") && !s.Shared: // the same test as Paho's
+	case strings.HasPrefix(f.Wire(), "$share") && !s.Shared: // Paho detects shared subscriptions by the same prefix
 		return refusal(f, packet.CodeSharedUnsupported, "")
 	case topic.HasWildcard(f.Name) && !s.Wildcards:
 		return refusal(f, packet.CodeWildcardsUnsupported, "")

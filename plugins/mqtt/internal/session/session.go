@@ -66,7 +66,7 @@ func New(c Config) *Session {
 	return s
 }
 
-// Instance identifies the session in the carries of its deliveries.
+// Instance returns the session's ID, which is stored in the carry of each delivery.
 func (s *Session) Instance() carry.Instance { return s.instance }
 
 // Outbox returns the publishing half.
@@ -126,8 +126,8 @@ func (s *Session) Persistent() bool { return s.c.Persistent && s.limits.Load().S
 // after Start.
 func (s *Session) ResponseInformation() string { return s.limits.Load().ResponseInformation }
 
-// Close waits for unconfirmed publishes and disconnects. An abandoned session does not
-// wait, because reconnecting would evict its successor, and it triggers the will.
+// Close waits for unconfirmed publishes and disconnects. If abandoned is true, the host has died. Close then
+// triggers the will and does not wait, because a reconnect would evict the next process with this client id.
 func (s *Session) Close(ctx context.Context, abandoned bool) error {
 	s.subs.end(fault.Closed("subscribe"))
 	var err error
@@ -146,8 +146,7 @@ func (s *Session) Close(ctx context.Context, abandoned bool) error {
 // handler implements [client.Handler].
 type handler Session
 
-// Up subscribes before it resends publishes, so that retry copies find their
-// subscriber.
+// Up resubscribes before it resends publishes, so that retry copies do not arrive before their subscription.
 func (h *handler) Up(l *client.Link) {
 	server := l.Server()
 	if last := h.limits.Swap(&server); last == nil || last.SessionExpiry != server.SessionExpiry {
@@ -195,8 +194,8 @@ func (h *handler) Retrying(f *core.Fault) { h.c.State(false, f.Error()) }
 func (h *handler) Fatal(f *core.Fault) {
 	h.c.State(false, f.Error())
 	h.subs.end(f)
-	// The messages are not at fault. The host makes them wait, as during an outage,
-	// instead of using up their attempts.
+	// The pending publishes did not cause the failure. Report it as an outage, so that the host makes them
+	// wait instead of using up their attempts.
 	h.out.Fail(&core.Fault{Code: core.FaultUnavailable, Transient: true, Message: f.Message, Diagnostics: f.Diagnostics})
 	h.in.Fail(f)
 }

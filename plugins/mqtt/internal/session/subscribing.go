@@ -61,7 +61,7 @@ type sub struct {
 	rejoins bool      // the session may still have this shared subscription
 	again   time.Time // earliest retry
 	retries int
-	refusal *core.Fault   // why the resubscribe that is being retried was refused
+	refusal *core.Fault   // the broker's refusal of a resubscribe, while that is being retried
 	done    chan struct{} // closed at the first response
 	fault   *core.Fault
 }
@@ -191,8 +191,8 @@ func (s *subscriptions) up(l link, present bool, limits client.Limits) {
 	s.mu.Unlock()
 }
 
-// report passes on the state of a live connection. s.mu must be held, which orders the
-// report before that of a disconnect.
+// report passes the state of a live connection to s.state. s.mu must be held, so that this report cannot
+// overtake the report of a disconnect.
 func (s *subscriptions) report() {
 	if s.link == nil {
 		return
