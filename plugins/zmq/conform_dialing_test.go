@@ -18,7 +18,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// `make cards` runs the whole suite on a bound queue and a bound fan-out. For the other
+// `make cards` runs the whole conformance suite on a bound queue and a bound fan-out. For the other
 // kinds of socket, these tests run only the cases that depend on the socket.
 var (
 	receivingCases = plugintest.Only(regexp.MustCompile(`^(setup|inspect|process/link|credit|settle/(order|caught-up|burst)|unsettled|stop|kill/plugin|leak)`))
@@ -102,7 +102,7 @@ func TestConformanceSending(t *testing.T) {
 			reader.respond(all, func(m core.Message) []pluginapi.Outgoing { c.take(m); return nil })
 			set := dials(pattern, reader.address())
 			if pattern == settings.PatternFanOut {
-				set.SendQueueBytes = 256 << 20 // a fan-out drops messages when its queue is full, and the largest one fills the default queue
+				set.SendQueueBytes = 256 << 20 // the suite's largest message would fill the default queue, and a fan-out then drops messages
 			}
 			plugintest.Run(t, plugintest.Subject{
 				Path: pluginPath(t), Settings: set, SendOnly: true,

@@ -161,7 +161,7 @@ func TestPublishRefusesLimits(t *testing.T) {
 	b.mustPublish(servicetest.Message("jobs", "1234567890"))
 }
 
-// The error names both subscriptions.
+// An endpoint allows only one subscription. The error for a second one names both.
 func TestSecondSubscriptionIsRefused(t *testing.T) {
 	b := connect(t, binds(settings.PatternQueue, anyPort), reading("jobs"))
 	b.subscribe("jobs")
@@ -176,7 +176,7 @@ func TestSecondSubscriptionIsRefused(t *testing.T) {
 	}
 }
 
-// The error names the address and suggests a fix.
+// The bind error must name the address and suggest a fix.
 func TestBindToAddressInUseIsRefused(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

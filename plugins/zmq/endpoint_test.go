@@ -111,7 +111,7 @@ func registrations(names ...string) []pluginapi.Registration {
 }
 
 // A subscription's capabilities depend on the pattern and on which side binds. Only a bound queue or
-// fan-out has an address for copies.
+// fan-out can receive its own retry copies, so only those report an Address.
 func TestInspectProfiles(t *testing.T) {
 	for _, pattern := range []string{settings.PatternQueue, settings.PatternFanOut, settings.PatternRPC} {
 		bind, dial := sides(pattern)
@@ -173,7 +173,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		name  string
 		set   settings.Settings
 		rs    []pluginapi.Registration
-		words string // expected in the finding for the last registration
+		words string // words that the last registration's finding must contain
 	}{
 		{"second subscription", bind, registrations("jobs", "mails"), "jobs; mails; endpoint in; " + anyPort + "; another endpoint"},
 		{"same subscription twice", bind, registrations("jobs", "jobs"), "jobs; endpoint in; another endpoint"},

@@ -137,7 +137,7 @@ zmq.proxy(front, back)
 }
 
 // Small messages all fit into the reader's socket buffer; large ones back up into our send queue.
-// This test runs alone, because a stalled process would exceed the TTL of its pings.
+// The test is not parallel, because other tests could stall this process for longer than the TTL in our pings.
 func TestHeartbeatKeepsBackloggedReader(t *testing.T) {
 	for _, size := range []int{10, 10 << 10} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {

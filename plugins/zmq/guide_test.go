@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// peerSource returns a Python program: a file in testdata/peers, or the guide's own for "zmq.md".
+// peerSource returns the named Python program from testdata/peers. For "zmq.md", it returns the guide's code block.
 func peerSource(t *testing.T, name string) string {
 	t.Helper()
 	dir := "testdata/peers"
@@ -145,7 +145,7 @@ func TestGuidePublish(t *testing.T) {
 	s.Start()
 	servicetest.Expect(t, "runs", s.AwaitRuns(2), "sport.chess 1 a draw", "sport.chess 1 a draw")
 	p.Kill()
-	s.Cancel() // more messages may have arrived, which Stop would report
+	s.Cancel() // unlike Stop, Cancel tolerates the extra messages that may have arrived
 	s.ExpectCleanExit()
 }
 

@@ -71,14 +71,14 @@ func (c counting) Configure(s pluginapi.Settings) (pluginapi.Endpoint, error) {
 // fixture is an endpoint that is called directly, without a host.
 type fixture struct {
 	t    testing.TB
-	ctx  context.Context //nolint:containedctx // of the test
+	ctx  context.Context //nolint:containedctx // the test's context
 	conn pluginapi.Conn
 	log  *servicetest.Log
 	lost pluginapi.LossCounter
-	end  func() []byte // closes the endpoint, once
+	end  func() []byte // closes the endpoint and returns its resume state; safe to call twice
 }
 
-// reading returns the usage of a service with one subscription.
+// reading returns a Usage that declares one subscription.
 func reading(name string) pluginapi.Usage {
 	return pluginapi.Usage{Registrations: registrations(name)}
 }
@@ -93,13 +93,13 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage) *fixture {
 	return b
 }
 
-// resume is connect with the resume state of an earlier connection.
+// resume is like connect, but passes the resume state of an earlier connection.
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
 	return connectVia(t, nil, set, u, state)
 }
 
-// connectVia is resume through dial, or through real sockets if dial is nil.
+// connectVia is like resume, but opens connections with dial. If dial is nil, it uses real sockets.
 func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
 	b := &fixture{t: t, log: &servicetest.Log{}}
@@ -167,7 +167,7 @@ func (b *fixture) take(s pluginapi.Subscription, n int) []pluginapi.Delivery {
 	return ds
 }
 
-// expectNothing checks that nothing is received for a moment.
+// expectNothing waits briefly and fails the test if a message arrives.
 func (b *fixture) expectNothing(s pluginapi.Subscription) {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, 50*time.Millisecond)

@@ -30,8 +30,8 @@ func rawQueue(address string) settings.Settings {
 	return framed(settings.FramingRaw, binds(settings.PatternQueue, address))
 }
 
-// This test runs alone. Under the race detector, the conformance tests stall the process for longer
-// than the sender's timeout.
+// This test is not parallel. Under the race detector, the conformance tests would stall the process for
+// longer than the sender's heartbeat timeout.
 func TestBackloggedIPCSenderWithHeartbeatsStaysConnected(t *testing.T) {
 	b := connect(t, rawQueue("ipc://"+tempdir.Short(t)+"/s"), reading("jobs"))
 	zmqtest.Python(t, backlogSender, b.address(), "300", "3500").Expect("connected")
@@ -46,8 +46,8 @@ func TestTCPSenderThatTimesOutBehindItsBacklogIsLogged(t *testing.T) {
 	waittest.Until(t, "a warning names the setting", func() bool { return len(b.log.Lines("level=WARN", lateHeartbeat, "set heartbeat")) == 1 })
 }
 
-// Most of the messages are still in the sender's kernel buffer. Sending it a heartbeat would reset the
-// connection and discard them.
+// When the sender closes its socket, most messages are still in its kernel buffer. Sending it a heartbeat
+// would reset the connection and discard them.
 func TestSenderThatExitsWhileHandlersAreBusyLosesNothing(t *testing.T) {
 	t.Parallel()
 	b := connect(t, rawQueue(anyPort), reading("jobs"))

@@ -129,7 +129,7 @@ func TestDisconnectAfterAHiddenFirstPingIsLogged(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					b, p := connectToPipe(t, settings.Settings{Pattern: pattern, Heartbeat: core.Duration(c.heartbeat)}, reading("jobs"), kind)
 					p.send("jobs", "", "1")
-					p.writeRaw(c.last + "\x01\x04jobs\x01\x00\x00\x012") // stays in the sender's buffer
+					p.writeRaw(c.last + "\x01\x04jobs\x01\x00\x00\x012") // the endpoint has stopped reading, so these bytes stay unread
 					time.Sleep(c.busy)
 					b.take(b.subscribe("jobs"), 2)
 					p.nc.Close()

@@ -57,7 +57,7 @@ func TestReplyFromTheWrongResponderIsSkipped(t *testing.T) {
 		responders[i] = b
 	}
 	by := func(m core.Message) byte { return header(m, "by")[0] - '0' }
-	for seen := [2]bool{}; !seen[0] || !seen[1]; { // until both are connected
+	for seen := [2]bool{}; !seen[0] || !seen[1]; { // repeat until both responders are connected
 		answered := make(chan error, 1)
 		go func() {
 			_, err := asker.request(asker.ctx, "x", "")

@@ -17,11 +17,11 @@ import (
 type publishCase struct {
 	name    string
 	set     settings.Settings
-	reader  string // the endpoint's subscription, "" = none
+	reader  string // the name of the endpoint's subscription, or "" if it has none
 	to      string
-	want    string // words expected in the refusal, "" = allowed
+	want    string // words that the refusal must contain, or "" if publishing is allowed
 	own     bool   // the message returns to the endpoint's own subscription
-	exactly bool   // that subscription has exactly the destination's name
+	exactly bool   // the receiving subscription's name equals the destination's
 }
 
 func publishCases() []publishCase {

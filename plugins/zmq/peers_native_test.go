@@ -151,7 +151,7 @@ func (e *nativePeer) got(n int) []string {
 	return texts
 }
 
-// rest returns the remaining messages, after waiting as long as the libzmq peers do.
+// rest returns the remaining messages once none has arrived for 150 ms.
 func (e *nativePeer) rest() []string {
 	e.t.Helper()
 	const quiet = 150 * time.Millisecond

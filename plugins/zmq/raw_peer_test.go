@@ -302,7 +302,7 @@ func TestEmptyFramesAreHandled(t *testing.T) {
 		pattern string
 		kind    zmq4.SocketType
 		odd     [][]string
-		want    []string // empty: not delivered
+		want    []string // the expected deliveries; nil if the odd messages are dropped
 	}{
 		"queue":   {settings.PatternQueue, zmq4.Push, [][]string{{""}, {"", ""}, {"", "", "", ""}}, []string{" ", " ", " "}},
 		"fan-out": {settings.PatternFanOut, zmq4.Pub, [][]string{{""}, {"", ""}}, nil},
@@ -317,7 +317,7 @@ func TestEmptyFramesAreHandled(t *testing.T) {
 				p.send(frames...)
 			}
 			if c.kind == zmq4.Req {
-				p.writeRaw("\x01\x00") // the delimiter
+				p.writeRaw("\x01\x00") // the empty delimiter frame that starts a REQ message
 			}
 			p.send("jobs", "", "fine")
 			ds := reader.take(s, len(c.want)+1)

@@ -211,7 +211,7 @@ func TestCloseFailsPendingRequests(t *testing.T) {
 	s := responder.subscribe("calc")
 	ended := make(chan error, 1)
 	go func() {
-		_, err := asker.request(t.Context(), "x", "1") // asker.end would cancel asker.ctx
+		_, err := asker.request(t.Context(), "x", "1") // not asker.ctx, which asker.end cancels
 		ended <- err
 	}()
 	responder.take(s, 1)

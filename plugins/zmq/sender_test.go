@@ -199,7 +199,7 @@ func TestMessagesRefusedByCloseAreNeverSent(t *testing.T) {
 	}
 	<-done // the kernel has accepted at least one message
 	done <- struct{}{}
-	sender.end() // the peer has read nothing
+	sender.end() // close the sender before the peer has read anything
 	for range n {
 		<-done
 	}

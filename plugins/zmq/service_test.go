@@ -56,7 +56,7 @@ type service struct {
 	other    *host.Endpoint
 	sender   testPeer // sends to the endpoint "in"
 	receiver testPeer // receives from the endpoint "other"
-	asks     int      // requests so far
+	asks     int      // the number of requests sent so far
 }
 
 func (s *service) attach(name string, set settings.Settings) *host.Endpoint {
@@ -77,7 +77,7 @@ func newService(t *testing.T, p peerFactory, from source, opts ...host.Option) *
 	return s
 }
 
-// withOther is newService plus the endpoint "other" and its peer.
+// withOther is like newService, but adds the endpoint "other" and a peer that receives from it.
 func withOther(t *testing.T, p peerFactory, from source) *service {
 	t.Helper()
 	s := newService(t, p, from)

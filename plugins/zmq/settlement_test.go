@@ -25,7 +25,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// ZeroMQ has no acks, so these results publish nothing and the message is gone.
+// ZeroMQ has no acks or redelivery. After each of these handler results, the message is gone and no copy is sent.
 func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -42,7 +42,7 @@ func TestAckDropAndUnconfiguredRetryDiscardTheMessage(t *testing.T) {
 				return tt.result
 			})
 			s.begin()
-			for _, payload := range []string{"x", "next"} { // a copy of x would come before next
+			for _, payload := range []string{"x", "next"} { // if "x" were retried, its copy would run before "next"
 				s.put(payload)
 				servicetest.Expect(t, "runs", s.AwaitRuns(1), s.run(1, payload))
 			}
@@ -70,7 +70,7 @@ func testRetriesReturnToBoundQueueUntilDeadLettered(t *testing.T, p peerFactory)
 	s.expectCodes(map[string]int{"L-CAP-DL": 1})
 }
 
-// deadLetter returns the normalized text of a dead letter that queueBound sent to "q".
+// deadLetter returns the normalized text of a dead letter from the subscription "jobs" to the destination "q".
 func deadLetter(payload string, attempts int) string {
 	return fmt.Sprintf("%s x-longshore-endpoint=in x-longshore-subscription=jobs x-longshore-attempts=%d", copied("q", payload, attempts), attempts)
 }
@@ -224,8 +224,8 @@ func TestShutdownRefusesAPublishThatWaitsForAPeer(t *testing.T) {
 	}
 }
 
-// Only this process would read the retries, so shutdown neither waits for them nor
-// sends them early.
+// The retries would go to this process's own queue, which closes with it. So shutdown neither waits for
+// them nor sends them early.
 func TestShutdownCountsDelayedRetriesAsLost(t *testing.T) {
 	t.Parallel()
 	const n = 3

@@ -158,7 +158,7 @@ func TestSilentSenderIsDisconnectedAfterItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, p := connectToPipe(t, settings.Settings{Pattern: settings.PatternQueue}, reading("jobs"), zmq4.Push)
 		b.deliveries(b.subscribe("jobs"))
-		p.writeRaw("\x04\x07\x04PING\x00\x19") // 25 tenths of a second
+		p.writeRaw("\x04\x07\x04PING\x00\x19") // a PING with a time to live of 2.5 s
 		expectDuration(t, 2500*time.Millisecond, func() { p.expectDisconnect("silent peer") })
 	})
 }
@@ -207,7 +207,7 @@ func TestFanOutWaitsPeerWaitForASubscriberAtStartup(t *testing.T) {
 // The request fails just before its deadline, so the caller knows that it was not sent.
 func TestRequestWithoutResponderFailsAsNotSent(t *testing.T) {
 	wants := map[time.Duration]time.Duration{
-		time.Hour:              5 * time.Second, // peer_wait
+		time.Hour:              5 * time.Second, // the default peer_wait expires first
 		3 * time.Second:        2900 * time.Millisecond,
 		100 * time.Millisecond: 90 * time.Millisecond,
 	}

@@ -2,7 +2,7 @@
 
 package intake
 
-// Ready returns the length of the ready list.
+// Ready returns the number of peers whose messages wait for Receive. The loopback queue can count as one.
 func (in *Intake) Ready() int {
 	in.mu.Lock()
 	defer in.mu.Unlock()

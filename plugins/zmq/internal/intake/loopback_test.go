@@ -106,8 +106,8 @@ func (b *fixture) flood(peers int) {
 // If a bound queue sent its copies through its own socket, it would deadlock. The window would fill with
 // deliveries that wait for their copies, and the socket with new messages.
 func TestEndlessRetriesDoNotDeadlock(t *testing.T) {
-	// With n copies waiting, one new message is admitted per 4n copies. That guarantees
-	// about sqrt(total/2) of them, which must exceed the minimum checked below.
+	// With n copies waiting, one new message is admitted per 4n copies. So about sqrt(total/2) new messages
+	// get through, which must exceed the minimum checked below.
 	const total = 30_000
 	b := listen(t, zmq4.Pull, intake.Options{Name: "jobs"}, nil)
 	b.flood(4)

@@ -117,7 +117,7 @@ func TestBatchesFillAFrame(t *testing.T) {
 		p := b.dial(zmq4.Push, "")
 		body := strings.Repeat("x", c.size)
 		largest := 0
-		for try := 0; try < 100 && largest < c.least; try++ { // a peer may be slower than the host
+		for try := 0; try < 100 && largest < c.least; try++ { // retry, because a slow sender may not fill a batch
 			go func() {
 				for range c.count {
 					p.nc.Write(message.Append(nil, &core.Message{Payload: []byte(body)}, "jobs"))
@@ -187,7 +187,7 @@ func TestPeersTakeTurns(t *testing.T) {
 	}
 }
 
-// turnMessages is how many messages of 500 bytes are in a turn of 16 KiB.
+// turnMessages is how many 500-byte messages a peer may add to a batch in one turn, which is limited to 16 KiB.
 const turnMessages = 30
 
 // Peers that all have a backlog get about the same number of bytes each.
@@ -210,7 +210,7 @@ func TestBusyPeersShare(t *testing.T) {
 	var got []string
 	bytes := map[string]int{}
 	for len(got) < peers*each/4 {
-		waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == peers }) // the host is slower than all of them
+		waittest.Until(t, "the peers have messages ready", func() bool { return b.in.Ready() == peers }) // simulate a host that is slower than every peer
 		batch := b.receive(unlimited)
 		for i := range batch.Deliveries {
 			text := string(batch.Deliveries[i].Message.Payload)

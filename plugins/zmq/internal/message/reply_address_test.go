@@ -14,7 +14,7 @@ func TestSplitEnvelope(t *testing.T) {
 	for _, tt := range []struct {
 		framing message.Framing
 		fromREQ bool
-		frames  string // joined by |
+		frames  string // the message's frames, separated by "|"
 		want    int
 	}{
 		{message.Headers, false, "name||body", 0},

@@ -76,7 +76,7 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 	}
 }
 
-// The warning names both socket types.
+// A SUB peer cannot talk to a PULL socket. It is disconnected, with a warning that names both types.
 func TestPeersOfTheWrongTypeAreRefused(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+tempdir.Short(t)+"/s"))
 	nc := dialRaw(t, s.Addresses()[0])

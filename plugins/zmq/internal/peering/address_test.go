@@ -13,8 +13,8 @@ func TestAddresses(t *testing.T) {
 	for _, c := range []struct {
 		text   string
 		bind   bool
-		want   string // the result of String; "" = refused
-		reason string // expected in the error
+		want   string // the result of String, or "" if the address is invalid
+		reason string // text that the error must contain
 	}{
 		{text: "tcp://127.0.0.1:5555", want: "tcp://127.0.0.1:5555"},
 		{text: "tcp://broker.example:5555", want: "tcp://broker.example:5555"},

@@ -63,7 +63,7 @@ func TestAcceptRecoversFromDescriptorExhaustion(t *testing.T) {
 	}
 	began := time.Now()
 	var taken []net.Conn
-	// A failed dial is not enough: accept briefly holds a descriptor even if nothing is pending.
+	// Wait for an accept error too. A dial can fail just because accept briefly holds the last descriptor.
 	waittest.Until(t, "both sides are out of descriptors", func() bool {
 		nc, err := net.Dial("tcp", strings.TrimPrefix(address, "tcp://"))
 		if err != nil {
@@ -121,7 +121,7 @@ func TestVanishedMachineIsDetected(t *testing.T) {
 	if err := loopback(false); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(limit * 3 / 2) // an idle peer must outlast the limit
+	time.Sleep(limit * 3 / 2) // an idle peer has no unacknowledged data, so it must stay connected past the timeout
 	if s.Counters().Peers != 1 {
 		t.Fatal("an idle peer was disconnected")
 	}

@@ -47,7 +47,7 @@ func withDial(t *testing.T, dial func(context.Context, Address) (net.Conn, error
 	}
 }
 
-// Each pause between dials lies within its backoff step. Jitter spreads the pauses over that range.
+// Each pause between dials lies within the range of the current backoff delay, and jitter varies it.
 func TestRedialPausesBackOffWithJitter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -133,7 +133,7 @@ func withConnect(t *testing.T, addresses ...string) func(*Config) {
 	}
 }
 
-// read is the Serve function. It records a peer's messages until the peer disconnects.
+// read is the fixture's Config.Serve callback. It records a peer's messages until the peer disconnects.
 func (s *fixture) read(p *Peer) error {
 	err := p.Read(func(f *zmtp.Frames) error {
 		if f.Command == "" {

@@ -113,7 +113,7 @@ type watch struct {
 
 func newWatch(peer *Peer) *watch {
 	now := time.Now()
-	return &watch{watchState{lastPing: now, lastProbe: now.Add(time.Hour)}, peer, now} // no TCP probes
+	return &watch{watchState{lastPing: now, lastProbe: now.Add(time.Hour)}, peer, now} // a lastProbe in the future disables the TCP checks
 }
 
 func (w *watch) timesOut(looks int, step time.Duration) bool {
@@ -150,7 +150,7 @@ func TestMissingTCPAcksAreJudgedOverSeveralChecks(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1000, 0)
 	type look struct {
-		at          time.Duration // since the beginning
+		at          time.Duration // when the check runs, relative to the first one
 		age         time.Duration
 		outstanding bool
 	}

@@ -93,7 +93,7 @@ func TestBindToNonLocalAddressIsRefused(t *testing.T) {
 		address string
 		want    core.FaultCode
 	}{
-		{"tcp://192.0.2.1:0", core.FaultInvalid},         // TEST-NET-1 (RFC 5737)
+		{"tcp://192.0.2.1:0", core.FaultInvalid},         // an address reserved for documentation (RFC 5737), so never local
 		{"tcp://nowhere..invalid:0", core.FaultNotFound}, // the empty label fails without a DNS query
 	} {
 		f := startFault(t, withBind(t, c.address))

@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// fixedAddress returns a Config.Address function.
+// fixedAddress returns a function for Config.Address that always returns address.
 func fixedAddress(address string) func() string { return func() string { return address } }
 
 // receipts collects receipts.
@@ -107,7 +107,7 @@ func listen(tb testing.TB, kind zmq4.SocketType, limits sendqueue.Limits, serve 
 	return listenFor(tb, 100*time.Millisecond, kind, limits, serve)
 }
 
-// listenFor is listen with the given linger.
+// listenFor is like listen, but sets how long Close waits for the send queues to drain.
 func listenFor(tb testing.TB, linger time.Duration, kind zmq4.SocketType, limits sendqueue.Limits, serve func(*peering.Peer) error) *server {
 	tb.Helper()
 	a, err := peering.ParseAddress("tcp://127.0.0.1:0", true)
@@ -138,7 +138,7 @@ func (b *server) close(tb testing.TB) {
 type remote struct {
 	conn   *zmtp.Conn
 	f      zmtp.Frames
-	frames []string // of the last message
+	frames []string // the frames of the last message read
 }
 
 // join connects a peer of the given socket type.
@@ -175,7 +175,7 @@ func (r *remote) next() (core.Message, error) {
 				r.frames = append(r.frames, string(f))
 			}
 			if len(list[0]) == 0 && len(list) > 3 {
-				list = list[1:] // the delimiter of REQ
+				list = list[1:] // skip the empty delimiter frame that a REQ peer receives
 			}
 			d.Decode(list, &m)
 			m = m.Clone()

@@ -139,7 +139,7 @@ func TestPubWaitsOnceForAStalledSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pub := NewPub(Config{})
 		sub := attach(t, pub, "stopped", sendqueue.Limits{}, "")
-		const n, size = 3000, 1024 // three times its queue
+		const n, size = 3000, 1024 // three times as many messages as the subscriber's queue holds
 		start := time.Now()
 		burst(pub, "events", n, size)
 		if d := time.Since(start); d < stallTimeout || d > 2*stallTimeout {

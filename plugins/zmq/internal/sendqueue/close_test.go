@@ -147,7 +147,7 @@ func TestWriteFails(t *testing.T) {
 			if _, err := near.Read(make([]byte, 1)); err == nil {
 				t.Error("Read succeeded after a failed write, want the connection closed")
 			}
-			q.Drain(t.Context()) // returns at once
+			q.Drain(t.Context()) // must not block after a failed write
 			left := q.Abort(errors.New("other"))
 			if c := r.count(pluginapi.ReceiptConfirmed); len(left)+c != n || len(left) == 0 {
 				t.Errorf("%d confirmed and %d unsent of %d", c, len(left), n)

@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// Both sides use this package. One side has an identity and the other has none.
+// Two ends that both use this package complete a handshake. One has an identity and the other has none.
 func TestHandshake(t *testing.T) {
 	for own, other := range socketTypes {
 		t.Run(string(own), func(t *testing.T) {
@@ -255,7 +255,7 @@ func TestHandshakeWithPeersThatWait(t *testing.T) {
 			_, err = peer.Write(handshake[:64])
 		}
 		if err == nil {
-			_, err = io.ReadFull(peer, received[:27]) // READY with PULL
+			_, err = io.ReadFull(peer, received[:27]) // read the READY command that announces a PULL socket
 		}
 		if err == nil {
 			_, err = peer.Write(handshake[64:])

@@ -80,7 +80,7 @@ func TestReaderDoesNotRecopyALargeFrame(t *testing.T) {
 	begin := frames(strings.Repeat("f", size), "")
 	in := begin[:len(begin)-2]
 	for range 500 {
-		in = append(zmtp.AppendPing(in, 0, nil), 1, 1, 'm') // a command, and a frame
+		in = append(zmtp.AppendPing(in, 0, nil), 1, 1, 'm') // a PING command, then a one-byte frame with the MORE flag
 	}
 	r := zmtp.NewReader(io.MultiReader(bytes.NewReader(in), bytes.NewReader([]byte{0, 0})), 2*size)
 	var f zmtp.Frames
