@@ -45,7 +45,7 @@ type batch struct {
 	wireBytes  int   // estimated size of the batch in an RPC message
 	lastSize   int   // estimated size of the last message
 	memory     *batchMemory
-	memoryUsed bool // a delivery points into the memory field, so the batch must pass it on
+	memoryUsed bool // a delivery points into b.memory, so that memory must be handed over with the batch
 }
 
 // batchMemory owns the memory that one batch's deliveries point into.

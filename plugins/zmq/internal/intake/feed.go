@@ -34,7 +34,7 @@ type feed struct {
 
 	turnDone  chan struct{}
 	keepAlive *time.Ticker // triggers PONGs to the peer while awaitTurn waits
-	err       error        // a protocol error found during the feed's turn
+	err       error        // a protocol error that Receive found while parsing
 
 	parseMu sync.Mutex // held while Receive parses, because pingBuffered reads the same buffer
 }

@@ -55,7 +55,7 @@ type Options struct {
 type Intake struct {
 	opts      Options
 	peerCount atomic.Int32 // len(feeds), readable without the lock
-	budget    *zmtp.Budget // limits the memory that all feeds together use for large messages
+	budget    *zmtp.Budget // limits the memory that all peers together use for large messages
 
 	// Used only by Receive.
 	batch batch
@@ -64,7 +64,7 @@ type Intake struct {
 	feeds          map[*feed]struct{}
 	ready          readyList
 	loopback       loopback
-	loopbackStreak int // consecutive deliveries that took priority over the ready list
+	loopbackStreak int // consecutive loopback deliveries that went ahead of the peers' messages
 	stopped        bool
 	undelivered    Undelivered
 	stopping       chan struct{}
@@ -143,7 +143,7 @@ func (in *Intake) addFeed(f *feed) bool {
 	return true
 }
 
-// markReady puts f on the ready list. It reports false after Stop.
+// markReady queues f, which has buffered input, for Receive. It reports false after Stop.
 func (in *Intake) markReady(f *feed) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

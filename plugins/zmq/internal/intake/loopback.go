@@ -48,7 +48,7 @@ type loopback struct {
 	copies      fifo
 	published   fifo
 	feed        *feed
-	onReadyList bool // the placeholder feed is on the ready list
+	onReadyList bool // the loopback queue is already waiting in Intake's ready list for its turn
 }
 
 // PublishLoopback queues a clone of m for this subscription. It never blocks. It

@@ -58,7 +58,7 @@ func (in *Intake) nextBatch(room pluginapi.Room) (pluginapi.Batch, bool) {
 	return b.end()
 }
 
-// takeFairShare adds one message from a ready feed if copies are due to yield.
+// takeFairShare adds one message that is not a retry copy, if enough copies have been delivered in a row.
 func (in *Intake) takeFairShare(b *batch) {
 	in.mu.Lock()
 	if in.loopback.copies.len() == 0 || !in.loopback.shouldYield(in.loopbackStreak) {

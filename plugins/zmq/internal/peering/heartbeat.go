@@ -138,8 +138,8 @@ func (p *Peering) check(known map[*Peer]*watchState, now time.Time) time.Duratio
 // check runs the due checks for one peer. It returns the time of the next check, or an
 // error if the peer must be closed.
 func (w *watchState) check(peer *Peer, heartbeat time.Duration, probing tcpProbing, now time.Time) (time.Time, error) {
-	// A peer with a backlog cannot answer PINGs, so the TCP check must be as quick as
-	// the heartbeat.
+	// A peer with a backlog cannot answer PINGs, so only the TCP check can detect that it has died. Make
+	// that check as quick as the heartbeat.
 	if heartbeat > 0 {
 		probing.interval = min(probing.interval, heartbeat)
 		probing.ackTimeout = min(probing.ackTimeout, max(maxMissedHeartbeats*heartbeat, minAckTimeout))

@@ -64,7 +64,7 @@ type subscriberProgress struct {
 	delaying       bool           // the subscriber is delaying a message that others have room for
 	delayUpdated   time.Time      // when delayUsed was last updated
 	written        uint64         // Queue.Written when the queue was last found full
-	prevWritten    uint64         // the written field at the last startDelay call
+	prevWritten    uint64         // the value of p.written at the last startDelay call
 	writtenAt      time.Time      // when startDelay last saw the written field change
 }
 

@@ -142,7 +142,7 @@ func (p *Push) publish(m *core.Message, t sendqueue.Ticket) *core.Fault {
 }
 
 // dispatch queues a message for the next peer that has room, and returns that peer or nil.
-// It queues m, unless the unsent argument is not nil. p.mu must be held.
+// If the argument unsent is not nil, that message is queued instead of m. p.mu must be held.
 func (p *Push) dispatch(m *core.Message, unsent *sendqueue.Unsent, t sendqueue.Ticket) *peering.Peer {
 	for range p.members {
 		if p.next >= len(p.members) {

@@ -196,7 +196,7 @@ func (q *Queue) Written() uint64 {
 	return q.written
 }
 
-// unwrittenFault returns the fault for a pinned message that was not fully written.
+// unwrittenFault returns the fault for a message that was not fully written and cannot go to another peer.
 func unwrittenFault(e *entry, cause error) *core.Fault {
 	return fault.Transient(core.FaultUnavailable, "send it again",
 		"%s: the connection closed before the write finished (%v); the message was not sent", fault.PublishTo(e.name), cause)

@@ -38,8 +38,8 @@ type Limits struct {
 	// Messages limits the queued messages, including those being written. The default
 	// is 1000.
 	Messages int
-	// Bytes limits their total size on the wire. An empty queue accepts a message of
-	// any size. The default is 64 MiB.
+	// Bytes limits the total size of the queued messages on the wire. An empty queue accepts
+	// a message of any size. The default is 64 MiB.
 	Bytes int64
 	// Memory is the buffer pool that an endpoint's queues share. If nil, the queue
 	// creates its own.
