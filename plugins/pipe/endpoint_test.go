@@ -63,7 +63,7 @@ func TestConfigureNeedsStdio(t *testing.T) {
 	}
 }
 
-// A subscription has an address for its retry copies only if loopback is on.
+// A subscription can receive its own retry copies, and so reports an Address, only if loopback is on.
 func TestInspect(t *testing.T) {
 	usage := pluginapi.Usage{
 		Registrations: []pluginapi.Registration{{ID: 0, Name: "orders"}, {ID: 1, Name: "dead"}, {ID: 2, Name: "orders"}},

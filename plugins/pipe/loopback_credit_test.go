@@ -31,7 +31,7 @@ func receiveWithoutCredit(b *fixture, s pluginapi.Subscription) (stop func()) {
 	}
 }
 
-// A looped publish is confirmed even if its subscription has no credit, as when it is paused.
+// A loopback publish is confirmed even if the receiving subscription has no credit, as during a pause.
 func TestReceiptsWithoutRoom(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")

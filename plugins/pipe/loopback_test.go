@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
 )
 
-// A copy published to a subscribed key is delivered instead of printed. It is confirmed only after the
-// host has its delivery.
+// With loopback, a copy published to a subscribed key is delivered instead of printed. The publish is
+// confirmed only after the delivery has reached the host.
 func TestLoopedCopy(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -58,7 +58,7 @@ func TestLoopedCopy(t *testing.T) {
 	}
 }
 
-// The next call of Receive shows that the host has the previous batch, so its looped publishes are confirmed.
+// A second Receive call proves that the host got the first batch, so that batch's loopback publishes are confirmed.
 func TestReceiptAtTheNextReceive(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -72,8 +72,8 @@ func TestReceiptAtTheNextReceive(t *testing.T) {
 	waittest.Receive(t, receipt)
 }
 
-// Originals can fill the window while they wait for their copies' receipts, and the copies wait for credit.
-// To avoid a deadlock, all receipts but the newest are sent at once. With no credit left, the newest is too.
+// Failed messages can fill the window while they wait for their copies' receipts, and the copies wait for credit.
+// To avoid a deadlock, only the newest receipt is delayed, and only while the subscription has credit.
 func TestFullWindowOfFailingMessages(t *testing.T) {
 	for _, window := range []int{1, 2} {
 		t.Run(fmt.Sprint(window), func(t *testing.T) { checkFullWindow(t, window) })
@@ -166,7 +166,7 @@ func pending(runs map[string]int, attempts int) bool {
 	return false
 }
 
-// Looped copies are delivered before new input lines.
+// With loopback, retry copies are delivered before new input lines.
 func TestCopiesBeforeLines(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s := b.subscribe("k")
@@ -182,7 +182,7 @@ func TestCopiesBeforeLines(t *testing.T) {
 	}
 }
 
-// A looped message reaches every subscription to its key, and the deliveries share no memory.
+// A loopback message reaches every subscription to its key, and the deliveries share no memory.
 func TestLoopReachesAll(t *testing.T) {
 	b := open(t, settings.Settings{Loopback: true})
 	s1, s2 := b.subscribe("k"), b.subscribe("k")
@@ -243,7 +243,7 @@ func TestTooManyCopies(t *testing.T) {
 	<-receipt
 }
 
-// If its subscription is closed or has stopped intake, a looped message is printed so that it is not lost.
+// If its subscription is closed or has stopped intake, a loopback message is printed so that it is not lost.
 func TestCopiesAfterTheEndArePrinted(t *testing.T) {
 	line := func(n int) string { return fmt.Sprintf("[2026-11-30T02:26:30 | k | %d] ", n) }
 	t.Run("closed", func(t *testing.T) {

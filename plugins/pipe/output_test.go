@@ -257,7 +257,7 @@ func TestBlockedOutput(t *testing.T) {
 	if total := count["confirmed"] + count["unknown"] + count["exhausted"] + count["closed"]; total != len(msgs) {
 		t.Errorf("receipts %v add up to %d", count, total)
 	}
-	// The pipe holds exactly the confirmed lines in full.
+	// The complete lines in the pipe must be exactly the confirmed messages.
 	if err := r.SetReadDeadline(time.Now().Add(waittest.Timeout)); err != nil {
 		t.Fatal(err)
 	}

@@ -63,7 +63,7 @@ func (s *stage) expectExit(status int) {
 	}
 }
 
-// begin starts the stage, and then closes this process's copies of files.
+// begin starts the stage, and then closes the given files, which the child process has inherited.
 func (s *stage) begin(files ...*os.File) {
 	s.t.Helper()
 	if err := s.Start(); err != nil {
@@ -76,7 +76,7 @@ func (s *stage) begin(files ...*os.File) {
 	}
 }
 
-// forwarding returns a service file that forwards the key from to the key to, with the pipe settings set.
+// forwarding returns a service file that forwards messages from one key to another. set holds the pipe settings.
 func forwarding(from, to, set string) string {
 	return fmt.Sprintf(`
 endpoints:
@@ -296,7 +296,7 @@ subscriptions:
 }
 
 // If the next stage exits first, this stage logs the reason and exits with the status for a lost endpoint.
-// Its own writer then gets a broken pipe.
+// The process that feeds this stage then gets a broken pipe.
 func TestNextStageEnds(t *testing.T) {
 	inR, inW := pipes(t)
 	outR, outW := pipes(t)

@@ -69,15 +69,15 @@ func TestLongInputPassesInBoundedMemory(t *testing.T) {
 	}
 }
 
-// An envelope with the largest allowed payload is delivered. One byte more is reported, as is an overlong
-// line, and reading continues after both.
+// An envelope with the largest allowed payload is delivered. A payload that is one byte larger is reported as
+// an error, and so is an overlong line. Reading continues after both.
 func TestLargestMessages(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs messages of the largest size; make test runs it")
 	}
 	const limit = 64 << 20
 	sequence := len("stream-sequence") + 1
-	enveloped := func(n int) []byte { // an envelope with no headers and n bytes of "x"; "eHh4" encodes three
+	enveloped := func(n int) []byte { // returns an envelope whose payload is n times "x"; "eHh4" is base64 for "xxx"
 		line := append([]byte("[k] rs1:AAAAAHh4"), bytes.Repeat([]byte("eHh4"), (n-2)/3)...)
 		return base64.StdEncoding.AppendEncode(line, bytes.Repeat([]byte{'x'}, (n-2)%3))
 	}
