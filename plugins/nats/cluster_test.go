@@ -82,7 +82,7 @@ func TestServiceWaitsWhileTheServerOfItsStreamIsUpgraded(t *testing.T) {
 	s.AwaitRuns(1)
 	s.Eventually("the message is acked", func() bool { return f.consumerInfo().NumAckPending == 0 })
 
-	servers[2].Process.Signal(syscall.SIGUSR2) // lame duck mode
+	servers[2].Process.Signal(syscall.SIGUSR2) // SIGUSR2 starts the server's graceful shutdown (lame duck mode)
 	waittest.Receive(t, servers[2].Process.Exited())
 	s.AwaitDown(f.name, "offline")
 	check(t, servers[2].Start())

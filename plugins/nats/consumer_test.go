@@ -142,7 +142,7 @@ func TestLeaseOfAPrefetchedMessageIsRenewed(t *testing.T) {
 	f := newFixture(t)
 	f.createStream(jetstream.StreamConfig{})
 	sub := f.subscribe(f.name, options{Group: "g"})
-	// The second message fits in the pull, but arrives when the host has stopped asking.
+	// The pull asks for two messages. The second arrives after Receive has returned, so the plugin buffers it.
 	f.produce("first")
 	_, err := sub.Receive(t.Context(), pluginapi.Room{Messages: 2, Bytes: 1 << 20})
 	check(t, err)

@@ -29,7 +29,7 @@ func TestFullStreamDoesNotTakeAResentMessageForADuplicate(t *testing.T) {
 func TestDuplicateOfAMessageThatWasNeverStoredIsNotConfirmed(t *testing.T) {
 	f := newFixture(t)
 	_, err := f.js.Conn().Subscribe(f.name, func(m *natsgo.Msg) {
-		m.Respond([]byte(`{"stream": "old", "seq": 0, "duplicate": true}`)) // the response of NATS 2.10
+		m.Respond([]byte(`{"stream": "old", "seq": 0, "duplicate": true}`)) // NATS 2.10 answers this way for a message that it did not store
 	})
 	check(t, err)
 	check(t, f.js.Conn().Flush())

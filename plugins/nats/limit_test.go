@@ -53,7 +53,7 @@ func TestSubscriptionThatIsRefusedLaterTakesTheLinkDown(t *testing.T) {
 	f := fixtureAt(t, daemon.Start(t, natsbroker.Config{Extra: "max_subscriptions: 1"}.Setup).URL)
 	conn := f.connect()
 	conn.(pluginapi.LinkReporter).ReportLink(func(s pluginapi.LinkState) { _, _ = fmt.Fprintln(&f.log, s.Reason) })
-	// The request needs a second subscription.
+	// This lookup needs a second NATS subscription, which exceeds the server's limit.
 	_ = conn.(pluginapi.DestinationFinder).FindDestination(t.Context(), pluginapi.Target{Name: f.name})
 	f.awaitLog("raise max_subscriptions")
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 )
 
-// Cleanups run after the last test. The external tests add their shared server.
+// Cleanups run after the last test. Package nats_test adds one that stops its shared server.
 var Cleanups []func()
 
 func TestMain(m *testing.M) {

@@ -72,7 +72,7 @@ func TestAcksInAnOutageArriveAfterTheReconnect(t *testing.T) {
 	f.produce("1")
 	s.Eventually("the ack fails", func() bool { return len(s.Log.Lines("will be sent again")) > 0 })
 	proxy.Resume()
-	// Until the reconnect, the server may still deliver to the pull of the closed connection.
+	// Wait before producing more: until the reconnect, the server may deliver to the closed connection's pull.
 	s.Eventually("the ack arrives", func() bool { return f.consumerInfo().AckFloor.Stream == 1 })
 	f.produce("2")
 	f.expectInOrder(s, 2)

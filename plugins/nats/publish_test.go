@@ -86,8 +86,8 @@ func TestSealedStreamIsBlamed(t *testing.T) {
 	wantFault(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0], core.FaultDenied, "sealed")
 }
 
-// Groups a and b dead-letter the message to its own stream. Group same forwards it to that stream,
-// and group other forwards it to a different one.
+// The groups "a" and "b" dead-letter the message to its own stream. The group "same" forwards it to that
+// stream, and the group "other" forwards it to a different one.
 func TestServerHeadersDoNotDiscardDeadLettersOrForwards(t *testing.T) {
 	f := newFixture(t)
 	f.settings.AutoCreate = true

@@ -242,7 +242,7 @@ func TestSecondServerIsTriedIfTheFirstIsDown(t *testing.T) {
 	check(t, err)
 	defer func() { check(t, release()) }()
 	f.settings.URL = settings.URL(fmt.Sprintf("nats://127.0.0.1:%d, %s", port, string(f.settings.URL)))
-	for range 8 { // the client shuffles the servers
+	for range 8 { // repeat, because the client tries the servers in random order
 		f.connect()
 	}
 }
