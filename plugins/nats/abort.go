@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// abortGrace is how long the server gets to show that it has read all publishes.
+// abortGrace is how long AbortPublishes waits for the server to read all publishes before it resets the connection.
 const abortGrace = 500 * time.Millisecond
 
 // AbortPublishes implements [pluginapi.PublishAborter]. Subscriptions share the connection, so it is
@@ -25,7 +25,7 @@ func (s *session) AbortPublishes(ctx context.Context) error {
 	return nil
 }
 
-// awaitsLookup reports whether any message is still to be sent once its stream has been found.
+// awaitsLookup reports whether any pending message may still be queued behind a stream lookup.
 func (p *publisher) awaitsLookup() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

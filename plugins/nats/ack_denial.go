@@ -17,9 +17,9 @@ import (
 // ackPrefix starts the subjects of all acks, naks and lease extensions.
 const ackPrefix = "$JS.ACK."
 
-// ackDenials remembers the consumers whose acks the server has denied. Reading from them must not
-// resume until that ends, or their messages would run again after each ack wait. It outlives the
-// sessions, because a reconnect does not restore a permission.
+// ackDenials remembers the consumers whose acks the server has denied. Reading from them must not resume
+// until the permission is restored, or their messages would run again after each ack wait. ackDenials
+// outlives the sessions, because a reconnect does not restore a permission.
 //
 // Startup cannot check this permission, because the form of an ack's subject depends on the server.
 type ackDenials struct {
@@ -35,19 +35,19 @@ type consumerID struct {
 
 type ackDenial struct {
 	subject string // the ack subject that was denied last
-	// acks are the subjects of the acks to send again. The host's window bounds them, because a
+	// acks are the subjects of the acks to send again. The list cannot outgrow the host's window, because a
 	// denial ends Read.
 	acks []string
 }
 
 func (o *origin) id() consumerID { return consumerID{o.stream, o.name, o.created.UnixNano()} }
 
-// deniesAckOf reports whether d concerns a message of the consumer.
+// deniesAckOf reports whether d denied an ack subject of the consumer o.
 func (d denial) deniesAckOf(o *origin) bool {
 	return strings.HasPrefix(d.subject, ackPrefix) && strings.Contains(d.subject, "."+o.stream+"."+o.name+".")
 }
 
-// add records d if it concerns a message of the consumer. It saves the acks in verdicts for a resend.
+// add records d if it denied an ack subject of the consumer o. It saves the acks in verdicts for a resend.
 func (a *ackDenials) add(o *origin, d denial, verdicts ...pluginapi.Verdict) {
 	if !d.deniesAckOf(o) {
 		return
@@ -79,8 +79,8 @@ func (a *ackDenials) take(o *origin) []string {
 	return a.byConsumer[o.id()].acks
 }
 
-// checkAcks returns a fault while the server still denies a consumer's acks. Afterwards it sends
-// the denied acks again, so that their messages are not redelivered.
+// checkAcks returns a fault while the server still denies a consumer's acks. Once they are allowed, it
+// sends the denied acks again, so that their messages are not redelivered.
 func (s *session) checkAcks(ctx context.Context, o *origin) error {
 	subject, denied := s.ackDenials.subject(o)
 	if !denied {
@@ -107,7 +107,7 @@ func (s *session) probeAck(ctx context.Context, o *origin, subject string) error
 		return s.conn.RequestWithContext(ctx, subject, []byte(inProgress))
 	})
 	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, context.DeadlineExceeded) {
-		return nil // it was not denied, and an upgraded server may never answer on the old subject
+		return nil // no answer is not a denial: an upgraded server may no longer listen on the old subject
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (s *session) FindSource(ctx context.Context, source pluginapi.Registration)
 	case ok && f.Code == core.FaultConflict: // no single stream has the subject
 		return fault(core.FaultNotFound, "%s", f.Message)
 	case isNotFound(err) && o.Stream == "" && !o.Temporary:
-		return s.FindDestination(ctx, pluginapi.Target{Name: source.Name}) // auto_create has the same rules for both
+		return s.FindDestination(ctx, pluginapi.Target{Name: source.Name}) // auto_create treats sources and destinations alike
 	}
 	return err
 }

@@ -42,8 +42,8 @@ func (s *session) createStream(ctx context.Context, subject string) error {
 }
 
 // createReplicated creates a stream with stream_replicas replicas. Without that setting it asks for
-// defaultReplicas, and then for one. Only the answer shows whether JetStream is clustered, because
-// the connected server may be a leaf node.
+// defaultReplicas, and falls back to one replica. It cannot check beforehand whether JetStream is
+// clustered, because the connected server may be a leaf node.
 func (s *session) createReplicated(ctx context.Context, config jetstream.StreamConfig) error {
 	create := func(replicas int) error {
 		config.Replicas = replicas
@@ -63,8 +63,8 @@ func (s *session) createReplicated(ctx context.Context, config jetstream.StreamC
 	return err
 }
 
-// oneReplicaMayFit reports whether err could be due to the number of replicas. It is false for an
-// outage, which must not leave a stream with one replica permanently.
+// oneReplicaMayFit reports whether err could be due to the number of replicas. It is false during an
+// outage, because a temporary failure must not create a stream that has only one replica permanently.
 func oneReplicaMayFit(err error) bool {
 	api, answered := errors.AsType[*jetstream.APIError](err)
 	return answered && !isTaken(err) && classifyAnswer("", api).Code != core.FaultUnavailable

@@ -101,7 +101,7 @@ func credentialsLogin(path string) (nats.Option, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Connect's error for a bad seed cannot be told apart from a network error.
+	// Check the seed here, because nats.Connect's error for a bad seed looks like a network error.
 	if _, err := nkeys.ParseDecoratedNKey(content); err != nil {
 		return nil, invalid("credentials_file", path+" has no user seed", "use a .creds file, as nsc generate creds writes it")
 	}
@@ -143,7 +143,7 @@ func connectError(s *settings.Settings, err error) error {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch netErr, _ := errors.AsType[*net.OpError](err); {
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked), errors.Is(err, nats.ErrAccountAuthExpired):
-		password, _ := secret.Password(s.Password, "password_file", s.PasswordFile) // an unreadable file gives no hint
+		password, _ := secret.Password(s.Password, "password_file", s.PasswordFile) // used only for a hint in the error, so an unreadable file does not matter
 		fix = "check username and password, token, credentials_file or nkey_file" + redact.PasswordHint(password)
 	case errors.Is(err, nats.ErrNkeysNotSupported):
 		fix = "add the user's nkey to the server, or replace nkey_file with another login"

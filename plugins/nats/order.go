@@ -19,8 +19,8 @@ import (
 // exitTime is how long the plugin of a killed service may keep its pull open.
 const exitTime = 2 * time.Second
 
-// sequence follows the numbers that the server gives to a consumer's deliveries. A skipped number
-// went either to another replica, or to a pull that this one has abandoned.
+// sequence tracks the numbers that the server gives to a consumer's deliveries. A skipped number
+// went either to another replica, or to a pull request that this replica has abandoned.
 type sequence struct {
 	last uint64
 	// abandonedUntil is when the server must have ended all abandoned pulls. It is zero once a
@@ -50,12 +50,12 @@ func (s *sequence) follow(m jetstream.Msg, sub *driver.Subscription) {
 	}
 }
 
-// keepOrder sets up a subscription that keeps key order.
+// keepOrder prepares the reader for a subscription with KeepOrder.
 func (r *reader) keepOrder() {
 	r.sequence.last = r.consumer.CachedInfo().Delivered.Consumer
 	r.sequence.abandon(exitTime)
 	if !r.sub.Opened.IsZero() {
-		r.sequence.abandon(pullTimeout) // the server may not know that the last connection is dead
+		r.sequence.abandon(pullTimeout) // the server may still deliver to a pull of the previous, dead connection
 	}
 	r.sub.OnUnacked(r.unacked)
 	// Naks at shutdown could use up max_deliver, because in a rolling deploy each replica may nak the same

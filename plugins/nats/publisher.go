@@ -17,8 +17,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// maxKnownSubjects limits the keys of publisher.known, the cache of stream subjects, and the
-// subjects of each key.
+// maxKnownSubjects bounds publisher.known, the cache of stream subjects. It limits both the number of
+// keys and the subjects per key.
 const maxKnownSubjects = 4096
 
 // noRetries stops the client from resending a message. A resent message could be stored after later
@@ -40,7 +40,7 @@ type publisher struct {
 	closed  bool
 	count   uint64
 	pending map[*nats.Msg]receiver // messages without a receipt
-	refused map[string][]*nats.Msg // by subject: messages that wait, in order, for the reason of a refusal
+	refused map[string][]*nats.Msg // refused messages by subject, in order, while the reason is being looked up
 	known   map[string][]string    // by first token: the subjects of streams that exist; used only with auto_create
 }
 

@@ -23,7 +23,7 @@ const (
 )
 
 // quorum tracks whether a JetStream cluster has a leader, which needs a majority of its servers.
-// The connection stays open without one.
+// The connection's state cannot show that, because it stays open without a leader.
 type quorum struct {
 	next            time.Time // the time of the next check
 	leaderlessSince time.Time // zero if the last answer came from a leader

@@ -282,7 +282,7 @@ func (r *reader) receive(m jetstream.Msg, ok bool) {
 		r.arrivals = nil
 		// The client returns no error if it gives up waiting for the server to expire a pull.
 		if err := r.pull.Error(); err != nil && !errors.Is(err, jetstream.ErrBatchCompleted) || time.Now().After(r.owedUntil) {
-			r.sequence.abandon(0) // the server sees this pull end before it gets the next one
+			r.sequence.abandon(0) // no extra time is needed: the server sees this pull end before it gets the next one
 		}
 		return
 	}

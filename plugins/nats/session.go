@@ -37,8 +37,8 @@ type session struct {
 	socket net.Conn
 	conn   *nats.Conn
 	js     jetstream.JetStream
-	// inbox receives nothing. It tests the permission for inboxes, binds acks to the connection, and
-	// reserves a subscription for the publisher.
+	// inbox is a subscription that receives nothing. It checks the permission to use inboxes, lets Settle
+	// send acks on this connection, and reserves a subscription slot for the publisher.
 	inbox     *nats.Subscription
 	overLimit atomic.Bool // the server has refused a subscription because there are too many
 

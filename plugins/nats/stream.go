@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
-// subjectsTimeout is how long to wait for a list of a stream's subjects that is not essential.
+// subjectsTimeout limits lookups of a stream's subjects where the caller can continue without the result.
 const subjectsTimeout = time.Second
 
 // sourceStream returns the stream that a subscription to subject reads. If create is true, it

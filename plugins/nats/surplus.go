@@ -14,9 +14,9 @@ import (
 // A pull outlives the fetch that opens it, so messages can arrive when the host has no room. The
 // reader keeps them while the host's window is full, and gives them back when the host pauses.
 
-// renew periodically extends the leases of the waiting messages. This is necessary because the host
-// assumes that a lease starts when it receives the message. During a pause, it first gives back
-// those that it can.
+// renew periodically extends the leases of the buffered messages. This is necessary because the host
+// assumes that a lease starts when it receives the message. During a pause, renew first naks the
+// messages that other replicas may take.
 func (r *reader) renew() {
 	lease := min(r.sub.Capabilities.MaxHold, defaultAckWait) // cap the interval, so that a long ack wait does not delay giveBack
 	ticker := time.NewTicker(max(lease/renewalsPerLease, time.Millisecond))
@@ -41,8 +41,8 @@ func (r *reader) renew() {
 
 // setDemand closes the pull when the host pauses, and gives back the waiting messages.
 //
-// Closing a pull can drop a message that the server is just sending. With max_deliver, that could
-// be the message's last delivery. Such a pull is left to fill or expire, and renew does the rest.
+// Closing a pull can drop a message that the server is just sending. With max_deliver, that could be the
+// message's last delivery. Such a pull is left to fill or expire, and renew gives its messages back later.
 func (r *reader) setDemand(wanted bool) error {
 	r.mu.Lock()
 	r.paused = !wanted
