@@ -8,7 +8,7 @@ import (
 )
 
 // pausedShare simulates ten seconds of reads, and returns the share of that time with pauses.
-// Without a pause, a read of size bytes follows each gap.
+// Without pauses, size bytes are read every gap. If peerWaits is true, no extra data piles up in a pause.
 func pausedShare(gap time.Duration, size int, peerWaits bool) float64 {
 	const total = 10 * time.Second
 	p, now := Pacer{Pause: time.Millisecond}, time.Unix(0, 0)
