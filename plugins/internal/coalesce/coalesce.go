@@ -13,11 +13,11 @@ import (
 const (
 	// sampleTime is how long a connection is observed before each decision.
 	sampleTime = 10 * time.Millisecond
-	// busyReads is how many reads one pause must replace to be worth its delay.
+	// busyReads is the minimum number of reads that a pause must merge into one to be worth its delay.
 	busyReads = 3
 	// largeRead is the size in bytes at which a read is big enough to need no pause after it.
 	largeRead = 48 << 10
-	// pausingTime is how long pauses last before the rate without them is measured again.
+	// pausingTime is how long the pacer keeps pausing before it measures the unpaused rate again.
 	pausingTime = 250 * time.Millisecond
 	// A peer that waits for responses sends less during pauses. If the rate falls below keptRate times
 	// the unpaused rate, pauses stop. They resume after a delay that doubles each time, up to maxRest.

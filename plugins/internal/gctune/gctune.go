@@ -8,8 +8,8 @@ import "runtime"
 // headroom is the extra garbage, in bytes, that may build up between collections. A
 // plugin has a small live heap and turns everything it reads into garbage, so the
 // collector would otherwise run almost constantly. Raising GOGC instead would let a
-// full queue use a multiple of its memory limit. The garbage is resident, and more
-// headroom gains little speed.
+// full queue use a multiple of its memory limit. Garbage counts as resident memory, and a
+// larger headroom would gain little speed.
 const headroom = 8 << 20
 
 // AddBallast makes garbage collection less frequent while the live heap is small, by
