@@ -14,7 +14,7 @@ import (
 // brokerCase compares a transport with watermill and with its bare client, on a real broker.
 type brokerCase struct {
 	transport  string
-	addressKey string // the name of the setting that takes address
+	addressKey string // the name of the setting for the broker's address
 	address    string
 	isQueue    bool // reading removes the backlog, and there are no groups
 
@@ -25,7 +25,7 @@ type brokerCase struct {
 }
 
 func (c brokerCase) run(b *testing.B) {
-	filled := map[int]string{} // topics by their number of messages
+	filled := map[int]string{} // filled topics, keyed by their number of messages
 	reused := func(s *sample, n int) string {
 		if filled[n] == "" {
 			filled[n] = c.fill(s, n)

@@ -62,7 +62,7 @@ func runRounds(b *testing.B, rounds int, name string, n int, variants []variant)
 						b.Fatal("samples have a fixed size: pass -benchtime=1x")
 					}
 					v.run(newSample(b, n))
-					b.ReportMetric(0, "ns/op") // hide it: it includes setup
+					b.ReportMetric(0, "ns/op") // hide this metric, because it includes setup
 				})
 			}
 		}

@@ -24,8 +24,8 @@ import (
 // BenchmarkFind searches a PostgreSQL queue through a service's plugin, as the console does.
 //
 // One server has a backlog of 10,000 workload messages that no consumer reads, and another has 1,000,000.
-// The ratios divide the large queue's figure by the small one's, except flow-ratio. That is the rate
-// of other traffic during a search for absent text, divided by its mean rate before and after.
+// Each ratio divides the large queue's figure by the small queue's. The exception is flow-ratio: the
+// message rate on another topic while a search runs, divided by the mean rate before and after the search.
 func BenchmarkFind(b *testing.B) {
 	smallServer, largeServer := newPGServer(b), newPGServer(b)
 	compareOnce(b, "postgres", 1_000_000, variant{"default", func(s *sample) {
@@ -111,7 +111,7 @@ func (f finder) peakHeap(q search.Query) (peak float64) {
 	return peak
 }
 
-// flowDuring is like flow, with the search q running repeatedly in the background.
+// flowDuring returns the rate of publishing and consuming n messages while the search q runs repeatedly.
 func (f finder) flowDuring(q search.Query, n int) float64 {
 	ctx, stop := context.WithCancel(f.ctx)
 	var searches sync.WaitGroup

@@ -28,7 +28,7 @@ import (
 const (
 	sensorTopics      = 1000
 	sensorPayloadSize = 200
-	// maxDirect limits the number of messages that measure direct forwarding.
+	// maxDirect limits the number of messages used to measure forwarding without an outage.
 	maxDirect = 100_000
 	// defaultIdle is how long the idle cost is measured. It equals the longest delay between publish retries.
 	defaultIdle = 30 * time.Second
@@ -75,7 +75,7 @@ func (s *sample) gateway(policy string) {
 func (s *sample) directRate(policy string) float64 {
 	n := min(s.n, maxDirect)
 	local, up := s.startMosquitto(), s.startUplink(n)
-	g := s.startGateway(local, up, policy) // creates the session
+	g := s.startGateway(local, up, policy) // creates the persistent session, so that the broker queues the messages
 	s.check(g.Process.Stop())
 	s.publishSensors(local, n)
 	s.check(g.Start())
@@ -173,7 +173,7 @@ func (s *sample) waitAndDrain(up *uplink, pid int) float64 {
 	up.awaitConnection()
 	reconnected := time.Now()
 	rate := up.awaitRate()
-	s.ReportMetric(float64(max(up.first.Sub(reconnected), 0)), "first-ns") // the poll can see the connection late
+	s.ReportMetric(float64(max(up.first.Sub(reconnected), 0)), "first-ns") // negative if polling noticed the reconnect late
 	s.ReportMetric(rate, "msg/s")
 	s.ReportMetric(float64(up.duplicates.Load()), "duplicates")
 	s.reportMemory(pid)
@@ -209,7 +209,7 @@ type uplink struct {
 	link       *tcpproxy.Proxy
 	duplicates atomic.Int64
 
-	// receive owns these fields until it closes complete.
+	// Only the method receive may use these fields, until it closes the channel complete.
 	seen        []bool
 	distinct    int
 	first, last time.Time

@@ -41,7 +41,7 @@ func (s *service) generate(o source.Options) *host.Subscription {
 	return s.endpoint.Subscription("orders", host.Options(o))
 }
 
-// handle measures a handler of T.
+// handle measures the rate of a handler that only decodes each message as T.
 func handle[T any](o source.Options, rules ...host.Rule) func(*service) {
 	return func(s *service) {
 		m := s.meter(o.Size)

@@ -34,7 +34,7 @@ type letterJournal struct {
 
 // BenchmarkDeadLetters measures an operator's queries, and how much they slow down the service.
 //
-// The search matches a third of the dead letters, and an erasure 100. Concurrent journal writes are 128 KiB each.
+// A search matches a third of the dead letters, and an erasure deletes 100. Concurrent writes are 128 KiB each.
 func BenchmarkDeadLetters(b *testing.B) {
 	pg := sync.OnceValue(func() pgServer { return newPGServer(b) })
 	open := map[string]func(s *sample) letterJournal{
@@ -120,7 +120,7 @@ func erasePerson(ctx context.Context, j letterJournal) error {
 		return err
 	}
 	r, err := erase.Run(ctx, j.admin, erase.Query{Text: address}, func(erase.Report) error { return nil })
-	if r.Deleted == len(letters) && len(r.Gaps) == 1 && r.Gaps[0].Reason == "files" { // the files of a large SQLite journal are still in use
+	if r.Deleted == len(letters) && len(r.Gaps) == 1 && r.Gaps[0].Reason == "files" { // not a failure: erase reports only that SQLite's files are still in use
 		return nil
 	}
 	return err

@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// storeBatch is about half the default window: one half commits while the other is handled.
+// storeBatch is about half the default window, since the host stores one half while it handles the other.
 const storeBatch = 500
 
 // BenchmarkJournal measures the SQLite journal. The baseline for storing is a batched, synced
@@ -59,8 +59,8 @@ func (s *sample) journal(dir string) *journal.Journal {
 	return j
 }
 
-// storeVariants compares the journal with synced inserts through the same driver. The
-// table has no index, or those needed to find due and duplicate entries.
+// storeVariants compares the journal with synced inserts through the same driver. Those go into a
+// table without indexes, or with only the indexes needed to find due and duplicate entries.
 func storeVariants(fill func(*host.JournalEntry)) []variant {
 	measure := func(s *sample, write func([]host.JournalEntry)) {
 		m, batch := s.meter(payloadSize), make([]host.JournalEntry, storeBatch)

@@ -21,8 +21,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 )
 
-// BenchmarkLocalRetries uses the SQLite journal. The cost of a retry is measured on MQTT, with
-// random delays. The wait in a burst is measured with a 20 ms handler.
+// BenchmarkLocalRetries uses the SQLite journal. The cost of a retry is measured on MQTT, with random
+// delays. The latency of new messages during a burst of retries is measured with a 20 ms handler.
 func BenchmarkLocalRetries(b *testing.B) {
 	broker := mosquitto.Start(b, mosquitto.Config{Quiet: true, Lines: []string{"set_tcp_nodelay true"}})
 	c := mqttCase{broker.URL(), 1}

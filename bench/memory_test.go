@@ -28,7 +28,7 @@ const (
 	goMemoryLimit = "120MiB"
 	largePayload  = 1_000_000              // just within the default limits of Kafka and NATS
 	largeBacklog  = 600                    // messages in all topics together
-	slowWork      = 500 * time.Millisecond // lets the windows fill
+	slowWork      = 500 * time.Millisecond // slow enough for the prefetch windows to fill
 )
 
 // BenchmarkMemory measures the peak anonymous memory of a service that starts with a backlog, from
@@ -128,8 +128,8 @@ type memoryCase struct {
 	busy, idle int           // subscriptions with and without a backlog
 	size       int           // payload size in bytes
 	work       time.Duration // duration of a handler call
-	// If retryAfter is set, a first process fails every message and stores its retry. Its
-	// figures start with "store-". A second process starts when all of the retries are due.
+	// If retryAfter is set, a first process fails every message and stores its retry. Its metrics
+	// have the prefix "store-". A second process starts when all of the retries are due.
 	retryAfter time.Duration
 }
 

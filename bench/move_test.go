@@ -18,8 +18,8 @@ import (
 
 // BenchmarkMove drains a PostgreSQL queue into the journal, in the same database.
 //
-// The ratios divide the figures for 100,000 messages of package workload by those for 10,000, which are
-// the means of a drain before and one after. The time comes from the rate after the first stored batch, so
+// It drains 10,000 workload messages, then 100,000, then 10,000 again. Each ratio divides the large drain's
+// figure by the mean of the small ones. The time is derived from the rate after the first stored batch, so
 // that the wait for a heartbeat does not count. The memory is the host's largest live heap.
 func BenchmarkMove(b *testing.B) {
 	servers := []pgServer{newPGServer(b), newPGServer(b), newPGServer(b)}

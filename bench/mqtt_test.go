@@ -85,8 +85,8 @@ func (c mqttCase) latency(s *sample, lowLatency bool) {
 	s.reportDelays(delays[m.warmUp():])
 }
 
-// publishEvenly publishes payloads that start with the current time. A peer would send them in
-// bursts, because time.Sleep rounds up to a millisecond.
+// publishEvenly publishes timestamped payloads at a steady interval. The usual peer process would send
+// them in bursts, because time.Sleep rounds up to a millisecond.
 func (c mqttCase) publishEvenly(s *sample, topic string, interval time.Duration) {
 	client := c.library(s)
 	sleep, release := preciseSleeper()

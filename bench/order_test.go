@@ -14,7 +14,7 @@ import (
 )
 
 // BenchmarkKeyOrder runs package workload in key order on NATS, with the PostgreSQL journal and
-// with SQLite. The broker and PostgreSQL are the same round trip away.
+// with SQLite. Proxies add the same round-trip time to the broker and to PostgreSQL.
 func BenchmarkKeyOrder(b *testing.B) {
 	broker := daemon.Start(b, natsbroker.Config{}.Setup).URL
 	pg := newPGServer(b)

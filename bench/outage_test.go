@@ -15,7 +15,7 @@ import (
 // BenchmarkOutage measures a subscription that forwards on NATS, while another subscription of its
 // endpoint is healthy and idle, forwards to a missing stream, or has lost its own stream.
 func BenchmarkOutage(b *testing.B) {
-	const waiting = 2000 // more than a window
+	const waiting = 2000 // more messages than a prefetch window holds
 	c := brokerCase{transport: "nats", addressKey: "url", address: daemon.Start(b, natsbroker.Config{}.Setup).URL}
 	compare(b, "forward", 60_000,
 		variant{"default", func(s *sample) {

@@ -74,7 +74,7 @@ func (s *sample) startPeer(cmd *exec.Cmd) (resume func()) {
 	out, err := cmd.StdoutPipe()
 	s.check(err)
 	s.check(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Wait() }) // killed through s.ctx
+	s.Cleanup(func() { _ = cmd.Wait() }) // the end of s.ctx kills the process
 	if _, err := out.Read(make([]byte, 1)); err != nil {
 		s.check(context.Cause(s.ctx))
 		s.Fatalf("the peer exited early: %v", err)

@@ -62,7 +62,7 @@ func BenchmarkPostgresInbox(b *testing.B) {
 	}
 }
 
-// serviceReplica is like replica, but connects as package service does.
+// serviceReplica returns a synthetic service whose PostgreSQL journal is opened as package service opens it.
 func (s *sample) serviceReplica(url string) *service {
 	j, err := apppostgres.Open(s.ctx, storage.Config{Postgres: url, Service: "bench", Migrate: true})
 	s.check(err)

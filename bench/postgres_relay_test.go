@@ -45,11 +45,11 @@ func BenchmarkPostgresRelay(b *testing.B) {
 		c := brokerCase{transport: "kafka", addressKey: "brokers", address: distantKafka(b, relayRoundTrip)}
 		compare(b, c.transport, serial,
 			variant{"default", c.relay(pg, pipelined)},
-			variant{"one-in-flight", c.relay(pg, 1, host.WithPublishWindow(4, 1<<20))}) // the relay may use a quarter of the publish window
+			variant{"one-in-flight", c.relay(pg, 1, host.WithPublishWindow(4, 1<<20))}) // the relay may use a quarter of the publish window, so 4 allows one message
 	})
 }
 
-// relay returns a variant whose number of messages is multiplied by times.
+// relay returns a variant that measures how fast the outbox publishes a backlog of times*s.n messages.
 func (c brokerCase) relay(pg pgServer, times int, opts ...host.Option) func(*sample) {
 	return func(s *sample) {
 		s.n *= times

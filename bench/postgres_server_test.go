@@ -123,7 +123,7 @@ func (pg pgServer) river(s *sample, url string, args ...string) {
 	pipe, err := cmd.StdoutPipe()
 	s.check(err)
 	s.check(cmd.Start())
-	s.Cleanup(func() { _ = cmd.Wait() }) // killed through s.ctx
+	s.Cleanup(func() { _ = cmd.Wait() }) // the end of s.ctx kills the process
 	var pids []int
 	if runtime.GOOS == "linux" {
 		pids = []int{cmd.Process.Pid}

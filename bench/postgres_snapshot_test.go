@@ -37,7 +37,8 @@ func (s *sample) holdSnapshot(url string) {
 	s.check(err)
 }
 
-// relayThenIdle copies one batch of messages in SQL, because the application would be slower than the relay.
+// relayThenIdle measures the outbox relay's rate, and then its idle load. It refills the outbox by copying
+// rows in SQL, because publishing from Go would be slower than the relay.
 func relayThenIdle(s *sample, url string) {
 	const batch, backlog = 1000, 10_000
 	pool := postgres.Pool(s, url)

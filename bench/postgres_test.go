@@ -35,7 +35,7 @@ const (
 //
 // Fail-once is timed from the first attempt until the last success is stored. longshore and River
 // both retry after 10 ms. River's jobs are inserted beforehand, and not deleted in that time.
-// Tuned, it has a FetchCooldown of 1 ms and a FetchPollInterval of 20 ms.
+// The tuned River variant has a FetchCooldown of 1 ms and a FetchPollInterval of 20 ms.
 func BenchmarkPostgres(b *testing.B) {
 	pg := newPGServer(b)
 	replicas := func(n, workers int) func(*sample) {
@@ -112,7 +112,7 @@ func idleReplica(s *sample, url string, relay bool) {
 	var transactions acquireCounter
 	pool := s.countedPool(url, &transactions)
 	j := s.pgJournal(pool)
-	if relay { // a service polls its outbox only after the first use
+	if relay { // a service polls its outbox only once it has held a message
 		s.fillOutbox(pool, j, 1, "orders")
 	}
 	svc := s.synthetic(host.WithJournal(j))

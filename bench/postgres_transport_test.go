@@ -51,7 +51,7 @@ type loop struct {
 	publisher *host.Publisher[[]byte]
 	published int
 	handled   atomic.Int64
-	gate      sync.RWMutex // locked to stop the handlers
+	gate      sync.RWMutex // the benchmark locks it to pause the handlers
 }
 
 func (s *sample) startLoop(url string, rules ...host.Rule) *loop {

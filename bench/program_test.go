@@ -25,7 +25,7 @@ type consumerProgram struct {
 	s     *sample
 	pid   int
 	lines *bufio.Scanner
-	log   string // the file with its standard error
+	log   string // the path of the program's standard error output
 }
 
 // startConsumer runs a program until the sample ends.
@@ -48,7 +48,7 @@ func (s *sample) asJSON(v any) string {
 	return string(text)
 }
 
-// await waits for a line that starts with a word, and returns the rest of it.
+// await waits for an output line that starts with word, and returns the rest of the line.
 func (p *consumerProgram) await(word string) string {
 	for p.lines.Scan() {
 		if rest, ok := strings.CutPrefix(p.lines.Text(), word); ok {

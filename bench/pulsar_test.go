@@ -33,7 +33,7 @@ func BenchmarkPulsar(b *testing.B) {
 		variant{"pulsar-client-go", c.libraryConsume})
 	compare(b, "slow-handler", backlog, variant{"default", func(s *sample) { c.service(s).consumeSlowly(c.backlog, fromEarliest())() }})
 	compare(b, "publish", 20_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
-	c.batching = true // applies to both variants, so "tuned" is in the case's name
+	c.batching = true // both variants batch, so the row's name says "tuned"
 	compare(b, "publish-tuned-batching", 60_000, variant{"default", c.publish}, variant{"pulsar-client-go", c.libraryPublish})
 }
 

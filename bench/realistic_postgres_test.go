@@ -63,7 +63,7 @@ type postgresCase struct {
 // A library is one variant of a postgresCase.
 type library struct {
 	name string
-	// publish stores n messages. After resume, it publishes later more at a steady pace.
+	// publish stores n messages. Calling resume publishes another `later` messages at a steady pace.
 	publish func(s *sample, n, later int) (resume func())
 	consume func(s *sample) *consumerProgram
 }
@@ -112,7 +112,7 @@ func (c postgresCase) watermill(tables int, tuning ...string) library {
 			return s.feed(s.watermillProgram(), n, later, append(flags, "-feed")...)
 		},
 		consume: func(s *sample) *consumerProgram {
-			if c.keepOrder && c.failures > 0 { // in the second half, the tables with the fewest failures run empty
+			if c.keepOrder && c.failures > 0 { // measure only the first half, after which some tables run out of messages
 				s.n = max(s.n/2, minMessages)
 			}
 			return s.startConsumer(s.watermillProgram(), slices.Concat(flags, c.flags(s, "orders"), []string{"-orders"})...)

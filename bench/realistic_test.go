@@ -97,7 +97,7 @@ func BenchmarkRealistic(b *testing.B) {
 
 type realisticCase struct {
 	transport   string
-	addressKey  string // the name of the setting that takes url
+	addressKey  string // the name of the setting for the broker's URL
 	url         string
 	consumerURL string // empty if the consumers use url too
 	keepOrder   bool
@@ -141,7 +141,7 @@ func (c realisticCase) runBacklog(b *testing.B, name string) {
 func (c realisticCase) variants(measure func(starter) func(*sample), watermill starter) []variant {
 	variants := []variant{{"default", measure(c.longshore)}}
 	switch c.transport {
-	case "mqtt": // watermill has no Pub/Sub for it
+	case "mqtt": // watermill does not support MQTT
 		return variants
 	case "pulsar":
 		return append(variants, variant{"pulsar-client-go", measure(c.pulsarClient)})
@@ -253,7 +253,7 @@ func (c realisticCase) subscription(url, topic string) (settings, options map[st
 		options["group"] = "orders"
 	case "kafka", "nats":
 		options["group"] = rand.Text()
-	case "pulsar": // the subscription of newTopic is never read, so it retains the messages
+	case "pulsar": // newTopic creates a subscription that is never read, so Pulsar keeps the messages
 		settings = map[string]any{c.addressKey: url}
 		options["subscription"], options["initial_position"] = rand.Text(), "earliest"
 	}

@@ -24,7 +24,7 @@ import (
 
 const (
 	manyTimers = 1_000_000
-	// month is the minimum delay of the messages that stay scheduled throughout, and the range of their due times.
+	// The background messages are due between one and two months from now, so none is sent during a run.
 	month = 30 * 24 * time.Hour
 )
 
@@ -36,7 +36,7 @@ type timerJournal struct {
 	// Each copy is named prefix plus a number, and is due at a random time between first and first+spread.
 	clone func(s *sample, location, prefix string, n int, first time.Time, spread time.Duration)
 
-	backlogs map[int]string // locations by size; the rounds share them
+	backlogs map[int]string // journal locations by backlog size, reused across rounds
 }
 
 // BenchmarkScheduled measures named scheduled messages, and how much 1,000,000 of them slow a service down.
@@ -171,7 +171,7 @@ func (j *timerJournal) burst(s *sample, location string, _ int) {
 	s.awaitNoCopies(opened)
 }
 
-// awaitNoCopies keeps published messages from being published again in the next sample.
+// awaitNoCopies waits until the published messages have left the journal, or the next sample would resend them.
 func (s *sample) awaitNoCopies(j host.BatchJournal) {
 	s.await("the published messages to leave the journal", func() bool {
 		stats, err := j.Stats(s.ctx)
@@ -180,7 +180,7 @@ func (s *sample) awaitNoCopies(j host.BatchJournal) {
 	})
 }
 
-// ownLateness schedules through the service itself.
+// ownLateness measures the lateness of messages that the service has scheduled itself.
 func (j *timerJournal) ownLateness(s *sample, location string, _ int) {
 	j.lateness(s, location, func(p *host.Publisher[[]byte], opts ...host.SendOption) error {
 		_, err := p.Publish(s.ctx, payload, opts...)
@@ -188,7 +188,7 @@ func (j *timerJournal) ownLateness(s *sample, location string, _ int) {
 	})
 }
 
-// foreignLateness schedules as another process does, so the service has to poll.
+// foreignLateness measures the lateness of messages that another process schedules, which the service must poll for.
 func (j *timerJournal) foreignLateness(s *sample, url string, _ int) {
 	pool := postgres.Pool(s, url)
 	other := s.pgJournal(pool)

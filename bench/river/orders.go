@@ -46,7 +46,7 @@ func (b *bench) startTuned(ctx context.Context, workers *river.Workers) *river.C
 
 // shop is River's side of the tutorial's benchmark.
 func (b *bench) shop(ctx context.Context) []time.Duration {
-	// By default, PostgreSQL plans each completion again, which doubles its cost.
+	// By default, PostgreSQL replans River's job completion query on every call, which doubles its cost.
 	planOnce := b.pool.Config()
 	planOnce.ConnConfig.RuntimeParams["plan_cache_mode"] = "force_generic_plan"
 	planOnce.ConnConfig.RuntimeParams["enable_seqscan"] = "off"
@@ -74,7 +74,7 @@ func (b *bench) shop(ctx context.Context) []time.Duration {
 	return nil
 }
 
-// feed inserts the jobs for orders. A client sends at most one notification for each FetchCooldown.
+// feed inserts the jobs of the "orders" benchmark. River sends at most one notification per FetchCooldown.
 func (b *bench) feed(ctx context.Context) []time.Duration {
 	client := must(river.NewClient(riverpgxv5.New(b.pool), &river.Config{FetchCooldown: river.FetchCooldownMin}))
 	workload.Feed(b.n, b.later, 1, func(_ int, payloads [][]byte) {

@@ -77,8 +77,8 @@ func decode(m *message.Message, handle func(*workload.Order) error) error {
 // partitions' workers would be idle for most of the run, and the rate would depend on that race.
 const partitionBuffer = 4096
 
-// onKafka has a worker for each partition. Unless order is kept, failed messages go to a retry
-// topic, whose own workers wait until each is due.
+// onKafka consumes with one worker per partition. Unless order is kept, failed messages go to a
+// retry topic, whose own workers wait until each message is due.
 func (o *orders) onKafka() {
 	c := kafka.DefaultSaramaSubscriberConfig()
 	c.ChannelBufferSize = partitionBuffer
@@ -127,7 +127,7 @@ func (o *orders) createRetryTopic() string {
 	return topic
 }
 
-// onNATS has the server delay retries, which count against MaxAckPending. That limit is raised only
+// onNATS lets the server delay retries, which count against MaxAckPending. That limit is raised only
 // once all workers have subscribed. Otherwise the server pushes a full window of the backlog to the
 // first worker, and the other workers sit idle for seconds.
 func (o *orders) onNATS() {
@@ -158,8 +158,8 @@ func (o *orders) setMaxAckPending(consumer string, n int) {
 	check(err)
 }
 
-// onRabbitMQ has a consumer for each worker. Failed messages go to a queue that returns them when
-// they expire.
+// onRabbitMQ runs one consumer per worker. Failed messages go to a retry queue, which sends them back
+// when their TTL expires.
 func (o *orders) onRabbitMQ() {
 	retryQueue := o.topic + "-retry"
 	conn, err := amqp091.Dial(o.url)

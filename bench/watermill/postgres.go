@@ -81,7 +81,7 @@ func (t sqlTables) feed(url string, n, later int) {
 	})
 }
 
-// onPostgres has a subscriber for each table, which holds a connection until its batch is acked.
+// onPostgres runs one subscriber per table. Each holds a connection until its batch is acked.
 // Unless order is kept, failed messages go to retry tables, which have their own subscribers.
 func (o *orders) onPostgres(t sqlTables) {
 	db := connect(o.url, 2*t.count)
@@ -93,7 +93,7 @@ func (o *orders) onPostgres(t sqlTables) {
 	}, logger)
 	check(err)
 	handle := func(m *message.Message) error {
-		<-o.router.Running() // wait until all tables are subscribed, or the first would run empty early
+		<-o.router.Running() // wait for all subscribers, or the first tables would be drained before the rest
 		return decode(m, o.handler.HandleInTurn)
 	}
 	for table := range t.count {

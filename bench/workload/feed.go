@@ -16,10 +16,10 @@ const Pace = time.Millisecond
 // maxBatch is the most messages that Feed passes to one insert.
 const maxBatch = 1000
 
-// Feed publishes n messages at full speed and prints a line. After a byte of standard input, it
-// publishes later more, one each [Pace]. It returns when the input closes.
+// Feed publishes n messages at full speed and prints a line. After reading a byte of standard input,
+// it publishes another `later` messages, one per [Pace]. It returns when the input closes.
 //
-// The keys are spread over lanes. Each lane calls insert with all of its waiting messages, one
+// The keys are spread over `lanes` goroutines. Each calls insert with all of its waiting messages, one
 // call at a time, so a key's messages are stored in order.
 func Feed(n, later, lanes int, insert func(lane int, payloads [][]byte)) {
 	var pending sync.WaitGroup

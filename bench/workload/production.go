@@ -33,8 +33,8 @@ type Production struct {
 // NewProduction returns a driver for the orders from 0 to n-1.
 func NewProduction(n int) *Production { return &Production{seen: make([]atomic.Bool, n)} }
 
-// Run places a fifth of the orders and reports [Warm] once they are shipped. It then does the same
-// with the rest and reports [Measured], so all the work for those lies between the two lines.
+// Run places a fifth of the orders and prints [Warm] once they are shipped. It then places the rest,
+// and prints [Measured] once those are shipped. The benchmark times the interval between the two lines.
 // An error ends the program.
 func (p *Production) Run(out io.Writer, place PlaceFunc) {
 	n := len(p.seen)

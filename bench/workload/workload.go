@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// The shape of the work.
+// The parameters of the workload.
 const (
 	Size    = 512 // bytes of JSON
 	Keys    = 1000
@@ -59,7 +59,7 @@ const (
 
 type customer struct {
 	latest    int   // the highest number that has succeeded
-	recovered int64 // when its latest retry succeeded
+	recovered int64 // when the customer's latest retry succeeded, in Unix nanoseconds
 }
 
 // maxWaits keeps the recorded waits from adding much to the memory that is measured.
@@ -71,7 +71,7 @@ func NewHandler(n int, failures float64, out io.Writer) *Handler {
 	return &Handler{out: out, n: n, failures: failures, slots: make(chan struct{}, Workers), states: make([]state, n)}
 }
 
-// Handle takes [Work], whether it fails or not.
+// Handle sleeps for [Work]. It then fails the first attempt of some orders, and records the others' success.
 func (h *Handler) Handle(o *Order) error {
 	start := time.Now().UnixNano()
 	time.Sleep(Work)
