@@ -48,14 +48,14 @@ func (s *session) Read(ctx context.Context, sub *driver.Subscription) error {
 	} else if code(err) != "BUSYGROUP" {
 		return s.classify(err)
 	}
-	// The name is unique, so that not even a restarted plugin can requeue its deliveries.
+	// The consumer name is unique, so that no other consumer, even after a restart, can requeue its deliveries.
 	host, _ := os.Hostname()
 	c := &consumer{
 		session: s, sub: sub, stream: sub.Name, group: o.Group, hold: time.Duration(s.settings.Hold),
 		name: fmt.Sprintf("%s-%d-%s", host, os.Getpid(), rand.Text()[:8]), woken: make(chan struct{}, 1),
 	}
 	c.waiter = c.newWaiter()
-	defer func() { // an error leaves only an idle consumer behind
+	defer func() { // if leaving the group fails, only an idle consumer is left behind
 		leaveScript.Run(context.WithoutCancel(ctx), s.client, []string{c.stream}, c.group, c.name)
 		_ = c.waiter.Close()
 	}()

@@ -34,7 +34,7 @@ type plantedBug struct {
 
 const (
 	subscribed = `sub.Capabilities.Durable = s.durable`
-	// Loads and stores in the environment stand in for state that outlives a session.
+	// The planted bugs keep state across reconnects in environment variables.
 	ifReconnected = subscribed + `; defer os.Setenv("CONSUMER", c.name); if previous := os.Getenv("CONSUMER"); previous != "" `
 )
 

@@ -21,8 +21,8 @@ type handle struct {
 	count    int64
 }
 
-// Settle passes verdicts to settle.lua. Each is an ack or a new idle time: an entry is due
-// when its idle time reaches hold.
+// Settle passes verdicts to settle.lua. Requeues and extensions set the entry's idle time, because an
+// entry is redelivered when its idle time reaches the setting hold.
 func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail func(i int, err error)) {
 	first := 0
 	for part := range slices.Chunk(verdicts, maxSettle) {
@@ -30,7 +30,7 @@ func (s *session) Settle(ctx context.Context, verdicts []pluginapi.Verdict, fail
 		args := []any{c.group, s.settings.DeleteAcked}
 		for _, v := range part {
 			var step any = "ack"
-			if v.Kind != core.VerdictAck { // a requeue has a Delay, and an extend a Hold
+			if v.Kind != core.VerdictAck { // a requeue sets only Delay, and an extension only Hold
 				step = (c.hold - v.Delay - v.Hold).Milliseconds()
 			}
 			h := v.Handle.(handle)

@@ -112,7 +112,7 @@ func TestRequeueWakesAReceiveThatWaits(t *testing.T) {
 	}
 }
 
-// Both consumers then hold the message, and the first ack wins.
+// After the redelivery, both consumers hold the message. The first ack wins, and the second is stale.
 func TestExpiredDeliveryGoesToAnotherConsumer(t *testing.T) {
 	s := startServer(t)
 	const more = `, "hold": "10m"`
