@@ -97,7 +97,7 @@ func TestHonest(t *testing.T) {
 	passes(t, faulty.Defect{})
 }
 
-// The settings that some defects need must not fail a case by themselves.
+// Some defects need leases or rewinds. Those settings alone must not make a correct plugin fail.
 func TestCorrectPluginPassesWithLeasesAndRewinds(t *testing.T) {
 	t.Parallel()
 	passes(t, faulty.Defect{Hold: 1500 * time.Millisecond}, "settle/extend", "unsettled/after-timeout")
@@ -185,8 +185,8 @@ var runID = regexp.MustCompile(`-[0-9a-f]{8}`)
 
 func TestEachFaultyPluginFailsItsCase(t *testing.T) {
 	t.Parallel()
-	// Many faults show only as a timeout, so many runs overlap. They start one at a
-	// time, so a busy machine starts them more slowly.
+	// Many defects show only as a timeout, so up to 20 runs overlap. Each starts once the previous
+	// one is prepared, so that a busy machine is not overloaded.
 	slots := make(chan struct{}, 20)
 	var runs sync.WaitGroup
 	for _, defect := range faulty.Defects() {

@@ -24,8 +24,8 @@ type Promises struct {
 	// Unlike KeyOrder, it lets newer messages overtake a retry.
 	FirstRunOrder bool
 
-	// Inbox promises at most one committed effect for each message. Effects then count instead of
-	// successful runs, which may have been rolled back. Effects keep KeyOrder without exception.
+	// Inbox promises that each message's transaction commits at most once. The checks then use these
+	// Effect events, since a successful run may be rolled back. They keep KeyOrder without exception.
 	// A message that gave up is not recorded in the inbox, so it may give up again at any time.
 	Inbox bool
 
@@ -41,22 +41,22 @@ type Promises struct {
 	OutboxEndsOnNewest bool
 }
 
-// message holds the positions of one message's events.
+// message holds one message's events, as positions (indexes) in the history.
 type message struct {
 	name   string
 	events []int
 
 	published, committed *Event
-	taken                bool // acked or stored
+	taken                bool // the host has acked the message, or stored it in the journal
 	gaveUp, dropped      bool
 	remains              bool
 
-	endings   []int // successes or effects, drops and dead letters
+	endings   []int // final results: successes or inbox commits, drops and dead letters
 	effects   []int
 	letters   []int
 	exhausted []int
 	finishes  []int // runs or effects after which the key's next message may run
-	writes    []int // finishes that set the key's value, and so are subject to the order check
+	writes    []int // the finishes that update the key's state, and so must be in order
 	arrivals  []int
 	forwards  []int
 }
@@ -95,7 +95,7 @@ func Check(events []Event, p Promises) []Violation {
 	return c.violations
 }
 
-// index sorts the events by message.
+// index groups the events by message.
 func (c *checker) index() {
 	byName := map[string]*message{}
 	excused := frozenRuns(c.events)

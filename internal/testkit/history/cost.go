@@ -30,7 +30,7 @@ func CheckCosts(events []Event, p Promises, limits Costs) (Costs, []Violation) {
 	return costs, c.violations
 }
 
-// again returns the positions of m's events of a kind, without the first.
+// again returns the positions of m's events of the given kind, except the first.
 func (c *checker) again(m *message, kind Kind) []int {
 	first := c.first(m, kind)
 	return slices.DeleteFunc(slices.Clone(m.events), func(i int) bool { return i == first || c.events[i].Kind != kind })
@@ -83,9 +83,9 @@ func (c *checker) checkProbes() {
 	}
 }
 
-// unprobed returns a message that could run at a position and has not been a probe, or nil.
+// unprobed returns a message that was runnable at position and that the circuit breaker had not probed with, or nil.
 func (c *checker) unprobed(position int) *message {
-	held := map[string]bool{} // by key
+	held := map[string]bool{} // keys that are blocked by an older unfinished message
 	for _, m := range c.messages {
 		finished := len(m.finishes) > 0 && m.firstFinish() < position
 		if finished || c.first(m, Published) > position || held[m.published.Key] {

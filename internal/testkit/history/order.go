@@ -9,8 +9,8 @@ import (
 	"slices"
 )
 
-// A line is the messages of one key, from the newest version to the oldest.
-type line []versioned
+// keySequence holds the messages of one key, from the newest version to the oldest.
+type keySequence []versioned
 
 type versioned struct {
 	*message
@@ -18,10 +18,10 @@ type versioned struct {
 	version int
 }
 
-// lines groups the messages by key. place returns the event that has a message's key and
+// sequences groups the messages by key. place returns the event that has a message's key and
 // version, or nil to skip the message.
-func (c *checker) lines(place func(*message) *Event) (lines []line) {
-	byKey := map[string]line{}
+func (c *checker) sequences(place func(*message) *Event) (sequences []keySequence) {
+	byKey := map[string]keySequence{}
 	for _, m := range c.messages {
 		if e := place(m); e != nil && e.Key != "" {
 			byKey[e.Key] = append(byKey[e.Key], versioned{m, e.Key, e.Version})
@@ -30,15 +30,15 @@ func (c *checker) lines(place func(*message) *Event) (lines []line) {
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		l := byKey[key]
 		slices.SortStableFunc(l, func(a, b versioned) int { return cmp.Compare(b.version, a.version) })
-		lines = append(lines, l)
+		sequences = append(sequences, l)
 	}
-	return lines
+	return sequences
 }
 
-// inversions calls found for each message whose position is after the deadline of a newer one.
-// It passes the newer message that has the earliest deadline.
-func (l line) inversions(position, deadline func(*message) int, found func(old, newer versioned)) {
-	earliest, next := 0, 0 // earliest has the lowest deadline in l[:next], which are newer than old
+// inversions finds out-of-order pairs: it calls found for each message whose position is greater than
+// the deadline of a newer message. It passes the newer message with the earliest deadline.
+func (l keySequence) inversions(position, deadline func(*message) int, found func(old, newer versioned)) {
+	earliest, next := 0, 0 // l[:next] are newer than old, and l[earliest] has the lowest deadline among them
 	for _, old := range l {
 		for ; l[next].version > old.version; next++ {
 			if deadline(l[next].message) < deadline(l[earliest].message) {
@@ -51,8 +51,8 @@ func (l line) inversions(position, deadline func(*message) int, found func(old, 
 	}
 }
 
-// finishesBetween returns the positions of the key's finishes within a part of the history.
-func (l line) finishesBetween(from, to int) (positions []int) {
+// finishesBetween returns the positions in [from, to] at which a message of this key finished.
+func (l keySequence) finishesBetween(from, to int) (positions []int) {
 	for _, m := range l {
 		for _, i := range m.finishes {
 			if from <= i && i <= to {
@@ -73,7 +73,7 @@ func (c *checker) checkOutboxOrder() {
 	}
 	first := func(m *message) int { return m.arrivals[0] }
 	last := func(m *message) int { return m.arrivals[len(m.arrivals)-1] }
-	for _, l := range c.lines(arrived) {
+	for _, l := range c.sequences(arrived) {
 		l.inversions(first, first, func(old, newer versioned) {
 			c.report(Overtaken, old.message, "first arrived after "+newer.name+", which was committed later", newer.events...)
 		})
@@ -95,7 +95,7 @@ func (c *checker) checkForwardOrder() {
 		return m.published
 	}
 	first := func(m *message) int { return m.forwards[0] }
-	for _, l := range c.lines(forwarded) {
+	for _, l := range c.sequences(forwarded) {
 		l.inversions(first, first, func(old, newer versioned) {
 			c.report(Overtaken, old.message, "was first forwarded after "+newer.name+", a newer message of its key", newer.events...)
 		})
@@ -111,7 +111,7 @@ func (c *checker) checkFirstRunOrder() {
 		}
 		return m.published
 	}
-	for _, l := range c.lines(ran) {
+	for _, l := range c.sequences(ran) {
 		l.inversions(end, start, func(old, newer versioned) {
 			c.report(Overtaken, old.message, "had not finished its first run when the newer "+newer.name+" started", newer.events...)
 		})
@@ -136,12 +136,12 @@ func (c *checker) checkKeyOrder() {
 		}
 		return m.published
 	}
-	for _, l := range c.lines(finished) {
+	for _, l := range c.sequences(finished) {
 		c.checkKey(l)
 	}
 }
 
-func (c *checker) checkKey(l line) {
+func (c *checker) checkKey(l keySequence) {
 	overtaken := map[*message]bool{}
 	l.inversions((*message).firstFinish, (*message).firstFinish, func(old, newer versioned) {
 		overtaken[old.message] = true
@@ -149,11 +149,11 @@ func (c *checker) checkKey(l line) {
 		c.report(Overtaken, old.message, detail, slices.Concat(newer.events, l.finishesBetween(newer.firstFinish(), old.firstFinish()))...)
 	})
 
-	// Under the inbox, a newer message that gave up has changed nothing.
+	// With the inbox, a message that gave up has committed nothing, so its order does not matter.
 	if c.Inbox {
 		l = slices.DeleteFunc(slices.Clone(l), func(m versioned) bool { return len(m.writes) == 0 })
 	}
-	final := -1 // the position of the key's final value
+	final := -1 // the position of the key's last write
 	for _, m := range l {
 		final = max(final, m.lastWrite())
 	}
@@ -172,7 +172,7 @@ func (c *checker) checkKey(l line) {
 
 func (m *message) firstFinish() int { return m.finishes[0] }
 
-// lastWrite returns -1 if m has no write.
+// lastWrite returns the position at which m last updated its key's state, or -1.
 func (m *message) lastWrite() int {
 	if len(m.writes) == 0 {
 		return -1

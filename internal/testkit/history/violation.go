@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Rule is a way to break a guarantee.
+// Rule names a kind of violation, such as a lost message.
 type Rule string
 
 // The rules that Check applies.
@@ -16,7 +16,7 @@ const (
 	// Lost is a message that has no success, effect, dead letter or drop, or a forward or
 	// committed outbox message that did not arrive.
 	Lost Rule = "lost"
-	// Duplicated is a message that has more than one of those endings.
+	// Duplicated is a message that succeeded, was dead-lettered or was dropped more than once in total.
 	Duplicated Rule = "duplicated"
 	// RepeatedEffect is a message that has more than one effect under the inbox.
 	RepeatedEffect Rule = "repeated effect"
@@ -32,17 +32,17 @@ const (
 	Overtaken Rule = "overtaken"
 	// Rewound is a message that finished again after a newer one, which then did not run again.
 	Rewound Rule = "rewound"
-	// StaleKey is a rewind that leaves an old version as the key's final value.
+	// StaleKey is like Rewound, but the old message also ends up as the key's final value.
 	StaleKey Rule = "stale key"
 )
 
 // The rules that CheckCosts applies.
 const (
-	// Repeated is the message whose runs take the total over the limit on repeats.
+	// Repeated means that handlers ran again more often than the limit allows.
 	Repeated Rule = "repeated"
-	// ProbedAgain is a message that was a probe again, while another that could run had not been one.
+	// ProbedAgain means that a circuit breaker probed with one message twice, although another was available.
 	ProbedAgain Rule = "probed again"
-	// Late is the last message of a recovery that took too long.
+	// Late means that the recovery took too long. The violation names the last message to finish.
 	Late Rule = "late"
 )
 

@@ -11,14 +11,14 @@ import (
 // The limits of the PostgreSQL queue.
 const (
 	maxClaim    = 1000 // messages in one claim
-	maxExamined = 4000 // messages that a claim reads after the cursor
+	maxExamined = 4000 // new messages that one claim may read
 	maxRun      = 64   // messages of one key that are leased together
-	maxRereads  = 8    // claims for which a lease counts as recent
+	maxRereads  = 8    // a key counts as recently leased for about this many claims
 )
 
-// choose picks up to n messages as the SQL function claim does, and returns them in admission order.
-// It prefers those that have been due the longest. A new message becomes due when a claim admits it,
-// and each claim tries to admit at least one.
+// choose picks up to n messages, as the PostgreSQL queue's SQL function claim does. A claim first admits
+// new messages, which numbers them and makes them due, and always tries to admit at least one. It prefers
+// the messages that have been due the longest, and returns them in the order of admission.
 func (q *Queue) choose(n int) []*Message {
 	lines := q.admittedByKey()
 	due := q.longestDue(n)
@@ -68,8 +68,8 @@ func (q *Queue) longestDue(n int) (due []*Message) {
 	return due[:min(n, len(due))]
 }
 
-// arrivals returns the messages to admit: up to n whose keys are free, and the blocked messages before them.
-// If the claim has other work, it stops before the first blocked message whose key was leased recently.
+// arrivals returns the new messages to admit: up to n that are ready, and any that wait for an older message
+// of their key. If the claim has other work, the second list ends before the first recently leased key.
 func (q *Queue) arrivals(lines map[string][]*Message, n int, hasDue bool) (ready, blocked []*Message) {
 	examinable := maxExamined
 	if hasDue {

@@ -99,7 +99,7 @@ func (q *Queue) Each(visit func(*Message)) {
 	}
 }
 
-// Restart simulates a server restart, which leases survive. With Refunds, their acks are then refused and refunded.
+// Restart simulates a server restart. Leases survive it, but with Refunds their acks are refused and refunded.
 func (q *Queue) Restart() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

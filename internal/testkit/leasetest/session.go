@@ -135,7 +135,7 @@ func (s *Session) handBack(ctx context.Context, handles []any) (err error) {
 	return err
 }
 
-// Settle implements driver.Session. It calls fail for every verdict.
+// Settle implements driver.Session. It calls fail for every verdict, with nil if the verdict succeeded.
 func (s *Session) Settle(_ context.Context, verdicts []pluginapi.Verdict, fail func(int, error)) {
 	errs := make([]error, len(verdicts))
 	err := s.Call(func() { s.apply(verdicts, errs) })

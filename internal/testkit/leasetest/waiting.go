@@ -22,7 +22,7 @@ func (q *Queue) Waiting() (waiting []pluginapi.QueuedMessage) {
 			Message: core.Message{Name: q.name, Headers: s.Headers, Payload: s.Payload}, PublishedAt: s.PublishedAt,
 		}
 		switch m := q.unclaimed(s.ID); {
-		case s.Undecodable != nil: // a listing cannot show that
+		case s.Undecodable != nil: // a listing cannot represent an undecodable message
 			continue
 		case s.Delayed:
 			listed.State, listed.Due = pluginapi.QueuedDelayed, s.PublishedAt.Add(s.DeliverAfter)

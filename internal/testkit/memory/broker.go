@@ -54,7 +54,7 @@ type Broker struct {
 	groupWatcher    func(GroupChange)                     // set by WatchGroups
 	totalLimit      uint64                                // set by Limit; 0 means unlimited
 	redeliveryLimit uint64                                // set by LimitRedeliveries; 0 means unlimited
-	limitReached    bool                                  // either limit has been reached
+	limitReached    bool                                  // totalLimit or redeliveryLimit has been reached
 	loopingRecord   *record                               // the message that reached redeliveryLimit
 	reorderPending  bool                                  // some queue is waiting to reorder messages
 

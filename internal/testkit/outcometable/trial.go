@@ -26,8 +26,8 @@ type Trial struct {
 	Want    string       // the expected plan's steps, without those in hostSteps
 }
 
-// alternative is one of the results that an expected cell lists, such as "label: STEP;
-// STEP".
+// alternative is one of the results that a row's "expected" cell lists, such as
+// "label: STEP; STEP".
 type alternative struct {
 	label string
 	steps []string

@@ -21,7 +21,7 @@ func GoEnv(tb testing.TB) []string {
 	}
 	return []string{
 		"CGO_ENABLED=0", // the Makefile sets this too, so both share a build cache
-		"GOGC=400",      // the compiler and vet otherwise spend much of their time on garbage
-		"GOFLAGS=-ldflags=-s " + strings.TrimSpace(string(flags)), // debug information is a third of a link
+		"GOGC=400",      // the compiler and vet otherwise spend much time in garbage collection
+		"GOFLAGS=-ldflags=-s " + strings.TrimSpace(string(flags)), // debug information takes a third of the link time
 	}
 }

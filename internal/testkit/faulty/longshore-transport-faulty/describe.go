@@ -19,9 +19,8 @@ const (
 	maxHeaders = 64
 )
 
-// capabilities returns the capabilities of the queue with the given address. In the
-// ceilings that Describe returns, any non-empty address only declares that queues have
-// addresses.
+// capabilities returns the capabilities of the queue with the given address. Describe passes a
+// placeholder address, which only declares that queues have addresses.
 func capabilities(address string, hold time.Duration, rewinds bool) []*pb.Capabilities {
 	return []*pb.Capabilities{{
 		MaxHold:    int64(hold),

@@ -27,7 +27,7 @@ func main() {
 		hang()
 	case "noise": // print a line before the handshake, as a library's init function might
 		writeStdout("Welcome to the banner library\n")
-	case "flood": // print so much without a newline that the handshake ends an overlong line
+	case "flood": // print a long text without a newline, so that the handshake's line is too long
 		writeStdout(strings.Repeat("x", 100<<10) + "1|1|unix|/nowhere|grpc\n")
 		hang()
 	case "garbage":
