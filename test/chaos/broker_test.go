@@ -38,8 +38,8 @@ type broker interface {
 
 	// dial returns a producer for the source.
 	dial(url string, t topics) (producer, error)
-	// read calls found for each message in the service's destination, until ctx ends or reading fails.
-	// It may be called again after a failure, and does not skip messages then.
+	// read calls found for each message in the service's destination topic, until ctx ends or reading fails.
+	// Calling it again after a failure skips no messages.
 	read(ctx context.Context, url string, t topics, found func(id int)) error
 
 	// configure returns the service's endpoint settings, subscription name and subscription options.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// tolerance is how much longer than the bare client the service may take.
+	// tolerance is how much longer the service may take to resume than the broker's native client.
 	tolerance = 15 * time.Second
 	// reportLimit is the host's one-minute stall threshold, plus the interval between its health checks.
 	reportLimit = time.Minute + 5*time.Second

@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// slack allows for reports that reach the test late.
+	// slack allows for the delay between an event in a replica and its report to the test.
 	slack = 3 * time.Second
 	// probes is the number of probes that a default breaker makes in outageTime, plus the successful one.
 	probes = 8
 	// workTime is how long the replicas work before each step of a restart or a deploy.
 	workTime = 5 * time.Second
-	// beforeRestart lets enough messages finish that redelivering all of them would exceed the repeat limit.
+	// beforeRestart is the time before a broker restart. It is long enough that redelivering all the messages
+	// acked so far would fail the test.
 	beforeRestart = 15 * time.Second
 	// ackTime is how long a client or a broker may take to save an ack.
 	ackTime = 5 * time.Second
@@ -39,7 +40,7 @@ func (l *flowLedger) times(kind history.Kind) (times []time.Duration) {
 	return times
 }
 
-// awaitHealed waits until each flow has reported the end of n faults, each of which lasts the given time.
+// awaitHealed waits until each subscription has reported the end of n faults, each of which lasts the given time.
 func (tr *everydayTrial) awaitHealed(n int, lasts time.Duration) {
 	time.Sleep(time.Duration(n) * lasts)
 	for f, l := range tr.ledgers {
@@ -70,7 +71,7 @@ func (tr *everydayTrial) awaitLimit() {
 func (tr *everydayTrial) awaitOutage() {
 	tr.awaitHealed(1, outageTime)
 	for f, l := range tr.ledgers {
-		// The successful probe has not run yet, and a slow broker can delay one more.
+		// Expect up to two fewer probes: the successful one has not run yet, and a slow broker can delay another.
 		if got := len(l.times(history.Probed)); got < probes-2 || got > probes {
 			tr.Errorf("%s: the breaker made %d probes, want about %d", f, got, probes-1)
 		}
@@ -93,7 +94,7 @@ func (tr *everydayTrial) restartBroker() {
 	tr.addToAll(history.Event{Kind: history.Healed})
 	waittest.Until(tr, "the replica is ready again", ready)
 	tr.hurry()
-	// Only the runs whose acks could not be saved may repeat.
+	// Only messages that were in flight, or acked shortly before or during the restart, may run again.
 	tr.limits.Repeats = orderedWorkers + int(backlog*(ackTime+time.Since(began))/crawlTime)
 }
 
@@ -124,7 +125,7 @@ func (tr *everydayTrial) deploy() {
 	}
 }
 
-// work lets the replicas handle a part of each backlog.
+// work waits until every subscription makes progress, and then lets the replicas run for workTime.
 func (tr *everydayTrial) work() {
 	for f, l := range tr.ledgers {
 		before := l.unwritten()
@@ -146,7 +147,7 @@ func (tr *everydayTrial) checkBacklogs() {
 	}
 }
 
-// checkBacklogAt checks that a flow still had a backlog at the given time, so that the fault affected it.
+// checkBacklogAt checks that f still had unhandled messages at the given time, so that the fault affected it.
 func (tr *everydayTrial) checkBacklogAt(f flow, at time.Duration) {
 	if runs, _ := slices.BinarySearch(tr.ledgers[f].times(history.Started), at); runs >= tr.sent {
 		tr.Errorf("%s: the backlog did not outlast the fault", f)

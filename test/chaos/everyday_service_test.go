@@ -22,7 +22,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// There is one flow for each row of the order table in docs/reference/guarantees.md.
+// There is one subscription for each row of the order table in docs/reference/guarantees.md.
 const (
 	oneWorkerFlow flow = "one-worker"
 	byKeyFlow     flow = "by-key"
@@ -33,7 +33,7 @@ const (
 var everydayFlows = []flow{oneWorkerFlow, byKeyFlow, keepOrderFlow, keyFuncFlow}
 
 const (
-	// crawlTime is how long one replica takes for a backlog at its slow pace. hurrySignal ends the slow pace.
+	// crawlTime is how long a slowed-down replica takes to handle a backlog. hurrySignal restores full speed.
 	crawlTime   = 2 * time.Minute
 	hurrySignal = syscall.SIGUSR1
 )
@@ -98,8 +98,8 @@ func (c child) registerEveryday(h *host.Host, hurry <-chan struct{}) {
 	go c.watchHealth(h)
 }
 
-// faultyHandler handles one flow. It starts most faults itself, because a fast backlog would be
-// finished before the test process could inject one.
+// faultyHandler is the handler of one subscription. It starts most faults itself, because the backlog
+// would be finished before the test process could inject one.
 type faultyHandler struct {
 	child
 	flow  flow
@@ -124,7 +124,8 @@ func (h *faultyHandler) handle(ctx context.Context, m *host.Message[update]) err
 	return ctx.Err()
 }
 
-// isProbe detects a breaker's probe. It requires an idle gap, since a normal run can start as the circuit opens.
+// isProbe reports whether this call is a circuit breaker's probe. A normal call can start just as the circuit
+// opens, so a probe must also follow a second without calls.
 func (h *faultyHandler) isProbe() bool {
 	last := h.lastRun.Swap(new(time.Now()))
 	if last == nil || time.Since(*last) < time.Second {

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// backlog is the number of messages in a flow. warmUp of them run at full speed before a hang, a pause
-	// or a rate limit, so that the window grows.
+	// backlog is the number of messages per subscription. The first warmUp messages run at full speed
+	// before a hang, a pause or a rate limit, so that the prefetch window grows.
 	backlog = 896
 	warmUp  = 400
 	// stallTime is the length of a hang or a pause. It outlasts a default lease and its next extension.
@@ -35,13 +35,13 @@ const (
 	limitedTime = time.Minute
 )
 
-// everydayFault is a fault that hits each flow in the middle of its backlog.
+// everydayFault is a routine disruption, such as a deploy, that hits each subscription mid-backlog.
 type everydayFault struct {
 	name  string
 	rules []host.Rule
-	// handle is the handler's work in a replica. The runs of a flow are numbered from 1.
+	// handle runs in the replica's handler. Its argument run numbers the subscription's calls from 1.
 	handle func(h *faultyHandler, run int) error
-	// run is the test process's part. It waits for the fault to end, and checks that the fault had an effect.
+	// run runs in the test process. It waits for the fault to end, and checks that the fault had an effect.
 	run func(*everydayTrial)
 
 	long     bool // takes minutes, so it runs concurrently with the other faults

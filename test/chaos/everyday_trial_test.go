@@ -40,16 +40,16 @@ type everydayTrial struct {
 	broker everydayBroker
 	server server
 	uplink *proxy.Proxy  // nil unless the service forwards to an uplink
-	limits history.Costs // per flow; some faults raise them
+	limits history.Costs // limits for each subscription; some faults raise them
 
 	job      job
 	reports  *os.File
 	replicas []*replica
 	timeline timeline
 	ledgers  map[flow]*flowLedger
-	sent     int // messages sent to each flow
+	sent     int // messages sent to each subscription
 
-	worst      history.Costs // the highest costs of any flow
+	worst      history.Costs // the highest costs of any subscription
 	violations int
 	passed     bool
 }
@@ -69,7 +69,7 @@ func (tr *everydayTrial) run(t *testing.T, journals *postgres.Server) {
 	tr.limits = history.Costs{Recovery: recoveryLimit}
 	tr.fault.run(tr)
 	tr.drain()
-	// Prefetched messages could hide that a subscription no longer receives.
+	// Publish new messages, because handling prefetched ones does not prove that a subscription still receives.
 	tr.publish(everydayKeys)
 	time.Sleep(stragglerTime)
 	tr.drain()
@@ -114,7 +114,7 @@ func (tr *everydayTrial) keys() int {
 	return everydayKeys
 }
 
-// publish sends n updates to each flow, and waits for their confirmations.
+// publish sends n updates to each subscription's topic, and waits for their confirmations.
 func (tr *everydayTrial) publish(n int) {
 	h := host.New(host.WithLogger(slog.New(slog.DiscardHandler)))
 	e := h.Endpoint(endpointName, tr.job.Plugin, tr.server.settings())
@@ -194,7 +194,7 @@ func (tr *everydayTrial) recordDeadLetters() {
 	}
 }
 
-// promises returns the documented guarantees for a flow under this trial's fault.
+// promises returns the documented guarantees for a subscription under this trial's fault.
 func (tr *everydayTrial) promises(f flow) history.Promises {
 	always := func(string) bool { return true }
 	redelivers := tr.fault.restarts || tr.fault.deploys
@@ -226,7 +226,7 @@ func (tr *everydayTrial) audit(f flow) {
 	if f == oneWorkerFlow && !tr.broker.partitioned {
 		for i, e := range events {
 			if e.Kind == history.Published {
-				events[i].Key = "all" // the whole topic has one order
+				events[i].Key = "all" // one key for all messages, because the whole topic must stay in order
 			}
 		}
 	}

@@ -12,15 +12,16 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// holdLimit ends a fault that the bare client cannot recover from, such as the failure of its own node.
+// holdLimit is the longest wait for the native client to resume during a fault. It may never resume,
+// for example if its own node has failed.
 const holdLimit = 40 * time.Second
 
 // fault is one way to disturb the service. The trial restores the cluster after inject returns.
 type fault struct {
 	name, title string
 	inject      func(*trial)
-	only        []broker // nil for all
-	graceful    bool     // no message may run twice
+	only        []broker // the brokers that it applies to; nil means all
+	graceful    bool     // the fault must cause no duplicates
 }
 
 func (f fault) String() string { return f.name }
@@ -44,7 +45,7 @@ var faults = []fault{
 	{name: "deploy", title: "Rolling deploy", inject: deploy, only: []broker{kafkaBroker{}, postgresBroker{}}, graceful: true},
 }
 
-// hold keeps a fault in place until both teams forward messages again, or the wait for them times out.
+// hold keeps a fault in place until the service and the native client forward again, or the wait times out.
 func (tr *trial) hold() {
 	tr.Helper()
 	first := tr.load.nextID()
@@ -117,7 +118,7 @@ func unloadTopics(tr *trial) {
 	}
 }
 
-// freezeReplica suspends one replica per team until the broker has redelivered its messages to the other.
+// freezeReplica suspends a service replica and a native client, until the broker has redelivered their messages.
 func freezeReplica(tr *trial) {
 	for _, r := range tr.oldestPair() {
 		thaw := r.freeze(tr.T, &tr.timeline)
@@ -128,7 +129,7 @@ func freezeReplica(tr *trial) {
 	waittest.Until(tr, "the other replica has handled the frozen one's messages", func() bool { return tr.ledger.hasHandledBelow(first) })
 }
 
-// startInElection replaces all replicas, so that work resumes only if the new ones start.
+// startInElection stops all replicas, kills the leader, and starts new replicas during the election.
 func startInElection(tr *trial) {
 	stop(tr.T, tr.running())
 	tr.cluster.nodes.kill(tr.T, tr.leader)
@@ -137,7 +138,8 @@ func startInElection(tr *trial) {
 	tr.hold()
 }
 
-// deploy replaces both replicas twice: by starting the new one first, and by stopping the old one first.
+// deploy does two rolling deploys. The first starts each new replica before it stops an old one, and the
+// second does the reverse.
 func deploy(tr *trial) {
 	for range 2 {
 		tr.startPair()

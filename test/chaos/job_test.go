@@ -29,7 +29,7 @@ const (
 	handlerTime = 50 * time.Millisecond
 )
 
-// team is a kind of replica.
+// team says whether a replica runs the longshore service, or the broker's native client for comparison.
 type team string
 
 const (
@@ -43,7 +43,7 @@ var teams = []team{serviceTeam, bareTeam}
 type job struct {
 	Name     string
 	Team     team
-	Broker   int // an index of brokers
+	Broker   int // an index into the list brokers
 	URLs     []string
 	Topics   topics
 	Timed    bool
@@ -53,7 +53,7 @@ type job struct {
 	Everyday *everydayJob // set only in an everyday trial
 }
 
-// report is a line that a replica writes to file descriptor 3. One field after Team is set.
+// report is a line that a replica writes to file descriptor 3. It sets only one of the fields after Team.
 // It must be short, because all replicas share the pipe and only short writes are atomic.
 type report struct {
 	Replica   string

@@ -20,7 +20,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 )
 
-// kafkaBroker has a source topic with a group for each team. Every node leads a partition of each topic.
+// kafkaBroker has a source topic with one group for the service and one for the native client.
+// Every node leads a partition of each topic.
 type kafkaBroker struct{}
 
 func (kafkaBroker) String() string { return "Kafka" }
@@ -50,7 +51,7 @@ func (kafkaBroker) create(ctx context.Context, urls []string, t topics) error {
 	return nil
 }
 
-// leader returns the coordinator of both groups.
+// leader returns the node that coordinates the consumer groups.
 func (kafkaBroker) leader(ctx context.Context, urls []string, t topics) (int, error) {
 	client, err := dialKafka(urls)
 	if err != nil {

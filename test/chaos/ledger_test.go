@@ -16,15 +16,15 @@ import (
 type ledger struct {
 	began time.Time
 
-	mu      sync.Mutex
-	events  []history.Event
-	due     map[int]bool // published with a confirmation, or handled
-	arrived map[int]bool
-	runs    map[int]int
+	mu       sync.Mutex
+	events   []history.Event
+	expected map[int]bool // messages that must arrive, because their publish was confirmed or they were handled
+	arrived  map[int]bool
+	runs     map[int]int
 }
 
 func newLedger() *ledger {
-	return &ledger{began: time.Now(), due: map[int]bool{}, arrived: map[int]bool{}, runs: map[int]int{}}
+	return &ledger{began: time.Now(), expected: map[int]bool{}, arrived: map[int]bool{}, runs: map[int]int{}}
 }
 
 func (l *ledger) note(text string) { l.add(history.Event{Kind: history.Note, Text: text}) }
@@ -46,18 +46,18 @@ func (l *ledger) record(id int, e history.Event) {
 	case e.Kind == history.Forwarded:
 		l.arrived[id] = true
 	case e.Kind == history.Finished:
-		l.due[id] = true
+		l.expected[id] = true
 		l.runs[id]++
 	case e.Kind == history.Published && e.Outcome == history.Succeeded:
-		l.due[id] = true
+		l.expected[id] = true
 	}
 }
 
-// hasHandledBelow reports whether every message that is due and has a lower ID has been handled.
+// hasHandledBelow reports whether every expected message with an ID below limit has been handled.
 func (l *ledger) hasHandledBelow(limit int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id := range l.due {
+	for id := range l.expected {
 		if id < limit && l.runs[id] == 0 {
 			return false
 		}
@@ -65,11 +65,11 @@ func (l *ledger) hasHandledBelow(limit int) bool {
 	return true
 }
 
-// isComplete reports whether every message that is due has reached the destination.
+// isComplete reports whether every expected message has reached the destination.
 func (l *ledger) isComplete() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id := range l.due {
+	for id := range l.expected {
 		if !l.arrived[id] {
 			return false
 		}
@@ -86,7 +86,7 @@ func (l *ledger) audit(r *result, mayRepeat bool) []history.Violation {
 		Healthy:      func(string) bool { return true },
 		Forwards:     true,
 	})
-	r.messages = len(l.due)
+	r.messages = len(l.expected)
 	for _, runs := range l.runs {
 		r.repeated += runs - 1
 	}

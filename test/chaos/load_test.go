@@ -34,7 +34,7 @@ func (l *load) run(ctx context.Context) {
 	var senders sync.WaitGroup
 	for key := range keys {
 		senders.Go(func() {
-			// A sender changes nodes after every error, so that it pauses less than the teams do.
+			// Switch nodes after every error, so that the load recovers sooner than the consumers under test.
 			next := 0
 			persist(ctx, func() error {
 				url := l.urls[next%len(l.urls)]

@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 )
 
-// natsBroker has a source stream with a consumer for each team. Both destinations are in a second
-// stream, so they have the same leader.
+// natsBroker has a source stream with one consumer for the service and one for the native client. Both
+// forward to a second stream, so their destinations have the same leader.
 type natsBroker struct{}
 
 func (natsBroker) String() string { return "NATS" }

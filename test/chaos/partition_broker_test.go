@@ -77,7 +77,7 @@ func (c kafkaClient) create(ctx context.Context, topic string) error {
 	if _, err := admin.CreateTopic(ctx, kafkaShards, 1, nil, topic); err != nil {
 		return err
 	}
-	// The controller answers before the broker serves the topic.
+	// Wait until the topic is usable. Kafka confirms its creation before that.
 	return persist(ctx, func() error {
 		offsets, err := admin.ListEndOffsets(ctx, topic)
 		return errors.Join(err, offsets.Error())

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// flow is a path that updates take through the service. Each has a topic and a history.
+// flow is one path that messages take through the service, with its own topic and event history.
 type flow string
 
 const (
@@ -29,7 +29,7 @@ var (
 
 func (t topics) of(f flow) string { return string(t) + "-" + string(f) }
 
-// isWrite reports whether an event sets its key's value.
+// isWrite reports whether e completes an update: a commit, an arrival from the outbox or a successful run.
 func (f flow) isWrite(e history.Event) bool {
 	if f == inboxFlow || f == outboxFlow {
 		return e.Kind == history.Effect || e.Kind == history.Arrived
@@ -44,9 +44,9 @@ type flowLedger struct {
 
 	mu      sync.Mutex
 	events  []history.Event
-	waiting map[int]bool   // the versions that were sent and have not been written
+	waiting map[int]bool   // the versions that were sent and have not completed
 	newest  map[string]int // the last version sent for each key
-	values  map[string]int // the last version written for each key
+	values  map[string]int // the last version completed for each key
 	started map[string]int // the highest version that each replica has started to handle
 
 	sent, repeated int
@@ -90,7 +90,7 @@ func (l *flowLedger) record(u update, e history.Event) {
 	l.events = append(l.events, e)
 }
 
-// waitingUpTo returns the versions up to last that have not been written.
+// waitingUpTo returns the sent versions up to last that have not completed.
 func (l *flowLedger) waitingUpTo(last int) (versions []int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +110,7 @@ func (l *flowLedger) all() []history.Event {
 	return l.events
 }
 
-// unwritten counts the updates that were sent and have not been written.
+// unwritten counts the updates that were sent and have not completed.
 func (l *flowLedger) unwritten() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +130,7 @@ func (l *flowLedger) audit(t *testing.T, r *partitionResult) {
 	r.messages += l.sent
 	r.lost += len(l.waiting)
 	r.repeated += l.repeated
-	// A frozen handler may finish late, which is allowed. Only history.Check can distinguish that from a stale key.
+	// A handler that was frozen may legitimately overwrite a newer value, so leave that case to history.Check.
 	excused := l.flow == plainFlow && slices.ContainsFunc(l.events, func(e history.Event) bool { return e.Kind == history.Frozen })
 	for key, want := range l.newest {
 		if got := l.values[key]; got != want && !excused {

@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	// A round has one update for each active key.
+	// The load sends one update for each of activeKeys keys every roundInterval.
 	activeKeys    = 6
 	roundInterval = time.Second
-	// slowUpdates is the backlog of a slow key.
+	// slowUpdates is the number of slow updates that sendBacklog sends for each key.
 	slowUpdates = 10
 )
 
@@ -46,8 +46,8 @@ func (u update) encode() []byte {
 	return data
 }
 
-// keyedLoad sends the same updates into all flows, and records their results. Its
-// connections are never cut. Only the test's goroutine may call its methods.
+// keyedLoad sends the same updates to the plain, inbox and outbox topics, and records their results.
+// Its connections are never cut. Only the test's goroutine may call its methods.
 type keyedLoad struct {
 	t       *testing.T
 	topics  topics
@@ -78,10 +78,10 @@ func newKeyedLoad(t *testing.T, client orderedClient, names topics, databaseURL 
 	return l
 }
 
-// changeKeys replaces the active keys. No later update can then repair an old key's stale value.
+// changeKeys switches to new keys, so that no later update can hide a stale value of an old key.
 func (l *keyedLoad) changeKeys() { l.generation++ }
 
-// runUntil keeps sending rounds, and reports whether done returns true before the deadline.
+// runUntil keeps sending updates, and reports whether done returns true before the deadline.
 func (l *keyedLoad) runUntil(deadline time.Time, done func() bool) bool {
 	return waittest.Within(time.Until(deadline), func() bool {
 		if time.Since(l.lastRound) >= roundInterval {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// partitionResult is the outcome of a partition's trial. The counts are sums over its flows.
+// partitionResult is the outcome of one network partition test. The counts are sums over its topics.
 type partitionResult struct {
 	broker, partition               string
 	messages, lost, stale, repeated int

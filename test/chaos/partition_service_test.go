@@ -20,7 +20,7 @@ const (
 	endpointName    = "broker"
 	orderedWorkers  = 8
 	slowHandlerTime = 1500 * time.Millisecond
-	// failEvery sends some updates through the journal, by failing their first attempt.
+	// One update in failEvery fails its first attempt, so that it is retried through the journal.
 	failEvery = 37
 )
 
@@ -34,7 +34,7 @@ const (
 	takeEffects = `WITH e AS (DELETE FROM effects RETURNING *) SELECT key, version, replica FROM e ORDER BY number`
 )
 
-// role is what a replica does in a partition's trial. Every replica can relay the outbox.
+// role is what a replica does in a network partition test. Every replica can relay the outbox.
 type role string
 
 const (
@@ -53,7 +53,7 @@ type step struct {
 func (c child) runOrdered(log *slog.Logger) error {
 	return service.Service{
 		Name: serviceName, Journal: c.Journal, Logger: log, Register: c.registerOrdered,
-		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that several publishes are in flight at the cut
+		Options: []host.Option{host.WithOutboxOrderByKey()}, // so that several publishes are in flight when the network is cut
 	}.Run(context.Background())
 }
 
@@ -88,8 +88,8 @@ func (c child) reporting(f flow, handle host.Handler[update]) host.Handler[updat
 	}
 }
 
-// transact runs one SQL statement before the work and one after it. A cut then leaves a row locked
-// on the server, and the handler waiting for a reply.
+// transact runs one SQL statement before the work and one after it. A network cut then leaves a row
+// locked on the server, and the handler waiting for a reply.
 func (c child) transact(ctx context.Context, m *host.Message[update]) error {
 	u, tx := m.Value, pgjournal.InboxTx(ctx)
 	if _, err := tx.Exec(ctx, setState, u.Key, u.Version); err != nil {
@@ -113,7 +113,7 @@ func work(ctx context.Context, m *host.Message[update]) error {
 	case <-time.After(takes):
 	case <-ctx.Done():
 	}
-	// A slow update does not fail, because its key's backlog would then be stored and acked.
+	// Slow updates never fail. A retry would move their key's backlog to the journal, and leave none unacked.
 	if u.SlowUntil.IsZero() && u.Version%failEvery == 0 && m.Attempt() == 1 {
 		return errors.New("planned failure")
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// shortCut is too short for a takeover.
+	// shortCut is a network outage that ends before another replica can take over.
 	shortCut = 4 * time.Second
 	// normalCut outlasts a replica's lease and a Kafka session.
 	normalCut = 20 * time.Second
@@ -23,17 +23,17 @@ const (
 	longCut = 45 * time.Second
 )
 
-// partition is one way to cut a replica off.
+// partition is one way to cut a replica off from the broker or the database.
 type partition struct {
 	name             string
 	broker, database bool // which servers the replica is cut off from
 	traffic          netns.Traffic
 	lasts            time.Duration // the minimum duration of the cut
-	// healsEarly ends the cut while Pulsar still has the old connection, and would accept its packets.
+	// healsEarly restores the network while Pulsar still has the old connection, and would accept its packets.
 	healsEarly  bool
 	oneDatabase bool   // the topics are in the journal's database
 	freezes     bool   // suspend the replica and its plugin instead of dropping packets
-	only        broker // nil for all
+	only        broker // the one broker that it applies to; nil means all
 }
 
 func (p partition) String() string { return p.name }

@@ -20,20 +20,20 @@ import (
 )
 
 const (
-	// resumeLimit is the time that the service has for a takeover, and for a recovery.
+	// resumeLimit is the timeout for a takeover during a network cut, and for the recovery after it.
 	resumeLimit = time.Minute
 	// quietAfter is how long after the cut begins the load switches to new keys.
 	quietAfter = 3 * time.Second
-	// stragglerTime outlasts NATS's ack wait, and the kernel's next retransmission after a cut.
+	// stragglerTime is the wait for late duplicates. It outlasts NATS's ack wait and the next TCP retransmission.
 	stragglerTime = 35 * time.Second
-	// backlogTries limits the tries to give the victim a slow key, since the other replica may get them all.
+	// backlogTries limits the attempts to send slow updates to the victim, since the other replica may get them.
 	backlogTries = 10
 )
 
-// relayName selects the name of the replica that relays the outbox, which ends in its process ID.
+// relayName queries the name of the replica that relays the outbox. The name ends in its process ID.
 const relayName = "SELECT convert_from(member, 'UTF8')::json->>'name' FROM longshore.relays JOIN longshore.replicas ON id = owner"
 
-// partitionTrial is one partition on one broker.
+// partitionTrial tests one kind of network partition on one broker.
 type partitionTrial struct {
 	*testing.T
 	partition              partition
@@ -67,7 +67,7 @@ func (tr *partitionTrial) run(servers *netns.Host) {
 	tr.load.run(time.Now().Add(stragglerTime))
 	tr.drain()
 
-	// Check that the victim has recovered, which the healthy replica's work could hide until now.
+	// Leave only the victim running, to check that it has recovered too.
 	tr.note("the healthy replica shuts down")
 	stop(tr.T, []*replica{tr.healthy})
 	tr.expect("the victim's return", time.Now(), resumeLimit, tr.caughtUp(flows))
@@ -120,13 +120,13 @@ func (tr *partitionTrial) occupyVictim() {
 	}
 }
 
-// sendBacklog sends slow updates, and reports whether the victim is working on them in each flow.
+// sendBacklog sends slow updates, and reports whether the victim's handlers have received them.
 func (tr *partitionTrial) sendBacklog() bool {
 	tr.load.changeKeys() // the old keys may be blocked by retries
 	before, layout := tr.load.version, tr.broker.layout()
 	tr.load.sendBacklog(layout.shards)
 	last := tr.load.version
-	if layout.keysMove { // a key's first update is leased alone, before the others are published
+	if layout.keysMove { // the victim may get a key's first update without the rest, so wait for a later one
 		before += layout.shards
 	}
 	tr.await("the victim is busy", func() error { return tr.checkStarted(tr.victim, before) })
@@ -134,7 +134,7 @@ func (tr *partitionTrial) sendBacklog() bool {
 	return !layout.keysMove || !slices.ContainsFunc(consumedFlows, pastBacklog)
 }
 
-// cut drops packets until the work has been taken over, and the partition has lasted its time.
+// cut drops the victim's packets until the other replica has taken over, and for at least partition.lasts.
 func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	p := tr.partition
 	var heals []func()
@@ -164,7 +164,7 @@ func (tr *partitionTrial) cut(victimHost *netns.Host) {
 	tr.note("the cut has healed")
 }
 
-// movingFlows returns the flows that a takeover must resume during the cut.
+// movingFlows returns the flows that the healthy replica must take over while the victim is cut off.
 func (tr *partitionTrial) movingFlows() []flow {
 	noOtherConsumer := tr.healthy.Role == relayRole && tr.partition.traffic != netns.Existing
 	if noOtherConsumer || tr.partition.healsEarly && tr.broker == (pulsarBroker{}) {
@@ -196,7 +196,7 @@ func (tr *partitionTrial) expect(what string, since time.Time, limit time.Durati
 	return time.Since(since)
 }
 
-// caughtUp sends a round. The returned condition is met once the flows have written all updates so far.
+// caughtUp sends an update for each key, and returns a condition that all updates so far have completed.
 func (tr *partitionTrial) caughtUp(of []flow) condition {
 	last := tr.load.sendRound()
 	return func() error {
@@ -227,7 +227,7 @@ func (tr *partitionTrial) checkStarted(r *replica, after int) error {
 	return nil
 }
 
-// drain waits, without load, until all updates are written. The audit reports those that never are.
+// drain waits, without load, until all updates have completed. The audit reports any that never do.
 func (tr *partitionTrial) drain() {
 	done := tr.caughtUp(flows)
 	waittest.Within(resumeLimit, func() bool {

@@ -130,7 +130,7 @@ func (postgresBroker) configure(j job) (object, string, object) {
 	return object{"url": j.URLs[0]}, j.Topics.source(), object{"group": j.Topics.group(serviceTeam)}
 }
 
-// forward only deletes its messages. That commit waits for the standby, as a publish would.
+// forward deletes each message instead of forwarding it. That commit waits for the standby, as a publish would.
 func (postgresBroker) forward(ctx context.Context, j job, forwarded func(int)) error {
 	const take = `DELETE FROM bare_queue WHERE topic = $1
 		AND id IN (SELECT id FROM bare_queue WHERE topic = $1 FOR UPDATE SKIP LOCKED) RETURNING id`

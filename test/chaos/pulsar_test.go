@@ -35,8 +35,8 @@ const (
 // pulsarDefaults restores the delays that other tests shorten.
 var pulsarDefaults = []string{"activeConsumerFailoverDelayTimeMillis=1000", "brokerShutdownTimeoutMs=60000"}
 
-// pulsarBroker has a source topic with a shared subscription for each team. Its nodes are two
-// brokers, of which one owns all topics. ZooKeeper and the bookie never fail.
+// pulsarBroker has a source topic with shared subscriptions for the service and the native client. Its
+// nodes are two brokers, of which one owns all topics. ZooKeeper and the bookie never fail.
 type pulsarBroker struct{}
 
 func (pulsarBroker) String() string { return "Pulsar" }

@@ -17,7 +17,8 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 )
 
-// rabbitBroker has a source exchange with a quorum queue for each team. The first node leads all queues.
+// rabbitBroker has a source exchange with one quorum queue for the service and one for the native client.
+// The first node leads all queues.
 type rabbitBroker struct{}
 
 func (rabbitBroker) String() string { return "RabbitMQ" }

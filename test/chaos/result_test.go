@@ -14,9 +14,9 @@ import (
 type result struct {
 	cluster, fault                        string
 	messages, lost, dead, repeated, exits int
-	pause, barePause                      time.Duration // each team's longest pause
-	recovery, bareRecovery                time.Duration // each team's longest recovery
-	unreadyAfter, stalledAfter            time.Duration // within the service's longest pause; 0 if never
+	pause, barePause                      time.Duration // the longest gap in forwarding, for the service and the native client
+	recovery, bareRecovery                time.Duration // the longest recovery, for the service and the native client
+	unreadyAfter, stalledAfter            time.Duration // time into the service's pause until Health reported it, or 0
 	failed                                bool
 }
 

@@ -33,7 +33,7 @@ const (
 type setup struct {
 	name string
 	run  func(*setupTrial)
-	only broker // nil for all
+	only broker // the one broker that it applies to; nil means all
 }
 
 func (s setup) String() string { return s.name }

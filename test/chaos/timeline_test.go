@@ -22,7 +22,7 @@ type entry struct {
 	at time.Time
 }
 
-// pause is a time in which a team forwarded no message of some key.
+// pause is an interval in which the service, or the native client, forwarded no message of some key.
 type pause struct{ from, to time.Time }
 
 func (p pause) length() time.Duration { return p.to.Sub(p.from) }
@@ -76,13 +76,13 @@ func (l *timeline) health(name string) health {
 	return health{}
 }
 
-// pluginPID returns 0 for a bare client.
+// pluginPID returns the process ID of a replica's plugin, or 0 for a native client.
 func (l *timeline) pluginPID(name string) int {
 	e, _ := l.latest(func(e entry) bool { return e.Replica == name && e.PluginPID != 0 })
 	return e.PluginPID
 }
 
-// pauses returns a team's pauses between two times, the longest first.
+// pauses returns the gaps in a team's forwarding between two times, the longest first.
 func (l *timeline) pauses(of team, from, to time.Time) (pauses []pause) {
 	last := slices.Repeat([]time.Time{from}, keys)
 	for _, e := range l.all() {

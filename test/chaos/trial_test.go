@@ -19,12 +19,12 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// trial is one fault on one cluster.
+// trial is one test run, which injects one fault into one cluster.
 type trial struct {
 	*testing.T
 	cluster  *cluster
 	topics   topics
-	leader   int // the index of a node, before the fault
+	leader   int // the index of the node that was the leader before the fault
 	plugin   host.Plugin
 	reports  *os.File // the pipe that replicas write to
 	replicas []*replica
@@ -35,7 +35,7 @@ type trial struct {
 	recoveries []recovery // one for each call of restore
 }
 
-// recovery is the time that each team took until all its replicas were forwarding again.
+// recovery holds how long the service and the native client took until all their replicas forwarded again.
 type recovery map[team]time.Duration
 
 func runTrial(t *testing.T, c *cluster, f fault) {
@@ -99,7 +99,7 @@ func (tr *trial) record(r report) {
 	}
 }
 
-// startPair starts one replica of each team. The leader is their first address.
+// startPair starts a service replica and a native client. Both list the leader as their first address.
 func (tr *trial) startPair() (pair []*replica) {
 	for _, of := range teams {
 		j := job{
@@ -139,7 +139,7 @@ func (tr *trial) awaitAllNodes() {
 	})
 }
 
-// awaitAllReplicas waits until every replica of both teams is forwarding. A timeout fails the test
+// awaitAllReplicas waits until every service replica and native client is forwarding. A timeout fails the test
 // but does not end it, so that the messages are still checked.
 func (tr *trial) awaitAllReplicas() recovery {
 	tr.Helper()

@@ -162,7 +162,7 @@ func wantListing(t *testing.T, location, file string) {
 }
 
 // separateScheduled corrects the output of releases up to 0885b0ed, which showed a delayed publish
-// as a waiting retry. It gives the message its own state, and takes it out of a list and its totals.
+// as a waiting retry. It sets such a message's state to "scheduled", and removes it from the retry list and totals.
 func separateScheduled(output any) {
 	isScheduled := func(entry any) bool {
 		fields, _ := entry.(map[string]any)

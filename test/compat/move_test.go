@@ -27,7 +27,7 @@ func TestMoveOfAnEarlierReleaseCanFinish(t *testing.T) {
 	each(t, "releases/*/move.sql", func(t *testing.T, path string) { checkMove(t, server, filepath.Dir(path)) })
 }
 
-// recordMove records a move to a new consumer group that has been drained, but not yet deployed.
+// recordMove records a move between consumer groups, after the old group is drained and before the deploy.
 func recordMove(t *testing.T, server *postgres.Server, release string) {
 	url := server.Database(t)
 	q := openQueue(t, url)

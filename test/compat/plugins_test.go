@@ -41,7 +41,7 @@ func checkPlugins(t *testing.T, recorded string) {
 	u.run("plugin", "sync", "service.yaml")
 	u.wantBuild("locked")
 
-	// Only the store knows where the current build came from.
+	// The lock file does not have the current build, so its download URL must come from the plugin store.
 	u.run("plugin", "lock", "service.yaml")
 	u.wantBuild("current")
 	origin := u.readLock().Plugins["pipe"].Origins[lockfile.Platform]

@@ -29,8 +29,8 @@ const queueWait = time.Hour
 
 // queueRecord is what a release records beside the dump of its queue.
 type queueRecord struct {
-	Migrations []string   `json:"migrations"` // see migrationDigests
-	Received   []received `json:"received"`   // see drainQueue
+	Migrations []string   `json:"migrations"` // the result of migrationDigests
+	Received   []received `json:"received"`   // the deliveries that drainQueue returned
 }
 
 func TestPostgreSQLQueuesOfEarlierReleases(t *testing.T) {

@@ -44,7 +44,7 @@ func recordPlugins(t *testing.T, recorded string) {
 	writeJSON(t, filepath.Join(recorded, "list.json"), u.listPlugins())
 	write(t, filepath.Join(recorded, "platform"), []byte(lockfile.Platform))
 
-	// Record the other kinds of origin under platforms on which no test runs.
+	// Also record plugins that come from a file and from a Go package, under platforms that no test runs on.
 	lock := u.readLock()
 	sum := strings.Repeat("a", 64)
 	for platform, origin := range map[string]lockfile.Origin{

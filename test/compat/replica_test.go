@@ -56,7 +56,7 @@ func TestReplicaOfAnEarlierReleaseLeavesNamedMessagesAlone(t *testing.T) {
 	schedule("reminders", "kept", host.WithScheduleName("kept"))
 	schedule("reminders", "cancelled", host.WithScheduleName("cancelled"))
 
-	// The replica publishes the earliest message first, so it would have sent the named ones.
+	// The named messages are due first. Once the unnamed one is sent, the replica must have skipped them.
 	sendsOnlyUnnamed := func() {
 		schedule("surveys", "unnamed")
 		waittest.Until(t, "the replica has sent the unnamed message", func() bool { return strings.Contains(replica.Output(), "| surveys |") })

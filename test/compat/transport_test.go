@@ -16,7 +16,7 @@ import (
 )
 
 // received is the recorded form of a delivery. Journals store its identity and its carry, so
-// those must not change either.
+// those two must not change between releases.
 type received struct {
 	Payload     string    `json:"payload"`
 	Headers     []string  `json:"headers,omitempty"`

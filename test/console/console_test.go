@@ -69,7 +69,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	must(t, programtest.BuildInto(dir, "./cmd/longshore", "./plugins/pipe/longshore-transport-pipe"))
 	must(t, os.WriteFile(filepath.Join(dir, "service.yaml"), []byte(serviceFile), 0o600))
 	want := seed(t, filepath.Join(dir, "journal.db"))
-	// The timers were seeded through another transport. Forget it, or the service would report a change.
+	// The scheduled messages were stored under another transport. Forget it, or the service would report a change.
 	must(t, exec.Command(filepath.Join(dir, "longshore"), "queue", "forget", filepath.Join(dir, "journal.db"), "--endpoint", "in").Run())
 
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
@@ -217,7 +217,7 @@ func startProxy(t *testing.T, link string) string {
 	target, err := url.Parse(link)
 	must(t, err)
 	forward := httputil.NewSingleHostReverseProxy(target)
-	forward.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // the browser cancels requests
+	forward.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError) // do not log the requests that the browser cancels
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if user, password, _ := r.BasicAuth(); user != "ada" || password != "secret" {
 			w.Header().Set("WWW-Authenticate", `Basic realm="proxy"`)

@@ -86,7 +86,7 @@ func TestEveryToolSeesAMessageWhereverItWaits(t *testing.T) {
 	}
 }
 
-// checkNoPlaceIsMissing fails if places has no entry for some message kind, state or table.
+// checkNoPlaceIsMissing checks that the list places covers every message kind, state and table.
 func (s *shop) checkNoPlaceIsMissing(names []string) {
 	var wanted []string
 	for _, dir := range []string{"../../internal/journal/stored", "../../host/journaltype"} {
@@ -269,7 +269,7 @@ func TestAQueueThatWasNotSearchedIsReported(t *testing.T) {
 	s.longshore(0, "retries list "+file, "alice queued waiting")
 	s.longshore(0, "doctor "+file, `without readers: ["refnuds"]`)
 
-	// The stored source record is only compared with the given database. It must never select a program to run.
+	// Corrupt the journal's record of its transports. The CLI must never run a program that the record names.
 	program := filepath.Join(t.TempDir(), "longshore-transport-x")
 	must(t, os.WriteFile(program, []byte("#!/bin/sh\nrm \"$0\"\n"), 0o700))
 	for _, details := range []string{

@@ -163,7 +163,7 @@ func block(topic string) putFunc {
 	}
 }
 
-// copyTo returns a copy for an endpoint. The tests name one that the service lacks, so the copy is never sent.
+// copyTo returns a retry copy for an endpoint. The tests pass an unknown endpoint, so the copy stays stored.
 func copyTo(endpoint string, m core.Message) host.Copy {
 	return host.Copy{To: core.Destination{Endpoint: endpoint, Name: "letters"}, Message: m}
 }
@@ -217,8 +217,8 @@ var places = []struct {
 	}},
 }
 
-// put puts a message of person in each place whose name starts with prefix. It returns those names
-// once longshore find shows the messages.
+// put creates a message for person in each entry of places whose name starts with prefix. It returns
+// those names once "longshore find" shows the messages.
 func (s *shop) put(person, prefix string) (names []string) {
 	for _, p := range places {
 		if strings.HasPrefix(p.name, prefix) {
@@ -236,7 +236,7 @@ func (s *shop) find(args string) (page search.Page) {
 	return page
 }
 
-// placesOf returns the sorted place names in the matches' payloads. It prints a match in full if it is wrong.
+// placesOf returns the sorted place names in the matches' payloads. A wrong match is returned in full instead.
 func placesOf(matches []search.Match) (names []string) {
 	for _, m := range matches {
 		_, name, _ := strings.Cut(m.Preview, " ")

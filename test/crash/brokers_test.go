@@ -25,7 +25,7 @@ func TestGuaranteesHoldOnMQTT(t *testing.T) {
 			Plugin:   plugin(t, "mqtt"),
 			Settings: object{"url": url, "client_id": "service", "clean_start": false, "session_expiry": "1h"},
 			sender:   object{"url": url, "client_id": "sender"},
-			// The default of max_queued_messages.
+			// This is Mosquitto's default for max_queued_messages.
 			queueLimit: 1000,
 			restart:    func() { broker.Stop(); broker.Start() },
 		}
@@ -57,7 +57,7 @@ func TestGuaranteesHoldOnNATS(t *testing.T) {
 func TestGuaranteesHoldOnRabbitMQ(t *testing.T) {
 	testWithGroups(t, rabbitmqbroker.Config{}.Setup, func(t *testing.T, url string) source {
 		settings := object{"url": url, "auto_create": true}
-		// auto_create would choose a delivery limit that no test reaches. This is the broker's default.
+		// auto_create would choose a delivery limit that no test reaches, so set RabbitMQ's default of 20.
 		return source{
 			Plugin: plugin(t, "rabbitmq"), Settings: settings, Options: object{"delivery_limit": 20}, sender: settings,
 			// A quorum queue reorders messages that are returned repeatedly.

@@ -18,7 +18,7 @@ type clusterBroker struct {
 	awaitEmpty  func(topic, group string) // waits until a group has acked all messages
 	crashes     bool                      // the broker crashes with the database, so a publish can fail
 
-	// Where payments are published, and where the peer reads them. Both default to their topic.
+	// The destination of payments, and the queue from which the test reads them. Both default to the payments topic.
 	paymentsTo, peerPayments string
 }
 

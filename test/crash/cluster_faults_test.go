@@ -37,13 +37,13 @@ const (
 	// A new replica takes the place of one that is killed or shut down.
 	kill     faultKind = "kill"
 	shutDown faultKind = "shut down"
-	// A frozen host's plugin stays connected, so Pulsar leaves its keys and unacked messages with
-	// it. Only its claims and locks move. On the postgres transport, its leases expire too.
+	// freeze suspends the host. Its plugin stays connected, so Pulsar does not reassign its keys or messages.
+	// Other replicas take over only its journal claims and locks, and its leases on the postgres transport.
 	freeze faultKind = "freeze"
 	// cutOff is a freeze that also kills the plugin, as if the broker had timed out. The keys and messages
 	// then move to other replicas, and the host resumes with messages that they have already handled.
 	cutOff faultKind = "cut off"
-	// An isolated replica keeps running without the database, which receives its statements late.
+	// isolate stalls a running replica's database connections, so its statements arrive late.
 	isolate faultKind = "isolate"
 	restart faultKind = "restart" // crashes and restarts PostgreSQL
 )
@@ -69,7 +69,7 @@ func schedule() [][]fault {
 	rounds := [][]fault{{{freeze, inInbox, pastLease}, {kill, inRetry, 0}}, {{kind: restart}}}
 	random := rand.New(rand.NewPCG(*seed, 0))
 	oneOf := func(d ...time.Duration) time.Duration { return d[random.IntN(len(d))] }
-	var deck []fault // a shuffled deck, so that every pair of kind and trap is drawn before any repeats
+	var deck []fault // all combinations of kind and trap, shuffled; each is used once before any repeats
 	for range *faultRounds {
 		if len(deck) < 2 {
 			for _, t := range []trap{inRetry, inInbox, beforeAdding, afterAdding, afterClaimed, beforeResult, inRelay} {
@@ -111,7 +111,7 @@ func testReplicas(t *testing.T, newBroker func(*cluster) clusterBroker) {
 			if f.kind == restart {
 				c.restartDatabase(f.lasts)
 			} else {
-				victims = append(victims, c.strike(f))
+				victims = append(victims, c.injectFault(f))
 			}
 			c.probeKeys()
 		}
@@ -131,8 +131,8 @@ func testReplicas(t *testing.T, newBroker func(*cluster) clusterBroker) {
 // replicaPID is the process ID of a row in longshore.replicas.
 const replicaPID = "substring(convert_from(member, 'UTF8')::json->>'name' FROM '[0-9]+$')::int"
 
-// strike applies a fault to a replica, and times its takeover in the background.
-func (c *cluster) strike(f fault) (victim *member) {
+// injectFault applies a fault to a replica, and times the takeover in the background.
+func (c *cluster) injectFault(f fault) (victim *member) {
 	c.t.Helper()
 	signal := map[faultKind]syscall.Signal{kill: syscall.SIGKILL, freeze: syscall.SIGSTOP, cutOff: syscall.SIGSTOP}[f.kind]
 	c.locked(func() { c.fault, c.trapped = f, nil })

@@ -69,8 +69,8 @@ func (c *cluster) sendJob(backlog *[keys][]int) {
 	c.locked(func() { c.jobs.published(id, err) })
 }
 
-// probeKeys forces new jobs for every key, regardless of backlog. A key that has just moved to another
-// replica has earlier jobs in the journal, and the new jobs must not overtake them.
+// probeKeys makes the load send new jobs for every key, even if its backlog is full. This tests that new
+// jobs do not overtake those in the journal when their key has just moved to another replica.
 func (c *cluster) probeKeys() { c.locked(func() { c.forced = len(c.jobs.messages) + 2*keys }) }
 
 // sendPayment commits one payment. If the commit fails, the payments table shows whether it took effect.
@@ -99,8 +99,8 @@ func (c *cluster) sendPayment() {
 	})
 }
 
-// insertPayment publishes every seventh payment twice, and rolls back every fifth. Both groups
-// cycle through all the scripts.
+// insertPayment publishes every seventh payment twice, and rolls back every fifth. With these intervals,
+// both cases occur with every scripted handler result.
 func (c *cluster) insertPayment(tx pgx.Tx, id int) error {
 	if _, err := tx.Exec(c.ctx, "INSERT INTO payments VALUES ($1)", id); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (c *cluster) catchUp() {
 	}
 }
 
-// drain waits until no message is left anywhere, in the order in which a payment travels.
+// drain waits until the outbox, the broker and the journal are empty, in the order that a payment passes them.
 func (c *cluster) drain() {
 	c.t.Helper()
 	const outboxIsEmpty = "SELECT NOT EXISTS (SELECT FROM longshore.outbox)"

@@ -37,7 +37,7 @@ import (
 
 const replicas = 3
 
-// clusters numbers the topics, since repeated runs share the broker.
+// clusters counts the clusters, to give each its own topic names on the shared broker.
 var clusters atomic.Int64
 
 // cluster drives the replicas of one service, their database, and a peer that watches their topics.
@@ -49,7 +49,7 @@ type cluster struct {
 	pool     *pgxpool.Pool
 	journal  *pgjournal.Journal // the test's own handle, not used by a host
 	sender   *host.Publisher[int]
-	events   *os.File // the replicas' end of the pipe
+	events   *os.File // the write end of the pipe on which replicas report events
 	log      *os.File
 	takeover takeovers
 
@@ -59,7 +59,7 @@ type cluster struct {
 
 	mu                   sync.Mutex
 	jobs                 ledger
-	forced               int          // jobs below this ID are not skipped
+	forced               int          // jobs below this ID are sent even if their key's backlog is full
 	payments             ledger       // the history of payments and their receipts
 	unbooked             map[int]bool // payments that are being sent or are committed, and need a receipt
 	receipts, rolledBack int
@@ -75,10 +75,10 @@ type member struct {
 	plugin        int             // the plugin's process ID
 	ready, exited bool
 
-	// These describe its current fault, and are zero while it is healthy.
+	// These fields describe the replica's current fault, and are zero while it is healthy.
 	fault     fault
 	struck    time.Time
-	job       int  // the message that it was handling
+	job       int  // the ID of the message being handled when the fault began
 	retrying  bool // job is a claimed retry, which no other replica has run yet
 	takenOver bool
 }
@@ -121,7 +121,7 @@ func (c *cluster) close() {
 	c.log.Close()
 	_ = c.journal.Close(context.Background()) // the error is harmless: this handle has no claims, and the server may be down
 	if c.t.Failed() {
-		log, _ := os.ReadFile(c.log.Name()) // an empty log will do
+		log, _ := os.ReadFile(c.log.Name()) // best effort
 		c.t.Logf("the end of the replicas' log:\n%s", log[max(0, len(log)-64<<10):])
 	}
 }

@@ -154,7 +154,7 @@ func (s *suite) runRound(t *testing.T, config service, test func(*round)) {
 	if create := config.Source.create; create != nil {
 		config.Source.Topic = create(config.Source.Topic, config.Mode)
 	}
-	if config.Victim == core.PartyTargetPlugin { // no consumer dies, so the default lease costs no time
+	if config.Victim == core.PartyTargetPlugin { // no consumer is killed, so the short redelivery timeout is not needed
 		maps.DeleteFunc(config.Source.Options, func(_ string, value any) bool { return value == takeover })
 	}
 	r := newRound(t, config)

@@ -18,13 +18,13 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// groupAttempts is more than the faults of one round can use up, so no message is dead-lettered.
+// groupAttempts is an attempt limit so high that the injected faults cannot dead-letter a message.
 const groupAttempts = 20
 
 // A groupFault applies one fault to a group, or to the given instance of it.
 type groupFault func(*group, *instance)
 
-// groupPlan describes the rounds of a group.
+// groupPlan describes a consumer group test: the number of instances and the faults to inject.
 type groupPlan struct {
 	name   string
 	size   int
@@ -39,11 +39,11 @@ var memberFaults = []groupFault{
 
 var consumerGroup = groupPlan{name: "group", size: 3, faults: append(memberFaults, func(g *group, _ *instance) { g.restartBroker() })}
 
-// group is a round whose service has one or more instances, each with a journal of its own.
+// group runs a test with one or more instances of the service, each with its own journal.
 type group struct {
 	*round
 	plan   groupPlan
-	broker server // nil unless a fault kills it
+	broker server // nil unless the plan has a fault that kills the broker
 }
 
 // server is a broker that keeps its address and its data through a restart.

@@ -25,12 +25,12 @@ type point int
 
 const (
 	beforeHandler point = iota
-	afterHandler        // before the result takes effect
-	anyTime             // on a timer, to reach code that has no hook
+	afterHandler        // after the handler returns, before its result takes effect
+	anyTime             // after a random delay, to reach code that has no kill point
 	beforeStore
-	afterStore   // before the original is acked
-	afterClaim   // before the retry is published or handled
-	beforeRemove // after the retry is published or handled
+	afterStore   // after the retry is stored, before the original message is acked
+	afterClaim   // after a stored retry is claimed, before it is published or handled
+	beforeRemove // after the retry is published or handled, before it is deleted
 	afterRemove
 )
 
@@ -42,12 +42,12 @@ var (
 // killer runs inside the service. It kills the victim process once at each of the service's Points.
 type killer struct {
 	events   io.Writer
-	endpoint string // the endpoint whose plugin is the victim, or empty if the host is
+	endpoint string // the endpoint whose plugin is killed, or empty to kill the host
 
 	mu     sync.Mutex
 	random *rand.Rand
 	points []point
-	pid    int // 0 while the victim is down
+	pid    int // the process to kill, or 0 while it is down
 }
 
 func newKiller(s *service, events io.Writer) *killer {
@@ -88,7 +88,7 @@ func (k *killer) aim(pid int) {
 	k.report(eventUp, pid)
 }
 
-// reach may kill the victim if p is the next point.
+// reach is called at each kill point. If p is the next scheduled one, it kills the victim with a small probability.
 func (k *killer) reach(p point) {
 	odds := 100
 	if p >= beforeStore {

@@ -15,7 +15,7 @@ const (
 	// killsPerRound is small because a later kill can unblock a message that an earlier kill left
 	// stuck, which would hide the bug.
 	killsPerRound = 20
-	// minRounds is how many of the pairings the shortest run covers.
+	// minRounds is the number of rounds in the shortest run. Each tests one entry of pairings.
 	minRounds = 8
 )
 
@@ -57,7 +57,7 @@ func (s *suite) testKills(t *testing.T) {
 		config := service{Mode: p.mode, Workload: mixed, MaxAttempts: 4, Victim: p.victim, Seed: *seed<<20 + uint64(i)}
 		s.run(t, fmt.Sprintf("%d-%s-%v", i, p.mode.Name, p.victim), config, func(r *round) {
 			r.killUnderLoad((s.kills+i)/rounds, s.firstPoint(i))
-			// A broker also counts deliveries that no handler has seen, so only a journal's count is exact.
+			// Check dead letters only if the journal counts attempts. A broker also counts deliveries that never ran.
 			if r.mode.storesLocally() {
 				r.locked(func() { r.checkEndings(r.t) })
 			}
@@ -94,7 +94,7 @@ func (r *round) killUnderLoad(kills, firstPoint int) {
 	}
 	var next int
 	r.await("the last restart", func() bool { next = len(r.messages); return r.up })
-	// A slow machine builds up a backlog during the restarts, so each step has its own timeout.
+	// Wait for each message separately, because a slow machine may need several timeouts for the whole backlog.
 	for id := range next + 1 {
 		r.await("a new message to arrive", func() bool { return r.newest >= id })
 	}

@@ -61,7 +61,7 @@ type ledger struct {
 	events                     []history.Event
 	messages                   []message // by ID
 	newest                     int       // the highest ID that has reached the handler
-	storedTotal, finishedTotal int       // each message counts once
+	storedTotal, finishedTotal int       // the numbers of distinct messages stored and finished
 	kills                      int
 	victimPID                  int  // the process ID of the most recently started victim
 	up                         bool // the victim has started since the last kill
@@ -149,7 +149,7 @@ func (l *ledger) allowed(id int) (loss, duplicate bool) {
 	if m.calm && m.accepted {
 		return false, false
 	}
-	// A stored message has survived the first stage.
+	// Once a message is in the journal, the risk of losing it in flight no longer applies.
 	loss, duplicate = m.stored == 0 && (first.MayLose || !m.accepted), first.MayDuplicate
 	stages := l.workload.script(id).stages
 	if l.mode.Ordered && l.mode.storesLocally() { // the message may wait in the journal behind a retry
@@ -196,7 +196,7 @@ func (l *ledger) audit(t *testing.T, sum *totals) {
 	}
 }
 
-// checkEndings reports the first message that was dead-lettered or succeeded contrary to its script.
+// checkEndings fails the test if a message that should succeed was dead-lettered, or the reverse.
 func (l *ledger) checkEndings(t *testing.T) {
 	t.Helper()
 	for id, m := range l.messages {
@@ -231,9 +231,9 @@ func (l *ledger) describe(id int) string {
 // totals counts the kills and messages of a run, to show how much it has tested.
 type totals struct {
 	kills, messages  int
-	safe             int // sent during the kills, and not allowed to be lost
-	ordered          int // checked for key order
-	lost, duplicated int // whether allowed or not
+	safe             int // messages sent during the kills that must not be lost
+	ordered          int // messages that were checked for key order
+	lost, duplicated int // includes losses and duplicates that the guarantees allow
 	violations       int
 }
 

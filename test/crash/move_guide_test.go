@@ -61,7 +61,7 @@ func TestMoveOfTwoServicesOnOneTopic(t *testing.T) {
 	billing.awaitDrain()
 
 	shop.deploy(shop.inGroup("shop", "nats", nats))
-	// Billing has not subscribed yet, so finishing must ask for confirmation, although the shop also reads the topic.
+	// The shop reads the topic on NATS, but billing does not yet, so "move finish" must ask for confirmation.
 	shop.expectRefusedFinish(shop.config.taskTopic(jobsTopic), "--wait", moveTimeout)
 	billing.deploy(billing.inGroup("billing", "nats", nats))
 	for _, m := range services {
@@ -233,7 +233,7 @@ type moveProgress struct {
 	Blockers      []string
 }
 
-// isUnknownWith reports whether each subscription's state is unknown, and the move has that many other blockers.
+// isUnknownWith reports whether every subscription's state is "unknown", with exactly otherBlockers other blockers.
 func (p moveProgress) isUnknownWith(otherBlockers int) bool {
 	for _, s := range p.Subscriptions {
 		if s.State != "unknown" {
@@ -281,7 +281,7 @@ func (m *movingService) expectNoReport() {
 
 func (m *movingService) forgetOldSources() {
 	m.t.Helper()
-	m.expectNoReport() // check first, because forget would clear a report that appeared after the finish
+	m.expectNoReport() // check first, because "queue forget" would clear an unexpected report
 	_, err := m.longshore("queue", "forget", "--endpoint", "source")
 	check(m.t, err)
 }

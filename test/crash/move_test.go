@@ -265,7 +265,7 @@ func (m *movingService) drain() {
 	m.step()
 }
 
-// step checks that transactions still commit. In a long run, it kills a replica first.
+// step waits for five more commits, to check that the service still works. With -moves, it first kills a replica.
 func (m *movingService) step() {
 	if *allMoves {
 		m.kill()

@@ -37,7 +37,7 @@ const (
 	receiptsTopic = "receipts" // published by the inbox's transactions
 )
 
-// Every booking locks the balance until it commits, so the numbers are in commit order.
+// Each booking locks the balance row until it commits, so booking numbers are in commit order.
 const (
 	booksSchema = `
 		CREATE TABLE payments (id int PRIMARY KEY);
@@ -48,7 +48,7 @@ const (
 		INSERT INTO bookings SELECT booked, $1 FROM b RETURNING number`
 )
 
-// receipt is a row of the bookings, and the message that is published with it.
+// receipt is a row of the table bookings, and the message that is published with it.
 type receipt struct{ Number, Payment int }
 
 // name is the receipt's name in a history.
@@ -64,10 +64,10 @@ const (
 	inRetry      trap = "in-retry" // in the handler of a retried job
 	inInbox      trap = "in-inbox" // while holding the lock on the balance, which all payments need
 	beforeAdding trap = "before-store"
-	afterAdding  trap = "after-store" // before the original is acked
+	afterAdding  trap = "after-store" // after the retry is stored, before the original message is acked
 	afterClaimed trap = "after-claim"
 	beforeResult trap = "before-result" // before the result of a claimed entry is written
-	inRelay      trap = "in-relay"      // any time; the test signals the replica that has the relay
+	inRelay      trap = "in-relay"      // at any time; the test signals the replica that relays the outbox
 )
 
 func (t trap) file(dir string, s syscall.Signal) string {
@@ -101,7 +101,7 @@ func (r replica) outboxOptions() []host.SendOption {
 type runningReplica struct {
 	replica
 	*pgjournal.Journal
-	events   *killer // has no kill points, so it only reports events
+	events   *killer // used only to report events; it never kills
 	receipts *host.Publisher[receipt]
 }
 
@@ -153,7 +153,7 @@ func (r *runningReplica) newHost() *host.Host {
 	return h
 }
 
-// book does all its work before it fails, so that each failure has something to roll back.
+// book writes its row and publishes its receipt before any scripted failure, so there is work to roll back.
 func (r *runningReplica) book(ctx context.Context, m *host.Message[int]) error {
 	booked := receipt{Payment: m.Value}
 	if err := pgjournal.InboxTx(ctx).QueryRow(ctx, bookPayment, m.Value).Scan(&booked.Number); err != nil {

@@ -35,7 +35,7 @@ type round struct {
 	copies   bool            // retries are republished to the broker as copies
 	log      servicetest.Log // the service's log
 	progress chan struct{}
-	publish  func(id int) error // nil until the first start
+	publish  func(id int) error // nil until the service has started once
 
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -62,7 +62,7 @@ func (r *round) close() {
 	r.tasks.Wait()
 }
 
-// explain reads the guarantees for the victim.
+// explain asks Host.Explain which guarantees apply when the round's victim crashes.
 func (r *round) explain() {
 	j, err := journal.Open(r.service.journalPath())
 	check(r.t, err)

@@ -22,17 +22,17 @@ func (s *suite) testScenarios(t *testing.T) {
 		s.run(t, name, service{Mode: m, Workload: w, MaxAttempts: maxAttempts, Victim: core.PartyHost}, test)
 	}
 	run("BurstOfLocalRetriesIsNotLost", local, postponedOnce, 3, testBurst)
-	if on("Pipe", "ZeroMQ", "MQTT") { // the others requeue, or retry locally
+	if on("Pipe", "ZeroMQ", "MQTT") { // the other transports do not retry with copies by default
 		run("BurstOfCopiesIsNotLost", defaultMode, postponedOnce, 3, testBurst)
 	}
 	run("AttemptLimitHoldsAcrossRestarts", local, postponedThrice, 3, testAttemptLimit)
-	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka", "PostgresQueue", "SQS") { // the others do not redeliver
+	if on("File", "MQTT", "Pulsar", "NATS", "RabbitMQ", "Kafka", "PostgresQueue", "SQS") { // the other transports do not redeliver
 		run("CrashingMessageIsDeadLetteredAlone", defaultMode, succeeding, 3, testCrashingMessage)
 	}
-	if on("Pipe", "MQTT") { // a stored retry no longer depends on its transport
+	if on("Pipe", "MQTT") { // two transports are enough, because a stored retry does not depend on its transport
 		run("CrashingRetryIsDeadLetteredAlone", local, postponedOnce, 3, testCrashingRetry)
 	}
-	if on("File", "Pulsar", "NATS", "RabbitMQ", "PostgresQueue", "SQS") { // the others do not count deliveries
+	if on("File", "Pulsar", "NATS", "RabbitMQ", "PostgresQueue", "SQS") { // the other transports do not count deliveries
 		run("PrefetchedMessagesKeepTheirOnlyAttempt", defaultMode, succeeding, 1, testPrefetched)
 	}
 }
@@ -72,13 +72,13 @@ func testAttemptLimit(r *round) {
 }
 
 func testCrashingMessage(r *round) {
-	r.crashWhileCrowded()
+	r.crashWithBusyWorkers()
 	r.crashAlone()
 }
 
 func testCrashingRetry(r *round) {
 	r.postpone(fewMessages)
-	r.service.Culprit = &culprit{Crowded: true}
+	r.service.Culprit = &culprit{BusyWorkers: true}
 	r.launch(r.runProcess)
 	r.awaitCrash(1)
 	r.crashAlone()
@@ -86,7 +86,7 @@ func testCrashingRetry(r *round) {
 
 // testPrefetched crashes once, while most messages wait for a worker.
 func testPrefetched(r *round) {
-	r.crashWhileCrowded()
+	r.crashWithBusyWorkers()
 	r.service.Culprit = nil
 	r.launch(r.runProcess)
 	r.finish()
@@ -99,10 +99,10 @@ func testPrefetched(r *round) {
 	})
 }
 
-// postpone sends messages whose retries get stored, shuts the service down and makes them due.
+// postpone sends n messages that fail and are stored as retries. It then stops the service and makes them due.
 func (r *round) postpone(n int) {
 	r.start(r.runProcess)
-	// Several senders hide the broker's round trip. Together they stay below its queue limit.
+	// Send concurrently for speed, but stay at most `ahead` messages ahead, below the broker's queue limit.
 	const senders, ahead = 16, 256
 	tokens := make(chan struct{}, ahead)
 	defer close(tokens)
@@ -131,10 +131,10 @@ func (r *round) runNow() {
 	check(r.t, err)
 }
 
-// crashWhileCrowded sends messages to a service that crashes once it has received them all.
+// crashWithBusyWorkers sends messages to a service that crashes once it has received them all.
 // By then the first ones occupy the workers, and no handler has seen the rest.
-func (r *round) crashWhileCrowded() {
-	r.service.Culprit = &culprit{Crowded: true, Received: fewMessages}
+func (r *round) crashWithBusyWorkers() {
+	r.service.Culprit = &culprit{BusyWorkers: true, Received: fewMessages}
 	r.start(r.runProcess)
 	for range fewMessages {
 		r.send(false)
@@ -142,7 +142,8 @@ func (r *round) crashWhileCrowded() {
 	r.awaitCrash(1)
 }
 
-// crashAlone runs after the first crash. It expects three more crashes, and then the culprit's dead letter.
+// crashAlone restarts the service after its first crash. The message culpritID must crash it three more
+// times, and then be the only dead letter.
 func (r *round) crashAlone() {
 	r.service.Culprit = &culprit{}
 	for i := range 3 {

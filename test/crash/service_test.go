@@ -29,7 +29,7 @@ const serviceEnv = "LONGSHORE_CRASH_SERVICE"
 const (
 	eventReady   = "ready"
 	eventUp      = "up"      // the victim has started
-	eventKill    = "kill"    // the value is the point
+	eventKill    = "kill"    // the value is the kill point
 	eventStarted = "started" // for this event and the following ones, the value is a message ID
 	eventFailed  = "failed"
 	eventStored  = "stored" // the journal has committed a copy or a local retry
@@ -52,7 +52,7 @@ type mode struct {
 }
 
 var (
-	defaultMode    = mode{Name: "default"} // native requeues, or else copies
+	defaultMode    = mode{Name: "default"} // retries with the broker's requeue if it has one, otherwise with copies
 	basicJournal   = mode{Name: "basic-journal", BasicJournal: true}
 	local          = mode{Name: "local", Local: true}
 	ordered        = mode{Name: "ordered", Local: true, Ordered: true}
@@ -76,7 +76,7 @@ type service struct {
 	Culprit     *culprit
 
 	Victim core.Party
-	Points []point // one for each remaining kill
+	Points []point // where each remaining kill happens
 	Seed   uint64
 }
 

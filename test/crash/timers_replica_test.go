@@ -62,7 +62,7 @@ func runCanceller(config string) (err error) {
 	}
 	c.host = host.New(append(patientOptions(slog.NewTextHandler(os.Stderr, nil)), host.WithJournal(c.journal))...)
 	source := c.host.Endpoint("source", r.Plugin, r.Settings)
-	handle := func(w way, handler host.Handler[timer], rules ...host.Rule) {
+	handle := func(w cancelFunc, handler host.Handler[timer], rules ...host.Rule) {
 		sub := source.Subscription(w.topic(), host.Options(object{"group": w, "ack_wait": takeover}))
 		host.Handle(sub, handler, append(rules, host.Workers(workers))...)
 	}
@@ -100,7 +100,7 @@ func cancelInHandler(ctx context.Context, m *host.Message[timer]) error {
 	})
 }
 
-// cancelSeries cancels each timer at its due time, and the distant one immediately. It records the results.
+// cancelSeries cancels each timer at its due time, except the last, which it cancels at once. It stores the results.
 func cancelSeries(ctx context.Context, db execer, first timer, cancel func(timer) (bool, error)) error {
 	for _, t := range first.series() {
 		if !t.isDistant() && !backoff.Sleep(ctx, time.Until(t.Due)) {

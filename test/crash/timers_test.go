@@ -33,31 +33,31 @@ var timerCount = flag.Int("timers", 1000, "named messages that two replicas try 
 
 const (
 	seriesLength = 20
-	timerGap     = 20 * time.Millisecond // within a series
-	// openSeries limits the load, so that cancels are on time on a slow machine too.
+	timerGap     = 20 * time.Millisecond // the time between two timers of a series
+	// openSeries limits the unfinished series, so that cancels are on time on a slow machine too.
 	openSeries = 16
 	// A replica is killed after each tenth of the timers, up to timerKills times. The takeovers
 	// then happen while there is still load.
 	timerKills = 6
 
-	// plainTopic has the timers that no replica receives.
+	// plainTopic receives all timers but the first of each series. No replica subscribes to it.
 	plainTopic = "timers.plain"
 	// lastMessage is the ID that marks the end of the broker's stream.
 	lastMessage = -1
 )
 
-// A way is one of the three functions that cancel.
-type way string
+// cancelFunc names one of the three functions that cancel a scheduled message.
+type cancelFunc string
 
 const (
-	alone         way = "CancelScheduled"
-	inTransaction way = "CancelScheduledTx"
-	inHandler     way = "CancelScheduledWith"
+	alone         cancelFunc = "CancelScheduled"
+	inTransaction cancelFunc = "CancelScheduledTx"
+	inHandler     cancelFunc = "CancelScheduledWith"
 )
 
-var ways = []way{alone, inTransaction, inHandler}
+var cancelFuncs = []cancelFunc{alone, inTransaction, inHandler}
 
-func (w way) topic() string { return "timers." + string(w) }
+func (w cancelFunc) topic() string { return "timers." + string(w) }
 
 // A timer is a named scheduled message. In a series, the first timer's arrival starts the cancels, so its
 // own cancel is always too late. The last timer is distant: it is due after the test, so its cancel
@@ -67,9 +67,9 @@ type timer struct {
 	Due time.Time
 }
 
-func (t timer) name() string    { return fmt.Sprint("timer-", t.ID) }
-func (t timer) way() way        { return ways[t.ID/seriesLength%len(ways)] }
-func (t timer) isDistant() bool { return t.ID%seriesLength == seriesLength-1 }
+func (t timer) name() string           { return fmt.Sprint("timer-", t.ID) }
+func (t timer) cancelFunc() cancelFunc { return cancelFuncs[t.ID/seriesLength%len(cancelFuncs)] }
+func (t timer) isDistant() bool        { return t.ID%seriesLength == seriesLength-1 }
 
 // series returns the series that starts with t.
 func (t timer) series() []timer {
@@ -144,7 +144,7 @@ func (r *timerRace) startPeer(config replica) {
 	h := host.New(patientOptions(slog.DiscardHandler)...)
 	e := h.Endpoint("peer", config.Plugin, config.Settings)
 	r.sender = host.To[timer](h, e.To(plainTopic))
-	// A redelivery could overtake the last message, or count as a duplicate.
+	// Prevent redeliveries, which could arrive after the end marker or count as duplicates.
 	options := host.Options(object{"group": "peer", "ack_wait": "1h"})
 	host.Handle(e.Subscription("timers.*", options), func(_ context.Context, m *host.Message[timer]) error {
 		r.mu.Lock()
@@ -166,7 +166,7 @@ func (r *timerRace) schedule(n int) {
 		waittest.Count(r.t, "finished series", added-openSeries, func() int { return r.finishedSeries(from) })
 		series := timer{len(r.timers), time.Now().Add(5 * timerGap)}.series()
 		check(r.t, pgx.BeginFunc(ctx, r.pool, func(tx pgx.Tx) error {
-			to := core.Destination{Endpoint: "source", Name: series[0].way().topic()}
+			to := core.Destination{Endpoint: "source", Name: series[0].cancelFunc().topic()}
 			for _, t := range series {
 				if err := host.PublishTx(ctx, r.journal.Tx(tx), to, t, host.WithSendAt(t.Due), host.WithScheduleName(t.name())); err != nil {
 					return err
@@ -219,7 +219,7 @@ func (r *timerRace) drain() {
 // answers counts the cancel results of one timer. There are several if a kill made a handler run again.
 type answers struct {
 	Won, TooLate int
-	Begun        int // cancels outside a transaction
+	Begun        int // the number of cancels started outside a transaction
 }
 
 // missing reports whether a kill has lost a cancel's result.
@@ -237,18 +237,18 @@ func (r *timerRace) audit() {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	outcomes := make(map[way]map[string]int)
-	for _, w := range ways {
+	outcomes := make(map[cancelFunc]map[string]int)
+	for _, w := range cancelFuncs {
 		outcomes[w] = make(map[string]int)
 	}
 	for id, t := range r.timers {
 		outcome, ok := t.outcome(all[id], r.arrivals[id])
-		outcomes[t.way()][outcome]++
-		if !ok && outcomes[t.way()][outcome] <= 3 {
-			r.t.Errorf("%s, due at %v, was %s: %s answered %+v, and it arrived at %v", t.name(), t.Due, outcome, t.way(), all[id], r.arrivals[id])
+		outcomes[t.cancelFunc()][outcome]++
+		if !ok && outcomes[t.cancelFunc()][outcome] <= 3 {
+			r.t.Errorf("%s, due at %v, was %s: %s answered %+v, and it arrived at %v", t.name(), t.Due, outcome, t.cancelFunc(), all[id], r.arrivals[id])
 		}
 	}
-	for _, w := range ways {
+	for _, w := range cancelFuncs {
 		r.t.Logf("%s, through %d kills: %v", w, timerKills, outcomes[w])
 	}
 }

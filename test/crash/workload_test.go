@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// keys is the number of ordering keys. It shares no factor with the number of mixed scripts,
-// so each key gets all of them.
+// keys is the number of ordering keys. It is coprime with the number of scripts in the mixed workload,
+// so each key gets every script.
 const keys = 7
 
 // A script lists the handler's results for a message's first attempts. Later attempts

@@ -78,7 +78,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry"} {
 			snippets = append(snippets, codeBlocks(t, readFile(t, "../../docs/reference/"+name+".md"), "go")...)
 		}
-		// This one needs GORM, so examples/database-sql tests it.
+		// Skip the snippet that needs GORM. examples/database-sql tests it.
 		snippets = slices.DeleteFunc(snippets, func(s string) bool { return strings.Contains(s, "gorm.DB") })
 		writeFile(t, dir, "snippets.go", snippetHeader+strings.Join(snippets, ""))
 		run(t, dir, "go list -export") // compiles without linking

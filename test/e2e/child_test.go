@@ -57,7 +57,7 @@ type childSubscription struct {
 
 // event is a child's report to the test, written to descriptor 3.
 type event struct {
-	Kind         string // ready, run, stored
+	Kind         string // "ready", "run" or "stored"
 	Subscription string
 	Payload      string
 	Attempt      uint64
@@ -164,7 +164,7 @@ func runScript(m *host.Message[[]byte]) error {
 		return nil
 	case "retry":
 		return host.Retry(errors.New("told to"))
-	case "later": // followed by the retry delay
+	case "later": // "later DURATION" retries after that delay
 		after, err := time.ParseDuration(words[1])
 		if err != nil {
 			return fmt.Errorf("step %q: %w", step, err)
@@ -172,7 +172,7 @@ func runScript(m *host.Message[[]byte]) error {
 		return host.RetryAfter(after, errors.New("told to"))
 	case "panic":
 		panic("told to")
-	case "exit": // followed by the time until the exit
+	case "exit": // "exit DURATION" sleeps, and then exits the process
 		after, err := time.ParseDuration(words[1])
 		if err != nil {
 			return fmt.Errorf("step %q: %w", step, err)

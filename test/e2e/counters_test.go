@@ -19,7 +19,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Samples are taken in bursts. The pause leaves CPU time for the host.
+// The counters are sampled in bursts. The pause between bursts leaves CPU time for the host.
 const (
 	sampleBurst = 16
 	samplePause = 5 * time.Millisecond
@@ -169,7 +169,7 @@ func TestCountersMatchOutcomes(t *testing.T) {
 func TestCountersAddUpUnderFaults(t *testing.T) {
 	t.Parallel()
 	leased := settings.Lease()
-	leased.MaxHold = time.Hour // the test expires the leases
+	leased.MaxHold = time.Hour // so that leases expire only when the test makes them
 	for name, caps := range map[string]core.Capabilities{
 		"requeues": settings.Queue(), "counts attempts": settings.CountingQueue(), "cumulative acks": settings.Log(),
 		"persistent session": settings.Session(), "leases": leased, "no acks": settings.Stream(),

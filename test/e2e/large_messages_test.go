@@ -108,7 +108,7 @@ func TestLargeMessages(t *testing.T) {
 			t.Errorf("%v does not name %d and %d", err, size, maxMessageSize)
 		}
 	}
-	// The memory broker itself cannot carry that many headers.
+	// Test only the first oversized message as a delivery. The memory broker cannot carry the one with too many headers.
 	tooLarge = tooLarge[:1]
 	for _, m := range tooLarge {
 		b.Publish("orders", memory.Message{Payload: m.Payload, Headers: m.Headers})

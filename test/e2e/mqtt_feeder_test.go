@@ -70,7 +70,7 @@ func newFeeder(t *testing.T, server string, qos byte, n int) *feeder {
 	return f
 }
 
-// allow starts publishing the messages below n.
+// allow starts publishing the messages with numbers below n.
 func (f *feeder) allow(n int64) {
 	for ; f.allowed < n; f.allowed++ {
 		f.ids <- f.allowed

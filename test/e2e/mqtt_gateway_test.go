@@ -65,7 +65,7 @@ func TestGatewayForwardsEverythingThroughCutsASlowLinkAndAKill(t *testing.T) {
 
 func TestGatewayUsesNoAttemptsOnAFlappingLink(t *testing.T) {
 	t.Parallel()
-	const flaps = 6 // more than the four lost connections that could count as an attempt
+	const flaps = 6 // enough disconnects that the plugin could wrongly blame a message for them
 	s := newSite(t)
 	s.edit("max_attempts: 10", "max_attempts: 1")
 	s.startGateway()

@@ -27,7 +27,7 @@ import (
 const (
 	// sensors is the number of a site's topics. Messages are numbered from 0, and cycle through the topics.
 	sensors = 50
-	// sendInterval lets a busy machine stall the gateway for eight seconds before Mosquitto drops a message.
+	// sendInterval is long enough that the gateway can stall for eight seconds before Mosquitto drops a message.
 	sendInterval = 4 * time.Millisecond
 
 	statusTopic = "site1/status"
@@ -194,7 +194,7 @@ func (l *siteLedger) record(topic string, payload []byte) {
 	case topic != statusTopic:
 		l.recordMessage(topic, string(payload))
 	case string(payload) == "offline":
-		// The will marks the end of a connection. Only its last messages can be unconfirmed.
+		// The will message marks a lost connection. Its last bulk.Window messages may be unconfirmed, and so resent.
 		for _, message := range l.connection[max(len(l.connection)-bulk.Window, 0):] {
 			l.mayRepeat[message]++
 		}

@@ -58,7 +58,7 @@ type mqttStorm struct {
 	progress    chan struct{} // signalled when handled grows
 	handled     atomic.Int64  // messages whose handler has acked
 	disruptions atomic.Int64  // disruptions so far
-	marks       atomic.Int64  // markers that were handled
+	marks       atomic.Int64  // marker messages handled; see drain
 	mu          sync.Mutex
 	runs        map[mqttRun]int
 	duplicates  []int // duplicate runs, indexed by the number of disruptions before them
@@ -169,7 +169,7 @@ func (x *mqttStorm) run() {
 		if x.paced {
 			x.feeder.allow(done + step*3/4)
 		} else {
-			// Keep messages in reserve, because a cut may wait for further packets.
+			// Hold some messages back, because a scheduled cut happens only when more packets arrive.
 			x.feeder.allow(min(done+2*step, int64(x.w.messages)-reserve))
 		}
 		x.awaitHandled(done + step/2)
@@ -252,7 +252,7 @@ func (x *mqttStorm) disrupt(how func(), more int64) {
 	x.p.AwaitThat("the service has reconnected", func() bool { return x.p.Count(proxy.ToClient, proxy.Connack) > before })
 }
 
-// stormMark is the payload of a marker, which follows a storm's messages.
+// stormMark is the payload of the marker message that drain publishes after all other messages.
 const stormMark = "mark"
 
 // drain waits until the service has handled everything on the broker. The first marker
@@ -358,8 +358,8 @@ func TestStormOverMQTT(t *testing.T) {
 		{"QoS 1 forwarded at QoS 1", 1, 1, 0, true, receiveMaximum},
 		{"QoS 1 forwarded at QoS 2", 1, 2, 0, true, receiveMaximum},
 		{"QoS 2 forwarded at QoS 2", 2, 2, 0, true, receiveMaximum},
-		// Only cuts allow exactly-once delivery. After a restart, Mosquitto 2.0.11 resends messages that it had
-		// released, and a killed plugin loses its QoS 2 state.
+		// Exactly-once delivery survives only connection cuts. After a restart, Mosquitto 2.0.11 resends messages
+		// that it had released, and a killed plugin loses its QoS 2 state.
 		{"QoS 2 with cuts alone", 2, 2, 0, true, 0},
 		// A redelivered original creates a second retry copy, and each copy may be redelivered too.
 		{"QoS 1 with retries", 1, -1, 1, true, 3 * receiveMaximum},

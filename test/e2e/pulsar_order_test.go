@@ -73,7 +73,7 @@ func TestOrderOverPulsar(t *testing.T) {
 			for _, run := range s.Runs() {
 				names = append(names, strings.Fields(run)[2])
 			}
-			// A rewind can arrive before the worker takes b2.
+			// If the partition rewinds before the worker takes b2, then b2 runs only once.
 			if got := strings.Join(names, " "); got != tt.want && got != strings.Replace(tt.want, "b2 a2 b2", "a2 b2", 1) {
 				t.Errorf("got %s, want %s", got, tt.want)
 			}

@@ -53,10 +53,10 @@ type pulsarStorm struct {
 	size   pulsarStormSize
 	rand   *rand.Rand
 	b      *pulsarbroker.Broker
-	url    string // the URL for the hosts; if empty, that of b
+	url    string // the URL that the hosts connect to; if empty, the broker's own
 	peer   *pulsarPeer
 	hosts  []*process
-	script func(i int) string // returns the script of message i
+	script func(i int) string // returns the handler's steps for message i; see scriptHeader
 
 	finished    atomic.Int64 // messages that were acked, or have had their last attempt
 	disruptions atomic.Int64 // disruptions so far
@@ -81,7 +81,7 @@ func newPulsarStorm(t *testing.T, w pulsarStormSize, kind string, script func(i 
 	if *soak {
 		seed = rand.Uint64()
 	}
-	t.Cleanup(func() { // the next storm uses the same names
+	t.Cleanup(func() { // the next test run uses the same topic names
 		b.Delete(stormTopic)
 		b.Delete(stormDead)
 	})

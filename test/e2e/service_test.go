@@ -38,7 +38,7 @@ type logBuffer struct {
 	mu      sync.Mutex
 	text    bytes.Buffer
 	entries []entry
-	indexed int // bytes of text that entries cover
+	indexed int // how many bytes of text have been split into entries
 }
 
 // entry locates one line in logBuffer.text.
@@ -62,8 +62,7 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	}
 }
 
-// withCode returns the lines with a log code. A non-empty subscription restricts them
-// to it.
+// withCode returns the lines with a log code. If subscription is not empty, they must also name it.
 func (b *logBuffer) withCode(code, subscription string) []line {
 	return b.filter(strconv.Quote(code), func(l line) bool {
 		return l.text("code") == code && (subscription == "" || l.text("subscription") == subscription)
@@ -133,7 +132,7 @@ type service struct {
 	log  *logBuffer
 	stop context.CancelFunc
 	done chan struct{}
-	err  error // valid once done
+	err  error // Run's result; valid once done is closed
 }
 
 func newService(t *testing.T, opts ...host.Option) *service {

@@ -95,9 +95,9 @@ subscriptions:
 	}
 }
 
-// A signal reaches the whole process group, including the stdio plugin, while commands
-// run. They finish and their messages are acked. A second signal aborts the shutdown,
-// and the messages stay at the broker.
+// A signal reaches the whole process group, including the stdio plugin, while handler commands are
+// running. The commands finish and their messages are acked. A second signal aborts the shutdown, and
+// the messages stay at the broker.
 func TestSignalToTheGroup(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

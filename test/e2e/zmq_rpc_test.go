@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
 
-// Without ReplyOn, a queue that receives retried requests would send the replies on its own endpoint.
+// Without ReplyOn, replies to retried requests would go to the retry queue's endpoint instead of the requester.
 func TestRetriedRequestsWithoutReplyOnAreWarnedAbout(t *testing.T) {
 	t.Parallel()
 	for _, withReplyOn := range []bool{false, true} {

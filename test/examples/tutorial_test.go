@@ -103,10 +103,10 @@ type reader struct {
 	dir     string            // the new module
 	local   *strings.Replacer // puts the test's paths and ports into commands
 	profile string            // shell variables and functions defined so far; prefixed to each command
-	file    string            // the Go file that the text named last
+	file    string            // the Go file that the tutorial mentioned last
 	shop    *daemon.Server    // the replica in terminal 2
 	second  *daemon.Server    // the replica in terminal 4
-	latest  *daemon.Server    // the replica that was started last, whose log the text shows
+	latest  *daemon.Server    // the replica that was started last, whose log the tutorial shows
 }
 
 func (r *reader) follow(t *testing.T, step string) {

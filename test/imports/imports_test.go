@@ -97,8 +97,8 @@ func TestOnlyItsPluginLinksATransport(t *testing.T) {
 	}
 }
 
-// The one exception is pgclient, because the plugin must parse connection strings as the journal does.
-// So pgclient must not import the host, the SDK or the protocol.
+// The only internal package allowed is pgclient, so that the plugin parses connection strings as the journal does.
+// In turn, pgclient must not import the host, the SDK or the protocol.
 func TestThePostgresAndSQSPluginsUseOnlyWhatAThirdPartyCan(t *testing.T) {
 	const pgclient = module + "internal/client/pgclient"
 	all, err := imports()

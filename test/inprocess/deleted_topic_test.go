@@ -37,7 +37,7 @@ type topics struct {
 	remove   func(name string)
 	send     func(name, payload string)
 	count    func(name string) int
-	read     func(name string, n int) (payloads []string) // the first n
+	read     func(name string, n int) (payloads []string) // returns a topic's first n payloads
 }
 
 func kafkaTopics(t *testing.T) topics {
@@ -116,7 +116,7 @@ func natsTopics(t *testing.T) topics {
 	}
 }
 
-// Each case sends more messages than the transport would deliver if those for the deleted topic stayed unacked.
+// Each case sends enough messages to stall the transport if those for the deleted topic were left unacked.
 func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 	t.Parallel()
 	const total = 6000

@@ -46,7 +46,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 		name              string
 		settings, options values
 		deadLetter        string
-		want              []string // the options that the risks name
+		want              []string // the option that each expected finding names
 	}{
 		{kafka.New(), "a", brokers, group, "", nil},
 		{kafka.New(), "a", brokers, temporary, "", []string{"temporary"}},
@@ -88,7 +88,7 @@ func TestTransportsNameTheirRisksOnce(t *testing.T) {
 			if err != nil || !slices.EqualFunc(found, tt.want, func(f host.Finding, option string) bool { return f.Risk && f.Option == option && f.Fix != "" }) {
 				t.Errorf("got %v, %v, want risks for %q", found, err, tt.want)
 			}
-			// Explain's findings also appear in Describe and the startup log, so most risks must not be among them.
+			// Explain's findings are logged at startup, so they must omit all risks except dead_letter_subscription's.
 			tables, err := h.Explain(t.Context())
 			if err != nil {
 				t.Fatal(err)

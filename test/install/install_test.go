@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
-// shipAnOrder creates, locks, checks and uses a first service.
+// shipAnOrder creates a new service, locks its plugin versions, checks it, and sends it an order.
 func (u user) shipAnOrder() {
 	u.t.Helper()
 	u.sh("longshore init; longshore plugin lock service.yaml; longshore doctor service.yaml")

@@ -133,8 +133,8 @@ func (u user) shipTheShop(module, tag string) {
 	u.sh(shop+" doctor --strict --offline", "plugins start")
 	u.sh(shop+" "+args+" --help", "Flags of run") // --help is reached only if the earlier arguments are valid
 
-	// With a replace line, the recipe vendors the checkout, which the container cannot see. A dry run
-	// resolves every import and embedded file without compiling the dependencies again.
+	// If go.mod has a replace line, the recipe vendors the checkout, because the container cannot see it.
+	// GOFLAGS=-n resolves every import and embedded file without compiling the dependencies again.
 	u.sh(`cd shop; ln -s "$SRC" ../checkout; go mod edit -replace "` + module + `=$HOME/checkout"
 		go mod vendor; rm ../checkout
 		GOFLAGS=-n GOPROXY=off GOMODCACHE="$HOME/empty" ` + build)

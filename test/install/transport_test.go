@@ -20,7 +20,8 @@ const (
 	target  = runtime.GOOS + "_" + runtime.GOARCH
 )
 
-// shipATransport locks the service "old" to a transport's 0.1.0 archive, and "new" to its 0.2.0 module.
+// shipATransport releases a third-party transport. It locks the service "old" to the 0.1.0 archive, and the
+// service "new" to the 0.2.0 module.
 func (u user) shipATransport() {
 	u.publishHarbour()
 	server := httptest.NewTLSServer(http.FileServer(http.Dir(u.home + "/site")))
@@ -59,14 +60,14 @@ subscriptions: [{from: q, name: jobs, exec: {command: [cat]}}]' | tee old/servic
 	mate.sh("test ! -e started; longshore plugin list 2>&1", "no transport is installed")
 }
 
-// publishHarbour tags two versions of the scaffold, and puts their archives in site/.
+// publishHarbour generates a transport named harbour, tags two versions, and puts their archives in site/.
 func (u user) publishHarbour() {
 	tools, err := programtest.Install("goreleaser.sh")
 	if err != nil {
 		u.t.Fatal(err)
 	}
 	u.env = append(u.env, "GORELEASER="+tools+"/goreleaser", "PLUGIN="+harbour)
-	// Each further platform would compile all dependencies again.
+	// Build for one platform only, because each further one would compile all dependencies again.
 	u.sh(`longshore new transport harbour --module "$ORG/$PLUGIN"; mkdir site
 		cd $PLUGIN; go mod tidy
 		git init -q; git remote add origin https://example.com/author/$PLUGIN

@@ -25,7 +25,7 @@ func TestKeyOrder(t *testing.T) {
 		name         string
 		register     func(*host.Host)
 		subscription string
-		failure      error // returned by the first attempt to handle placed
+		failure      error // returned by the first attempt to handle the event "placed"
 		want         []OrderEvent
 	}{
 		{"retry on Kafka holds its key", registerWarehouse, "orders", retry, []OrderEvent{other, placed, paid}},

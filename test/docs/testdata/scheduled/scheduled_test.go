@@ -155,7 +155,7 @@ func TestReportFollowsClockChanges(t *testing.T) {
 				r := startReports(t, tt.start)
 				for range tt.want {
 					r.Sleep(day)
-					r.seed(t) // as each replica does at startup
+					r.seed(t) // schedule the job again, as each replica does at startup
 				}
 				r.expect(t, tt.want...)
 			})
