@@ -85,7 +85,7 @@ func TestStatusOfARunningService(t *testing.T) {
 	expect(t, 1, "a proxy refused the login", "status", proxy+"#token="+token)
 }
 
-// basicProxy returns the address of a reverse proxy that admits ada with the password secret.
+// basicProxy returns the address of a reverse proxy that requires Basic authentication as "ada:secret".
 func basicProxy(t *testing.T, target string) string {
 	forward := httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme = "http"

@@ -22,7 +22,7 @@ func TestDocumentedBackupOfABusyJournalCanBeRestored(t *testing.T) {
 	file := journaled(t, journaledService)
 	j := holdJournal(t)
 	large := sampleRetries()[:1]
-	large[0].Copy.Message.Payload = make([]byte, 64<<10) // SQLite copies 100 pages at a time
+	large[0].Copy.Message.Payload = make([]byte, 64<<10) // large, so that the backup takes several steps of 100 pages
 	addRetries(t, j, slices.Repeat(large, 40))
 
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)

@@ -170,7 +170,7 @@ func TestConformSetupErrors(t *testing.T) {
 			if r.status != tt.status || r.out != "" || !strings.HasPrefix(r.err, tt.want) {
 				t.Errorf("got %+v, want status %d and %q", r, tt.status, tt.want)
 			}
-			if name != "unknown option" && strings.Count(r.err, "\n") != 1 { // that file causes two errors
+			if name != "unknown option" && strings.Count(r.err, "\n") != 1 { // that case's options file has two errors
 				t.Errorf("got %q, want one line", r.err)
 			}
 			if got := files(t, dir); got != "" {

@@ -79,7 +79,7 @@ func TestUnitNeverGivesUp(t *testing.T) {
 
 func TestUnitRestartsUnlessTheFileMustBeEdited(t *testing.T) {
 	edit := func(old, text string) string { return strings.Replace(fileService, old, text, 1) }
-	address := "127.0.0.1:" + strconv.Itoa(freeport.Hold(t)) // startup fails before it connects
+	address := "127.0.0.1:" + strconv.Itoa(freeport.Hold(t)) // never dialed, because startup fails earlier
 	broker := func(settings string) string {
 		return "endpoints: {in: {transport: mqtt, settings: {url: 'mqtts://" + address + "', username: u, " + settings + "}}}\n" +
 			"subscriptions: [{from: in, name: orders, exec: [cat]}]"

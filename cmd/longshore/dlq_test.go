@@ -67,7 +67,7 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 	}
 
 	cmd, errs := command(t, "run", file), new(log)
-	_, err := cmd.StdinPipe() // stays open
+	_, err := cmd.StdinPipe() // keeps standard input open, so that the service keeps running
 	cmd.Stderr = errs
 	check(errors.Join(err, cmd.Start()))
 	errs.waitFor(t, "host is ready")

@@ -56,7 +56,7 @@ subscriptions:
     dead_letter: {to: broker, name: dead/orders}
 `)))
 		checkSummaries(t, r.out)
-		// The host's tests cover the wording of its warning.
+		// Leave the warning's text out of the golden file, because package host tests it.
 		summary, _, warned := strings.Cut(r.out, "  Warning     backoff: ")
 		if r.status != 0 || !warned {
 			t.Fatalf("got status %d, want a summary with a backoff warning:\n%s%s", r.status, r.out, r.err)

@@ -23,7 +23,7 @@ func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
 	if err := os.WriteFile(service, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, mode := range []string{"environment", "refuses"} { // the plugin asks for CLOUD_* in both
+	for _, mode := range []string{"environment", "refuses"} { // in both modes, the plugin asks for CLOUD_*
 		cmd := command(t, "pub", service, "e", "a", "x", "--env", "CLOUD_R*", "--env", "TYPO_*", "--env", "KEY=hunter2")
 		cmd.Env = append(cmd.Environ(), control.EnvMode+"="+mode, control.EnvArg+"="+dump, "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")
 		r := finish(t, cmd)

@@ -169,7 +169,7 @@ subscriptions:
 	}
 }
 
-// The CLI translates the host's advice by matching its text, so this uses a real host.
+// The CLI rewrites the host's warnings by matching their text, so this test needs warnings from a real host.
 func TestStartupWarningsUseServiceFileNames(t *testing.T) {
 	file := service(t, `endpoints:
   in: {transport: mqtt, settings: {url: "mqtt://127.0.0.1:1883", client_id: a, clean_start: false, session_expiry: 1h}}

@@ -230,7 +230,7 @@ func TestScheduledMessagesAreImportedAndSkippedWhileLocked(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(t, 1, "Cancelled 3 scheduled messages.\nSkipped 1 scheduled message", "scheduled", "cancel", file, "--all", "--yes")
-	checkScheduled(t, url, "name:reminder") // only this message identifies the service in the database
+	checkScheduled(t, url, "name:reminder") // the service is found although this message is all that it has left
 }
 
 func TestStoppedServiceIsFoundByItsScheduledMessages(t *testing.T) {

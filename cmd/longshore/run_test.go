@@ -159,7 +159,7 @@ func TestBrokenPipe(t *testing.T) {
 			break // the service has exited
 		}
 	}
-	err = cmd.Wait() // standard input stays open
+	err = cmd.Wait() // the service must exit although its standard input is still open
 	if cmd.ProcessState.ExitCode() != 4 {
 		t.Fatalf("got %v, want status 4:\n%s", err, errs.String())
 	}
@@ -277,7 +277,7 @@ func TestStartupErrors(t *testing.T) {
 	}
 }
 
-// This is the setup that the error about a subscription declared twice recommends.
+// The error for a subscription that is declared twice recommends this setup.
 func TestTwoEndpointsReadOneTopicInTwoGroups(t *testing.T) {
 	endpoints := fmt.Sprintf(`
 endpoints:

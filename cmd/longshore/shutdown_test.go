@@ -112,7 +112,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	pid := awaitPID(t, pidFile)
 	s.signal(t, syscall.SIGINT)
 	s.log.waitFor(t, "send the signal again to abort")
-	s.signal(t, syscall.SIGTERM) // a repeated signal could be ignored as a duplicate
+	s.signal(t, syscall.SIGTERM) // use a different signal, because a repeated one could be ignored as a duplicate
 	s.wantExit(t, 143)
 	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
 }

@@ -71,7 +71,7 @@ var transportSetups = map[string][]transportSetup{
 	},
 }
 
-// limitedPolicy returns a backoff, and a limit and dead letter where the transport allows them.
+// limitedPolicy returns a backoff rule. If s supports attempt limits, it adds MaxAttempts and DeadLetterTo.
 func (s transportSetup) limitedPolicy() []host.Rule {
 	backoff := host.Backoff(host.Constant(5 * time.Second))
 	if s.uncounted {

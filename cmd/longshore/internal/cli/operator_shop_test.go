@@ -127,7 +127,7 @@ func (s *shop) serveBroker() {
 	s.Cleanup(func() { listener.Close() })
 	s.address = listener.Addr().String()
 	go func() {
-		for { // not server.Accept, which logs an error when the listener closes
+		for { // avoid server.Accept, which logs an error when the listener closes
 			conn, err := listener.Accept()
 			if err != nil {
 				return
@@ -142,7 +142,7 @@ func (s *shop) start() {
 	s.startHost()
 }
 
-// openJournal also creates the host, which closes the journal when it stops.
+// openJournal opens the journal and creates a host, which closes the journal when it stops.
 func (s *shop) openJournal() {
 	if s.store.Postgres != "" {
 		j, err := postgres.Open(s.Context(), s.store)
@@ -314,7 +314,7 @@ func (s *shop) places() places {
 		}
 	}
 	for _, run := range s.service.Runs() {
-		add(strings.SplitN(run, " ", 3)[2], handled) // a run is "subscription attempt payload"
+		add(strings.SplitN(run, " ", 3)[2], handled) // run has the form "subscription attempt payload"
 	}
 	return all
 }

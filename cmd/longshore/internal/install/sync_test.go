@@ -120,7 +120,7 @@ func TestFailedSyncNamesTheCauseAndChangesNothing(t *testing.T) {
 
 func TestInterruptedSyncInstallsNothing(t *testing.T) {
 	r, dir := newRelease(t), t.TempDir()
-	r.Nearby = []string{filepath.Join(t.TempDir(), "a")} // so that one plugin is staged first
+	r.Nearby = []string{filepath.Join(t.TempDir(), "a")} // plugin "a" is found locally, and staged before the download is cancelled
 	check(t, os.WriteFile(r.Nearby[0], []byte("a"), 0o700))
 	ctx, cancel := context.WithCancel(t.Context())
 	r.onRequest = cancel
@@ -218,7 +218,7 @@ func TestLockedPluginStartsAgainAfterAnUpgrade(t *testing.T) {
 		if overwritten {
 			check(t, Locker{Versions: store.versions(), Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, os.WriteFile(store.path("file"), []byte(upgrade), 0o700))
-		} else { // earlier longshore releases stored no copy of a locked plugin
+		} else { // simulate an earlier release, which stored no copy of a locked plugin
 			check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 			check(t, response{body: upgrade}.install(t, store))
 		}

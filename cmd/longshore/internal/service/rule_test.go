@@ -98,7 +98,7 @@ func TestRetryHoldsOnlyItsOwnTopic(t *testing.T) {
 	})
 }
 
-// With one worker, the host warns that the key has no effect. The warning shows which key applies.
+// The test sees which key applies in the host's warning that a key has no effect with a single worker.
 func TestKeyComesFromTheNearestLevel(t *testing.T) {
 	for _, tt := range []struct{ top, own, want string }{
 		{"by_topic: true", "", "by_topic"},

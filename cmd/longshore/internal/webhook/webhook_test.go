@@ -140,7 +140,7 @@ func TestResponseSetsMessageHeaders(t *testing.T) {
 func TestConnectionsSurviveErrorResponses(t *testing.T) {
 	c := client(t, func(w http.ResponseWriter, r *http.Request) { http.Error(w, r.RemoteAddr, http.StatusBadGateway) })
 	seen := map[string]bool{}
-	for range 20 { // net/http may drop a connection on a busy machine
+	for range 20 { // send many, because net/http may not reuse every connection on a busy machine
 		_, err := c.Post(t.Context(), withHeaders())
 		if !errors.Is(err, Status("5xx")) {
 			t.Fatal(err)
