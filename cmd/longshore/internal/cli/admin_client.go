@@ -35,7 +35,7 @@ type adminClient struct {
 	token string // may be empty
 }
 
-// newAdminClient returns a client for an ADDRESS. A link's token wins over those in the environment.
+// newAdminClient returns a client for a host:port or console link. A link's token overrides the environment.
 func (a *App) newAdminClient(address string) (adminClient, error) {
 	base, token, err := parseAdminAddress(address)
 	full, readOnly := serve.Tokens(a.Lookup)

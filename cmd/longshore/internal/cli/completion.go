@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// These match the word that stands for a flag's value in the help, as in --payload-file FILE.
+// These match the placeholder for a flag's value in the help, such as FILE in --payload-file FILE.
 var (
 	filePlaceholder      = regexp.MustCompile(`(?i)file|path|command`)
 	directoryPlaceholder = regexp.MustCompile(`(?i)dir`)
@@ -22,11 +22,11 @@ var (
 // completeWith makes the shell complete a flag's value with the result of f.
 func completeWith(cmd *cobra.Command, flag string, f cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, f); err != nil {
-		panic(err) // the flag is not declared, or already has a function
+		panic(err) // the flag is not declared, or already has a completion function
 	}
 }
 
-// completeValues makes the shell offer a fixed set of values for a flag. It leaves out an empty one.
+// completeValues makes the shell offer a fixed set of values for a flag. It skips empty strings.
 func completeValues[T ~string](cmd *cobra.Command, flag string, values ...T) {
 	var offers []string
 	for _, value := range values {

@@ -223,7 +223,7 @@ func journalName(c storage.Config) string {
 	}
 	pool, err := pgclient.Parse(c.Postgres)
 	if err != nil {
-		return "in PostgreSQL" // opening it reports the error
+		return "in PostgreSQL" // the parse error is reported later, when the journal is opened
 	}
 	conn := pool.ConnConfig
 	return net.JoinHostPort(conn.Host, strconv.Itoa(int(conn.Port))) + "/" + conn.Database
@@ -237,8 +237,8 @@ func (a *App) journalPlaceholder() string {
 	return " JOURNAL"
 }
 
-// getenv returns a variable without the white space around it. One that was filled from a file often
-// ends with a line break.
+// getenv returns an environment variable without surrounding white space, because a value that was read
+// from a file often ends with a newline.
 func (a *App) getenv(name string) string {
 	value, _ := a.Lookup(name)
 	return strings.TrimSpace(value)

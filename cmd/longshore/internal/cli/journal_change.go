@@ -41,7 +41,8 @@ type change struct {
 	noun   retries.Noun
 }
 
-// apply calls f for the queued messages first, because they are the newest of their keys, and then for the rest.
+// apply calls f for the messages in broker queues first, because they are newer than journal entries with
+// the same key. It then calls f for c.Filter.
 func (c change) apply(ctx context.Context, f func(context.Context, journal.Filter) (journal.Result, error)) (journal.Result, error) {
 	return retries.ApplyAll(ctx, append(retries.Batches(c.queued), c.Filter), f)
 }
@@ -69,7 +70,7 @@ func (a *App) prepareChange(cmd *cobra.Command, s *retries.Store, f journal.Filt
 }
 
 func (a *App) runNow(ctx context.Context, s *retries.Store, c change, output string) error {
-	slices.Reverse(c.queued) // each batch can run before the next is due, so the oldest must come first
+	slices.Reverse(c.queued) // oldest first, because the service may run one batch before the next is made due
 	held, err := s.AnyHeld(ctx, c.Filter)
 	if err == nil {
 		err = s.Reread(ctx, stored.Queued, slices.Concat(c.IDs, c.queued), func(m *stored.Message) { held = held || m.Entry.State == journal.StateHeld })

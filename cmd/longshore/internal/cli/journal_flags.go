@@ -124,7 +124,7 @@ func setFilter[T ~string](into *T) func(string) error {
 	}
 }
 
-// nameValue is a flag that follows the rules of setFilter, and that flagValue can read.
+// nameValue is a string flag that refuses an empty value, like setFilter. flagValue can read it.
 type nameValue string
 
 func (v *nameValue) Set(value string) error { return setFilter(v)(value) }

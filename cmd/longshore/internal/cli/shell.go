@@ -55,7 +55,8 @@ refuses it.
 	return cmd
 }
 
-// setKey refuses an empty key, so that an unset shell variable cannot publish out of order.
+// setKey returns a flag setter that refuses an empty key, so that an unset shell variable does not cause a
+// publish without ordering.
 func setKey(into *string) func(string) error {
 	return func(key string) error {
 		if key == "" || *into != "" {

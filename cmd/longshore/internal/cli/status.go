@@ -193,7 +193,7 @@ func writeDuplicates(text *strings.Builder, s admin.Status) {
 	}
 }
 
-// writeBacklogs lists the subscriptions, unless none has a known backlog or a running handler.
+// writeBacklogs prints a table of backlogs and handler ages, if any subscription has one to show.
 func writeBacklogs(text *strings.Builder, s admin.Status) {
 	var rows strings.Builder
 	var needed bool
@@ -214,8 +214,8 @@ func writeBacklogs(text *strings.Builder, s admin.Status) {
 	}
 }
 
-// writeRateLimits lists the subscriptions' limits. The host does not report which of a
-// subscription's two limits its messages wait for.
+// writeRateLimits prints each subscription's local and shared rate limits. One column shows whether messages
+// are waiting, because the host does not report which limit delays them.
 func writeRateLimits(text *strings.Builder, s admin.Status) {
 	title := "\nSUBSCRIPTION\tENDPOINT\tRATE LIMIT\tMESSAGES WAITING\n"
 	for _, e := range s.Endpoints {

@@ -94,8 +94,8 @@ func (f *File) KeepOrderOf(s *Subscription) *KeepOrder {
 	return order
 }
 
-// IsKeyedByTopic reports whether by_topic applies to s. The nearest level that sets by_topic or
-// by_key decides.
+// IsKeyedByTopic reports whether by_topic applies to s. The first of the subscription, the endpoint's
+// defaults and the file's defaults that sets by_topic or by_key decides.
 func (f *File) IsKeyedByTopic(s *Subscription) bool {
 	nearest := &s.Policy
 	f.eachDefaults(s, func(_ string, d *Defaults) {

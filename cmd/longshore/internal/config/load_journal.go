@@ -20,7 +20,7 @@ func LoadUnlessJournal(path string, lookup func(string) (string, bool)) (*File, 
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("there is no file %q: %s", path, fix)
-	case err != nil || !info.Mode().IsRegular(): // a pipe can be read only once
+	case err != nil || !info.Mode().IsRegular(): // do not peek at the content, because a pipe can be read only once
 		return LoadForJournal(path, lookup)
 	case info.Size() == 0:
 		return nil, fmt.Errorf("the file %q is empty: %s", path, fix)
@@ -36,7 +36,7 @@ func LoadUnlessJournal(path string, lookup func(string) (string, bool)) (*File, 
 		return nil, err
 	case bytes.HasPrefix(head, []byte(`{"id":`)):
 		return nil, fmt.Errorf("the file %q is an export, and the journal comes first: %s", path, fix)
-	case bytes.Contains(head, []byte{0, 0}): // no text has this, even in UTF-16
+	case bytes.Contains(head, []byte{0, 0}): // a text file never has two zero bytes in a row, even in UTF-16
 		return nil, fmt.Errorf("the file %q is damaged or is not a journal: %s", path, fix)
 	}
 	return LoadForJournal(path, lookup)

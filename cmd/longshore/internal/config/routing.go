@@ -53,10 +53,10 @@ func (r Route) path(subscription string) string {
 	return subscription + ".types" + typeStep(r.Type)
 }
 
-// typeStep returns a type's part of a path. It is quoted because type names often contain dots.
+// typeStep returns the element of a field path for a message type. It is quoted, because types often have dots.
 func typeStep(name string) string { return "[" + strconv.Quote(name) + "]" }
 
-// isNullType reports whether a key of the mapping at path is the word null as a type's name.
+// isNullType reports whether key names a message type "null", which YAML would otherwise read as a null key.
 func isNullType(path string, key *yaml.Node) bool {
 	return typesPath.MatchString(path) && strings.EqualFold(key.Value, "null")
 }

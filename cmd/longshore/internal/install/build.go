@@ -61,7 +61,7 @@ func FromCheckout(name string, o lockfile.Origin) bool {
 	return !o.Remote() && goRelease.MatchString(o.Go) && (o.File == "" || o.File == handshake.FilePrefix+name)
 }
 
-// compileError matches the output of a build that may lack cgo, but not that of a failed download.
+// compileError matches compiler errors, which enabling cgo may fix. It does not match download errors.
 var compileError = regexp.MustCompile(`(?m)^# |build constraints exclude|cgo`)
 
 // thirdPartyBuild is a reproducible build, unless the user asks for cgo or the package needs it.

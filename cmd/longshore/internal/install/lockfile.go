@@ -65,7 +65,7 @@ func EditLock(ctx context.Context, path, storeDir string, progress io.Writer, ed
 // Locker records the builds that are installed on this machine.
 type Locker struct {
 	Versions  Versions
-	Downgrade bool // a plugin that is looked up by name may replace a newer locked one
+	Downgrade bool // allows an older plugin, if found by name, to replace the locked one
 	Progress  io.Writer
 }
 
@@ -96,7 +96,7 @@ func (l Locker) lockPlugin(ctx context.Context, lock *lockfile.File, o process.O
 	if err != nil {
 		return err
 	}
-	chosen := o.Path != "" || o.Checksum != "" // the service can use no other build
+	chosen := o.Path != "" || o.Checksum != "" // the service file pins this exact build
 	if isOlder(entry, old) && !chosen && !l.Downgrade {
 		_, _ = fmt.Fprintf(l.Progress, "Warning: kept the locked %s %q, because the installed %q is older. To lock that one, add --downgrade.\n",
 			o.Name, releaseName(old, entry), releaseName(entry, old))

@@ -43,7 +43,7 @@ type Sync struct {
 // Synced is a locked build that is now installed.
 type Synced struct {
 	Build
-	Fetched bool // it was not at Path before
+	Fetched bool // the build was not at Path before this sync
 }
 
 // IntoStore adds the builds to the store's versions.
@@ -171,7 +171,7 @@ func (s Sync) fetchAll(ctx context.Context, stage *staging) error {
 	return errors.Join(failures...)
 }
 
-// searchMirror stages the missing builds from the executables and archives at any depth.
+// searchMirror stages the missing builds from the executables and archives anywhere under s.Mirror.
 func (s Sync) searchMirror(ctx context.Context, stage *staging) error {
 	return fs.WalkDir(os.DirFS(s.Mirror), ".", func(name string, _ fs.DirEntry, err error) error {
 		switch {

@@ -121,8 +121,8 @@ func (s *Store) Matches(ctx context.Context, f journal.DeadLetterFilter) (Matche
 // Progress returns the current state of the given replays.
 func (s *Store) Progress(ctx context.Context, replays []dlq.Replay) (r Replays, err error) {
 	r.Replays = make([]dlq.Replay, len(replays))
-	// Check this before reading the counts. If the service has exited, the counts are
-	// then final.
+	// Check whether the service is running before reading the counts. If it has exited, the counts
+	// that follow are final.
 	r.Running, err = s.HostRunning()
 	for i := 0; i < len(replays) && err == nil; i++ {
 		r.Replays[i], err = s.Replay(ctx, replays[i].ID)

@@ -68,7 +68,7 @@ type Purgeable struct {
 	journal.Result
 }
 
-// Purgeable counts the messages of a group. name needs an endpoint only if several have that group.
+// Purgeable counts a consumer group's queued messages. name needs an endpoint only if it is ambiguous.
 func (s *Store) Purgeable(ctx context.Context, name stored.QueueName) (p Purgeable, _ error) {
 	set, err := s.Queues(ctx)
 	if err != nil {

@@ -171,8 +171,9 @@ func (m *Moves) AwaitDrain(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
-// PrepareFinish waits for the deploy. It then asks a replica to check the stored publishes again, because
-// the old replicas may have added some. Unless force is set, the error can be a *sources.BlockedError.
+// PrepareFinish waits until the switch to the new broker is deployed. It then asks a replica to check the stored
+// publishes again, because the old replicas may have added some. Unless force is set, the error can be a
+// *sources.BlockedError.
 func (m *Moves) PrepareFinish(ctx context.Context, wait time.Duration, force bool) (*sources.Progress, error) {
 	p, err := m.await(ctx, wait, func(p *sources.Progress) bool { return p.Deployed })
 	if err != nil || force {

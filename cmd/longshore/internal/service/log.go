@@ -29,7 +29,7 @@ func (h yamlNameHandler) Handle(ctx context.Context, r slog.Record) error {
 	reworded := slog.NewRecord(r.Time, r.Level, toYAMLNames(r.Message), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "place" {
-			return true // it would point into longshore's own source
+			return true // drop the source location, which is in longshore's code and not the user's
 		}
 		if a.Value.Kind() == slog.KindString && a.Key != "endpoint" && a.Key != "subscription" {
 			text := toYAMLNames(a.Value.String())

@@ -37,8 +37,8 @@ func handlerRules(f *config.File, s *config.Subscription, o Options) []host.Rule
 	// A status such as 404 must precede its class 4xx, even if an earlier type added the class.
 	slices.SortStableFunc(servers.rules, func(a, b errorRule) int { return strings.Compare(a.failure.Error(), b.failure.Error()) })
 	rs := slices.Concat(commands.merged(), workers.merged(), servers.merged())
-	// Omit this rule for longshore explain, because a command that cannot start is
-	// not an outcome of a message.
+	// Stop the service if a command cannot start. Omit the rule for longshore explain, which lists only
+	// the outcomes of messages.
 	if o.Resources != nil && commands.handlers+workers.handlers > 0 {
 		rs = append(rs, host.OnError(host.Is(command.ErrStart), host.FailFast))
 	}

@@ -132,7 +132,7 @@ func (b *Brokers) openEndpoint(ctx context.Context, source *stored.Source) (queu
 // if the broker's queues are in the journal's own database.
 func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 	isPostgres := recorded.Transport == postgres.Name
-	recorded.Searchable = recorded.Searchable || isPostgres // even if the service has an older plugin
+	recorded.Searchable = recorded.Searchable || isPostgres // older plugins do not declare Searchable
 	schema, _, hasIdentity := strings.Cut(recorded.Store, "@")
 	switch {
 	case b.File != nil && mayUse(b.File.Endpoints[recorded.Endpoint], recorded.Transport):
@@ -142,7 +142,7 @@ func (b *Brokers) openRecorded(ctx context.Context, recorded *queue.Broker) {
 		recorded.Err = errNeedsFile
 		return
 	}
-	// The transport checks that the schema is a plain name.
+	// schema comes from the journal, but is safe to pass, because the transport accepts only a plain name.
 	switch live, err := b.openPostgres(ctx, recorded.Endpoint, map[string]any{"url": b.Database, "schema": schema}); {
 	case err != nil:
 		recorded.Err = fmt.Errorf("%w (%w)", errOtherDatabase, err)

@@ -54,7 +54,7 @@ func requestHeaders(configured http.Header, in Input) http.Header {
 		return true
 	}
 	attributes, others := splitAttributes(in)
-	for _, a := range attributes { // first, so that other headers cannot crowd them out
+	for _, a := range attributes { // add these first, so that they fit within the header limits
 		h.Del(a.Name)
 		add(a.Name, escapeAttribute(string(a.Value)))
 	}
