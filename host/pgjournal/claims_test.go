@@ -200,7 +200,7 @@ func TestStalledReplicaCannotUndoAnothersWork(t *testing.T) {
 				if rejoined {
 					thaw()
 					beat(t, a)
-					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // a claims nothing yet, or its stale results would apply to the new claims
+					equal(t, must(a.ClaimLocal(ctx, localClaim(9))), nil) // replica a must not claim these again until it has written its stale results
 				}
 				want := must(a.Admin().List(ctx, anyEntry, "", 9))
 				letter := letters(1).DeadLetters[0]
@@ -360,7 +360,7 @@ func TestReplaysOfASubscriptionGoToOneReplicaThatHasIt(t *testing.T) {
 
 	succeed(t, a.Close(ctx), b.Close(ctx))
 	beat(t, without)
-	equal(t, running(without), 2) // a replica without the subscription gets them, so that it can stop them with a reason
+	equal(t, running(without), 2) // with no other replica left, this one gets the replays, to stop them with a reason
 }
 
 func TestCheckListsReplicasAndFindsAnOldTransaction(t *testing.T) {

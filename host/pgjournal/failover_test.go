@@ -156,7 +156,7 @@ func TestShutdownDoesNotWaitForAFrozenPrimary(t *testing.T) {
 	close(proceed)
 	n.send()
 	frozen := time.Now()
-	succeed(t, n.service.Stop()) // without a drain limit, so no handler is abandoned
+	succeed(t, n.service.Stop()) // no drain limit is set, so Stop waits for every handler
 	n.journal.Close(t.Context())
 	t.Logf("shutdown took %v", time.Since(frozen))
 }
@@ -167,7 +167,7 @@ func TestFailoverLosesNoAckedMessageWhenTheStandbyWasCutOffFirst(t *testing.T) {
 	n.standby.Stop()
 	n.send()
 	waittest.Until(t, "the lease has expired", func() bool { return !n.journal.Shared().View().Lease.Valid() })
-	n.send() // without a lease, even the healthy messages are stored before they run
+	n.send() // without a lease, the host must also store the "booked" messages before it runs them
 
 	// The host cancels and repeats a stuck commit every few seconds. Cancel the commits sooner here, for 8
 	// heartbeats, so that each write is repeated several times.
@@ -294,7 +294,7 @@ func TestReadOnlyConnectionsCanReadAndAreDroppedAfterAWrite(t *testing.T) {
 	}
 	equal(t, errorOf(j.Shared().BeginInbox(ctx, [][]byte{[]byte("mark")}, nil, forAnHour)), shared.ErrUnavailable)
 
-	setReadOnly("off") // only for new connections
+	setReadOnly("off") // takes effect only on new connections
 	succeed(t, j.WriteLocal(ctx, retries("")))
 	must(j.Shared().BeginInbox(ctx, [][]byte{[]byte("mark")}, nil, forAnHour)).Rollback()
 }

@@ -47,7 +47,7 @@ func TestSQLTxIsTheInboxTransaction(t *testing.T) {
 			n := newNode(t, pool)
 			register(n, func(ctx context.Context, m *rawMessage) error {
 				tx := InboxSQLTx(ctx)
-				defer tx.Rollback() // in a batch, the next message gets a new sql.Tx
+				defer tx.Rollback() // harmless: the next message of a batch gets a new sql.Tx
 				if err := errors.Join(book(ctx, m), execSQL(ctx, "UPDATE ledger SET entry = upper(entry)")); err != nil {
 					return err
 				}
@@ -263,7 +263,7 @@ func TestPreparedStatementsCostNothingInAnyQueryMode(t *testing.T) {
 		execute(t, ledger, "CREATE TABLE ledger (entry text)")
 		for _, mode := range []string{"cache_statement", "cache_describe", "exec", "simple_protocol"} {
 			if route == "PgBouncer" && mode == "cache_statement" {
-				continue // not supported
+				continue // this mode does not work through PgBouncer
 			}
 			t.Run(route+" "+mode, func(t *testing.T) {
 				execute(t, ledger, "DELETE FROM ledger")

@@ -68,7 +68,7 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 		execute(t, ledger, "CREATE TABLE ledger (entry text)")
 		for _, mode := range []string{"cache_statement", "cache_describe", "describe_exec", "exec", "simple_protocol"} {
 			if route == "PgBouncer" && mode == "cache_statement" {
-				continue // not supported
+				continue // this mode does not work through PgBouncer
 			}
 			t.Run(route+" "+mode, func(t *testing.T) {
 				pool := configuredPool(t, url+"&default_query_exec_mode="+mode, countRoundTrips)
@@ -103,7 +103,8 @@ func TestInboxTakesThreeRoundTrips(t *testing.T) {
 
 var forAnHour = shared.InboxOptions{Retention: time.Hour}
 
-// beginMarked begins an inbox transaction for mark. It returns the host's view of it and the handler's.
+// beginMarked begins a transaction that inserts the inbox row mark. The host would use the first result, and a
+// handler the second.
 func beginMarked(t *testing.T, j *Journal, mark string) (shared.InboxTx, pgx.Tx) {
 	tx := must(j.Shared().BeginInbox(t.Context(), [][]byte{[]byte(mark)}, nil, forAnHour))
 	t.Cleanup(tx.Rollback)

@@ -201,5 +201,5 @@ func TestWaitsThatTimeOutAddUpWhileTheHolderStays(t *testing.T) {
 func TestLocksAreNotLookedUpWhileNoTransactionIsSlow(t *testing.T) {
 	w := lockWatch{began: map[txTag]time.Time{1: time.Now().Add(time.Hour), 2: {}}}
 	w.end(2)
-	w.update(t.Context(), nil, nil) // a query would panic
+	w.update(t.Context(), nil, nil) // the database is nil, so any query would panic
 }

@@ -25,7 +25,7 @@ func dumpSchema(t *testing.T, url string) string {
 	succeed(t, err)
 	versions, err := postgres.Client(t, "SELECT version, oldest FROM longshore.migrations ORDER BY 1", "psql", "-X", url)
 	succeed(t, err)
-	return regexp.MustCompile(`(?m)^\\(un)?restrict .*`).ReplaceAllString(schema, "") + versions // those lines have a random key
+	return regexp.MustCompile(`(?m)^\\(un)?restrict .*`).ReplaceAllString(schema, "") + versions // pg_dump's \restrict lines contain a random key
 }
 
 func TestPrintedMigrationGivesTheSameSchemaAsMigrating(t *testing.T) {

@@ -47,9 +47,9 @@ type interleaving struct {
 	rng     *rand.Rand
 	control *pgx.Conn
 	relay   *Journal
-	old     *Journal // has no position, so it reads the whole outbox, as releases on schema 3 do
-	mark    *mark    // the position taken for a read that has not been sent yet
-	raise   func()   // applies a pending query result to the position
+	old     *Journal // reads the whole outbox each time, as releases with schema version 3 do
+	mark    *mark    // a snapshot of the relay's read position, for its next read
+	raise   func()   // applies the query result that raiseLate has held back
 	counts  map[string]int
 }
 
@@ -205,8 +205,8 @@ func (in *interleaving) read() {
 	}
 }
 
-// raiseLate advances the position with stale data. It applies the query result from its previous call, then
-// queries the lanes for its next call.
+// raiseLate updates the relay's read position from stale data. It applies the result of the query from its
+// previous call, then runs the query again and holds that result back for the next call.
 func (in *interleaving) raiseLate() {
 	if in.raise != nil {
 		in.raise()
@@ -244,7 +244,7 @@ func (in *interleaving) committed() []int64 {
 }
 
 // checkAndDelete checks that a read returned every committed message, in order. It then deletes the first
-// few messages of each lane, as if they had been published.
+// few messages of each ordered group in lanes, as if they had been published.
 func (in *interleaving) checkAndDelete(lanes [][]stored.Outgoing, err error) {
 	succeed(in.t, err)
 	got, published := []int64{}, []int64{}
@@ -316,7 +316,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 		SELECT 'shop', 'bus', CASE WHEN i %% 2 = 0 THEN %d ELSE i END, repeat('x', 50)::bytea FROM generate_series(1, %d) i;
 		DELETE FROM longshore.outbox WHERE id > 3`, hash("events"), deleted))
 	outbox := n.journal.replica.outbox
-	// If that insert was slow, the position skipped it while it was open, and moves back once after its commit.
+	// If the big insert was slow, the relay's read position has passed it, and rewinds once after its commit.
 	waittest.Until(t, "the position has passed them after their commit", func() bool {
 		m := outbox.mark(everyLane)
 		return m.id > deleted && len(m.passed) == 1 && outbox.isComplete()
@@ -325,7 +325,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 		after := time.Now()
 		waittest.Until(t, "a heartbeat", func() bool { return n.journal.Shared().View().At.After(after) })
 	}
-	awaitHeartbeat() // the previous heartbeat may have started before the position was set
+	awaitHeartbeat() // the previous heartbeat may have started before the read position advanced
 	statements.take()
 	commit(t, n.journal, "events:2")
 	n.awaitPublished("events", "1", "2")
@@ -351,7 +351,7 @@ func TestReadsSkipTheRowsThatASnapshotKeeps(t *testing.T) {
 	n.awaitPublished("events", "1", "2", "late", "3")
 }
 
-// awaitPosition starts a relay, and waits until it has a position to read from.
+// awaitPosition starts a relay, and waits until its read position is past all outbox messages.
 func awaitPosition(t *testing.T, n *node) *outboxScanner {
 	commit(t, n.journal, "events:1")
 	n.start(nil).awaitPublished("events", "1")

@@ -26,7 +26,7 @@ import (
 // lossyNetwork silently drops connections: neither the client nor the server sees them close.
 type lossyNetwork struct {
 	conns  sync.Map
-	marker atomic.Pointer[string] // if set, the next connection to send this text is dropped just before it
+	marker atomic.Pointer[string] // if set, the next connection that tries to send this text is dropped instead
 }
 
 func lossyPool(t *testing.T, direct *pgxpool.Pool) (*lossyNetwork, *pgxpool.Pool) {
@@ -115,7 +115,7 @@ func TestConnectionThatStallsWithTheLockIsEnded(t *testing.T) {
 		})
 	}
 	b.broker.Deliver("orders", hosttest.Text("other"))
-	waittest.Until(t, "a retry has run", func() bool { // a's retry may run too, if a times out first
+	waittest.Until(t, "a retry has run", func() bool { // on either replica, because the stalled write may time out first
 		seen.mu.Lock()
 		defer seen.mu.Unlock()
 		return len(seen.all) > 0
