@@ -25,15 +25,15 @@ const (
 	previewBytes      = 256
 )
 
-// keyLaneDestination is SQL for a message's destination if its lane is chosen by key, and else NULL.
+// keyLaneDestination is SQL for an outbox message's destination if it is ordered by key, and otherwise NULL.
 // In the stored.AppendCopy format, the name comes after one byte and a varint of its length plus one.
 var keyLaneDestination = fmt.Sprintf(`CASE WHEN lane < %d AND octet_length(message) > 3 THEN CASE
 	WHEN get_byte(message, 1) < 128 THEN substr(message, 3, greatest(get_byte(message, 1) - 1, 0))
 	ELSE substr(message, 4, greatest(get_byte(message, 1) - 128 + get_byte(message, 2) * 128 - 1, 0)) END END`, int64(shared.KeyLanes))
 
 // readBacklogs counts outbox messages per destination, for the service $1 and for unknown services. It
-// skips through the index, so it does not read other services' messages. A destination's messages in
-// per-key lanes are counted separately from those in its own lane.
+// skips through the index, so it does not read other services' messages. Messages that are ordered by key
+// are counted separately from those that are ordered by destination.
 var readBacklogs = `
 WITH RECURSIVE services (name) AS (
 	SELECT min(service) FROM longshore.outbox
@@ -172,14 +172,14 @@ func (a admin) setOwner(c *condition, endpoint string) string {
 	return set
 }
 
-// redirectOutbox moves messages to another destination. Messages in a per-key lane keep their lane.
+// redirectOutbox moves messages to another destination. Those that are ordered by key keep their lane; see laneOf.
 func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to core.Destination) (total int, err error) {
 	// Stop at the current last ID, or a program that keeps adding messages would make the loop endless.
 	if _, f.LastID, err = a.CountOutbox(ctx, f); err != nil || f.LastID == 0 {
 		return 0, err
 	}
 	ownLanes := fmt.Sprint("lane >= ", int64(shared.KeyLanes))
-	if f.Destination != "" { // lets the index find each page
+	if f.Destination != "" { // a single lane value lets the index find each page
 		ownLanes = fmt.Sprint("lane = ", hash(f.Destination))
 	}
 	if total, err = a.redirectLanes(ctx, f, to, ownLanes, new(hash(to.Name))); err != nil {
@@ -189,8 +189,8 @@ func (a admin) redirectOutbox(ctx context.Context, f operator.OutboxFilter, to c
 	return total + keyed, err
 }
 
-// redirectLanes redirects the messages that match f and the SQL term lanes, oldest first and in pages,
-// because the destination is encoded in each message. If newLane is not nil, they move to that lane.
+// redirectLanes redirects the messages that match f and the SQL condition in lanes. It works in pages, oldest
+// first, because each message must be re-encoded. If newLane is not nil, it replaces their lane column.
 func (a admin) redirectLanes(ctx context.Context, f operator.OutboxFilter, to core.Destination, lanes string, newLane *int64) (total int, err error) {
 	selection := func() *condition {
 		c := a.outboxCondition(f)

@@ -42,8 +42,8 @@ func (a admin) ListOutbox(ctx context.Context, f operator.OutboxFilter, limit in
 		e := journal.Entry{State: journal.StateWaiting}
 		e.ID, e.Due = stored.OutboxID(row), cmp.Or(due, time.Now())
 		e.Copy, e.Err = stored.DecodeCopy(message)
-		e.Copy.To.Endpoint = endpoint // a move changes only the column
-		e.Copy.Endpoint = ""          // see outboxRow
+		e.Copy.To.Endpoint = endpoint // moving a message updates only the endpoint column, not the encoded copy
+		e.Copy.Endpoint = ""          // this field held the dedup token; see outboxRow
 		page = append(page, e)
 	})
 	return page, err
@@ -73,8 +73,8 @@ func (a admin) ParkOutbox(ctx context.Context, id string) (string, error) {
 	return ids[0], nil
 }
 
-// replaceByCopies locks the service's messages and runs the statements that take queues. If they
-// succeed, it inserts the copies in the same transaction, and returns their IDs.
+// replaceByCopies locks the service's messages and runs the statements that the take function adds to a batch.
+// If they succeed, it inserts the copies in the same transaction, and returns their IDs.
 func (a admin) replaceByCopies(ctx context.Context, take func(*pgx.Batch), copies func() []host.JournalEntry) (ids []string, _ error) {
 	err := a.d.writeLock.with(ctx, func() error {
 		return a.d.pool.runTx(ctx, func(tx pgx.Tx) error {

@@ -162,11 +162,11 @@ func (m *renamer) renameLines(ctx context.Context, source, target int64, subscri
 	}
 }
 
-// mergeLines merges the line oldIDs[i] into the line newIDs[i], which belongs to the queue target.
+// mergeLines merges the entries of each order key oldIDs[i] into the key newIDs[i] of the queue target.
 func (m *renamer) mergeLines(ctx context.Context, oldIDs, newIDs []int64, target int64) error {
 	const pairs = " FROM unnest($1::bigint[], $2::bigint[]) u (before, after)"
 	return m.send(ctx, func(b *pgx.Batch) {
-		// All entries of the merged lines become held, and change_lines releases the oldest one.
+		// Mark all entries of the merged order keys as held. change_lines then releases the oldest of each key.
 		b.Queue("UPDATE longshore.entries SET held = true WHERE line = ANY($1) AND NOT held", newIDs)
 		b.Queue("UPDATE longshore.entries SET held = true, line = after"+pairs+" WHERE line = before AND line = ANY($1)", oldIDs, newIDs)
 		b.Queue("UPDATE longshore.holds SET queue = $3, line = after"+pairs+" WHERE line = before AND line = ANY($1)", oldIDs, newIDs, target)

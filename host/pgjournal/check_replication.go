@@ -58,7 +58,7 @@ func (r *replication) lacksStandby() bool {
 	return waits && !slices.ContainsFunc(r.receivers, r.isSynchronous)
 }
 
-// checkStandby checks whether heartbeats fail because a standby is missing. They only report timeouts.
+// checkStandby records whether a missing standby is why heartbeats fail. Their own error is only a timeout.
 func (d *database) checkStandby(ctx context.Context, view *shared.View) {
 	var r replication
 	d.standbyMissing.Store(view.Err != nil && d.transact(ctx, 0, r.read) == nil && r.lacksStandby())

@@ -14,7 +14,7 @@ import (
 
 // sweepInterval is how often a replica releases entries that the database shows as
 // claimed by it, but that it has no record of. Such claims arise when a claim commits
-// although its call failed, when a failover undoes a release, or when the fence refuses a result.
+// although its call failed, when a failover undoes a release, or when a result is refused as stale.
 const sweepInterval = 5 * time.Second
 
 const clearClaim = "owner = NULL, lease = NULL"

@@ -45,7 +45,7 @@ func (d *database) letterRow(l *dlq.Letter) (letterRow, error) {
 }
 
 // insertLetters adds statements to the batch that insert dead letters. It skips a
-// letter that replaces an entry if the fence does not allow changing that entry.
+// letter that replaces an entry if this replica may no longer change that entry.
 func (d *database) insertLetters(b *pgx.Batch, f *fence, letters []letterRow) {
 	var rows, reservations [][]any
 	var replaced []string

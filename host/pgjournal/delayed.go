@@ -12,9 +12,9 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// isDelayed is a SQL condition for delayed messages that a move took from a broker's queue. They are
-// stored as local entries, so that every release runs them only for their own subscription. They count
-// as scheduled until they queue under their order key or reach a handler.
+// isDelayed is a SQL condition for delayed messages that a broker move took from the old broker's queue. They
+// are stored as local entries, so that even older releases run them only for their own subscription. They
+// count as scheduled until they queue under their order key or reach a handler.
 //
 // Rescheduling a local entry sets its attempt column. Earlier releases do not set it, so the condition
 // also reads the first two bytes of the body: the number of attempts and the length of the history.

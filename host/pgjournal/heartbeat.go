@@ -107,7 +107,7 @@ func (r *replica) dropConnections(ctx context.Context, lease shared.Lease) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		d.pool.disconnect()
 	}
-	// Handlers keep their transactions through a short stall, until a takeover could end them anyway.
+	// Keep the handlers' connections during a short stall, until the lease expires and a takeover is possible.
 	if !lease.Valid() {
 		d.inbox.disconnect()
 	}

@@ -19,7 +19,7 @@ const (
 	// lockTimeout limits the wait for marks (inbox rows) that another transaction has locked, because
 	// waiting occupies a worker and a connection. The client enforces it, to save a statement.
 	lockTimeout = 3 * time.Second
-	// timePerMark extends lockTimeout, so that a large batch has time to insert its marks.
+	// timePerMark extends lockTimeout, so that a large batch has time to insert its inbox rows.
 	timePerMark = 100 * time.Microsecond
 )
 
@@ -58,7 +58,8 @@ func (s sharedStore) InboxLimit() int {
 // BeginInbox implements shared.Store.
 func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts shared.InboxOptions) (shared.InboxTx, error) {
 	tx, err := s.beginInbox(ctx, marks, lookUp, opts)
-	// Above read committed, waiting for a duplicate ends in a conflict. A new transaction sees its mark.
+	// At isolation levels above read committed, waiting for a duplicate's transaction ends in a conflict.
+	// A new transaction sees the duplicate's inbox row.
 	for isConflict(err) {
 		tx, err = s.beginInbox(ctx, marks, lookUp, opts)
 	}
@@ -72,7 +73,7 @@ func (s sharedStore) BeginInbox(ctx context.Context, marks [][]byte, lookUp []by
 	return nil, fmt.Errorf("begin inbox transaction: %w: %w", shared.ErrUnavailable, s.j.db.wrapError(err))
 }
 
-// beginInbox begins the transaction and inserts the marks, in one round trip.
+// beginInbox begins the transaction and inserts an inbox row for each of marks, in one round trip.
 func (s sharedStore) beginInbox(ctx context.Context, marks [][]byte, lookUp []byte, opts shared.InboxOptions) (*inboxTx, error) {
 	d, lease := s.j.db, s.View().Lease
 	if !lease.Valid() { // without a lease, other replicas could not terminate the transaction if this one stalls
@@ -156,7 +157,7 @@ const insertMarks = `INSERT INTO longshore.inbox (mark, service, expires)
 		set_config('` + firstTxSetting + `', 'on', true)) setup
 	ON CONFLICT (mark) DO UPDATE SET expires = excluded.expires WHERE false RETURNING mark`
 
-// firstTxSetting names a setting that is on only within the transaction that inserted the marks.
+// firstTxSetting names a setting that is on only within the transaction that inserted the inbox rows.
 const firstTxSetting = "longshore.inbox"
 
 const selectMark = "SELECT mark FROM longshore.inbox WHERE mark = $1::bytea"

@@ -21,14 +21,14 @@ type inboxPool struct {
 	*pool
 	connector driver.Connector // wraps pool
 	sqlDB     *sqlDB
-	slots     chan struct{} // a semaphore: one element per connection in use, and per withdrawn slot
+	slots     chan struct{} // a semaphore with one element per connection in use, plus withdrawn
 	waited    atomic.Bool   // a transaction has had to wait for a slot since the last takeShortage
 	waiting   atomic.Int32  // the transactions that wait for a slot now
 	pooler    pooler
 
 	mu        sync.Mutex
 	limit     int // at least 1
-	withdrawn int // grows to cap(slots) - limit as transactions end
+	withdrawn int // slots kept filled to enforce limit; grows to cap(slots) - limit as transactions end
 }
 
 func newInboxPool(p *pool) *inboxPool {
@@ -37,7 +37,7 @@ func newInboxPool(p *pool) *inboxPool {
 }
 
 func (p *inboxPool) close() {
-	_ = p.sqlDB.Close() // it borrows all its connections from pool
+	_ = p.sqlDB.Close() // the error can be ignored, because p.pool owns the connections
 	p.pool.close()
 }
 

@@ -51,7 +51,7 @@ func withSessionSetup(c *pgxpool.Config) *pgxpool.Config {
 		}
 		conn.PgConn().CustomData()[isolationKey] = isolation
 		if c.ConnConfig.DefaultQueryExecMode == pgx.QueryExecModeCacheDescribe {
-			_, err = conn.Prepare(ctx, insertMarks, insertMarks) // its plan does not depend on the table's size
+			_, err = conn.Prepare(ctx, insertMarks, insertMarks) // safe to prepare, because the plan does not depend on the table's size
 		}
 		if err == nil && pgprepare.Replans(conn) {
 			_, err = conn.Prepare(ctx, selectMark, selectMark)

@@ -105,7 +105,7 @@ func (h *sqlHandle) current(ctx context.Context, db *sqlDB, lend lendFunc) *sql.
 		h.conn, h.giveBack = db.borrow(ctx, &loan{lend, &h.finished})
 	}
 	if h.tx == nil || h.finished.Swap(false) {
-		// Do not use ctx, which may end with a single statement. BeginTx cannot fail on a loan.
+		// Do not use ctx, which may end with a single statement. BeginTx cannot fail on a borrowed connection.
 		h.tx, _ = h.conn.BeginTx(context.Background(), nil)
 	}
 	return h.tx

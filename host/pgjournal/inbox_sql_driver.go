@@ -27,7 +27,7 @@ var (
 // stdlib runs the statements and converts their values.
 type sqlDB struct {
 	*sql.DB
-	pool atomic.Pointer[pgxpool.Pool] // for the other queries
+	pool atomic.Pointer[pgxpool.Pool] // runs the queries outside inbox transactions
 
 	mu     sync.Mutex
 	loans  int
@@ -68,8 +68,8 @@ func (db *sqlDB) borrow(ctx context.Context, l *loan) (_ *sql.Conn, giveBack fun
 	return own.borrow(context.Background(), l)
 }
 
-// countLoans raises the application's SetMaxOpenConns limit by one for each loan. Otherwise handlers
-// could hold all connections, and wait forever for one more.
+// countLoans raises the application's SetMaxOpenConns limit by one for each connection that an inbox
+// transaction has lent. Otherwise handlers could hold all connections, and wait forever for one more.
 func (db *sqlDB) countLoans(change int) {
 	db.mu.Lock()
 	defer db.mu.Unlock()

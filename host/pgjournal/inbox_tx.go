@@ -41,8 +41,8 @@ type inboxTx struct {
 	pooled  pooledTx
 	handler handlerTx
 	sql     sqlHandle
-	found   map[string]bool // the marks that already existed, by hash
-	added   []byte          // the hash of one of the new marks
+	found   map[string]bool // the inbox rows that already existed, by hash
+	added   []byte          // the hash of one of the new inbox rows
 
 	sqlErr  error // from closeSQL
 	undoErr error // a rollback to a savepoint has failed
@@ -145,9 +145,9 @@ func (t *inboxTx) commit(ctx context.Context, messages []stored.Outgoing) error 
 	return nil
 }
 
-// queueMarkCheck makes a batch fail if the handler rolled back the marks with its own SQL. If it committed
-// them, a retry would be skipped as a duplicate, so its messages must be stored now. The inbox is read only
-// if the original transaction has ended, because the read would make serializable transactions conflict.
+// queueMarkCheck makes a batch fail if the handler's own SQL rolled back the inbox rows. If it committed them
+// instead, a retry would be skipped as a duplicate, so the batch must store its messages now. The inbox is read
+// only if the original transaction has ended, because the read would make serializable transactions conflict.
 func (t *inboxTx) queueMarkCheck(b *pgx.Batch) {
 	const divisionByZero = "22012"
 	const query = "SELECT 1 / (current_setting('" + firstTxSetting + "', true) IS NOT DISTINCT FROM 'on' OR EXISTS (" + selectMark + "))::int"

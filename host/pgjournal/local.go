@@ -114,7 +114,7 @@ func (d *database) withoutFinished(ctx context.Context, entries []localretry.Ent
 		return nil, err
 	}
 	var kept []localretry.Entry
-	passed := make(map[int64]bool) // by line ID: a later entry is already stored
+	passed := make(map[int64]bool) // the order keys for which a later entry is already stored
 	for _, e := range slices.Backward(entries) {
 		line := d.lineID(e.Endpoint, e.Subscription, e.OrderKey)
 		if !passed[line] {
@@ -182,7 +182,7 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) (entries [
 		if !c.Awaits.IsZero() {
 			return nil, nil
 		}
-		query = claimQuery // takes a lease in place of the awaits parameter; NULL suits both
+		query = claimQuery // its fourth parameter is a lease instead of awaits, but NULL suits both
 	}
 	rows, err := j.claimEntries(ctx, mayBeLost, query, func(owner int64) []any {
 		return []any{

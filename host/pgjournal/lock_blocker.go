@@ -22,7 +22,7 @@ type blocker struct {
 }
 
 // findBlocker returns the lock that blocks the largest number of the replica's transactions, or nil. It
-// also reports whether the transaction that held earlier, which may be nil, has ended.
+// also reports whether the holder of the previously found lock, earlier, has ended. earlier may be nil.
 func (d *database) findBlocker(ctx context.Context, view *shared.View, earlier *blocker) (found *blocker, released bool, err error) {
 	var (
 		row blockerRow

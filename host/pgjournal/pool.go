@@ -79,7 +79,7 @@ func (p *pool) use(ctx context.Context, f func(*pgx.Conn) error) error {
 	return p.check(conn.Conn(), f(conn.Conn()))
 }
 
-// awaitRoom returns a connection. While the server has too many, it tries again until roomTimeout.
+// awaitRoom returns a connection. While the server is at its connection limit, it retries for roomTimeout.
 func (p *pool) awaitRoom(ctx context.Context) (*pgxpool.Conn, error) {
 	began := time.Now()
 	conn, err := p.Acquire(ctx)

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// maxListedLanes limits the lanes that a position tracks. With more, reads start at the beginning.
+	// maxListedLanes limits the ordered groups of messages (lanes) that a position tracks. With more, each read
+	// scans from the lowest ID.
 	maxListedLanes = 4096
-	// The position advances (a step) after this much time, or after this many new IDs. Each step queries
-	// pg_locks, but longer gaps make each read scan more deleted rows.
+	// The position is advanced after this much time, or after this many new IDs; see position.step. Each step
+	// queries pg_locks, but rarer steps make each read scan more deleted rows.
 	stepInterval = 200 * time.Millisecond
 	stepIDs      = 1000
 	// passAfter is how long the position waits for an open transaction before moving past it. After that,
@@ -27,27 +28,28 @@ const (
 // position remembers up to which ID a service's outbox is empty. While any session holds a snapshot,
 // as a backup does, PostgreSQL keeps deleted rows, and a read from the start would scan them all.
 //
-// Each lane has a floor: an ID up to which it has no messages. For lanes that are not in floors, that
-// is the position's own ID. A transaction that was still open when the position moved past it may
-// commit lower IDs, so the position rewinds when such a transaction ends.
+// A lane is a group of outbox messages that are published in order; see laneOf. Each lane has a floor: an ID
+// up to which it has no messages. For lanes that are not in floors, that is the position's own ID. A
+// transaction that was still open when the position moved past it may commit lower IDs, so the position
+// rewinds when such a transaction ends.
 type position struct {
 	mu sync.Mutex
 	progress
-	rewinds int // counts rewinds and resets, so that results from before one are ignored
+	rewinds int // counts rewinds and resets, so that the results of earlier queries can be ignored
 }
 
-// progress is the part of a position that a reset forgets.
+// progress holds the fields of a position that reset clears.
 type progress struct {
 	epoch    outboxEpoch
 	id       int64
 	floors   map[laneID]int64
-	complete bool // the latest scan has listed every lane that has messages
+	complete bool // the latest scan reached the end of the outbox
 
-	drawn     int64             // the highest allocated ID at the latest scan
-	stepped   int64             // the highest allocated ID at the latest step
-	steppedAt time.Time         // the time of the latest step
+	drawn     int64             // the highest allocated outbox ID at the latest scan
+	stepped   int64             // the highest allocated outbox ID when step last ran
+	steppedAt time.Time         // when step last ran
 	settled   int64             // IDs up to here are committed, rolled back, or held by a writer older than passAfter
-	writers   map[string]writer // the open writers, by virtual transaction ID
+	writers   map[string]writer // the open transactions that write to the outbox, by virtual transaction ID
 }
 
 type laneID struct {
@@ -61,17 +63,17 @@ type writer struct {
 	since time.Time
 }
 
-// mark is a copy of a position's state, for one query.
+// mark is a snapshot of a position, taken for one outbox query.
 type mark struct {
-	epoch   outboxEpoch // zero if the query starts at the beginning
+	epoch   outboxEpoch // zero if the query starts at the lowest ID
 	id      int64
-	lanes   []laneID // in order
+	lanes   []laneID // sorted
 	floors  []int64
 	passed  map[string]writer
 	rewinds int
 }
 
-// reset forgets everything.
+// reset clears the position, so that the next read starts at the lowest ID.
 func (p *position) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -85,7 +87,7 @@ func (p *position) isComplete() bool {
 	return p.complete
 }
 
-// mark returns the state of the listed lanes that match.
+// mark returns a snapshot of the position, limited to the tracked lanes (ordered message groups) that match.
 func (p *position) mark(matches func(laneID) bool) mark {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -94,7 +96,7 @@ func (p *position) mark(matches func(laneID) bool) mark {
 
 func everyLane(laneID) bool { return true }
 
-// markLanes returns the state of the given lanes, whether or not they are listed.
+// markLanes is like mark, for the given lanes, whether or not the position tracks them.
 func (p *position) markLanes(lanes []laneID) mark {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,7 +119,8 @@ func (p *position) markOf(lanes []laneID) mark {
 	return m
 }
 
-// raise raises the lanes' floors after a query from m. firsts has each lane's first ID, or 0 if empty.
+// raise records where each lane (ordered message group) now starts, after a query that used m. firsts has
+// each lane's lowest message ID, or 0 if the lane is empty.
 func (p *position) raise(m mark, firsts map[laneID]int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -128,7 +131,7 @@ func (p *position) raise(m mark, firsts map[laneID]int64) {
 		floor, listed := p.floors[l]
 		switch {
 		case !listed:
-		case first == 0 && m.id == p.id: // if the position has moved, the lane may have a newer message
+		case first == 0 && m.id == p.id: // only if the position has not moved, or there may be a newer message
 			delete(p.floors, l)
 		default:
 			p.floors[l] = max(floor, min(cmp.Or(first, math.MaxInt64)-1, m.id))
@@ -147,7 +150,7 @@ func (p *position) beginScan() scanRequest {
 
 func (p *position) hasRoom() bool { return p.epoch != outboxEpoch{} && len(p.floors) < maxListedLanes }
 
-// advance applies the result of a request. It returns the next one, unless the scan has ended.
+// advance applies the result of one scan request. It returns the next request, unless the scan has ended.
 func (p *position) advance(r scanRequest, o observation, page arrivals) (next scanRequest, more bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -207,7 +210,7 @@ func (p *position) rewind(id int64) {
 	}
 }
 
-// holds reports whether a query from m cannot have missed a message. o must be read after the query.
+// holds reports whether a query that used m is sure to have missed no message. o must be read after the query.
 func (m *mark) holds(o observation) bool {
 	for name := range m.passed {
 		if !o.writers[name] {
@@ -217,8 +220,8 @@ func (m *mark) holds(o observation) bool {
 	return m.id == 0 || m.epoch == o.epoch && m.id <= o.drawn
 }
 
-// retreat lowers m so that a query that may have missed messages can be repeated. It goes below the
-// floors of all passed writers at once, so a query is repeated at most twice however many of them end.
+// retreat lowers m's IDs, to repeat a query that may have missed messages. It goes back far enough for all
+// open transactions that m had skipped, so a query is repeated at most twice however many of them end.
 func (m *mark) retreat() {
 	if len(m.passed) == 0 {
 		m.id = 0
@@ -232,7 +235,7 @@ func (m *mark) retreat() {
 	m.passed = nil
 }
 
-// columns returns the endpoints and numbers of m's lanes as parameters of a query.
+// columns returns m.lanes as two arrays, for use as query parameters.
 func (m *mark) columns() (endpoints [][]byte, lanes []int64) {
 	endpoints, lanes = make([][]byte, len(m.lanes)), make([]int64, len(m.lanes))
 	for i, l := range m.lanes {

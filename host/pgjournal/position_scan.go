@@ -25,8 +25,8 @@ const (
 	auditRest     = 500
 )
 
-// readCounters returns no row if the schema is older than version 4, or its grants were lost. It also
-// returns none if sessions cache sequence values, because IDs then do not follow the insert order.
+// readCounters reads the server's start time and the outbox's sequences. It returns no row before schema
+// version 4, without the grants, or if sessions cache sequence values, which takes IDs out of insert order.
 const readCounters = "SELECT " + pgclient.ServerStartSQL + `,
 	coalesce(pg_sequence_last_value(moves), 0), coalesce(pg_sequence_last_value(ids), 0)
 FROM to_regclass('longshore.outbox_id_seq') ids, to_regclass('longshore.outbox_moves') moves
@@ -48,37 +48,37 @@ const arrivalsAfter = "FROM longshore.outbox WHERE service || '' = $1 AND id + 0
 
 const readArrivals = "SELECT endpoint, lane, count(*), max(id) FROM (SELECT endpoint, lane, id " + arrivalsAfter + " LIMIT $3) page GROUP BY 1, 2"
 
-// outboxEpoch identifies a period in which no old row can appear in a lane. Rows appear when they are
-// moved, and when a failover undoes their deletion.
+// outboxEpoch identifies a period in which no outbox row can appear below the position. Rows appear there
+// when an operator moves them, and when a failover undoes their deletion.
 type outboxEpoch struct{ serverStarted, moves int64 }
 
 // observation is the state of the outbox's ID sequence and open writers, as read from the database.
 type observation struct {
-	epoch   outboxEpoch     // zero if the schema does not allow a position
+	epoch   outboxEpoch     // zero if readCounters returned no row
 	drawn   int64           // the highest allocated ID
 	writers map[string]bool // by virtual transaction ID
 }
 
 type scanRequest struct {
-	step    bool  // read the writers
-	list    bool  // read a page of arrivals
-	after   int64 // where that page starts
+	step    bool  // also list the open transactions that write to the outbox
+	list    bool  // also read a page of new messages
+	after   int64 // the ID after which that page starts
 	rewinds int
 }
 
-// arrivals is a page of messages, in the order of their IDs.
+// arrivals summarizes a page of new outbox messages, read in ID order.
 type arrivals struct {
 	lanes []laneID
 	end   int64 // the last ID, or math.MaxInt64 on the last page
 }
 
-// outboxScanner keeps a replica's position up to date.
+// outboxScanner keeps track of the ID from which a replica must read the outbox; see position.
 type outboxScanner struct {
 	db *database
 	position
 	scanLock   contextMutex
 	scans      atomic.Int64 // the number of scans started
-	overlooked atomic.Int64 // messages below the position that a full read has found
+	overlooked atomic.Int64 // counts the messages that audit found and normal reads had missed
 }
 
 // observe adds the statements that fill o to a batch.
@@ -105,8 +105,8 @@ func (s *outboxScanner) transact(ctx context.Context, queue func(b *pgx.Batch)) 
 	return s.db.wrapError(err)
 }
 
-// scan lists the lanes of the messages after the position, and advances it. The relays of several
-// endpoints share a scan that began while they waited.
+// scan looks for new outbox messages, and advances the read position. A caller skips its own scan if
+// another one began while it waited for the lock.
 func (s *outboxScanner) scan(ctx context.Context) error {
 	before := s.scans.Load()
 	return s.scanLock.with(ctx, func() error {
@@ -159,10 +159,10 @@ func (s *outboxScanner) follow(life context.Context) {
 	}
 }
 
-// markedLanes is a SQL relation l of a mark's lanes and floors. Its parameters come from markArgs.
+// markedLanes is a SQL relation l with each of mark.lanes and the ID after which to read it. See markArgs.
 const markedLanes = "unnest($3::bytea[], $4::bigint[], $5::bigint[]) l (endpoint, lane, floor)"
 
-// inMarkedLane selects the messages of a lane of markedLanes, up to the mark's ID.
+// inMarkedLane selects the remaining messages of the lane l from markedLanes, up to the ID $2.
 const inMarkedLane = "FROM longshore.outbox WHERE service = $1 AND endpoint = l.endpoint AND lane = l.lane AND id > l.floor AND id <= $2 ORDER BY id"
 
 func (s *outboxScanner) markArgs(m mark, more ...any) []any {
@@ -170,8 +170,8 @@ func (s *outboxScanner) markArgs(m mark, more ...any) []any {
 	return append([]any{s.db.service, m.id, endpoints, lanes, m.floors}, more...)
 }
 
-// prune raises the floors of the listed lanes, and drops the empty ones. It may also drop a lane whose
-// messages are all above the position, but the next scan lists that lane again.
+// prune updates where each tracked lane (ordered message group) starts, and drops the empty ones. It may also
+// drop a lane whose messages are all above the position, but the next scan finds that lane again.
 func (s *outboxScanner) prune(ctx context.Context) error {
 	m := s.mark(everyLane)
 	if len(m.lanes) == 0 {

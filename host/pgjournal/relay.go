@@ -18,11 +18,11 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// laneCursors has, by endpoint, the lane after which the next read starts.
+// laneCursors holds, for each endpoint, the lane (ordered message group) after which the next outbox read starts.
 type laneCursors struct{ sync.Map }
 
-// firstMessages is the end of a query that selects the first messages of each lane in the relation l.
-// The parameters are the service, the endpoint, and the per-lane limits in messages and bytes.
+// firstMessages is the end of a query that selects the first messages of each lane (ordered message group) in
+// the relation l. The parameters are the service, the endpoint, and the per-lane limits in messages and bytes.
 const firstMessages = `, LATERAL (
 	SELECT id, due, message, sum(octet_length(message)) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - octet_length(message) AS before
 	FROM (SELECT id, due, message ` + aboveFloor + ` LIMIT $3) first
@@ -32,8 +32,8 @@ const outgoingColumns = "l.lane, m.id, m.due, m.message, (SELECT " + pgclient.Se
 
 const aboveFloor = "FROM longshore.outbox WHERE service = $1 AND endpoint = $2 AND lane = l.lane AND id > l.floor ORDER BY id"
 
-// readNextLanes reads up to $7 lanes after $5 that are not in $6, without a position. It skips from
-// lane to lane in the index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses
+// readNextLanes reads up to $7 outbox lanes after $5 that are not in $6, each from its lowest ID. It skips
+// from lane to lane in the index, so a long lane does not slow down the others. Unlike <> ALL, NOT IN uses
 // a hash table, which matters when thousands of lanes are failing.
 const readNextLanes = `
 WITH RECURSIVE lanes (lane) AS (
@@ -45,7 +45,7 @@ WITH RECURSIVE lanes (lane) AS (
 SELECT ` + outgoingColumns + `
 FROM (SELECT lane, 0 AS floor FROM lanes WHERE lane > $5 AND lane NOT IN (SELECT unnest((SELECT $6::bigint[]))) LIMIT $7) l` + firstMessages
 
-// readGivenLanes reads the first $7 of the lanes in $5 that are not empty. $6 has their floors.
+// readGivenLanes reads the first $7 non-empty outbox lanes in $5. $6 has the ID after which to read each.
 const readGivenLanes = "SELECT " + outgoingColumns + ` FROM (
 	SELECT lane, floor FROM unnest($5::bigint[], $6::bigint[]) WITH ORDINALITY l (lane, floor, place)
 	WHERE (SELECT id ` + aboveFloor + ` LIMIT 1) IS NOT NULL ORDER BY place LIMIT $7
@@ -71,10 +71,10 @@ func (s sharedStore) ReadOutbox(ctx context.Context, endpoint string, busy []int
 	return lanes, resumed || len(lanes) == n, nil
 }
 
-// nextLanes reads up to n lanes after the cursor that are not busy.
+// nextLanes reads up to n lanes (ordered groups of outbox messages) after cursor, skipping those in busy.
 func (s sharedStore) nextLanes(ctx context.Context, endpoint string, cursor int64, busy []int64, n int) (lanes [][]stored.Outgoing, err error) {
 	outbox := s.j.replica.outbox
-	if outbox.isComplete() { // otherwise the background scan catches up
+	if outbox.isComplete() { // if the position is incomplete, leave the scan to the background goroutine
 		if err := outbox.scan(ctx); err != nil {
 			return nil, err
 		}
@@ -105,7 +105,7 @@ func (s sharedStore) ReadOutboxLanes(ctx context.Context, endpoint string, lanes
 	return s.readMarked(ctx, s.j.replica.outbox.markLanes(ids), len(lanes))
 }
 
-// readMarked reads the first n of m's lanes that are not empty. They all belong to one endpoint.
+// readMarked reads outbox messages from the first n of m.lanes that have any. All must belong to one endpoint.
 func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.Outgoing, error) {
 	if len(m.lanes) == 0 {
 		return nil, nil
@@ -130,7 +130,8 @@ func (s sharedStore) readMarked(ctx context.Context, m mark, n int) ([][]stored.
 	}
 }
 
-// firstIDs returns the first ID of each lane that a read of n lanes has looked at, or 0 for an empty one.
+// firstIDs returns the lowest message ID for each lane in asked that a read limited to n lanes has reached. An
+// empty lane gets 0.
 func firstIDs(asked []laneID, found [][]stored.Outgoing, n int) map[laneID]int64 {
 	firsts := make(map[laneID]int64)
 	for _, l := range asked {
@@ -181,8 +182,8 @@ func (d *database) decodeOutgoing(message []byte, due *int64) stored.Outgoing {
 	return o
 }
 
-// SettleOutbox implements shared.Outbox. It locks the replica's rows in the relays table, so that the
-// next relay starts after the commit. It keeps messages that were read before a restart or failover.
+// SettleOutbox implements shared.Outbox. It locks this replica's rows in the relays table, so that no other
+// replica takes over before the commit. It does not delete messages read before a restart or failover.
 func (s sharedStore) SettleOutbox(ctx context.Context, done []stored.Outgoing) error {
 	var (
 		endpoints  [][]byte

@@ -21,7 +21,7 @@ const (
 // maintain does the periodic work that any replica can do. It ignores failures, because the
 // heartbeat reports a failing database and the next round tries again.
 func (r *replica) maintain(ctx context.Context) {
-	r.db.abandoned.terminate(ctx, r.db.pool) // even if heartbeats fail, since they may be waiting for its locks
+	r.db.abandoned.terminate(ctx, r.db.pool) // do this even if heartbeats fail: they may be blocked by these transactions
 	r.db.checkStandby(ctx, r.view.Load())
 	r.db.locks.update(ctx, r.db, r.view.Load())
 	if !r.stable.Load() {
@@ -76,7 +76,7 @@ func (r *replica) takeOver(ctx context.Context) error {
 		_, _ = d.pool.Exec(ctx, `SELECT pg_terminate_backend(pid) FROM pg_locks
 			WHERE locktype = 'advisory' AND classid = $1 AND objid = $2 AND objsubid = 2 AND mode = 'ShareLock' AND granted
 			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`, uint32(lockReplica), uint32(other.ID))
-		if !other.Dead { // it may have been renewing its lease, so check again in the next round
+		if !other.Dead { // the replica may have been renewing its lease, so check again in the next round
 			continue
 		}
 		if err := d.removeReplica(ctx, owner, other.ID, true); errors.Is(err, context.DeadlineExceeded) {
