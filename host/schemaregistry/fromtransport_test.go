@@ -92,7 +92,7 @@ func referring(reference, payload string) hosttest.Message {
 	return hosttest.Message{Payload: []byte(payload), Headers: servicetest.Headers(core.SchemaHeader, reference)}
 }
 
-// newTransportShop returns a shop that has both the FromTransport codec and a registry's codec.
+// newTransportShop returns a test host that has both the FromTransport codec and a registry's codec.
 func newTransportShop(t *testing.T, opts ...Option) (*shop, *schemaBroker) {
 	r, err := FromTransport(opts...)
 	check(t, err)
