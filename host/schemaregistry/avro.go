@@ -111,7 +111,7 @@ func (s *avroSchema) encoder(id int, t reflect.Type, own *avroRecord) (encoder, 
 		return nil, fmt.Errorf("several records of the union match %v; choose one with WithSchema", t)
 	}
 	branch := matches[0]
-	if own != nil { // the canonical form has no logical types
+	if own != nil { // also compare the logical types, which the canonical form omits
 		if err := newLogicalMatch(own.binding, true).compare(s.records[branch].root, own.root, t); err != nil {
 			return nil, fmt.Errorf("schema ID %d differs from the schema of %v: %w; update the schema in WithSchema", id, t, err)
 		}

@@ -27,7 +27,7 @@ type structField struct {
 	index            []int
 	goType           reflect.Type
 	tagged, omitZero bool
-	ambiguous        bool // another field has the same name and rank
+	ambiguous        bool // another field has the same Avro name, and neither takes precedence
 }
 
 // names reports whether the Go type t corresponds to the record, enum or fixed type a. It compares a's
@@ -93,7 +93,7 @@ func (f structField) hides(other structField) bool {
 	return len(f.index) < len(other.index)
 }
 
-// of returns the field of v. It is zero if it belongs to an embedded pointer that is nil.
+// of returns the field f of the struct v, or a zero value if f is inside a nil embedded pointer.
 func (f structField) of(v reflect.Value) reflect.Value {
 	field, err := v.FieldByIndexErr(f.index)
 	if err != nil {
@@ -149,7 +149,7 @@ func (b *avroBinding) holder(a *avroType, t reflect.Type) reflect.Type {
 	return t
 }
 
-// memberType returns the Go type of a's member i, or nil if t has no place for it. t is a's holder.
+// memberType returns the Go type for member i of the Avro type a, or nil if t has none. t is a result of holder.
 func (b *avroBinding) memberType(a *avroType, i int, t reflect.Type) reflect.Type {
 	switch {
 	case t == nil || a.kind == avroUnion || t.Kind() == reflect.Interface:

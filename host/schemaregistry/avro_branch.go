@@ -152,7 +152,7 @@ func naturalKinds(t reflect.Type) []string {
 	}
 }
 
-// check returns the error from encoding v as a.
+// check returns the error from encoding v with the Avro type t.
 func (t *avroType) check(v any) error {
 	schema, err := t.schema()
 	if err == nil {

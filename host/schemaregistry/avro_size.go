@@ -26,7 +26,7 @@ const (
 // avroSizer skips through a payload, and estimates the memory that its value would take as maps.
 type avroSizer struct {
 	data   []byte
-	tagged bool // each branch of a union is a map too
+	tagged bool // each union value is also wrapped in a map that names its branch
 	budget int
 }
 

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/avro/atype"
 )
 
-// maxEmptyValues limits the values in a record, and in those nested in it, that take no bytes.
-// Records that each hold the next one twice could otherwise make billions from an empty payload.
+// maxEmptyValues limits how many zero-byte values a record may have, including those of nested records.
+// If each record held the next one twice, an empty payload could otherwise decode to billions of values.
 const maxEmptyValues = 64
 
 const avroUnion = "union"
@@ -35,8 +35,8 @@ type avroType struct {
 // avroDefinitions holds a schema's named types.
 type avroDefinitions map[string]*avroType
 
-// linkAvro returns the type of a schema. It refuses one whose decoded values can grow while their
-// payloads do not.
+// linkAvro converts a schema to an avroType. It refuses a schema under which a tiny payload can decode to a
+// huge value.
 func linkAvro(s *avro.Schema) (*avroType, error) { return make(avroDefinitions).link(s.Root(), "") }
 
 func (defined avroDefinitions) link(n *avro.SchemaNode, namespace string) (*avroType, error) {

@@ -18,7 +18,7 @@ const (
 	maxEntries = 1000
 	// retryDelay is how long a failed load is remembered.
 	retryDelay = time.Second
-	// maxWait is how long after its start callers wait for a load, which may need many requests.
+	// maxWait is how long callers wait for a load, counted from the load's start. A load may need many requests.
 	maxWait = 10 * time.Second
 )
 

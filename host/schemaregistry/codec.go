@@ -88,7 +88,7 @@ func (r *Registry) unframe(ctx context.Context, m *core.Message) (framed, error)
 	return framed{id: id, record: record, data: data}, nil
 }
 
-// frame returns the start of a payload. Only protobuf has an index.
+// frame returns the wire-format prefix of a payload. Only protobuf has a message index.
 func frame(id int, index []int) []byte {
 	const room = 128 // small values fit without growing the buffer
 

@@ -60,7 +60,7 @@ func splitID(m *core.Message) (id schemaID, body []byte, err error) {
 
 // split returns either a number or a GUID.
 func (id schemaID) split() (number int, guid string) {
-	number, guid, _, _ = header.DecodeIDOrGUID(id[:]) // it was valid in the message
+	number, guid, _, _ = header.DecodeIDOrGUID(id[:]) // cannot fail, because splitID has validated the ID
 	return number, guid
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/internal/text/charset"
 )
 
-// maxJSONSchemaDepth limits the schemas that are compiled, which takes seconds at 1,000 levels.
+// maxJSONSchemaDepth limits the nesting of a JSON schema, because compiling 1,000 levels takes seconds.
 const maxJSONSchemaDepth = 128
 
 // jsonSchema is a JSON schema and its only record.
@@ -105,7 +105,7 @@ func compileJSON(src source) (*jsonschema.Schema, error) {
 		if re, err := regexp.Compile(pattern); err == nil {
 			return re, nil
 		}
-		return regexp.Compile("") // Go has no lookahead, which must not stop all publishing
+		return regexp.Compile("") // accept anything: a pattern that Go lacks, such as lookahead, must not stop publishing
 	})
 	compiled, err := c.Compile(root)
 	if err != nil {

@@ -17,7 +17,7 @@ const (
 	maxCachedBytes = 36 << 20
 	// maxNameBytes limits a name, because each nested type's full name repeats the enclosing names.
 	maxNameBytes = 512
-	// maxAvroDepth limits nested JSON objects and arrays, whose cost is quadratic. A record takes three.
+	// maxAvroDepth limits nested JSON objects and arrays, whose cost is quadratic. Each record takes three levels.
 	maxAvroDepth = 300
 	// maxProtoDepth limits nested brackets. It leaves room for options within maxMessageDepth messages.
 	maxProtoDepth = 2 * maxMessageDepth
