@@ -103,7 +103,7 @@ func plant(n int) (j *oneOfEach, planted string) {
 	for _, v := range []any{&j.entry, &j.letter, &data, &publish.To, &publish.Message.Headers} {
 		walk(reflect.ValueOf(v).Elem(), "")
 	}
-	// Of a Copy's remaining fields, a stored publish keeps only these.
+	// A stored publish keeps only three more fields of its Copy.
 	walk(reflect.ValueOf(&publish.Message.Payload).Elem(), "Message.Payload")
 	walk(reflect.ValueOf(&publish.DedupID).Elem(), "Copy.DedupID")
 	walk(reflect.ValueOf(&publish.Options).Elem(), "Copy.Options")

@@ -314,8 +314,8 @@ func TestCrashLoopEndsTheHost(t *testing.T) {
 	})
 }
 
-// Crash must wait for the broker to notice the crash, even after a host has exited. That order occurs only
-// by chance when the crash stops its own host, so this test stops a second host first.
+// Crash must wait until the broker notices the crash, even if a host has already exited. When a crash stops
+// its own host, the order of the two events is a race, so this test stops another host beforehand.
 func TestCrashWaitsForTheBrokerAfterAHostHasEnded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := startBench(t, hosttest.Queue(), nil)

@@ -150,7 +150,7 @@ func TestLocalOperationsDoNotScanTheBacklog(t *testing.T) {
 			addLocal(j, keys...)
 			a, e := adminAt(t, path), local("0")
 			e.ID = "1"
-			must(a.LocalStats(ctx)) // loads the schema
+			must(a.LocalStats(ctx)) // loads the schema before page reads are counted
 			letter := localretry.DeadLetter{Letter: dlq.Letter{Endpoint: "a", Subscription: "s"}, Replaces: "1", HoldKey: "0"}
 			for i, operation := range []func(){
 				func() { addLocal(j, "0") },

@@ -86,7 +86,7 @@ func TestBatchThatDoesNotFitChangesNothing(t *testing.T) {
 
 func TestHostAcksNothingOnAFullDiskAndRecovers(t *testing.T) {
 	path := os.Getenv(childEnv)
-	if path == "" { // the file size limit applies to a whole process
+	if path == "" { // rerun in a child process, because the file size limit applies to a whole process
 		if out, err := child(t, tempPath(t)).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

@@ -25,7 +25,7 @@ func TestLargeJournalIsRewrittenOnlyOnceItsHostHasStopped(t *testing.T) {
 		return bytes.Contains(append(must(os.ReadFile(j.db.path)), log...), []byte(text))
 	}
 	must(j.Write(t.Context(), host.JournalBatch{Remove: store("finished", 10_000)}))
-	listed := store("listed", 1000) // alone in its table, so that no page split copies it
+	listed := store("listed", 1000) // the table's only row, so no page split can leave a stale copy
 	e := eraser{Admin: adminAt(t, j.db.path), onlineLimit: 1}
 	must(e.Delete(t.Context(), stored.Entries, []erasure.Row{{ID: listed[0]}}))
 

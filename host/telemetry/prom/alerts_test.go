@@ -77,7 +77,7 @@ func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {
 	}
 }
 
-// Both checks must be in the same case, because an alert is trivially silent in a case about other metrics.
+// One promtool case must show an alert both firing and silent. Silence in a case about other metrics proves nothing.
 func TestEveryAlertHasACaseInWhichItFiresAndIsSilent(t *testing.T) {
 	cases := strings.Split(readDeployFile(t, "alerts_test.yml"), "- name: ")
 	for _, rule := range strings.Split(readDeployFile(t, "alerts.yml"), "- alert: ")[1:] {
@@ -95,7 +95,7 @@ func TestEveryKindOfProblemHasOneAlertOrIsExempt(t *testing.T) {
 	exempt := []string{
 		"source_unread",        // a worker may be stopped on purpose
 		"starting", "stopping", // part of every deploy
-		"unlisted", // a truncated problem list still has one problem of each kind
+		"unlisted", // this only marks a truncated list, which still has one problem of each kind
 	}
 	ownAlerts := map[string][]string{
 		"LongshoreMessagesLost":       {"lost"},
