@@ -144,7 +144,7 @@ func (a deadLetterAPI) search(ctx context.Context, q listQuery, f journal.DeadLe
 	for _, l := range letters {
 		size += stored.LetterSize(&l.Letter)
 	}
-	// Large messages end a page early. Compare with half the limit, because PostgreSQL counts the stored size.
+	// Large messages end a page early. Use half of the byte limit, because PostgreSQL measures size differently.
 	if len(letters) > q.limit || size >= stored.PageBytes/2 {
 		p.NextAfter = p.Items[len(p.Items)-1].ID
 	}

@@ -44,7 +44,7 @@ type frame struct {
 
 // content is a message as the API shows it.
 type content struct {
-	Payload        excerpt  `json:"payload"` // includes the frame, if there is one
+	Payload        excerpt  `json:"payload"` // includes the schema registry's prefix, if there is one
 	Frame          *frame   `json:"frame,omitempty"`
 	Null           bool     `json:"null,omitempty"`
 	Headers        []header `json:"headers,omitempty"`

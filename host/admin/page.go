@@ -31,7 +31,7 @@ type listQuery struct {
 	after int // 0 for the first page
 }
 
-// parseListQuery accepts limit, after and the given filters.
+// parseListQuery parses a query string that may have the parameters limit and after, and the given filters.
 func parseListQuery(r *http.Request, filters ...string) (listQuery, error) {
 	q, err := parseEntryQuery(r, filters...)
 	if err == nil && q.after == 0 && q.Get("after") != "" {

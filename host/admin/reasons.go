@@ -69,7 +69,7 @@ func (l *reasonList) addEndpoint(e *host.EndpointHealth) {
 	}
 	l.addCount(len(failing)-maxListed, "failing destinations on "+e.Name+" that are not listed")
 	for _, s := range e.Subscriptions {
-		// Do not repeat the reason of the endpoint, or of a stall.
+		// Skip a subscription whose problem is already listed for its endpoint, or as a stall.
 		if up && s.Reason != "" && (s.State != host.SubscriptionDown || !l.awaitsBroker(e.Name, s.Name)) {
 			l.add(fmt.Sprintf("subscription %s on %s is %s", s.Name, e.Name, s.State), s.Reason)
 		}

@@ -23,7 +23,7 @@ const (
 // responses by the names of their parameters and fields, so a route needs no check of its own.
 type redaction uint8
 
-// The parts, in the order of partNames.
+// The parts of a message that can be hidden, in the order of partNames.
 const (
 	hidePayloads redaction = 1 << iota
 	hideHeaders
@@ -140,7 +140,7 @@ func (r redaction) redactField(object map[string]any, name string) {
 		replace(hidePayloads, excerpt{Encoding: redactedEncoding})
 	case "preview":
 		if r.has(hidePayloads) {
-			object[name] = redactedText // even if it is empty
+			object[name] = redactedText // also replace an empty preview
 		}
 	case "frame":
 		remove(hidePayloads)

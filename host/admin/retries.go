@@ -69,7 +69,7 @@ type waitTotal struct {
 	Retries      int    `json:"retries"`
 }
 
-// newRetry converts an entry for a list.
+// newRetry converts a journal entry to the short form that the API's lists show.
 func newRetry(e journal.Entry) retry { return showEntry(&e, preview, 1) }
 
 // newDetail is like newRetry, with the history and the whole content.

@@ -19,7 +19,7 @@ const (
 	transferTimeout = 10 * time.Minute
 )
 
-// allowTransfer returns r with time for a large upload or download.
+// allowTransfer extends the deadlines of a request to transferTimeout, for a large upload or download.
 func allowTransfer(w http.ResponseWriter, r *http.Request) (*http.Request, context.CancelFunc) {
 	deadline, c := time.Now().Add(transferTimeout), http.NewResponseController(w)
 	// If a wrapper hides these methods, the server's timeouts apply.

@@ -20,8 +20,8 @@ import (
 // batchSize is the number of messages deleted at a time. It limits how long the service's writes are blocked.
 const batchSize = 100
 
-// deleteListed deletes the newest entries first, and dead letters last. Otherwise it would release a
-// key, and the service would handle the person's held messages.
+// deleteListed deletes the newest entries first, and dead letters last. Deleting the oldest first would
+// unblock an order key, and the service would then handle the messages that are about to be erased.
 func (j *job) deleteListed(ctx context.Context, r *Report) error {
 	for t, ids := range j.order {
 		table := stored.Table(t)
@@ -114,8 +114,8 @@ func (j *job) deleteMatches(ctx context.Context, targets []*stored.Message) (del
 	return deleted, err
 }
 
-// survivors returns the publishes of a matching retry that must not be deleted. They stay in the
-// retry, or become copies if its own message matches.
+// survivors returns the pending publishes in the retry m that the erasure must keep. If m's own message does
+// not match, they are returned as rest and stay in the retry. Otherwise they become copies.
 func (j *job) survivors(m *stored.Message) (rest []stored.Outgoing, copies []journaltype.JournalEntry) {
 	own := &m.Contents[0]
 	ownMatches := j.matcher.Match(own).Field != ""

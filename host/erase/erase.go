@@ -112,7 +112,7 @@ type job struct {
 
 	scanned *queue.Set // the queues of the latest scan
 	listed  map[ref]*listing
-	order   [stored.Letters + 1][]string // the listed IDs of each table, the entries oldest first
+	order   [stored.Letters + 1][]string // the IDs to delete, by table; entries are oldest first
 	// The message IDs of the deleted messages, and the IDs of the replays in which they failed.
 	erasedMessages, erasedReplays map[string]bool
 }
@@ -207,7 +207,7 @@ func (j *job) list(ctx context.Context) (Report, error) {
 	r, kept := j.newReport(), 0
 	err := j.scan(ctx, &r, func(m *stored.Message, found search.Hit) {
 		switch {
-		case j.listed[refOf(m)] != nil: // a scheduled message was parked during the search
+		case j.listed[refOf(m)] != nil: // seen twice, as when a scheduled message is parked during the search
 		case kept == j.limit/2 && j.whyKept(m) != "": // reserve half of the list for deletable messages
 			r.addGap(j.whyKept(m), m.Kind, m.ID)
 		case len(r.Listed) == j.limit:
@@ -229,7 +229,7 @@ func (j *job) list(ctx context.Context) (Report, error) {
 			}
 		}
 	})
-	slices.Reverse(j.order[stored.Queued]) // a queue lists its newest first
+	slices.Reverse(j.order[stored.Queued]) // broker queues are listed newest first
 	return r, err
 }
 

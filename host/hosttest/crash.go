@@ -31,7 +31,7 @@ func (b *Broker) Crash(tb testing.TB, endpoint string) {
 	default:
 	}
 	g.Kill()
-	// The crash may stop the host before the broker notices, so this wait outlasts the host.
+	// Keep waiting even if the host stops, because the crash may stop it before the broker notices.
 	w := b.waitWhile(context.Background(), tb, "the plugin of endpoint "+endpoint+" to die")
 	select {
 	case <-g.Done():

@@ -41,7 +41,7 @@ func (j *memoryJournal) openReplica(name string) *memjournal.Journal {
 
 func (j *memoryJournal) closeReplica() {
 	if j.replica != nil {
-		_ = j.replica.Close(context.Background()) // the link never fails
+		_ = j.replica.Close(context.Background()) // cannot fail, because openReplica injects no faults
 	}
 }
 

@@ -90,7 +90,7 @@ func (m *renamer) checkUnused() error {
 	return stored.CheckReplays(replays, m.from)
 }
 
-// newLineSQL maps a row's line, which is the ID of an order key, to the ID of the same key in the queue ?2.
+// newLineSQL maps a row's line column, which identifies an order key, to the same key's ID in the queue ?2.
 const newLineSQL = "(SELECT b.id FROM local_lines a CROSS JOIN local_lines b ON b.queue = ?2 AND b.key = a.key WHERE a.id = line)"
 
 // renameLocalSQL merges the queue ?1 into the queue ?2. It marks all entries of the merged order keys as held.

@@ -112,7 +112,7 @@ func retryWhileBusy(ctx context.Context, f func() error) error {
 
 // write is like read, and runs f in a transaction. On a full disk, a host rolls back and calls f again.
 func (d *database) write(ctx context.Context, level durability, f func() error) error {
-	if level == unsynced { // such a transaction stores no messages
+	if level == unsynced { // unsynced writes add no messages, so they may use the reserved disk space
 		return d.writeLeaving(ctx, level, forDraining, f)
 	}
 	return d.writeLeaving(ctx, level, forAdding, f)

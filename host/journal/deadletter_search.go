@@ -37,7 +37,7 @@ func (a *Admin) search(ctx context.Context, f DeadLetterFilter, descending bool)
 	return s, err
 }
 
-// lettersInRange returns the end of a query. Its last two parameters are a range of IDs.
+// lettersInRange returns a query from its FROM clause on. Its last two parameters are a range of IDs.
 func lettersInRange(where condition, descending bool) string {
 	return " FROM letters WHERE " + where.String() + " AND id BETWEEN ? AND ? ORDER BY id " + direction(descending)
 }

@@ -134,7 +134,7 @@ func (d *database) waitStats(q localQueue) (*[]localretry.Wait, error) {
 		return nil, err
 	}
 	for i, id := range ids {
-		ready, err := d.findWaiting(q, id, "DESC", 1) // the newest entries are the last to be claimed
+		ready, err := d.findWaiting(q, id, "DESC", 1) // start with the newest, which is the least likely to be claimed
 		if err != nil {
 			return nil, err
 		}

@@ -77,7 +77,7 @@ func (m *model) groupOf(e *modelEntry) core.Destination {
 	return e.Awaits
 }
 
-// inGroup returns a subscription's entries that await the destination group. Zero selects the ordinary entries.
+// inGroup returns a subscription's entries whose Awaits is group. A zero group selects the ordinary entries.
 func (m *model) inGroup(subscription string, group core.Destination) []*modelEntry {
 	return m.filter(func(e *modelEntry) bool { return e.Subscription == subscription && m.groupOf(e) == group })
 }

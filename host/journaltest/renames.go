@@ -46,7 +46,7 @@ func (s *suite) finishDue() []string {
 
 func checkRenameMergesKeys(s *suite) {
 	s.addLocal(entryOf(newName, "done", "", 100))
-	s.finishDue() // the moved entries are due before this claim
+	s.finishDue() // claim a later due time first; the moved entries must still be found afterwards
 	other := core.Destination{Endpoint: "a", Name: "other"}
 	s.addHoldingLetter(oldName, "reserved")
 	s.addHoldingLetter(newName, "own")

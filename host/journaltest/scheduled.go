@@ -98,7 +98,7 @@ func checkNamedClaimOrder(s *suite) {
 }
 
 func checkNamedClaimByteLimit(s *suite) {
-	const size = 1000 // large enough that a journal may count its encoding too
+	const size = 1000 // large, so that it does not matter whether a journal also counts its encoding overhead
 	for i := range 5 {
 		c := named("a", fmt.Sprint(i), 0)
 		c.Message.Copy.Message.Payload = make([]byte, size)

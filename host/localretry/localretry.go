@@ -90,12 +90,12 @@ type Batch struct {
 	// Add inserts entries in order, except those whose non-empty Key is already stored.
 	Add []Entry
 	// Reschedule sets Due, Attempts, History, State and Awaits by ID, and ends the claim. The
-	// host fills in all fields of these entries. They keep their position in their
-	// line.
+	// host fills in all fields of these entries. They keep their position among the
+	// entries with their OrderKey.
 	Reschedule []Entry
 	// Release ends claims without changing the entries.
 	Release []string
-	// Remove deletes entries by ID. The next entry in each line is then no longer held,
+	// Remove deletes entries by ID. The next entry with the same OrderKey is then no longer held,
 	// and is due at its own Due time.
 	Remove []string
 	// DeadLetters are applied before Add.
@@ -107,7 +107,7 @@ type DeadLetter struct {
 	dlq.Letter
 	// Replaces, if not empty, is the ID of an entry to remove.
 	Replaces string
-	// HoldKey, if not empty, is the OrderKey of a line. The letter blocks that line
+	// HoldKey, if not empty, is an OrderKey. The letter blocks the entries with that key
 	// until the letter is deleted, for example by a successful replay.
 	HoldKey string
 }
@@ -119,9 +119,9 @@ type Claim struct {
 	Now          time.Time
 	// Messages is the maximum number of due entries to return.
 	Messages int
-	// Followers is the maximum number of held entries to return as well, so that a long
-	// line does not need one transaction for each message. Each follower must come
-	// directly after a returned entry in its line, and its own Due time must have
+	// Followers is the maximum number of held entries to return as well, so that a backlog
+	// on one OrderKey does not need a transaction for each message. Each follower must come
+	// directly after a returned entry with its OrderKey, and its own Due time must have
 	// passed. It must not be in a group other than Awaits. Followers are returned in
 	// order. A store may return none.
 	Followers int

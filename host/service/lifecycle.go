@@ -106,8 +106,8 @@ func (l lifecycle) cleanUp(shutdown context.Context) error {
 	return l.app.runCleanups(shutdown)
 }
 
-// result joins the host's error with the application's. [host.RunUntilSignal] reports an
-// interrupted startup as a success, so that error is left out if it would hide others.
+// result joins the host's error with the application's. It drops the host's error for an interrupted startup
+// if there are other errors, because [host.RunUntilSignal] would report the joined error as a success.
 func result(hostErr error, appErrs ...error) error {
 	appErr := errors.Join(appErrs...)
 	if start, ok := errors.AsType[*host.StartError](hostErr); ok && appErr != nil && errors.Is(start.Err, context.Canceled) {

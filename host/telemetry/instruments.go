@@ -195,7 +195,8 @@ func (m *Metrics) collectSubscription(c *collection, e *host.EndpointHealth, s *
 	}
 }
 
-// collectWaiting reports no retries or held keys during a move, because no failure holds up the messages.
+// collectWaiting reports a subscription's waiting messages. During a broker move they count as pending for
+// the move instead of as retries or held messages, because they have not failed.
 func collectWaiting(c *collection, s *host.SubscriptionHealth, labels ...attribute.KeyValue) {
 	retries, keys, held := s.LocalRetries, s.HeldKeys, s.Held
 	if s.Moving {
