@@ -108,8 +108,8 @@ func TestHalfOpenCircuitAsksForOneMessage(t *testing.T) {
 	})
 }
 
-// Credit is granted before the pause ends, because the broker needs time to deliver a new message.
-// Otherwise the retry that is already in the host would be the probe every time.
+// The host grants credit before the circuit's pause ends, because the broker needs time to deliver a new
+// message. Otherwise every probe would be the retry that is already in the host.
 func TestNewMessageIsFetchedInTimeToFollowARetryAsTheProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		start, runs := time.Now(), make(chan string, 10)

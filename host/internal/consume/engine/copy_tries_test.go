@@ -21,8 +21,8 @@ func transient(after time.Duration) frame.Receipt {
 	return frame.Receipt{Status: frame.ReceiptRefused, Fault: &core.Fault{Message: "busy", Transient: true, RetryAfter: after}}
 }
 
-// publishDeadLetter dead-letters one message, answers each try of the publish with receipt, and waits.
-// It returns the time of each try.
+// publishDeadLetter dead-letters one message and returns the time of each publish attempt.
+// receipt supplies the plugin's answer to each attempt.
 func publishDeadLetter(t *testing.T, caps core.Capabilities, receipt func(n int) (frame.Receipt, bool), wait time.Duration) (*fixture, []time.Duration) {
 	start := time.Now()
 	var at []time.Duration
@@ -147,8 +147,8 @@ func TestPublishRetriesEndAtATimeout(t *testing.T) {
 	}
 }
 
-// At the publish timeout, the host briefly waits for the try in flight. Without acks, an unknown result
-// counts as sent, which would hide a late refusal such as "no connected peer".
+// At the publish timeout, the host briefly waits for the last receipt. On a source without acks, an unknown
+// result counts as sent, so not waiting would hide a late refusal such as "no connected peer".
 func TestPublishTimeoutWaitsForTheLastReceipt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		answer time.Duration
@@ -270,7 +270,7 @@ func TestAckTimeoutIsExtendedDuringARetryDelay(t *testing.T) {
 		for _, v := range b.p.verdicts {
 			if v.Kind == core.VerdictExtend {
 				extends++
-				if v.Hold != 27*time.Second { // a little less than MaxHold, which the plugin would refuse
+				if v.Hold != 27*time.Second { // a little less than MaxHold, because the plugin would refuse MaxHold itself
 					t.Errorf("extended by %v", v.Hold)
 				}
 			}

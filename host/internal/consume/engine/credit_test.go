@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// A plugin that keeps delivering without reading its verdicts is disconnected, so they cannot pile up.
+// A plugin that keeps delivering but never reads verdicts is disconnected, so that verdicts cannot pile up.
 func TestPluginThatReadsNoVerdictsIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 16
@@ -50,7 +50,7 @@ func TestPluginThatReadsNoVerdictsIsDisconnected(t *testing.T) {
 	})
 }
 
-// Voids let a plugin deliver several windows before it reads a verdict. That is not a protocol violation.
+// Voids free credit, so a plugin may deliver several windows before it reads a verdict.
 func TestPluginThatReadsVerdictsLateStaysConnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const window = 16

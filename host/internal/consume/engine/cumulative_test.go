@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// The next cumulative ack covers one that failed, so the delayed copy is still published. The host logs a
-// possible duplicate.
+// If a cumulative ack fails, the next ack covers its message. The host therefore still publishes the delayed
+// copy, and logs a possible duplicate.
 func TestCopiesLeaveAfterAFailedCumulativeAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		acks := 0

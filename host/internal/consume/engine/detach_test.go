@@ -22,7 +22,7 @@ func slowCancel(cancel context.CancelFunc) context.CancelFunc {
 	}
 }
 
-// Detach cancels the stream. Its reader must not report that as a plugin failure, even if it notices first.
+// Detach cancels the publish stream. The stream's reader must not report that as a plugin failure.
 func TestDetachingAPublishWindowReportsNoFailure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newPublishFixture(t, publish.Options{}, nil)

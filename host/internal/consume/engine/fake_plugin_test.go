@@ -29,12 +29,12 @@ type plugin struct {
 	noEnd   bool                                                       // Stop is not answered
 	mute    bool                                                       // verdicts are carried out and not answered
 	deaf    chan struct{}                                              // requests are not read until it is closed
-	caps    []core.Capabilities                                        // profiles; see nativeAttempt
+	caps    []core.Capabilities                                        // the capabilities of each profile
 	paced   bool                                                       // the window is automatic, so deliver waits for credit
 	lag     func() time.Duration                                       // delays the answers to each request
 
 	mu         sync.Mutex
-	ownedFor   time.Duration    // the answer to ConfirmOwnership; 0 at attach turns ownership checks off
+	ownedFor   time.Duration    // the answer to ConfirmOwnership; if initially 0, ownership is not checked
 	backlog    []frame.Delivery // waiting for credit
 	down       chan frame.SubscribeResponse
 	receipts   chan frame.Receipt
@@ -288,8 +288,8 @@ func (p *plugin) flush() {
 	}
 }
 
-// needNoBacklog fails a test that would otherwise pass because the host never saw its
-// messages. p.mu is held.
+// needNoBacklog records a violation if messages still wait for credit. The test could otherwise pass
+// only because the host never saw them. The caller holds p.mu.
 func (p *plugin) needNoBacklog(event string) {
 	if n := len(p.backlog); n > 0 {
 		p.backlog = nil
@@ -364,7 +364,7 @@ func (p *plugin) unsettled() int {
 type generation struct {
 	p      *plugin
 	link   *link.LocalLink
-	cancel context.CancelFunc // of the subscription stream
+	cancel context.CancelFunc // cancels the subscription stream
 }
 
 // end breaks the link and waits for the plugin's goroutines.

@@ -158,7 +158,7 @@ func TestFinishedReportsEachResultAndDurationOnce(t *testing.T) {
 				s.plugin = func(p *plugin) { p.receipt = noReceipt }
 			},
 			do:   func(b *fixture) { b.p.void(&transportpb.Void{All: true, Returns: true}) },
-			want: []string{"x 6 in 1m0s"}, // the publish in flight is awaited until its timeout
+			want: []string{"x 6 in 1m0s"}, // the host waits for the retry copy's receipt until the 1m timeout
 		},
 		"stopped while it waits": {
 			change: func(s *setup) { s.o.RetryTo.Caps.Retains = core.RetainNothing },

@@ -43,7 +43,7 @@ func open(name string, caps core.Publishing) core.Route {
 	return core.Route{To: core.Destination{Endpoint: "in", Name: name}, Caps: caps, State: core.RouteOpen, Own: true}
 }
 
-// observed is a plan with the steps that were executed.
+// observed is a settlement plan, with the steps that the host executed.
 type observed struct {
 	c     core.Case
 	plan  core.Plan
@@ -84,8 +84,8 @@ type setup struct {
 	journal  journaltype.Journal
 	caps     []core.Capabilities
 	plugin   func(p *plugin)
-	observed bool // see observe
-	fixed    bool // see fixedWindow
+	observed bool // record every plan and settlement
+	fixed    bool // use the largest window instead of the automatic one
 }
 
 // observe records every plan and settlement. Like a hook, it turns off the fast ack path.
@@ -95,9 +95,8 @@ func observe(s *setup) { s.observed = true }
 // need deliveries to be queued in the host before any handler has returned.
 func fixedWindow(s *setup) { s.fixed = true }
 
-// newFixture makes a consumer of the given kind with one generation attached and the
-// credit granted. By default it has the automatic window and the fast ack path, as a
-// user's subscription does. It must be called in a synctest bubble.
+// newFixture returns a consumer with a plugin attached and credit granted. By default it has the automatic
+// window and the fast ack path, as a user's subscription does. Call it in a synctest bubble.
 func newFixture(t *testing.T, caps core.Capabilities, handle func(*settlement.Delivery) settlement.HandlerResult, change ...func(*setup)) *fixture {
 	t.Helper()
 	b := &fixture{t: t, logs: &logs{}}
@@ -251,7 +250,7 @@ func (b *fixture) stop(ctx context.Context) (settlement.Abandoned, []copies.Coun
 	return left, lost, b.box.Drain(ctx)
 }
 
-// observed returns the plans so far.
+// observed returns the settlement plans that the host has executed so far.
 func (b *fixture) observed() []observed {
 	if b.consumer.o.Observe == nil {
 		b.t.Fatal("no plans were recorded; pass observe to newFixture")

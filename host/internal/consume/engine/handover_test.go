@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// group is a consumer of a partitioned log. Each payload scripts its own handler run; see send.
+// group is a consumer of a partitioned log. Each payload tells the handler what to do; see send.
 type group struct {
 	*fixture
 	began time.Time

@@ -28,7 +28,7 @@ func leased(hold time.Duration, extend bool) core.Capabilities {
 // leases tracks when the ack timeout of each delivery expires.
 type leases struct {
 	from  time.Time
-	ends  map[uint64]time.Duration // after from
+	ends  map[uint64]time.Duration // each expiry, relative to from
 	lapse []uint64                 // the deliveries that expired before their ack or extension
 }
 

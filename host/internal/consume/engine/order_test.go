@@ -168,7 +168,7 @@ func TestOneWorkerHandlesMessagesInOrder(t *testing.T) {
 	})
 }
 
-// A plugin that never answers verdicts is detached after about four windows, so that they cannot pile up.
+// A plugin that never answers verdicts is detached after about four windows, so that verdicts cannot pile up.
 func TestPluginThatAnswersNoVerdictsIsDetached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, acks, func(s *setup) {

@@ -94,7 +94,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 		m.Message.Headers = core.Headers{}.ForCopy(nil, c.Attempt.Copies)
 	}
 	synctest.Wait()
-	earlier := 0 // earlier redeliveries, which raise the minimum retry delay to the row's
+	earlier := 0 // redeliver until the minimum retry delay has grown to the one that the row expects
 	for ; c.Attempt.Native == 0 && core.Floor(uint32(earlier)+1) < c.Floor; earlier++ {
 		b.p.deliver(m)
 		time.Sleep(2 * time.Second)
@@ -133,7 +133,7 @@ func runTrial(t *testing.T, x outcometable.Trial) {
 	}
 }
 
-// scripted holds the results that a row gives to each action.
+// scripted holds the results that a row of the settlement table prescribes for each action.
 type scripted struct {
 	results map[core.Action][]core.Result
 	returns bool
@@ -161,7 +161,7 @@ func (s scripted) fails(a core.Action) bool {
 	return len(s.results[a]) > 0 && s.results[a][0] == core.ResultFailed
 }
 
-// script makes the plugin return the row's results.
+// script makes the plugin return the scripted results.
 func (s scripted) script(p *plugin) {
 	p.receipt = func(_ *frame.Outgoing, n int) (frame.Receipt, bool) {
 		r := core.ResultDone

@@ -211,7 +211,7 @@ func (s storm) run(t *testing.T) string {
 	return leaks(frames)
 }
 
-// batches returns a batch handler that randomly rejects messages in Open, and calls runtime.Goexit.
+// batches returns a batch handler that sometimes leaves a message out of the batch, or calls runtime.Goexit.
 func (s storm) batches(d *dice, handle dispatch.Handler) *dispatch.Batch {
 	return &dispatch.Batch{
 		Max: s.batch, Wait: time.Duration(d.n(100)) * time.Millisecond,
@@ -249,7 +249,8 @@ func outcomeOf(payload []byte) core.Outcome {
 	return outcomes[n%len(outcomes)]
 }
 
-// resultWithPublishes returns the payload's outcome. An ack also publishes the message, without copying it.
+// resultWithPublishes returns the outcome that the payload selects. With an ack, it also forwards the message
+// sends times, sharing the delivery's buffer.
 func resultWithPublishes(d *settlement.Delivery, sends int) settlement.HandlerResult {
 	result := settlement.HandlerResult{Outcome: outcomeOf(d.Message.Payload)}
 	if result.Outcome.Kind == core.OutcomeAck {
@@ -263,18 +264,17 @@ func resultWithPublishes(d *settlement.Delivery, sends int) settlement.HandlerRe
 	return result
 }
 
-// earlyAcks counts the messages that were acked before all their handler's publishes were sent. A retry
-// copy or a dead letter makes up for those publishes.
+// earlyAcks counts the messages that were acked before all their handler's publishes were sent.
 func (s storm) earlyAcks(all []*plugin) (early int) {
 	if s.policy.MaxAttempts > 0 && !s.policy.DeadLetter || outcometable.Kinds()[s.kind].Reject == core.RejectNone {
-		return 0 // giving up also acks the message here
+		return 0 // this configuration also acks messages whose publishes failed, so the check does not apply
 	}
 	left := make(map[string]int)
 	for _, p := range all {
 		for _, o := range p.outgoing() {
 			key := string(o.Payload)
 			if !strings.HasPrefix(o.Name, "next") {
-				left[key] += s.sends // a retry copy or dead letter counts for all of the message's publishes
+				left[key] += s.sends // after a retry copy or dead letter, the ack need not wait for the publishes
 			} else if seen := o.Name + key; left[seen] == 0 {
 				left[seen]++
 				left[key]++

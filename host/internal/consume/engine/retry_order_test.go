@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/consume/settlement"
 )
 
-// Ties are common under a fake clock, as in users' tests.
+// Equal due times are common under a fake clock, which users' tests often have.
 func TestRetriesDueAtTheSameTimeKeepTheirOrder(t *testing.T) {
 	for name, snooze := range map[string]bool{"snoozes": true, "copies": false} {
 		t.Run(name, func(t *testing.T) {

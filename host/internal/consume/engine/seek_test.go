@@ -161,7 +161,7 @@ func TestSeekInFlightHoldsBackHandlers(t *testing.T) {
 	})
 }
 
-// A seek waits for the plugin to answer the previous one, even if that one's caller has timed out.
+// A seek waits for the plugin to answer the previous seek, even if the earlier caller has timed out.
 func TestSeeksAreOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got seen

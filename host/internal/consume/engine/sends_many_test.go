@@ -217,7 +217,8 @@ func TestSendManyWithoutAReceipt(t *testing.T) {
 	})
 }
 
-// A reply includes the request's carry data. If it fails and Failed is nil, the host logs L-REPLY and retries.
+// A reply includes the request's carry data. If the reply fails and the result has no Failed callback, the host
+// logs L-REPLY and retries the request.
 func TestFailedReplyIsLoggedAndRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newFixture(t, kindA, func(*settlement.Delivery) settlement.HandlerResult {

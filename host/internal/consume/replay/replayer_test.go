@@ -97,7 +97,7 @@ func TestReplayWaitsForAFailingStoreAndResumesAfterShutdown(t *testing.T) {
 		f.broken = true
 		_, stop := f.start(t, 0)
 		time.Sleep(1500 * time.Millisecond)
-		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // nothing runs until the start is recorded, or a crash would go uncounted
+		f.expect(t, counts{0, 10, 0, dlq.ReplayRunning}) // no letter runs until the store has counted this start, which is how crashes are detected
 		f.do(func() { f.broken = false })
 		time.Sleep(1501 * time.Millisecond)
 		stop()
@@ -127,7 +127,7 @@ func TestStartIsRecordedUntilACleanShutdown(t *testing.T) {
 
 func TestStartIsNotCountedWhileLettersOnlyWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var starts []int // the stored count of starts when each attempt begins
+		var starts []int // the replay's stored Starts at the beginning of each attempt
 		var f *fixture
 		f = newFixture(1, 0, dlq.ReplayOptions{}, func(int, int) outcome {
 			starts = append(starts, f.replay.Starts)

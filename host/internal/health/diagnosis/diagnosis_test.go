@@ -95,8 +95,7 @@ func TestStallIsNotListedJustAfterItsCauseHasEnded(t *testing.T) {
 	}
 }
 
-// eachFinding returns a finding of each kind at each of the places, as a warning and as a critical
-// problem if it can be both.
+// eachFinding returns a finding of each kind for each destination, in each severity that the kind allows.
 func eachFinding(places ...core.Destination) (all []Finding) {
 	for _, k := range kinds {
 		for _, at := range places {
@@ -126,7 +125,7 @@ func TestEveryPairOfCauses(t *testing.T) {
 			if other.critical() && !cause.critical() {
 				t.Errorf("the warning %+v hides the critical %+v", cause, other)
 			}
-			// These findings have no HoldsUp, so only a journal problem may hide a finding at another place.
+			// These findings do not set HoldsUp, so only a journal problem may hide a finding about another destination.
 			isJournal := cause.place() == core.Destination{} && other.Subscription == "" || cause.Kind == Journal && kindOf(other.Kind).serviceWide
 			if cause.place() != other.place() && !isJournal {
 				t.Errorf("%+v hides %+v, which it does not hold up", cause, other)

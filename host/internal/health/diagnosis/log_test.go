@@ -16,7 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
-// logOf returns the log of a replica that has these facts in consecutive samples.
+// logOf returns what a replica logs when its health checks find these facts, one after another.
 func logOf(t *testing.T, samples ...[]Facts) string {
 	var out strings.Builder
 	synctest.Test(t, func(*testing.T) {
@@ -97,9 +97,9 @@ func TestLogOmitsTextThatCanComeFromAMessage(t *testing.T) {
 		f := Finding{Kind: kind, Error: private, Destination: private, Detail: private}
 		switch kind {
 		case HandlersFailing:
-			f.Cause = private // the message's ID
+			f.Cause = private // for this kind, Cause holds the message's ID
 		case Broker:
-			f.Detail = "kafka" // from the settings
+			f.Detail = "kafka" // for this kind, Detail comes from the settings, so it may be logged
 		}
 		got := logOf(t, during(2*time.Minute, f), during(endsAfter))
 		if strings.Count(got, "L-PROBLEM") != 2 || strings.Contains(got, private) {

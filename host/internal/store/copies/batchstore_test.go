@@ -71,7 +71,7 @@ func TestEachEndpointHasItsOwnClaimWindow(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withProcess(t, func(t *testing.T, p *process) {
 				payload := make([]byte, tt.size)
-				// The records have different due times, so that a later claim must allow for those already claimed.
+				// The records have different due times, so the store claims them in several calls that share one limit.
 				for i := range 2 * tt.window {
 					r := record(fmt.Sprint(i), time.Duration(1+i/(tt.window-1))*time.Second)
 					r.Endpoint, r.Out.Message.Payload = "down", payload
@@ -195,7 +195,7 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 		}
 		p.save(record("loop", 0))
 		lost := token(1)
-		p.Restarted("up") // the queue is lost with the plugin
+		p.Restarted("up") // the in-process queue is lost when the plugin restarts
 		second := token(2)
 		if p.Redeem(lost, loop, "") != nil || p.Redeem(second, core.Destination{Endpoint: "up", Name: "other"}, "") != nil {
 			t.Fatal("a stale or misdirected token was accepted")

@@ -40,7 +40,7 @@ type brokerState int
 const (
 	brokerConfirms brokerState = iota
 	brokerRefuses
-	brokerIsSilent // it neither keeps nor answers a message
+	brokerIsSilent // the broker neither stores nor confirms a message
 )
 
 // row is a stored record.
@@ -176,7 +176,7 @@ func (p *process) save(r *Record) <-chan error {
 
 // fakeJournal is the journal of a process.
 type fakeJournal struct {
-	journaltype.Journal // a BatchStore calls none of these methods
+	journaltype.Journal // nil; a BatchStore calls only the methods defined below
 	p                   *process
 }
 

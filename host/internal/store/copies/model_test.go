@@ -14,8 +14,8 @@ type retried struct {
 	key        string
 	due        time.Time
 	result     <-chan error
-	acked      bool // the journal has stored it, so the original was acked
-	duplicates int  // the number of restarts between its publish and the removal of its row
+	acked      bool // the journal has stored the retry, so the original was acked
+	duplicates int  // the number of restarts after the retry was published but before its row was removed
 }
 
 type model struct {
@@ -34,7 +34,7 @@ func (m *model) step() {
 		m.t.Logf("store %s, due in %v", r.Key, time.Until(r.Due))
 		m.messages = append(m.messages, &retried{key: r.Key, due: r.Due, result: m.save(r)})
 	case n < 7:
-		d := pick(m.random, time.Millisecond, time.Second, 10*time.Second, 130*time.Second) // the last outlasts a lease
+		d := pick(m.random, time.Millisecond, time.Second, 10*time.Second, 130*time.Second) // 130 s is longer than a row's lease
 		m.t.Logf("wait %v", d)
 		time.Sleep(d)
 	case n < 9:
@@ -108,7 +108,7 @@ func (m *model) check() map[string]int {
 }
 
 // Random stores, waits, outages and restarts must not lose a retry or publish it early.
-// Only a restart between its publish and its removal may duplicate it.
+// A retry may be duplicated only by a restart between its publish and the removal of its row.
 func TestRetriesSurviveOutagesAndCrashes(t *testing.T) {
 	for seed := range uint64(100) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -101,7 +101,7 @@ func TestRowStaysUntilItsOwnReaderSettlesTheCopy(t *testing.T) {
 			t.Fatal("another subscription got the ticket")
 		}
 		p.Return(p.receive(0, "reader"), false)
-		p.Restarted("up") // the session is persistent, so the broker redelivers it
+		p.Restarted("up") // the session is persistent, so the broker itself redelivers the copy
 		time.Sleep(time.Hour)
 		p.expect(t, 1, 1)
 		p.handle(0)
@@ -139,7 +139,7 @@ func TestMissingCopyIsPublishedAgain(t *testing.T) {
 	}
 }
 
-// MQTT confirms an expired copy without sending it.
+// A copy may never come back: an MQTT broker confirms an expired copy without delivering it.
 func TestCopiesThatNeverReturnAreGivenUp(t *testing.T) {
 	withProcess(t, func(t *testing.T, p *process) {
 		p.reader.idle.Store(true)

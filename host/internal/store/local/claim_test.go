@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 )
 
-// A key's next entry must not run after a dead letter or a drop. Its removal could commit while the dead
-// letter's write fails, and after a crash the older entry would then run last.
+// After a dead letter or a drop, the key's next entry must not run right away. That entry's removal could
+// commit while the dead letter's write fails, and after a crash the older entry would then run last.
 func TestLineContinuesOnlyAfterASuccess(t *testing.T) {
 	for name, tt := range map[string]struct {
 		verdict core.VerdictKind

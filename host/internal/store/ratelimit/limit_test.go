@@ -59,7 +59,7 @@ func TestReplicasUseTheRateWithoutExceedingIt(t *testing.T) {
 		rate, burst       int
 		handlers          each
 		roundTrip, hiccup time.Duration // the hiccup delays every 50th reply
-		total, least      int           // deliveries per second: in all, and of the slowest replica
+		total, least      int           // deliveries per second, of all replicas together and of the slowest one
 	}{
 		"alone at 10":               {10, 1, each{0}, ms, 0, 9, 9},
 		"alone at 30":               {30, 1, each{0}, ms, 0, 28, 28},
@@ -120,7 +120,7 @@ func TestRestartsDoNotPutOffTheNextTurn(t *testing.T) {
 			hourly := shared.Bucket{Name: "mail", PerSecond: 1 / time.Hour.Seconds(), Burst: 1}
 			pacer := limits.NewPacer(hourly)
 			pacer.Take(time.Now())
-			limits.NewPacer(hourly).Take(time.Now()) // a second subscription waits behind it
+			limits.NewPacer(hourly).Take(time.Now()) // a second subscription queues behind pacer for the same bucket
 			if err := limits.Start(t.Context()); err != nil {
 				t.Fatal(err)
 			}

@@ -35,7 +35,7 @@ func TestSuite(t *testing.T) {
 	}
 }
 
-// journaltest also accepts a journal that does not group by Awaits, so this needs a test of its own.
+// The journaltest suite does not require LocalStats to group entries by Awaits, so it is tested here.
 func TestEntriesAreGroupedByAwaits(t *testing.T) {
 	r := join(t, memjournal.New())
 	e := localretry.Entry{Endpoint: "e", Subscription: "s", Awaits: core.Destination{Endpoint: "up"}}
@@ -47,7 +47,7 @@ func TestEntriesAreGroupedByAwaits(t *testing.T) {
 	}
 }
 
-// replica is a journal whose link a test can cut.
+// replica is a journal whose database connection a test can cut.
 type replica struct {
 	*memjournal.Journal
 	t   *testing.T

@@ -56,7 +56,8 @@ func (p *process) dial(ctx context.Context, address string) (net.Conn, error) {
 // cut breaks the cable at the broker's end. The plugin notices once it has read the data in transit.
 func (c *cable) cut() { c.Conn.Close() }
 
-// awaitArrival waits until at, and for any freeze or cut to end. It returns false if ctx ends first.
+// awaitArrival waits until the given time, and while the process is frozen or cut off. It returns false if
+// ctx ends first.
 func (c *cable) awaitArrival(ctx context.Context, at time.Duration) bool {
 	return c.p.awaitTime(ctx, func() time.Duration { return max(at, c.p.frozenUntil, c.p.cutUntil) })
 }

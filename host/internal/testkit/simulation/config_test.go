@@ -17,14 +17,14 @@ const (
 	endpointName = "broker"
 	inputQueue   = "orders"
 	deadQueue    = "dead"
-	outputQueue  = "shipped" // forwards and a handler's publishes
-	sideQueue    = "billed"  // a handler's publishes for sideKey
-	eventQueue   = "events"  // from an application's transactions
-	otherEvents  = "changes" // also from transactions; no fault breaks this queue
-	effectQueue  = "effects" // from inbox handlers
+	outputQueue  = "shipped" // receives forwarded messages and a handler's publishes
+	sideQueue    = "billed"  // receives a handler's publishes for sideKey
+	eventQueue   = "events"  // receives events from an application's transactions
+	otherEvents  = "changes" // like eventQueue, but no fault breaks it
+	effectQueue  = "effects" // receives the publishes of inbox handlers
 
-	timerQueue    = "timers"    // scheduled outside a handler
-	reminderQueue = "reminders" // scheduled by a handler; no fault breaks this queue
+	timerQueue    = "timers"    // receives messages scheduled outside a handler
+	reminderQueue = "reminders" // receives messages scheduled by a handler; no fault breaks it
 )
 
 // sideKey is the only key whose handler publishes to sideQueue instead of outputQueue.
@@ -66,7 +66,7 @@ type config struct {
 	Outbox       bool
 	OutboxByKey  bool
 	AcrossNames  bool // the outbox keeps a key's order across eventQueue and otherEvents
-	Chains       bool // the transport keeps the order of a chain of publishes, as Kafka's does
+	Chains       bool // the transport keeps dependent publishes in order, as Kafka's does
 	PublishLimit time.Duration
 
 	rareRules
@@ -76,10 +76,10 @@ type config struct {
 type source struct {
 	core.Capabilities
 	group  bool // each partition has one reader at a time
-	single bool // it allows only one reader
-	drops  bool // it discards new messages when its queue is full
-	pulled bool // a pullSession reads it
-	leased bool // a leaseSession reads it
+	single bool // the source allows only one reader
+	drops  bool // the source discards new messages when its queue is full
+	pulled bool // read through package driver, like NATS
+	leased bool // read through package driver, with leases as in SQS or PostgreSQL
 }
 
 var sourceKinds = map[string]source{
@@ -110,7 +110,7 @@ func keyedQueue() core.Capabilities {
 	return c
 }
 
-// uncountedLease is a leasing source without a delivery count. The host refuses retry copies on one that counts.
+// uncountedLease is a leasing source without a delivery count. With a count, the host would refuse retry copies.
 func uncountedLease() core.Capabilities {
 	c := leasetest.Limited(0)
 	c.Counts, c.Overcounts, c.OrdersKeys = core.CountNone, false, false

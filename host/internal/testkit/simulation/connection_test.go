@@ -77,7 +77,7 @@ func (p *process) connect(ctx context.Context) (*connection, error) {
 func (p *process) suffers(kind faultKind) bool {
 	p.w.mu.Lock()
 	defer p.w.mu.Unlock()
-	for _, s := range p.w.strikes {
+	for _, s := range p.w.injected {
 		if s.kind == kind && (s.replica == p.replica || s.replica == everyReplica) && s.to == forever {
 			return true
 		}

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// repeatsPerFault is how many extra runs of a message one fault may cause. Each ack timeout that expires
-	// during the fault allows as many again.
+	// repeatsPerFault is how many extra handler runs one fault may cause for a message. The same number is
+	// added for each ack timeout that expires during the fault.
 	repeatsPerFault = 2
 	// resumeTime is how long all handlers may idle while a message waits, without a fault or delay as the cause.
 	resumeTime = 5 * time.Second
@@ -33,7 +33,7 @@ func (w *world) checkRepeats(x *excuses) {
 	if w.Inbox && w.Batch > 0 { // one message's failure reruns the rest of its batch
 		return
 	}
-	copies := make(map[string]int) // by message; a fault can duplicate every copy
+	copies := make(map[string]int) // by message; faults can repeat the runs of each copy
 	for _, m := range w.published(inputQueue) {
 		copies[nameIn(m.Payload)]++
 	}
@@ -56,7 +56,7 @@ func (w *world) checkRepeats(x *excuses) {
 func (x *excuses) allowedRepeats(m message) (n int) {
 	w, name := x.w, m.name()
 	inFlight := span{x.lives[name].began, x.lives[name].last}
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		if s.overlaps(inFlight) && s.disrupts() {
 			n += repeatsPerFault
 			if lease := w.source().MaxHold; lease > 0 {
@@ -64,7 +64,7 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 			}
 		}
 	}
-	for _, at := range w.failedWrites { // a failed write can undo an inbox transaction, or store each delivery again
+	for _, at := range w.failedWrites { // a failed write can roll back an inbox transaction, or make the host store a message twice
 		if inFlight.overlaps(span{at, at}) {
 			n += int(max(w.deliveries[name], 1))
 		}
@@ -82,20 +82,20 @@ func (x *excuses) allowedRepeats(m message) (n int) {
 	return n
 }
 
-// checkProbe checks a run that may be the probe of an open circuit. While other messages have not
-// run, a probe must not use the last attempt of a retry. A message may be probed once more each time
-// that the number of probes doubles. The caller holds w.mu.
+// checkProbe checks that an open circuit does not keep probing with one message while others have never run.
+// A probe must not use a retry's last attempt, and one message may take only about log2(n) of n probes.
+// The caller holds w.mu.
 func (p *process) checkProbe(name string, last bool) {
 	w := p.w
 	if p.probeAt == 0 || w.now() < p.probeAt {
 		return
 	}
 	p.probes = append(p.probes, name)
-	// The host may have no other message to probe with: blocked by its key or a full window, or on another replica.
+	// The check applies only if key order, a small window or another replica cannot keep the other messages away.
 	behindKeys := w.Order == "keep" || w.source().OrdersKeys || w.Order == "by-key" && len(p.calls) > 1
 	reachable := !behindKeys && w.Window == 0 && w.WindowBytes == 0 && w.Replicas == 1
 	untried := slices.ContainsFunc(w.messages, func(m message) bool { return m.hasHandler() && w.runs[m.name()] == 0 && m.at+m.delay < p.openedAt })
-	disrupted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.disrupts() })
+	disrupted := slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.disrupts() })
 	if !reachable || !untried || disrupted {
 		return
 	}
@@ -114,7 +114,7 @@ func (p *process) checkProbe(name string, last bool) {
 	}
 }
 
-// checkResumed checks how long all handlers have idled before a message starts. The caller holds w.mu.
+// checkResumed checks that a message did not wait long while all handlers were idle. The caller holds w.mu.
 func (w *world) checkResumed(name string) {
 	if slices.ContainsFunc(w.replicas, func(r replica) bool { return r.current != nil && r.current.handlers > 0 }) {
 		return
@@ -123,7 +123,7 @@ func (w *world) checkResumed(name string) {
 	if s := w.source(); s.hasFixedAckTimeout() && w.runs[name] > 0 && since-w.byName[name].at > s.MaxHold {
 		since += s.MaxHold // the ack timeout has expired once, and the redelivery may take another
 	}
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		since = max(since, s.ended+w.recoveryTime(s))
 		if w.byName[name].at < s.ended && s.ended <= w.now() {
 			w.tally.add(checkResumes, "")
@@ -134,8 +134,8 @@ func (w *world) checkResumed(name string) {
 	}
 }
 
-// skippingTime returns how long the inbox may have taken to skip the stored duplicates ahead of a message
-// in its key's order. No handler runs for those. The caller holds w.mu.
+// skippingTime returns how long a message may have waited while the inbox skipped earlier duplicates with
+// the same key. No handler runs during that time. The caller holds w.mu.
 func (w *world) skippingTime(name string, since time.Duration) (d time.Duration) {
 	if !w.Inbox || w.Order != "keep" {
 		return 0
@@ -152,7 +152,7 @@ func (w *world) skippingTime(name string, since time.Duration) (d time.Duration)
 }
 
 // recoveryTime returns how long messages may still wait after a fault has ended.
-func (w *world) recoveryTime(f *strike) (d time.Duration) {
+func (w *world) recoveryTime(f *injectedFault) (d time.Duration) {
 	s := w.source()
 	if f.kind == kill || f.kind == restart {
 		d = f.length // the replica's downtime
@@ -161,7 +161,9 @@ func (w *world) recoveryTime(f *strike) (d time.Duration) {
 		d += pluginRestartTime
 	}
 	// A shutdown during another fault may be unable to return its messages.
-	alone := !slices.ContainsFunc(w.strikes, func(other *strike) bool { return other.kind != f.kind && other.disrupts() && other.overlaps(f.span) })
+	alone := !slices.ContainsFunc(w.injected, func(other *injectedFault) bool {
+		return other.kind != f.kind && other.disrupts() && other.overlaps(f.span)
+	})
 	switch {
 	case f.queue != "", f.kind == outage && f.length > takeoverTime && len(w.destinations()) > 0:
 		return d + republishTime

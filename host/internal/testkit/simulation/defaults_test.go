@@ -50,7 +50,7 @@ func drawDefaults(d dice) config {
 	if c.source().single || c.Journal == "alone" {
 		c.Replicas = 1
 	}
-	if c.Breaker && d.of("free probes").chance(0.6) { // any message can then be a probe
+	if c.Breaker && d.of("free probes").chance(0.6) { // with one replica and no KeepOrder, any message can be a probe
 		c.Order, c.Replicas = pick(d.of("order"), "by-key", "none"), 1
 	}
 	c.Inbox = c.Journal == "shared" && d.of("inbox").chance(0.2)
@@ -71,7 +71,7 @@ func (c config) longestDelay(attempt int) time.Duration {
 		return min(defaultFirstDelay<<min(attempt, defaultAttempts), defaultLongestDelay)
 	}
 	if s := c.source(); s.Unsettled == core.UnsettledOnTimeout && s.Requeue == core.RequeueNone {
-		return s.MaxHold // the ack timeout stands in for a requeue
+		return s.MaxHold // the source cannot requeue, so it redelivers only at the ack timeout
 	}
 	return longestBackoff
 }
@@ -88,7 +88,7 @@ func drawEverydayPlan(d dice, c config) plan {
 	switch {
 	case c.Breaker && d.of("trips").chance(0.8):
 		kind = dependency
-	case c.locksKeys() && d.of("restarts").chance(0.5): // the broker is back before the prefetched messages have run
+	case c.locksKeys() && d.of("restarts").chance(0.5): // a short outage, which ends while prefetched messages still wait
 		kind, p.load.Longest = outage, 300*time.Millisecond
 	}
 	at := backlogTime

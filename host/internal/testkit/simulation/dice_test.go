@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// dice is a random value that depends only on the seed and on the names passed to of and at.
+// dice is a deterministic random value, derived from the seed and a path of names and numbers.
 type dice uint64
 
 // of derives an independent random value for the given name.
@@ -19,7 +19,7 @@ func (d dice) of(name string) dice {
 	return d.at(len(name))
 }
 
-// at is like of, for a number. It mixes the bits as SplitMix64 does.
+// at derives an independent random value for the given number. It mixes the bits as SplitMix64 does.
 func (d dice) at(n int) dice {
 	d += 0x9e3779b97f4a7c15 * dice(n+1)
 	d = (d ^ d>>30) * 0xbf58476d1ce4e5b9

@@ -16,8 +16,8 @@ const (
 	endlessShare = 0.15
 	// endlessInterval is the time between checks while an endless fault lasts.
 	endlessInterval = 30 * time.Second
-	// endlessRun is the duration of a handler that always fails or snoozes, and of its snooze. A shorter one
-	// would only cost CPU time.
+	// endlessRun is the run time and the snooze time of a handler that always fails or snoozes. A shorter time
+	// would only cost CPU.
 	endlessRun = time.Second
 )
 
@@ -28,8 +28,8 @@ const (
 	hangs   = "hangs"
 )
 
-// endless is a fault that does not end by itself: a broken destination, or one message's handler.
-// It is lifted only when the unrelated messages have finished, and a host has reported the wait.
+// endless is a fault that does not end by itself: a broken destination, or a handler that never succeeds for
+// one message. The test ends it once the unrelated messages have finished and a host has reported the problem.
 // Its fields are printed after a failure.
 type endless struct {
 	Queue string
@@ -72,8 +72,8 @@ func (w *world) isLifted() bool {
 	}
 }
 
-// runEndless causes the endless fault, if the plan has one. Once the other faults have ended, it
-// waits for the hosts to cope with it, and lifts it.
+// runEndless injects the plan's endless fault, if there is one. After all other faults, it waits until
+// endlessProblem finds nothing wrong, and then ends the fault.
 func (w *world) runEndless(othersEnded <-chan struct{}) {
 	defer close(w.lifted)
 	e := w.endless
@@ -179,7 +179,7 @@ func (x *excuses) waitingForEndless(events []history.Event) map[string]bool {
 			waiting[m.name()] = true
 		}
 	}
-	if w.AcrossNames && w.Inbox && (w.Output == "forward" || w.Output == "template") { // a key's forwards and events are published in one order
+	if w.AcrossNames && w.Inbox && (w.Output == "forward" || w.Output == "template") { // a key's forwards and events share one order, so either can block the other
 		blocked := make(map[string]bool)
 		for _, m := range w.messages {
 			blocked[m.key] = blocked[m.key] || x.needsBrokenQueue(m.name()) || x.needsBrokenQueue("event-"+m.name())
@@ -206,8 +206,8 @@ func (x *excuses) needsBrokenQueue(name string) bool {
 	}
 }
 
-// mustGiveUp reports whether the rules end the retries of the endless fault's message. MaxElapsed
-// needs identities if the broker requeues the message.
+// mustGiveUp reports whether the retry limits must end the message whose handler never succeeds. If the broker
+// requeues that message, MaxElapsed works only with message IDs.
 func (w *world) mustGiveUp() bool {
 	attempts := w.MaxAttempts > 0 || w.MaxElapsed > 0 && (w.Identities || w.Order == "keep")
 	switch w.endless.Handler {

@@ -13,8 +13,8 @@ import (
 
 const (
 	forever = time.Duration(math.MaxInt64 / 2)
-	// aftermath is how long the hosts may take to recover from a fault. It covers a journal call
-	// that was in flight, and the delay before its repeat.
+	// aftermath is how long the hosts may take to recover from a fault. It allows for a journal call in flight
+	// to fail and be retried.
 	aftermath = 4 * time.Second
 	// destinationAftermath also covers the delay before a failed publish is repeated.
 	destinationAftermath = aftermath + 5*time.Second
@@ -27,8 +27,8 @@ type span struct{ from, to time.Duration }
 
 func (s span) overlaps(other span) bool { return s.from <= other.to && other.from <= s.to }
 
-// strike is one occurrence of a fault. Its span includes the recovery time.
-type strike struct {
+// injectedFault is one occurrence of a fault. Its span includes the recovery time.
+type injectedFault struct {
 	fault
 	span
 	ended time.Duration // when the fault itself ended
@@ -38,8 +38,8 @@ type strike struct {
 func (w *world) beginFault(f fault) (end func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	s := &strike{f, span{w.now(), forever}, forever}
-	w.strikes = append(w.strikes, s)
+	s := &injectedFault{f, span{w.now(), forever}, forever}
+	w.injected = append(w.injected, s)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
@@ -54,7 +54,7 @@ func (w *world) beginFault(f fault) (end func()) {
 // life holds the key times in one message's history.
 type life struct {
 	published time.Duration
-	began     time.Duration // its first handler run; or published, if it never ran or a host acted on it earlier
+	began     time.Duration // its first handler run, or its publish time if it never ran or a host acted on it before running it
 	safe      time.Duration // when it could first be acked, or forever
 	last      time.Duration // its last event
 }
@@ -68,7 +68,8 @@ type excuses struct {
 	lives map[string]*life
 }
 
-// newExcuses derives the excuses from a history. The caller holds w.mu while it uses the result.
+// newExcuses works out from the history which messages the faults affected. The caller holds w.mu while it
+// uses the result.
 func (w *world) newExcuses(events []history.Event) *excuses {
 	x := &excuses{w: w, lives: make(map[string]*life)}
 	for _, m := range w.messages {
@@ -83,7 +84,7 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		switch {
 		case e.Kind == history.Started:
 			l.began = min(l.began, e.At)
-		case e.At < l.began: // the host acted on it without a run, and may have held it since it was published
+		case e.At < l.began: // a host handled the message without running it, perhaps right after it was published
 			l.began = l.published
 		}
 		if w.makesSafe(e) {
@@ -91,8 +92,8 @@ func (w *world) newExcuses(events []history.Event) *excuses {
 		}
 	}
 	for _, l := range x.lives {
-		// A restarted PostgreSQL-like source also refuses the acks of messages that were only prefetched.
-		restarted := w.source().Refunds && x.struck(span{l.published, l.began}, func(f fault) bool { return f.kind == outage })
+		// After a broker restart, a PostgreSQL-like source refuses the acks even of messages that had not started.
+		restarted := w.source().Refunds && x.hadFault(span{l.published, l.began}, func(f fault) bool { return f.kind == outage })
 		if l.began == forever || restarted {
 			l.began = l.published
 		}
@@ -106,14 +107,14 @@ func (w *world) makesSafe(e history.Event) bool {
 	return succeeded || e.Kind == history.Stored || e.Kind == history.Effect || e.Kind == history.DeadLettered
 }
 
-// struck reports whether a matching fault overlaps a period.
-func (x *excuses) struck(during span, matches func(fault) bool) bool {
-	return slices.ContainsFunc(x.w.strikes, func(s *strike) bool { return s.overlaps(during) && matches(s.fault) })
+// hadFault reports whether a matching fault overlaps a period.
+func (x *excuses) hadFault(during span, matches func(fault) bool) bool {
+	return slices.ContainsFunc(x.w.injected, func(s *injectedFault) bool { return s.overlaps(during) && matches(s.fault) })
 }
 
 // isDisrupted reports whether a process, a connection or the journal failed during a period.
 func (x *excuses) isDisrupted(during span) bool {
-	return x.struck(during, fault.disrupts)
+	return x.hadFault(during, fault.disrupts)
 }
 
 // disrupts reports whether a fault breaks a process, a connection or the journal, rather than only delaying
@@ -130,7 +131,7 @@ func (f fault) breaksConnection() bool {
 func (f fault) delaysReceipts() bool { return f.kind == freeze || f.kind == cutOff }
 
 func (x *excuses) isBroken(queue string, during span) bool {
-	return queue != "" && x.struck(during, func(f fault) bool { return f.queue == queue })
+	return queue != "" && x.hadFault(during, func(f fault) bool { return f.queue == queue })
 }
 
 // mayDuplicate reports whether a fault allows a message to be completed twice. That includes a dead letter
@@ -150,7 +151,7 @@ func (x *excuses) mayDuplicate(name string) bool {
 func (x *excuses) mayLeaveGap(h *tenure) bool {
 	w, during := x.w, h.handover()
 	waits := func(f fault) bool { return f.kind != rebalance }
-	if during.to-during.from > w.Handover/2 || x.struck(during, waits) {
+	if during.to-during.from > w.Handover/2 || x.hadFault(during, waits) {
 		return true
 	}
 	return slices.ContainsFunc(w.messages, func(m message) bool {
@@ -161,15 +162,15 @@ func (x *excuses) mayLeaveGap(h *tenure) bool {
 	})
 }
 
-// isSafeBy reports whether the partition's old owner finished a message before the handover ended. After a
-// failure, the first recorded finish may be an earlier owner's, so the later events count too.
+// isSafeBy reports whether the partition's old owner finished a message before the handover ended. A message
+// that has failed may have had several owners, so its last event must be in time too.
 func (x *excuses) isSafeBy(name string, handover span) bool {
 	l, f := x.lives[name], x.w.failures[name]
 	return l.safe <= handover.to && (f == nil || l.last <= handover.to || x.w.stored[name] && !f.snoozed)
 }
 
-// mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. With a
-// journal, a broken destination must not cause that.
+// mayHaveTimedOut reports whether a fixed ack timeout may have expired for a message. With a journal, a
+// broken destination is no valid reason for that.
 func (x *excuses) mayHaveTimedOut(name string) bool {
 	w, l := x.w, x.lives[name]
 	switch s := w.source(); {
@@ -200,7 +201,7 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 	case w.Output == "reply":
 		return x.isDisrupted(inFlight)
 	case w.outputTimesOut():
-		return x.struck(inFlight, fault.delaysReceipts)
+		return x.hadFault(inFlight, fault.delaysReceipts)
 	}
 	return (w.cannotWait() || x.mayHaveBrokenConnections(l)) && x.isBroken(w.outputOf(name), span{l.began, forever})
 }
@@ -209,7 +210,7 @@ func (x *excuses) publishMayCostAttempts(name string) bool {
 // that the host blames it for them.
 func (x *excuses) mayHaveBrokenConnections(l *life) bool {
 	lost := 0
-	for _, s := range x.w.strikes {
+	for _, s := range x.w.injected {
 		if s.breaksConnection() && s.overlaps(span{l.began, l.last}) {
 			lost++
 		}

@@ -38,7 +38,7 @@ func (w *world) followPolicy(table *core.Table) {
 	if !neverRetries && !w.discards {
 		return
 	}
-	if w.Inbox && w.Batch > 0 { // a handler could not tell which timeout drops its message
+	if w.Inbox && w.Batch > 0 { // an inbox batch that times out is split, so the test could not tell which timeout drops a message
 		w.Timeout = 0
 	}
 	if w.SnoozeTotal > 0 { // a snooze over the limit is a failure
@@ -66,7 +66,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	if errors.Is(r.err, errSpecial) {
 		reaction = w.Reaction
 	}
-	moved := w.Moves > 0 && w.stored[r.name] // the journal can retry it, even if its source cannot
+	moved := w.Moves > 0 && w.stored[r.name] // a move has stored it in the journal, which can retry even if the source cannot
 	switch {
 	case errors.Is(r.err, errWholeBatch), r.snooze && !w.limitsSnoozes(r.name):
 		return history.Failed
@@ -79,7 +79,7 @@ func (w *world) judgeFailure(m delivery, r handlerRun) history.Outcome {
 	if final || w.mayHaveElapsed(f) {
 		f.mayBeFinal = append(f.mayBeFinal, len(w.events))
 	}
-	// A snooze may be within its limits, and an inbox batch that times out is halved.
+	// Two failures may not be final: a snooze can be within its limits, and a timed-out inbox batch is split.
 	if final && !r.snooze && (errors.Is(r.err, errHandler) || !w.Inbox || w.Batch == 0) {
 		return history.GaveUp
 	}
@@ -91,10 +91,10 @@ func (w *world) limitsSnoozes(name string) bool {
 	return w.SnoozeTotal > 0 || name == w.endless.Message || w.source().MaxHold > 0 && !w.source().Extend
 }
 
-// mayHaveElapsed reports whether a failure now may come after MaxElapsed. Journal calls can lie
-// between a handler's return and the host's decision: for the inbox, or for a crash mark.
+// mayHaveElapsed reports whether the host may find MaxElapsed exceeded for a run that fails now. Journal calls
+// for the inbox or for crash detection can delay the host's decision.
 func (w *world) mayHaveElapsed(f *failures) bool {
-	delayed := w.Inbox || w.Journal != "none" && len(w.strikes) > 0
+	delayed := w.Inbox || w.Journal != "none" && len(w.injected) > 0
 	return w.MaxElapsed > 0 && (w.now()-f.first >= w.MaxElapsed || delayed && f.count > 1)
 }
 
@@ -104,7 +104,7 @@ func (w *world) noteGiveUp(process, name string, attempt int) {
 	if w.MaxAttempts > 0 && attempt > w.MaxAttempts {
 		w.record(history.Event{Kind: history.Exhausted, Process: process, Message: name})
 	}
-	// Even without a fault, writing crash marks after a rebalance can delay the decision past MaxElapsed.
+	// Even without a fault, journal writes for crash detection can delay the host's decision past MaxElapsed.
 	if f := w.failures[name]; f != nil && f.latest > 0 && w.MaxElapsed > 0 && w.now()-f.first >= w.MaxElapsed {
 		f.mayBeFinal = append(f.mayBeFinal, f.latest)
 	}

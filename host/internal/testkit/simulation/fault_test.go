@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
-// triggerWait is how long a fault waits for its trigger before it strikes anyway.
+// triggerWait is how long a fault waits for the call that triggers it. After that, the fault begins anyway.
 const triggerWait = 2 * time.Second
 
 var errJournal = errors.New("injected journal failure")
@@ -24,8 +24,8 @@ var polls = []memjournal.Call{memjournal.CallStats, memjournal.CallReadOutbox, m
 
 // inject waits for a fault's time, causes the fault, and returns when it is over.
 func (w *world) inject(f fault) {
-	if f.cue.stage != "" {
-		<-w.cues[f.cue]
+	if f.during.stage != "" {
+		<-w.stages[f.during]
 		f.at += w.now()
 	}
 	w.sleepUntil(f.at)
@@ -44,7 +44,7 @@ func (w *world) inject(f fault) {
 			s.broker.Void(inputQueue, true, nil)
 		}
 	case f.kind == dependency:
-		time.Sleep(f.length) // handlers find the fault in w.strikes
+		time.Sleep(f.length) // handlers look up active faults in w.injected
 	case f.kind == outage:
 		w.takeBrokerDown(f.length)
 	case f.kind == lostAcks:
@@ -59,7 +59,7 @@ func (w *world) inject(f fault) {
 		time.Sleep(f.length)
 		repair()
 	case slices.Contains(journalFaults, f.kind):
-		time.Sleep(f.length) // callJournal finds the fault in the plan
+		time.Sleep(f.length) // callJournal looks up active faults in the plan
 	default:
 		w.mu.Lock()
 		p := w.replicas[f.replica].current
@@ -88,7 +88,7 @@ func (w *world) awaitTrigger(f *fault) {
 	}
 }
 
-// trigger passes a call to a fault that waits for it, if there is one.
+// trigger starts the fault that is waiting for this kind of call, if there is one.
 func (p *process) trigger(call memjournal.Call) {
 	select {
 	case p.w.calls[call] <- p:
@@ -149,11 +149,11 @@ func (p *process) inject(f fault) {
 			plugin.Kill()
 		}
 	default:
-		time.Sleep(f.length) // sessions and handlers find the fault in w.strikes
+		time.Sleep(f.length) // sessions and handlers look up active faults in w.injected
 	}
 }
 
-// countPause keeps the subscription paused while any pause lasts.
+// countPause counts overlapping pause faults, and keeps the subscription paused until the last one ends.
 func (p *process) countPause(change int) {
 	w := p.w
 	w.mu.Lock()

@@ -19,7 +19,7 @@ const (
 	drainDelay = 2 * time.Second
 	// probeInterval is the shortest time between two probes of an uplink that is down.
 	probeInterval = 5 * time.Second
-	// returnTime is how long the host may take after a disconnect to put its claimed entries back.
+	// returnTime is how long the host may take after a disconnect to release its claims on journal entries.
 	returnTime = holdTime + probeInterval
 	// recordTime is how long the host may take to ack a confirmed message, or to remove its entry.
 	recordTime = time.Second
@@ -37,7 +37,7 @@ type arrival struct {
 // offline is a period in which the host knows that the uplink is down.
 type offline struct {
 	since    time.Duration
-	accesses int // reads and rewrites of entries, after returnTime
+	accesses int // reads and rewrites of journal entries later than returnTime after the disconnect
 }
 
 type problem struct {
@@ -118,7 +118,7 @@ func (g *gateway) excuseRetry(failed *reading) {
 	}
 }
 
-// excuseKill allows a repeat of the messages whose progress a killed host had no time to record.
+// excuseKill allows duplicates of the messages that a killed host had no time to record as done.
 func (g *gateway) excuseKill() {
 	for _, r := range g.readings {
 		unacked, stored := slices.Contains(g.source.unacked, r), r.entries > 0

@@ -16,11 +16,11 @@ type gatewayPlan struct {
 	Messages int
 	Interval time.Duration // between two messages, on average
 	Burst    int           // how many are published at once; bursts need fewer journal calls, and so less CPU time
-	Size     int           // of a payload, in bytes
+	Size     int           // payload size in bytes
 	Topics   int
 	// SourceLimit is the source's receive maximum, and also the length of its queue.
 	SourceLimit int
-	Budget      int64 // of memory
+	Budget      int64 // the memory budget in bytes
 	Prefetch    int   // the host's window; 0 for the default
 	NoJournal   bool
 
@@ -73,8 +73,8 @@ func (p *gatewayPlan) transferTime() time.Duration {
 
 func isGateway(d dice) bool { return d.of("is a gateway").chance(gatewayShare) }
 
-// drawGateway returns a plan with few messages, to save CPU time. The source's limits shrink with
-// the rate, so it overflows about as soon as Mosquitto does at 30 messages a second.
+// drawGateway returns a random plan with few messages, to save CPU time. The source's limits are scaled to the
+// message rate, so that it overflows about as soon as Mosquitto does at 30 messages a second.
 func drawGateway(d dice) gatewayPlan {
 	const inputTime, queueTime = 150 * time.Second, 30 * time.Second
 	p := gatewayPlan{
@@ -233,7 +233,7 @@ func TestGatewayForwardsEverything(t *testing.T) {
 			p := mosquittoGateway()
 			p.Holds, p.KeepOrder = v.holds, v.keepOrder
 			s.change(&p)
-			// A large scenario takes seconds, so the seeds cover the other kind of plugin.
+			// A large scenario takes seconds, so it runs only with the plugin that queues publishes while disconnected.
 			if p.Holds || p.Messages < p.SourceLimit {
 				t.Run(s.name+"/"+v.name, func(t *testing.T) { testGateway(t, p) })
 			}

@@ -35,7 +35,7 @@ type gateway struct {
 
 	mu       sync.Mutex // also guards the readings; never held during a call to the host or the database
 	source   localBroker
-	arrivals []arrival // at the remote broker
+	arrivals []arrival // the publishes that the remote broker has accepted
 	stores   int       // the number of entries ever added to the journal
 	offline  *offline  // nil while the uplink's plugin has a connection
 	events   []history.Event
@@ -52,17 +52,17 @@ type reading struct {
 	attemptsUsed   int
 	dropped        bool
 	deadLettered   bool
-	entries        int // the number of journal entries that it has now
-	storedAs       int // its position in the order of storing, from 1
+	entries        int // how many journal entries the message has now
+	storedAs       int // n if it was the nth message to be stored
 	wasClaimed     bool
-	awaits         bool // its entry has Awaits set, unlike one that was stored while in flight on a slow link
+	awaits         bool // its entry has Awaits set; false if it was stored while in flight on a slow link
 	confirmedAt    time.Duration
 
 	// Counts of the faults that allow duplicates or extra work.
-	resends     int // it arrived, but a fault lost the receipt
-	twins       int // a kill left it in both the journal and the source
-	suspicions  int // connections that broke with it in flight, before confirming any publish
-	retryAccess int // reads and writes of its entry that an ordinary retry explains
+	resends     int // the message arrived, but a fault lost the receipt
+	twins       int // a kill left the message in both the journal and the source
+	suspicions  int // a connection broke with the message in flight, before any publish was confirmed
+	retryAccess int // reads and writes of its journal entry that an ordinary retry explains
 }
 
 func (r *reading) name() string { return fmt.Sprint("m", r.number) }

@@ -53,8 +53,8 @@ type socket struct {
 	inFlight  []*post
 	busyUntil time.Duration // when the link will have transferred everything sent so far
 	cutAt     time.Duration // from then on, nothing passes in either direction
-	closed    bool          // the broker has closed it
-	confirmed bool          // the broker has confirmed a publish on it
+	closed    bool          // the broker has closed the connection
+	confirmed bool          // the broker has confirmed a publish on this connection
 	drained   bool          // a journaled message got its receipt since the last watchDrain
 }
 
@@ -202,7 +202,7 @@ func (u *uplink) holdOrFail(p *post) {
 	}
 }
 
-// expire refuses a held publish, unless the broker may have it or there has been a connection meanwhile.
+// expire refuses a queued publish that was never sent, once the uplink has been down for holdTime.
 func (u *uplink) expire(p *post) {
 	i := slices.Index(u.queued, p)
 	if i >= 0 && !p.sent && u.socket == nil && u.g.now()-u.lostAt >= holdTime {

@@ -18,7 +18,7 @@ import (
 // troubledRuns is how many runs of a message can be slow or fail. Later runs succeed, so every message ends.
 const troubledRuns = 4
 
-// longWait is a handler run or retry delay that is long enough to expose a falsely reported stall.
+// longWait is a handler run or retry delay that is long enough for a host to mistake it for a stall.
 const longWait = stallAfter + stallSlack
 
 var (
@@ -38,7 +38,7 @@ type handlerRun struct {
 	err    error
 	delay  time.Duration // the long retry delay that err asks for, which begins when the whole batch ends
 	snooze bool          // err is a snooze
-	hangs  bool          // it lasts as long as the endless fault
+	hangs  bool          // the run blocks until the test ends the endless fault
 
 	script   script
 	buffered *change // without the inbox: the scheduled message that the host should store after this run
@@ -71,7 +71,7 @@ func (p *process) writeEffect(ctx context.Context, m delivery, result error) err
 	name, effects := nameIn(m.Value), p.publishers[effectQueue]
 	memjournal.OnCommit(ctx, func() {
 		if result != nil {
-			name += " from a failed run" // the history reports a message that was never published
+			name += " from a failed run" // the history check then fails, because no such message was published
 		}
 		p.w.lockAndRecord(history.Event{Kind: history.Effect, Process: p.name, Message: name})
 		if effects != nil {
@@ -149,7 +149,7 @@ func (w *world) failsAsAWhole(runs []handlerRun) bool {
 	return len(failed) == len(runs) || w.dice.of("whole batch").of(failed[0].name).chance(0.3)
 }
 
-// start records the start of a run, and draws its length and result.
+// start records the start of a handler run, and picks its duration and result at random.
 func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	w, r := p.w, handlerRun{name: nameIn(m.Value)}
 	w.mu.Lock()
@@ -161,7 +161,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	p.handlers++
 	w.runs[r.name]++
 	w.record(history.Event{Kind: history.Started, Process: p.name, Message: r.name})
-	if !p.uncounted || !w.Inbox { // with the inbox, this run may have begun with a journal call before the drain
+	if !p.uncounted || !w.Inbox { // a replica that a move counted as dead may still finish an inbox transaction that it had begun
 		p.checkNotHalted("starts", r.name)
 	}
 	w.checkSharedRate(r.name)
@@ -181,7 +181,7 @@ func (p *process) start(ctx context.Context, m delivery) handlerRun {
 	if r.hangs {
 		p.hanging++
 	}
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		switch {
 		case s.ended < forever:
 		case s.kind == hang && s.replica == p.replica:

@@ -17,7 +17,7 @@ const leasedShare = 0.2
 
 var leaseFaults = []faultKind{faultKind(leasetest.LosesAcks), faultKind(leasetest.LosesReplies), faultKind(leasetest.FailsExtensions)}
 
-// leaseSession reads site.leases over a connection that the faults can break.
+// leaseSession reads the leasing queue over a connection that faults can break.
 type leaseSession struct {
 	*leasetest.Session
 	conn *connection
@@ -34,7 +34,7 @@ func newLeaseSession(conn *connection) leaseSession {
 	return s
 }
 
-// call makes a round trip. If the call reached the broker, an outage or lostRequests does not lose its answer.
+// call makes a round trip. An outage or lostRequests fault fails only calls that have not reached the broker.
 func (s leaseSession) call(atBroker func()) error {
 	done := false
 	err := s.conn.call(func() {
@@ -118,13 +118,13 @@ func (w *world) countDeliveries() (counts map[string]uint32, givenUp []string) {
 	return counts, givenUp
 }
 
-// checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal
-// and local retries, a graceful restart is no such fault, unless it interrupts a fetch and the plugin logs that.
+// checkGivenUp checks that a leased message reaches its delivery limit only through a fault. With a journal and
+// local retries, a graceful restart is no valid reason, unless the plugin logs that it interrupted a fetch.
 func (w *world) checkGivenUp(x *excuses) {
 	rescues := w.Journal != "none" && (w.Order == "keep" || w.Route == "local" || w.Defaults)
 	usesDelivery := func(f fault) bool { return f.disrupts() && (f.kind != restart || !rescues) }
 	for _, m := range w.messages {
-		if x.struck(span{m.at, forever}, usesDelivery) {
+		if x.hadFault(span{m.at, forever}, usesDelivery) {
 			continue
 		}
 		w.tally.add(checkDeliveries, m.name())

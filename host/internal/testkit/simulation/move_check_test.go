@@ -11,8 +11,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// haltTime is how long a replica without faults may take to notice a move, and to start the handlers
-// whose journal calls were in flight then.
+// haltTime is how long a healthy replica may keep starting handlers after a move has begun. It must first
+// notice the move, and finish its journal calls in flight.
 const haltTime = 4 * time.Second
 
 // attempt is a finished handler run.
@@ -74,10 +74,10 @@ func (p *process) problems(kinds ...string) []host.Problem {
 	return slices.DeleteFunc(slices.Clone(p.host.Health().Problems), func(found host.Problem) bool { return !slices.Contains(kinds, found.Kind) })
 }
 
-// checkMoveReports checks that the moves have left no problem behind.
+// checkMoveReports checks that no host still reports a problem about a move.
 func (w *world) checkMoveReports() {
 	kinds := []string{"move", "move_missed"}
-	// A rollback leaves a group that nobody reads.
+	// After a rollback, the warnings about an unread consumer group are correct.
 	if !slices.ContainsFunc(w.moves, func(m move) bool { return m.Ending == rolledBack }) {
 		kinds = append(kinds, "source_changed", "source_unread")
 	}
@@ -124,7 +124,7 @@ func (w *world) checkNextAttempt(name string, previous, next attempt) {
 
 // isDuringMove reports whether every replica must have known at the given time that a move was in progress.
 func (x *excuses) isDuringMove(at time.Duration) bool {
-	return slices.ContainsFunc(x.w.strikes, func(s *strike) bool {
+	return slices.ContainsFunc(x.w.injected, func(s *injectedFault) bool {
 		return s.kind == moving && s.from+haltTime < at && at < s.ended && !x.isDisrupted(span{s.from, at})
 	})
 }

@@ -33,7 +33,7 @@ const (
 	rolledBack   ending = "aborted after a deploy and a rollback"
 )
 
-// stage is a point that a move reaches.
+// stage is a step of a move between brokers, such as draining or deploying.
 type stage string
 
 const (
@@ -48,12 +48,12 @@ type move struct {
 	At     time.Duration // when it begins, unless the previous move is still running
 	To     int           // an index of world.sites
 	Ending ending
-	Limit  int   // the limit on stored messages, until the operator raises it
+	Limit  int   // how many messages the move may store in the journal, until the operator raises the limit
 	Late   stage // if set, an old replica is cut off from the journal from this stage until after the move
 }
 
-// cue identifies a stage of one move, for faults that wait for it.
-type cue struct {
+// moveStage identifies a stage of one move. A fault can be timed to begin there.
+type moveStage struct {
 	move  int
 	stage stage
 }
@@ -82,17 +82,18 @@ func (c config) delaysMessages() bool {
 	return c.Moves > 0 && c.source().Requeue == core.RequeueDelayed && !c.source().group
 }
 
-// isMoveNear reports whether a move is planned for about now, so that handlers can leave it some delayed retries.
+// isMoveNear reports whether a move is planned for about now. Handlers then ask for long retry delays,
+// which the move must preserve.
 func (w *world) isMoveNear() bool {
 	return slices.ContainsFunc(w.moves, func(m move) bool { return (m.At - w.now()).Abs() < 4*time.Second })
 }
 
-// addMoves adds the moves to a plan, and faults that strike at their stages.
+// addMoves adds the moves to a plan, and faults that are timed to their stages.
 func (p *plan) addMoves(d dice, c config) {
 	p.endless = endless{} // an endless fault could block the drain
 	p.load.Failures = max(p.load.Failures, 0.1)
-	for i := range p.errands {
-		p.errands[i].inTx = true // a move cannot hold back a direct publish
+	for i := range p.appScripts {
+		p.appScripts[i].inTx = true // a move cannot hold back a direct publish
 	}
 	calm := d.of("calm").chance(0.3) // without faults, any duplicate is a failure
 	if calm {
@@ -107,7 +108,7 @@ func (p *plan) addMoves(d dice, c config) {
 			Ending: pick(d.of("ending"), finished, finished, finished, finished, aborted, abortedEarly, rolledBack),
 			Limit:  pick(d.of("limit"), 0, 0, 3),
 		}
-		// To finish, a move needs a replica that is not cut off. An aborted move also works with a single late one.
+		// A move can finish only if some replica reaches the journal, so a sole replica is cut off only in other moves.
 		if (c.Replicas > 1 || m.Ending != finished) && d.of("has late").chance(0.4) {
 			m.Late = pick(d.of("late"), beginning, draining, deploying, deploying)
 		}
@@ -123,7 +124,7 @@ func (p *plan) addMoves(d dice, c config) {
 
 func (p *plan) drawMoveFault(d dice, c config, move int) fault {
 	f := p.drawFault(d, pick(d.of("kind"), kill, kill, restart, freeze, cutOff, disconnect, outage), c)
-	f.cue = cue{move, pick(d.of("stage"), draining, draining, deploying, resuming)}
+	f.during = moveStage{move, pick(d.of("stage"), draining, draining, deploying, resuming)}
 	f.at = d.of("after").duration(100*time.Millisecond, 3*time.Second)
 	return f
 }

@@ -16,10 +16,10 @@ import (
 
 // This file adds support for moves between brokers to the plugin and the journal. Other runs do not use it.
 
-// sourcesCall reads or writes the journal's record of sources.
+// sourcesCall is the journal call that reads or writes which brokers the service uses.
 const sourcesCall memjournal.Call = "sources"
 
-// movableEndpoint reports the consumer group of its site.
+// movableEndpoint is an endpoint that reports its consumer group.
 type movableEndpoint struct {
 	pluginapi.Endpoint
 	p *process
@@ -60,7 +60,7 @@ func (c movableConn) Publish(ctx context.Context, msgs []pluginapi.Outgoing, don
 	for i := range msgs {
 		name := nameIn(msgs[i].Message.Payload)
 		c.p.w.locked(func() {
-			if !c.p.uncounted || isOutput(name) { // a handler in flight may still publish its own message
+			if !c.p.uncounted || isOutput(name) { // a replica that a move counted as dead may still publish for a handler in flight
 				c.p.checkNotHalted("publishes", name)
 			}
 		})
@@ -131,7 +131,7 @@ func (p *process) reportBacklog(sub *driver.Subscription) {
 	})
 }
 
-// movableJournal applies the journal's faults to reads and writes of the record of sources.
+// movableJournal injects the journal faults into sourcesCall too.
 type movableJournal struct {
 	*memjournal.Journal
 	p *process

@@ -76,7 +76,7 @@ func (m *mover) finish() {
 	m.reach(deploying)
 	m.deploy(m.to)
 	for m.ctx.Err() == nil && !m.tryFinish() {
-		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the status command would ask for a replica with the old settings
+		if !m.progress.Drained || m.progress.Check.Refused > 0 { // the old broker needs another drain, which takes a replica with the old settings
 			m.deploy(m.from)
 			m.awaitDrain()
 		}
@@ -120,11 +120,11 @@ func (m *mover) abort() {
 	m.insist(func(s *sources.State) error { return s.Abort(endpointName, false) })
 }
 
-// reach starts the faults that wait for a stage.
+// reach records that the move has entered stage s, and starts the faults that are timed to that stage.
 func (m *mover) reach(s stage) {
 	m.note(string(s))
-	if cued := m.w.cues[cue{m.number, s}]; cued != nil {
-		close(cued)
+	if reached := m.w.stages[moveStage{m.number, s}]; reached != nil {
+		close(reached)
 	}
 	if m.Late == s {
 		m.cutOff()
@@ -148,7 +148,8 @@ func (m *mover) insist(command func(*sources.State) error) {
 	}
 }
 
-// await reports whether done becomes true before ctx ends. It doubles the limit on stored messages when it is hit.
+// await polls the move's progress until done is true or ctx ends, and reports whether done became true.
+// If the move hits its limit on stored messages, await doubles the limit.
 func (m *mover) await(ctx context.Context, done func(*sources.Progress) bool) bool {
 	for sleep(ctx, pollInterval) {
 		read := m.try(func(s *sources.State) (err error) {
@@ -181,7 +182,7 @@ func (m *mover) awaitDrain() {
 	})
 }
 
-// deploy restarts the replicas that still use another site, except one that is cut off. These restarts do
+// deploy restarts the replicas that still use another broker, except one that is cut off. These restarts do
 // not count as faults, so they must not cause duplicates.
 func (m *mover) deploy(to *site) {
 	w := m.w
@@ -219,7 +220,7 @@ func (m *mover) cutOff() {
 	time.AfterFunc(longestCut, m.endCut)
 }
 
-// returnLate reconnects the replica that was cut off. After an abort it keeps running, and so must resume work.
+// returnLate reconnects the replica that was cut off. If the move was aborted, that replica must resume work.
 func (m *mover) returnLate() {
 	time.Sleep(m.dice.of("lateness").duration(10*time.Millisecond, 20*time.Second))
 	m.endCut()

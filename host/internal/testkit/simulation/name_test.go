@@ -17,7 +17,7 @@ type nameEvent struct {
 	sends *timer
 }
 
-// eventsOf returns the events of one name, by their earliest times.
+// eventsOf returns the events of one schedule name, sorted by the earliest time at which each can happen.
 func eventsOf(changes []*change) (events []nameEvent) {
 	for _, c := range changes {
 		events = append(events, nameEvent{change: c})
@@ -32,8 +32,8 @@ func eventsOf(changes []*change) (events []nameEvent) {
 	return events
 }
 
-// apply takes the timer that is scheduled under the name before e, and returns the one after it. Either may
-// be nil. ok is false if e cannot happen in that state.
+// apply takes the message that is scheduled under the name before e, and returns the one that is scheduled
+// afterwards. Either may be nil. ok is false if e cannot happen in that state.
 func (e nameEvent) apply(before *timer) (waiting *timer, ok bool) {
 	if e.sends != nil {
 		return nil, before == e.sends
@@ -51,13 +51,13 @@ func (e nameEvent) apply(before *timer) (waiting *timer, ok bool) {
 	return waiting, true
 }
 
-// isOptional reports whether e need not have happened.
+// isOptional reports whether e is a failed call that may have had no effect.
 func (e nameEvent) isOptional() bool {
 	return e.effect == unsure && (e.steps[0].timer == nil || !e.steps[0].timer.sent)
 }
 
-// canOrder reports whether a name's events are linearizable: each happens at one moment of its span,
-// each cancel's answer is right, only the waiting timer is sent, and none is left at the end.
+// canOrder reports whether a schedule name's events are linearizable. In some order that fits their times, each
+// cancel must return the right result, only the current message may be sent, and none may be left at the end.
 func canOrder(events []nameEvent) bool {
 	type state struct {
 		done    string
@@ -76,7 +76,7 @@ func canOrder(events []nameEvent) bool {
 				deadline, complete = min(deadline, e.to), false
 			}
 		}
-		// Optional cancels are all alike, and so are optional schedules. Only the earliest is tried.
+		// Failed cancels are interchangeable, and so are failed schedule calls. Try only the earliest of each kind.
 		skips := make(map[bool]bool)
 		for i, e := range events {
 			if complete || done[i] == 1 || e.from > deadline {

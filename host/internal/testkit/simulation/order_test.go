@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/history"
 )
 
-// This file checks the manual's order table, apart from the promises of KeepOrder in package history.
+// This file checks the order guarantees that the manual lists. Package history checks those of KeepOrder.
 
 // checkConcurrency checks a handler call that is about to start. A process makes at most as many
 // calls at a time as it has workers, and under ByKey only one for each key. The returned function
@@ -36,9 +36,9 @@ func (p *process) checkConcurrency(batch []delivery) (end func()) {
 	}
 }
 
-// lineOf returns the group of messages (a key, partition or queue) within which m must start in order, and
-// the check that requires it. Both are empty if no order is promised.
-func (w *world) lineOf(m message) (line string, row check) {
+// orderGroupOf returns the key, partition or queue within which m must start in order, and the check that
+// requires it. Both are empty if no order is promised.
+func (w *world) orderGroupOf(m message) (line string, row check) {
 	s := w.source()
 	switch {
 	case m.delay > 0, w.Replicas > 1 && !s.group && !w.locksKeys():
@@ -65,7 +65,7 @@ func (w *world) checkStartOrder(events []history.Event, x *excuses) {
 		}
 		started[e.Message] = true
 		m := w.byName[e.Message]
-		line, row := w.lineOf(m)
+		line, row := w.orderGroupOf(m)
 		later := newest[line]
 		if m.offset > later.offset {
 			newest[line] = m
@@ -80,26 +80,26 @@ func (w *world) checkStartOrder(events []history.Event, x *excuses) {
 	}
 }
 
-// mayStartLate reports whether a fault allows later messages to start before m. A slow handler, a pause and
-// an open circuit do not.
+// mayStartLate reports whether a fault allows later messages to start before m. A slow handler, a pause or
+// an open circuit never allows that.
 func (x *excuses) mayStartLate(m message, waiting span) bool {
 	w, s := x.w, x.w.source()
 	switch {
 	case x.mayHaveTimedOut(m.name()):
 		return true
-	case w.Order != "keep" && x.struck(waiting, func(f fault) bool { return f.kind == moving }): // messages stored during a move run concurrently with newer ones
+	case w.Order != "keep" && x.hadFault(waiting, func(f fault) bool { return f.kind == moving }): // messages stored during a move run concurrently with newer ones
 		return true
-	case w.Inbox: // a transaction that cannot begin is retried without a run
+	case w.Inbox: // if the inbox transaction cannot begin, the message is retried before it has run
 		return x.isDisrupted(waiting)
-	case w.Order != "keep" && w.stored[m.name()] && s.MaxDeliveries > 0: // near the delivery limit, shutdown stores it as a retry
+	case w.Order != "keep" && w.stored[m.name()] && s.MaxDeliveries > 0: // near the delivery limit, shutdown stores an unstarted message as a retry
 		return x.isDisrupted(waiting)
 	case s.Order != core.OrderNone, w.locksKeys():
 		return false
 	}
-	return x.struck(waiting, w.reorders)
+	return x.hadFault(waiting, w.reorders)
 }
 
-// reorders reports whether a fault can make a source without an order redeliver unstarted messages late.
+// reorders reports whether a fault can make an unordered source redeliver unstarted messages out of order.
 func (w *world) reorders(f fault) bool {
 	return f.disrupts() && (f.kind != restart || !w.source().Refunds)
 }

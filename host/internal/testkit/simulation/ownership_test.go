@@ -18,8 +18,8 @@ const maxLatency = 5 * time.Millisecond
 // world.mu guards its fields.
 type ownership struct {
 	w         *world
-	handovers []*tenure // the tenures that the broker has asked to end
-	reruns    []start   // the starts of messages that had run before
+	handovers []*tenure // the ownership periods for which the broker has requested a handover
+	reruns    []start   // the handler calls for messages that had run before
 	cancelled []cancelledCall
 }
 
@@ -46,7 +46,7 @@ type tenure struct {
 	owner, partition string
 	highest          int           // the highest offset that the owner had begun when it learned of the handover
 	revokedAt        time.Duration // zero until the broker asks for a handover
-	endedAt          time.Duration // forever while it lasts
+	endedAt          time.Duration // forever while the process still owns the partition
 	lateStarts       []lateStart   // the messages that the owner has started after it must have learned of the handover
 }
 
@@ -115,10 +115,8 @@ func (o *ownership) checkStart(p *process, name string) {
 	}
 }
 
-// checkStore checks that a message enters a shared journal only from the owner of its partition.
-// The owner may have begun that write long before.
-//
-// An unreadable message has no ordering key, so storing it late only causes a duplicate.
+// checkStore checks that only a partition's owner stores its messages in a shared journal, even if the write
+// began long ago. Unreadable messages are exempt: they have no key, so a late write only causes a duplicate.
 func (o *ownership) checkStore(p *process, name string) {
 	w, m := o.w, o.w.byName[name]
 	if t := p.site.partitions[m.partition]; t != nil && t.owner == p.name {
@@ -129,7 +127,7 @@ func (o *ownership) checkStore(p *process, name string) {
 }
 
 // knownAt returns the time by which the owner must know of a handover, and must have called the handler for
-// every message that it had begun. It allows for a batch's wait, and for crash mark and inbox calls.
+// every message that it had begun. It allows for the batch wait, and for crash detection and inbox calls.
 func (o *ownership) knownAt(t *tenure) time.Duration {
 	return t.revokedAt + 2*maxLatency + batchWait + 3*o.w.load.JournalLatency
 }
@@ -166,8 +164,8 @@ func (o *ownership) checkHandovers(x *excuses) {
 	}
 }
 
-// mayHaveWaited reports whether a handler call may have begun before the handover, and then waited for
-// another replica. A repeated message can wait for that replica's crash mark, and an inbox batch for its commit.
+// mayHaveWaited reports whether a handler call may have begun before the handover, and then waited for another
+// replica: a redelivery for the other's crash detection record, or an inbox batch for the other's commit.
 func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
 	w := o.w
 	if w.Journal != "shared" {

@@ -27,13 +27,13 @@ const (
 
 // plan is the workload and the faults of one run.
 type plan struct {
-	load     load
-	messages []message
-	errands  []errand
-	faults   []fault
-	joins    []time.Duration // when each replica first starts
-	endless  endless
-	moves    []move
+	load       load
+	messages   []message
+	appScripts []appScript
+	faults     []fault
+	joins      []time.Duration // when each replica first starts
+	endless    endless
+	moves      []move
 }
 
 // load describes the handlers and the database. Its fields are printed after a failure.
@@ -54,7 +54,7 @@ const (
 	kill       faultKind = "kill"
 	restart    faultKind = "graceful restart"
 	freeze     faultKind = "freeze"
-	cutOff     faultKind = "cut off from the broker" // the host learns late of revoked messages
+	cutOff     faultKind = "cut off from the broker" // the host learns only later that its messages were revoked
 	disconnect faultKind = "disconnect"
 	killPlugin faultKind = "plugin kill"
 	outage     faultKind = "broker outage"
@@ -65,7 +65,7 @@ const (
 	hang       faultKind = "handlers hang"
 	dependency faultKind = "the handlers' dependency fails"
 
-	moving faultKind = "move" // only the operator causes it
+	moving faultKind = "move" // a move between brokers; recorded as a fault, but never picked at random
 
 	lostRequests faultKind = "acks and pulls are silently lost"
 	lostAnswers  faultKind = "deliveries and answers are silently lost"
@@ -83,10 +83,10 @@ const (
 
 var journalFaults = []faultKind{journalFails, journalFails, journalHangs, journalIsSlow, journalNoAnswer}
 
-// everyReplica is the replica of a fault that affects all of them.
+// everyReplica is the value of fault.replica for a fault that affects all replicas.
 const everyReplica = -1
 
-// handlerCall is the trigger of a fault that strikes as a handler starts.
+// handlerCall is the trigger of a fault that begins when a handler starts.
 const handlerCall memjournal.Call = "handler"
 
 type fault struct {
@@ -96,8 +96,8 @@ type fault struct {
 	queue      string // the destination that the fault breaks, if any
 	hidden     bool   // package driver must hide this fault, so it allows no duplicates
 
-	// If cue is set, at is relative to that stage of a move.
-	cue cue
+	// If during is set, the fault's start time is relative to that stage of a move.
+	during moveStage
 
 	// If trigger is set, the fault waits for a replica to make that call, and then hits that replica.
 	trigger memjournal.Call
@@ -120,8 +120,8 @@ func (f fault) String() string {
 	if f.replica != everyReplica {
 		s += " on " + replicaName(f.replica)
 	}
-	if f.cue.stage != "" {
-		s += fmt.Sprintf(", after the %s of move %d", f.cue.stage, f.cue.move)
+	if f.during.stage != "" {
+		s += fmt.Sprintf(", after the %s of move %d", f.during.stage, f.during.move)
 	}
 	if f.trigger != "" {
 		s += fmt.Sprintf(", or at the next %s call", f.trigger)
@@ -162,7 +162,7 @@ func drawPlan(d dice, c config) plan {
 		return p
 	}
 	kinds := c.drawFaultKinds(d.of("kinds"))
-	if slices.Equal(kinds, []faultKind{rebalance}) { // a handover needs a backlog to matter
+	if slices.Equal(kinds, []faultKind{rebalance}) { // slow handlers build the backlog that makes a handover worth testing
 		p.load.Longest = 2 * time.Second
 		p.load.Failures = pick(d.of("failures"), 0, 0, 0.2)
 	}
@@ -190,9 +190,9 @@ func drawPlan(d dice, c config) plan {
 		p.prolong(d.of("prolong"), c)
 	}
 	if c.Names > 0 {
-		p.errands = p.drawErrands(d.of("errands"), c)
+		p.appScripts = p.drawAppScripts(d.of("errands"), c)
 		if !p.hasOnly(rebalance, pause) {
-			p.faults = append(p.faults, p.drawErrandFault(d.of("errand fault"), c))
+			p.faults = append(p.faults, p.drawScheduleFault(d.of("errand fault"), c))
 		}
 	}
 	if c.Moves > 0 {
@@ -210,7 +210,8 @@ func (p *plan) drawIsolation(d dice, c config) []fault {
 	return []fault{cut, {kind: journalFails, at: cut.at + delay, length: cut.length - delay, replica: cut.replica, share: 1}}
 }
 
-// prolong makes one fault long enough for a stall. If no fault suits, it prolongs a handler run or a retry delay.
+// prolong makes one fault last long enough for a stall. If no fault is suitable, it prolongs a handler run or
+// a retry delay.
 func (p *plan) prolong(d dice, c config) {
 	for i := range p.faults {
 		f := &p.faults[i]
@@ -312,7 +313,7 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
 		replica: d.of("replica").between(0, c.Replicas-1),
 	}
-	// Some faults strike while the system reacts to the start or the end of an earlier one.
+	// Some faults begin while the system reacts to the start or the end of an earlier fault.
 	if len(p.faults) > 0 && d.of("follows").chance(0.3) {
 		earlier := pick(d.of("earlier"), p.faults...)
 		after := earlier.at + pick(d.of("edge"), 0, earlier.length)
@@ -338,7 +339,7 @@ func (p *plan) drawFault(d dice, kind faultKind, c config) fault {
 	case c.source().leased && kind != restart && !slices.Contains(journalFaults, kind) && d.of("past the lease").chance(0.4):
 		f.length = d.of("length").duration(c.source().MaxHold*2/3, 2*c.source().MaxHold)
 	case (kind == freeze || kind == cutOff) && d.of("long").chance(0.6):
-		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // past the leases
+		f.length = d.of("length").duration(11*time.Second, 18*time.Second) // long enough for the replica's leases to expire
 	case slices.Contains(journalFaults, kind):
 		f.replica = pick(d.of("everywhere"), f.replica, everyReplica)
 		f.share = pick(d.of("share"), 0.3, 0.6, 1)

@@ -39,15 +39,15 @@ type process struct {
 	shutDown context.CancelFunc
 
 	offJournal    atomic.Bool // all its journal calls fail
-	reportedStall bool        // only the watcher uses it
+	reportedStall bool        // used only by the stall watcher's goroutine
 
 	// Guarded by w.mu.
 	frozenUntil, cutUntil time.Duration
-	frozen                bool // the history has no Thawed event yet
+	frozen                bool // the process was frozen, and the history has no Thawed event yet
 	handlers              int  // the number of running handlers
-	hanging               int  // how many of them never return by themselves
+	hanging               int  // the number of running handlers that never return by themselves
 	pauses                int
-	uncounted             bool // a move's drain counted it as dead, so its calls in flight may still finish
+	uncounted             bool // a move counted this process as dead, so its calls in flight may still finish
 	loggedStall           bool
 	calls                 []*[]string // the keys of each running handler call
 	cables                []*cable
@@ -89,7 +89,7 @@ func (w *world) newProcess(replica, number int) *process {
 	if w.AcrossNames {
 		opts = append(opts, host.WithOutboxOrderAcrossNames())
 	}
-	if w.NoDefaults { // a default that would dead-letter healthy messages
+	if w.NoDefaults { // NoDefaults must override this timeout, or healthy messages are dead-lettered
 		opts = append(opts, host.WithDefaults(host.Timeout(time.Nanosecond)))
 	}
 	p.host = host.New(opts...)

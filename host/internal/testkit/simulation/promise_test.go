@@ -68,7 +68,7 @@ func (x *excuses) mayLoseToDestination(name string) bool {
 	if w.Journal != "none" || w.source().Ack != core.AckNone {
 		return false
 	}
-	inconclusive := x.struck(later, func(f fault) bool { return f.kind == leaderless && f.queue == w.outputOf(name) })
+	inconclusive := x.hadFault(later, func(f fault) bool { return f.kind == leaderless && f.queue == w.outputOf(name) })
 	return inconclusive && w.runs[name] > 0 || !x.isHealthy(name) && x.isBroken(deadQueue, later)
 }
 
@@ -80,8 +80,8 @@ func (x *excuses) isHealthy(name string) bool {
 		!x.publishMayCostAttempts(name) && !x.isOvercounted(name) && !x.seemsToCrash(name)
 }
 
-// remembersDrop reports whether a host may give up the redelivery of a dropped message without a run.
-// The inbox may have marked it, or the source's count may have passed the limit.
+// remembersDrop reports whether a host may discard a redelivery without running it, because the message was
+// dropped before. The inbox may have recorded the drop, or the delivery count may be over the attempt limit.
 func (w *world) remembersDrop(name string) bool {
 	dropped := !w.byName[name].hasHandler() || w.failures[name] != nil && w.failures[name].dropped
 	marked := w.Inbox && w.Order == "keep" && w.byName[name].hasHandler()
@@ -92,7 +92,7 @@ func (w *world) remembersDrop(name string) bool {
 func (x *excuses) seemsToCrash(name string) bool {
 	const crashes = 4
 	w, disruptions := x.w, 0
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		if s.disrupts() {
 			disruptions++
 		}
@@ -100,15 +100,15 @@ func (x *excuses) seemsToCrash(name string) bool {
 	return w.crashSuspects[name] && disruptions >= crashes && x.isDisrupted(x.lives[name].whole())
 }
 
-// isOvercounted reports whether ack timeouts or interruptions have pushed the source's delivery count over the
-// attempt limit. A journal corrects for interruptions, except on the last delivery that the source allows.
+// isOvercounted reports whether ack timeouts or faults have pushed the source's delivery count over the attempt
+// limit. With a journal, the host discounts interrupted deliveries, except on the last one that the source allows.
 func (x *excuses) isOvercounted(name string) bool {
 	w := x.w
 	over := w.source().Counts == core.CountNative && w.MaxAttempts > 0 && int(w.deliveries[name]) > w.MaxAttempts
 	limit := w.source().MaxDeliveries
 	uncorrected := w.Journal == "none" || limit > 0 && w.deliveries[name] >= limit
 	life := x.lives[name].whole()
-	if w.runs[name] == 0 && x.lives[name].safe == forever { // it still waits, perhaps for its dead letter
+	if w.runs[name] == 0 && x.lives[name].safe == forever { // the message is unfinished, so later faults count too
 		life = span{x.lives[name].published, forever}
 	}
 	return over && (x.mayHaveTimedOut(name) || uncorrected && x.isDisrupted(life))

@@ -28,7 +28,7 @@ var undrawnRules = map[string]string{
 	"DefaultContentType": "it only selects a codec, and the handlers take bytes",
 }
 
-// longestCircuitPause is the longest time for which a drawn circuit breaker stays open.
+// longestCircuitPause is the longest time for which the simulation's circuit breakers stay open.
 const longestCircuitPause = 4 * time.Second
 
 const rateBurst = 2
@@ -163,7 +163,7 @@ func (p *process) rules(e *host.Endpoint) []host.Rule {
 func (w *world) checkSharedRate(name string) {
 	// A batch, an inbox transaction or a freeze can delay a run after the limiter has admitted it. During a
 	// shutdown, the limiter may skip the journal.
-	excused := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == freeze || s.kind == restart })
+	excused := slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.kind == freeze || s.kind == restart })
 	if w.SharedRate == 0 || w.Journal != "shared" || w.Batch > 0 || w.Inbox || excused {
 		return
 	}
@@ -213,7 +213,7 @@ func TestEveryRuleIsDrawn(t *testing.T) {
 			for _, r := range p.rules(p.endpoint) {
 				drawn[reflect.ValueOf(r).FieldByName("name").String()] = true
 			}
-			drawn["ForwardWith"] = drawn["ForwardWith"] || c.Output == "template" // its rule is named Forward
+			drawn["ForwardWith"] = drawn["ForwardWith"] || c.Output == "template" // ForwardWith returns a rule named Forward
 		}
 	})
 	exported := exportedRules(t)

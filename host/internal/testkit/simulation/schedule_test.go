@@ -24,7 +24,7 @@ type caller struct {
 	cancel   func(name string) (bool, error)
 }
 
-// call makes call i of a script. It returns a change with that one step, not yet marked as applied.
+// call makes the i-th schedule or cancel call of a script. It returns the change, not yet marked as applied.
 func (w *world) call(by caller, s script, i int) (c *change, err error) {
 	c = &change{name: s.name, by: by.name, span: span{from: w.now()}}
 	var made step
@@ -58,7 +58,7 @@ func (w *world) addChange(c *change) {
 	w.changes = append(w.changes, c)
 }
 
-func (w *world) runErrand(e errand) {
+func (w *world) runAppScript(e appScript) {
 	w.sleepUntil(e.at)
 	var p *process
 	if running := w.processes(); len(running) > 0 {
@@ -94,7 +94,7 @@ func (p *process) runAlone(s script) {
 }
 
 // runInTx makes the calls in an application's transaction. p may be nil.
-func (w *world) runInTx(e errand, p *process) {
+func (w *world) runInTx(e appScript, p *process) {
 	ctx, whole := context.Background(), &change{name: e.name, by: "a transaction", span: span{from: w.now()}}
 	err := w.db.Transact(func(tx host.Tx) error {
 		by := caller{
@@ -128,8 +128,8 @@ func (w *world) runInTx(e errand, p *process) {
 	}
 }
 
-// handlerCaller returns the caller for m's handler. The handler ignores the calls' errors, so that they do
-// not change the result that was drawn for its run.
+// handlerCaller returns the caller with which m's handler schedules messages. The handler ignores the errors,
+// so that they do not change the result that was picked for its run.
 func (p *process) handlerCaller(m delivery) caller {
 	return caller{
 		name:   p.name + " handling " + nameIn(m.Value),
@@ -140,7 +140,7 @@ func (p *process) handlerCaller(m delivery) caller {
 	}
 }
 
-// runInInbox runs the scripts of a batch. Their calls take effect only if the inbox transaction commits.
+// runInInbox makes the schedule and cancel calls of a batch. They take effect only if its transaction commits.
 func (p *process) runInInbox(ctx context.Context, batch []delivery, runs []handlerRun) {
 	w, byName := p.w, make(map[string]*change)
 	for member, r := range runs {
@@ -165,8 +165,8 @@ func (p *process) runInInbox(ctx context.Context, batch []delivery, runs []handl
 	}
 }
 
-// runWithoutInbox runs the scripts of a batch. A cancel takes effect at once. A scheduled message is buffered
-// until the handler returns, and can be replaced or cancelled meanwhile.
+// runWithoutInbox makes the schedule and cancel calls of a batch. A cancel takes effect at once. A scheduled
+// message is buffered until the handler returns, and can be replaced or cancelled meanwhile.
 func (p *process) runWithoutInbox(batch []delivery, runs []handlerRun) {
 	w := p.w
 	for member := range runs {

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// schedulingShare is the share of the seeds with a journal that schedule messages.
+	// schedulingShare is the share of seeds that schedule messages, among those with a journal.
 	schedulingShare = 0.3
-	// longHold is how long one transaction may stay open. Other calls with its name time out.
+	// longHold is how long a slow transaction stays open. Other calls for its schedule name time out meanwhile.
 	longHold = 32 * time.Second
 )
 
@@ -28,14 +28,14 @@ type scheduling struct {
 type script struct {
 	dice  dice
 	name  string          // empty for unnamed messages
-	calls []time.Duration // the delay of each message, or cancel
+	calls []time.Duration // for each call, the delay of the scheduled message, or the constant cancel
 }
 
 // cancel is the value in script.calls that means a cancel instead of a delay.
 const cancel = forever
 
-// errand is a script that runs outside a handler.
-type errand struct {
+// appScript is a script that the application runs outside a handler.
+type appScript struct {
 	script
 	at        time.Duration
 	inTx      bool
@@ -74,42 +74,42 @@ func (c config) drawScript(d dice) script {
 	return s
 }
 
-// handlerScript returns the script that each run of a message follows, which may have no calls.
+// handlerScript returns the schedule and cancel calls, if any, that the handler makes on each run of a message.
 func (w *world) handlerScript(message string) script {
 	d, c := w.dice.of("script").of(message), w.config
 	if !c.InHandlers || !d.chance(0.3) {
 		return script{}
 	}
-	if c.Batch > 0 { // its messages share a transaction
+	if c.Batch > 0 { // the messages of a batch share a transaction
 		c.Names = 1
 	}
 	return c.drawScript(d)
 }
 
-// drawErrands returns random errands. Most named messages get a cancel or a replacement near their due time.
-func (p *plan) drawErrands(d dice, c config) (errands []errand) {
+// drawAppScripts returns random scripts. Most named messages are cancelled or replaced near their due time.
+func (p *plan) drawAppScripts(d dice, c config) (scripts []appScript) {
 	for i := range d.of("number").between(6, 12) {
-		first := c.drawErrand(d.at(i))
+		first := c.drawAppScript(d.at(i))
 		first.at = p.busyMoment(d.at(i).of("at"))
-		errands = append(errands, first)
+		scripts = append(scripts, first)
 		d := d.of("rival").at(i)
 		if delay := first.calls[len(first.calls)-1]; first.name != "" && delay != cancel && d.chance(0.7) {
-			rival := c.drawErrand(d)
+			rival := c.drawAppScript(d)
 			rival.name = first.name
 			rival.calls = pick(d.of("cancels"), []time.Duration{cancel}, []time.Duration{cancel}, rival.calls)
 			distance := d.of("distance").duration(100*time.Microsecond, time.Second)
 			rival.at = first.at + delay + pick(d.of("side"), -distance, -distance, 0, distance, distance)
-			errands = append(errands, rival)
+			scripts = append(scripts, rival)
 		}
 	}
 	if !c.InHandlers && d.of("long hold").chance(0.1) {
-		errands[0].hold = longHold
+		scripts[0].hold = longHold
 	}
-	return errands
+	return scripts
 }
 
-func (c config) drawErrand(d dice) errand {
-	e := errand{script: c.drawScript(d), inTx: c.Journal == "shared" && d.of("transaction").chance(0.5)}
+func (c config) drawAppScript(d dice) appScript {
+	e := appScript{script: c.drawScript(d), inTx: c.Journal == "shared" && d.of("transaction").chance(0.5)}
 	e.rollsBack = d.of("rolls back").chance(0.3)
 	if d.of("stays open").chance(0.6) {
 		e.hold = d.of("hold").duration(time.Millisecond, 3*time.Second)
@@ -117,11 +117,11 @@ func (c config) drawErrand(d dice) errand {
 	return e
 }
 
-// drawErrandFault returns a fault that strikes while an errand's message is stored, or is about to be sent.
-func (p *plan) drawErrandFault(d dice, c config) fault {
+// drawScheduleFault returns a fault that begins while a scheduled message is being stored, or is about to be sent.
+func (p *plan) drawScheduleFault(d dice, c config) fault {
 	f := fault{
 		kind:    pick(d.of("kind"), kill, restart, freeze, outage, journalNoAnswer, pick(d.of("destination"), destinationFaults...)),
-		at:      max(pick(d.of("errand"), p.errands...).at-time.Millisecond, 0),
+		at:      max(pick(d.of("errand"), p.appScripts...).at-time.Millisecond, 0),
 		length:  d.of("length").duration(300*time.Millisecond, 16*time.Second),
 		replica: everyReplica,
 	}

@@ -27,7 +27,7 @@ var (
 )
 
 const (
-	// maxDraws is how many configurations a seed may draw until the host accepts one.
+	// maxDraws is how many random configurations a seed may try until the host accepts one.
 	maxDraws = 10
 	// maxReports is how many failures of one seed are printed.
 	maxReports = 2
@@ -141,7 +141,7 @@ func wholeHistory(events []history.Event) string {
 	return report.String()
 }
 
-// acceptedConfig draws a configuration that the host accepts, and returns it with its explanation.
+// acceptedConfig returns a random configuration that the host accepts, and the table from Host.Explain.
 func acceptedConfig(t *testing.T, d dice, draw func(dice) config) (config, core.Table) {
 	var refusals []error
 	for i := range maxDraws {

@@ -13,11 +13,11 @@ import (
 type site struct {
 	transport, group string
 	broker           *memory.Broker
-	leases           *leasetest.Queue // only a leased source reads it
+	leases           *leasetest.Queue // used only if the source leases its messages
 
 	// Guarded by world.mu.
 	partitions map[string]*tenure
-	abandoned  []span // the periods in which the service had moved to another site
+	abandoned  []span // the periods in which the service had moved to another broker
 }
 
 func (w *world) addSite(transport, group string) {
@@ -40,8 +40,8 @@ func (s *site) unfinished() []memory.Settlement {
 	})
 }
 
-// published returns a queue's messages at all sites, oldest first. It omits output that was sent to a site
-// after the service had left it, which thus counts as lost. The caller does not hold w.mu.
+// published returns a queue's messages on all brokers, oldest first. It omits output that was sent to a broker
+// after the service had moved away, which thus counts as lost. The caller does not hold w.mu.
 func (w *world) published(queue string) (all []memory.Message) {
 	for _, s := range w.sites {
 		messages := s.broker.Published(queue)
@@ -58,7 +58,7 @@ func (w *world) published(queue string) (all []memory.Message) {
 	return all
 }
 
-// inputs returns the subscription's messages at all sites.
+// inputs returns the subscription's messages on all brokers.
 func (w *world) inputs() (all []memory.Settlement) {
 	for _, s := range w.sites {
 		all = append(all, s.broker.All(inputQueue)...)
@@ -66,7 +66,7 @@ func (w *world) inputs() (all []memory.Settlement) {
 	return all
 }
 
-// breakBrokers causes a fault at all sites, and returns the function that ends it.
+// breakBrokers causes a fault on all brokers, and returns the function that ends it.
 func (w *world) breakBrokers(cause func(*memory.Broker) (repair func())) (repair func()) {
 	var repairs []func()
 	for _, s := range w.sites {

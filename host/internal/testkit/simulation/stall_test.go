@@ -27,7 +27,7 @@ const (
 // watcher compares what the hosts report with the progress that the broker and the journal show.
 type watcher struct {
 	w          *world
-	remains    []history.Event // at the latest check
+	remains    []history.Event // the unfinished messages at the latest check
 	outputs    int             // the result of countOutputs at the latest check
 	progressAt time.Duration   // the last time that messages made progress, or had a reason to wait
 	failed     bool
@@ -52,16 +52,18 @@ func (v *watcher) look() {
 	processes, delayed := w.processes(), w.hasDelayedEntry()
 	w.mu.Lock()
 	v.faultsEnded = w.faultsEnded
-	recovering := slices.ContainsFunc(w.strikes, func(s *strike) bool { return w.now() < w.recoveredAt(s) && s.to < forever })
+	recovering := slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return w.now() < w.recoveredAt(s) && s.to < forever })
 	patience := w.stallPatience()
-	if delayed && !w.isBrokenNow() { // the delay before a publish is repeated can outlast its fault
+	if delayed && !w.isBrokenNow() { // the delay before a publish is retried can last beyond the end of the fault
 		v.progressAt = w.now()
 	}
-	// These faults break only the driver's connection, and the memory transport does not report its state.
-	if slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers) }) {
+	// A host need not report these faults: they break only the driver's connection, whose state it cannot see.
+	if slices.ContainsFunc(w.injected, func(s *injectedFault) bool {
+		return s.to == forever && (s.kind == lostRequests || s.kind == lostAnswers)
+	}) {
 		v.progressAt = w.now()
 	}
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		if s.kind == moving {
 			v.progressAt = max(v.progressAt, min(s.ended, w.now()))
 		}
@@ -101,7 +103,7 @@ func (v *watcher) look() {
 
 // recoveredAt returns when the hosts must have noticed the end of a fault. Without a journal, a
 // dead letter that cannot be published is tried only about every 30 seconds.
-func (w *world) recoveredAt(s *strike) time.Duration {
+func (w *world) recoveredAt(s *injectedFault) time.Duration {
 	if s.queue == deadQueue && w.Journal == "none" {
 		return s.to + 30*time.Second
 	}
@@ -111,10 +113,10 @@ func (w *world) recoveredAt(s *strike) time.Duration {
 // silenceExplainedUntil returns the end of the last disconnect, if a destination is withholding receipts now.
 // A host measures such a stall from the reconnect. The caller holds w.mu.
 func (w *world) silenceExplainedUntil() (until time.Duration) {
-	if !slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == slow && s.to == forever }) {
+	if !slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.kind == slow && s.to == forever }) {
 		return 0
 	}
-	for _, s := range w.strikes {
+	for _, s := range w.injected {
 		if s.breaksConnection() && s.to < forever {
 			until = max(until, s.to)
 		}
@@ -135,7 +137,7 @@ func (w *world) previousOutageEnd() time.Duration {
 // after a restart: a message whose dead letter was refused can be requeued for a minute, and the next process
 // does not know of the failure. The caller holds w.mu.
 func (w *world) stallPatience() time.Duration {
-	restarted := slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.kind == kill || s.kind == restart })
+	restarted := slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.kind == kill || s.kind == restart })
 	if restarted && w.breaks(deadQueue) && w.source().Requeue == core.RequeueDelayed {
 		return 2*stallAfter + stallSlack
 	}
@@ -157,7 +159,7 @@ func (w *world) countOutputs() (n int) {
 
 // isBrokenNow reports whether a destination or the broker is down now. The caller holds w.mu.
 func (w *world) isBrokenNow() bool {
-	return slices.ContainsFunc(w.strikes, func(s *strike) bool { return s.to == forever && (s.queue != "" || s.kind == outage) })
+	return slices.ContainsFunc(w.injected, func(s *injectedFault) bool { return s.to == forever && (s.queue != "" || s.kind == outage) })
 }
 
 // hasDelayedEntry reports whether the journal has a copy or a local retry that is not due yet.
@@ -188,7 +190,7 @@ func (v *watcher) checkReports(p *process, stalls []host.Stall) {
 	w.mu.Lock()
 	logged := p.loggedStall
 	// A wait can begin a moment before the fault that prolongs it.
-	caused := slices.ContainsFunc(w.strikes, func(s *strike) bool {
+	caused := slices.ContainsFunc(w.injected, func(s *injectedFault) bool {
 		return s.kind != pause && s.kind != rebalance && s.kind != moving && w.now() >= s.from+stallAfter-time.Second
 	})
 	caused = caused || w.Inbox && w.endless.Handler == hangs // a redelivery waits for that handler's transaction

@@ -91,7 +91,7 @@ func (w *world) tallyHistory(events []history.Event, x *excuses) {
 	}
 }
 
-// shares sums up the tallies of many runs.
+// shares sums up, over many runs, how often each check has applied.
 type shares struct {
 	seeds, messages int
 	byCheck         map[check]share

@@ -16,7 +16,7 @@ import (
 type timer struct {
 	id       string // its payload
 	due      time.Duration
-	buffered *change // set if a handler without the inbox has scheduled it, and has succeeded
+	buffered *change // set if a handler without the inbox scheduled the message and then succeeded
 
 	// Set by checkTimers.
 	sent    bool
@@ -24,14 +24,14 @@ type timer struct {
 	visible time.Duration // sentAt plus the broker's own delay
 }
 
-// step is a call that schedules a timer, or a cancel, with its result.
+// step is one schedule or cancel call, with its result.
 type step struct {
 	timer  *timer // nil for a cancel
 	found  bool
 	failed bool
 }
 
-// change is a group of steps that take effect atomically, at some moment within span.
+// change is a group of schedule and cancel calls that take effect atomically, at some moment within span.
 type change struct {
 	span
 	name   string
@@ -43,7 +43,7 @@ type change struct {
 type effect int
 
 const (
-	discarded effect = iota // no effect, but its cancels must still have returned the right results
+	discarded effect = iota // the calls had no effect, but each cancel must still have returned the right result
 	applied
 	unsure // the caller got an error, or no answer
 )
@@ -122,7 +122,7 @@ func (w *world) readArrivals() {
 }
 
 // checkBuffered checks that a message scheduled by a successful handler without the inbox is not lost.
-// If the handler ran several times, the timer of any one run is enough.
+// If the handler ran several times, the message from any one run is enough.
 func (w *world) checkBuffered(x *excuses) {
 	for name, timers := range w.successes {
 		kept := slices.ContainsFunc(timers, func(t *timer) bool { return t == nil || t.sent || t.buffered.effect == applied })

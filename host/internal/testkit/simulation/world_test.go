@@ -41,9 +41,9 @@ type world struct {
 	db     *memjournal.Database
 	owners *ownership
 	byName map[string]message
-	calls  map[memjournal.Call]chan *process // for the faults that wait for a call
-	cues   map[cue]chan struct{}             // for the faults that wait for a stage of a move
-	lifted chan struct{}                     // closed once there is no endless fault
+	calls  map[memjournal.Call]chan *process // triggers the faults that wait for a journal or handler call
+	stages map[moveStage]chan struct{}       // closed when a move reaches the stage, to trigger faults
+	lifted chan struct{}                     // closed when the endless fault ends, or at once if there is none
 	ending context.Context                   // done once the hosts should stop for the last time
 
 	guarantees []core.Guarantee
@@ -60,15 +60,15 @@ type world struct {
 	replicas      []replica
 	outages       int
 	brokerUpAt    time.Duration // the end of the latest outage
-	strikes       []*strike
+	injected      []*injectedFault
 	faultsEnded   time.Duration        // forever until the last fault has ended
 	activeUntil   time.Duration        // the end of the latest handler run, pause or long retry delay
 	quietUntil    time.Duration        // the end of the latest snooze, which may have become an in-memory retry
 	delayedUntil  time.Duration        // the latest end of a retry delay, a circuit's pause or a dead letter's hold
-	failedWrites  []time.Duration      // when a write to the journal has returned an error
+	failedWrites  []time.Duration      // the times at which a journal write returned an error
 	runs          map[string]int       // handler runs by message
-	failures      map[string]*failures // of the messages whose handler has failed or snoozed
-	deliveries    map[string]uint32    // the broker's counts, as checkHistory has last read them
+	failures      map[string]*failures // by message, if its handler has failed or snoozed
+	deliveries    map[string]uint32    // the broker's delivery counts at the last checkHistory
 	givenUp       []string             // the messages that the source has discarded at its delivery limit
 	unseenGiveUps int                  // how many of givenUp never reached a host, according to the plugins' logs
 	stored        map[string]bool      // the messages that have been in the journal
@@ -76,12 +76,12 @@ type world struct {
 	crashSuspects map[string]bool      // the messages that a host has logged as the cause of its crashes
 	commits       int
 	timers        map[string]*timer   // by ID
-	changes       []*change           // the calls that schedule and cancel timers
-	successes     map[string][]*timer // by message, for each successful run without the inbox: its timer, or nil
+	changes       []*change           // the calls that schedule and cancel messages
+	successes     map[string][]*timer // by message: what each successful run without the inbox scheduled, or nil
 
-	home        *site                // the site that the service uses; it changes when a move finishes
+	home        *site                // the broker that the service uses; it changes when a move finishes
 	producersAt *site                // where new messages are published
-	halted      bool                 // a move is drained, and has not ended
+	halted      bool                 // a move has drained the old broker but not ended, so nothing may run
 	attempts    map[string][]attempt // by message
 
 	pluginCouldNotConnect bool // a host has started a plugin while the broker was out of reach
@@ -91,7 +91,7 @@ type world struct {
 type replica struct {
 	current  *process // nil while it is down
 	downtime time.Duration
-	site     *site // the site that its next process will use
+	site     *site // the broker that its next process will use
 }
 
 func newWorld(d dice, c config) *world {
@@ -100,7 +100,7 @@ func newWorld(d dice, c config) *world {
 		replicas: make([]replica, c.Replicas), byName: map[string]message{}, lifted: make(chan struct{}), faultsEnded: forever,
 		runs: map[string]int{}, failures: map[string]*failures{}, stored: map[string]bool{}, overtaken: map[string]bool{},
 		slowQueues: map[string]*slowQueue{}, tally: tally{}, crashSuspects: map[string]bool{},
-		timers: map[string]*timer{}, successes: map[string][]*timer{}, cues: map[cue]chan struct{}{}, attempts: map[string][]attempt{},
+		timers: map[string]*timer{}, successes: map[string][]*timer{}, stages: map[moveStage]chan struct{}{}, attempts: map[string][]attempt{},
 	}
 	for _, m := range w.messages {
 		w.byName[m.name()] = m
@@ -118,7 +118,7 @@ func newWorld(d dice, c config) *world {
 	w.calls = make(map[memjournal.Call]chan *process)
 	for _, f := range w.faults {
 		w.calls[f.trigger] = make(chan *process)
-		w.cues[f.cue] = make(chan struct{})
+		w.stages[f.during] = make(chan struct{})
 	}
 	w.events = []history.Event{{Kind: history.Note, Text: "the simulation begins"}}
 	w.db.Watch(w.journalChanged)
@@ -184,7 +184,7 @@ func (w *world) fail(message, problem string) {
 	w.problems = append(w.problems, "problem: "+problem+"\n"+excerpt(w.events, message))
 }
 
-// excerpt returns the latest events. If it is given a message, it leaves out those of the others.
+// excerpt returns the latest events. If message is set, it omits the events of other messages.
 func excerpt(events []history.Event, message string) string {
 	var lines []string
 	for i := len(events) - 1; i >= 0 && len(lines) < excerptLines; i-- {
@@ -210,8 +210,8 @@ func (w *world) run() {
 	background.Go(w.watch)
 	planned.Go(w.publish)
 	planned.Go(w.runMoves)
-	for _, e := range w.errands {
-		planned.Go(func() { w.runErrand(e) })
+	for _, e := range w.appScripts {
+		planned.Go(func() { w.runAppScript(e) })
 	}
 	for _, f := range w.faults {
 		planned.Go(func() { w.inject(f) })
@@ -305,7 +305,7 @@ func (w *world) journalChanged(c memjournal.Change) {
 		w.stored[e.Message] = true
 	}
 	if p := w.process(c.Replica); p != nil && c.Action == memjournal.Claimed {
-		p.uncounted = false // claiming is new work, which a move forbids
+		p.uncounted = false // the exemption covers only calls in flight, and a claim is new work
 	}
 	if c.Action == memjournal.Stored {
 		w.owners.checkStore(w.process(c.Replica), e.Message)
@@ -353,7 +353,7 @@ func (w *world) awaitIdle() {
 	}
 }
 
-// isBusy reports whether a handler is running, a long retry delay lasts, or there are more than recorded events.
+// isBusy reports whether a handler is running, a long retry delay lasts, or the history has grown past recorded.
 func (w *world) isBusy(recorded int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
