@@ -13,11 +13,11 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// How long a failed journal call still counts as waiting for its retry. Each is longer than the delay before
-// that retry.
+// How long after a failure a journal call still counts as waiting. Each period is longer than the delay
+// before the call is retried.
 const (
 	repeatedSoon   = 10 * time.Second
-	repeatedInbox  = 45 * time.Second // after a snooze
+	repeatedInbox  = 45 * time.Second // an inbox call is retried only after a snooze
 	repeatedExpiry = 90 * time.Second
 )
 
@@ -130,7 +130,7 @@ func (c *call) end(err error) {
 	}
 }
 
-// sample returns a wait if a call is running, or has failed and will soon be repeated.
+// sample returns a stall.Wait if a call is running, or has failed and will soon be retried.
 func (c *call) sample() (w stall.Wait, waits bool) {
 	c.mu.Lock()
 	running, succeeded, err := c.running, c.succeeded, c.err

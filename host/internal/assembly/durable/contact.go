@@ -45,8 +45,8 @@ func (c *contact) update(previous, current *shared.View) {
 	}
 }
 
-// nobodyKeptWorking reports whether the journal was down for all replicas. current is the first heartbeat to
-// succeed again, so previous still has the time of the last one before the outage.
+// nobodyKeptWorking reports whether the journal was down for all replicas, not only for this one. current is
+// the first successful heartbeat after the outage, and previous.At is the time of the last one before it.
 func nobodyKeptWorking(previous, current *shared.View) bool {
 	self := current.Lease.Owner
 	if self != previous.Lease.Owner || previous.At.IsZero() {

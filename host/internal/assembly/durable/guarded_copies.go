@@ -52,7 +52,7 @@ func (g guardedBatches) Write(ctx context.Context, b journaltype.JournalBatch) (
 func (g guardedBatches) Claim(ctx context.Context, c journaltype.JournalClaim) ([]journaltype.JournalEntry, error) {
 	entries, err := guardedQuery(g.calls.claimCopies, func() ([]journaltype.JournalEntry, error) { return g.store.Claim(ctx, c) })
 	for i := range entries {
-		entries[i].Copy = unpackOptions(entries[i].Copy) // an earlier run may have used it as a plain journal
+		entries[i].Copy = unpackOptions(entries[i].Copy) // an earlier run may have stored the copy through the plain Journal interface
 	}
 	return entries, err
 }

@@ -24,7 +24,7 @@ type named struct {
 	writer  *schedule.Writer
 	watch   *schedule.Watch
 	counter *counter[namedCounts]
-	orphans *lograte.Orphans // only the counter uses it
+	orphans *lograte.Orphans // used only by the counter's goroutine
 }
 
 type namedCounts struct{ waiting, orphaned int }
@@ -77,7 +77,7 @@ func (n *named) start() {
 	if n != nil {
 		n.writer.Start()
 		n.watch.Start(slices.Sorted(maps.Keys(n.r.endpoints)))
-		n.counter.startAfter(0) // it may read millions of rows
+		n.counter.startAfter(0) // in the background, because the count may read millions of rows
 	}
 }
 

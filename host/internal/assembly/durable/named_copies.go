@@ -44,7 +44,7 @@ func (w *withNamed) Claim(ctx context.Context, c journaltype.JournalClaim) ([]jo
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	claimed, err := w.watch.Claim(ctx, c)
-	if err != nil || len(claimed) == 0 { // an error is reported as a stall, and must not block the copies
+	if err != nil || len(claimed) == 0 { // ignore the error, which stall detection reports, so that copies are still claimed
 		return w.BatchJournal.Claim(ctx, c)
 	}
 	for i := range claimed {

@@ -48,7 +48,7 @@ func (r *Runtime) Outbox(endpoint string) int {
 	return 0
 }
 
-// SampleOutbox returns a wait if an endpoint's outbox has messages and this replica is its relay.
+// SampleOutbox returns a stall.Wait if an endpoint's outbox has messages and this replica is its relay.
 // Only the relay can tell a stalled outbox from one that is constantly refilled.
 func (r *Runtime) SampleOutbox(endpoint string) (w stall.Wait, waits bool) {
 	j := &r.o.Journal

@@ -172,13 +172,13 @@ func (r *Runtime) configured(endpoint string) bool {
 func (r *Runtime) AddEndpoint(e Endpoint) {
 	r.endpoints[e.Name] = e
 	relayed := e.Endpoint
-	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // so that another replica becomes the relay
+	relayed.Ready = func() bool { return e.Ready() && !r.sources.Missed(e.Name) } // a replica that has missed a move leaves the outbox to the others
 	r.relay.Add(relayed)
 	r.member.addEndpoint(e.Name)
 }
 
-// AddSubscription adds a subscription, and returns what its executor needs of the journal. Both
-// results are nil unless the journal stores local retries.
+// AddSubscription adds a subscription, and returns its local retry queue and its crash detector. Both
+// are nil unless the journal stores local retries.
 func (r *Runtime) AddSubscription(s Subscription) (*local.Queue, *crash.Watch) {
 	if !s.Collects {
 		r.targets[s.At] = s.Replays

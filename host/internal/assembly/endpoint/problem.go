@@ -33,8 +33,8 @@ func (sub *Subscription) currentProblem() *problem {
 	return cmp.Or(sub.unopened.Load(), sub.problem.Load())
 }
 
-// setUnopened records and logs that a restarted plugin could not open the subscription. It replaces
-// only old, because a later plugin may have opened the subscription meanwhile.
+// setUnopened records and logs that a restarted plugin could not open the subscription. It records nothing
+// unless the current value is still old, because a later plugin may have opened the subscription meanwhile.
 func (sub *Subscription) setUnopened(old *problem, cause error) {
 	p := &problem{errtext.Screenful(cause.Error()), time.Now()}
 	if old != nil {

@@ -61,8 +61,8 @@ func (s *Supervisor) continueStartup() bool {
 	return true
 }
 
-// answersStartup reports whether startup receives the result of the attempt to open g, which must have ended.
-// If so, AwaitOpen can no longer time out. A refusal thus either fails startup or is retried, and is never lost.
+// answersStartup reports whether startup is still waiting for the result of opening g, and if so stops
+// AwaitOpen from timing out. An error therefore either fails startup or is retried, and is never lost.
 func (s *Supervisor) answersStartup(g process.Generation) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

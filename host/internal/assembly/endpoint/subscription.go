@@ -83,7 +83,7 @@ func (s *Supervisor) ReopenFailed() {
 	}
 }
 
-// Stats returns the figures that the current plugin last reported, or nil.
+// Stats returns the statistics that the current plugin last reported, or nil.
 func (sub *Subscription) Stats() *transportpb.SubscriptionStats { return sub.stats.Load() }
 
 // ReachedEnd reports whether the subscription has ended without an error. Such a

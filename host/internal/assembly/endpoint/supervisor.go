@@ -229,7 +229,7 @@ func (s *Supervisor) onUpFailed(g process.Generation, cause error, outage bool) 
 	}
 }
 
-// onStats records the plugin's figures for a subscription, and its problem.
+// onStats records the plugin's statistics for a subscription, and any problem that it reports.
 func (s *Supervisor) onStats(stats *transportpb.SubscriptionStats) {
 	if id := stats.GetRegistration(); int(id) < len(s.subs) {
 		s.subs[id].stats.Store(stats)
@@ -242,11 +242,11 @@ func (s *Supervisor) onDown(g process.Generation, cause error) {
 	s.o.Log.Warn("plugin is lost", "generation", g.Generation(), "error", cause)
 	s.setState(Restarting, cause)
 	for _, sub := range s.subs {
-		sub.stats.Store(nil) // the next process reports only changes
+		sub.stats.Store(nil) // the next plugin reports only changes, so old statistics would stay
 	}
 	s.detach(cause)
 	for _, sub := range s.subs {
-		sub.problem.Store(nil) // after detach, or the host would be ready for a moment
+		sub.problem.Store(nil) // cleared after detach, or the host would look ready for a moment
 	}
 	s.o.Host.Changed()
 }

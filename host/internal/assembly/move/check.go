@@ -20,7 +20,7 @@ const (
 	maxRefusals   = 10
 )
 
-// check records which stored publishes this replica's transport would refuse, unless a recent result exists.
+// check records which stored messages this replica's transport would refuse, unless a recent result exists.
 func (t *Tracker) check(ctx context.Context, e *Endpoint, s *sources.State) error {
 	m := s.Moves[e.Name]
 	if m.Checked() && (!e.checks.due() || s.Now().Sub(m.Check.At) < checkInterval) {

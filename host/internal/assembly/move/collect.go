@@ -130,7 +130,7 @@ func (c *collector) withQuota(ctx context.Context, page []*stored.Message, store
 		return nil
 	}
 	c.found = true
-	// The quota is empty during each report. Wait for it, because giving up would restart the scan.
+	// The quota is empty while the tracker writes a report. Wait, because giving up would restart the scan.
 	for deadline := time.Now().Add(reportTimeout); !c.quota.Available(); {
 		if time.Now().After(deadline) || !backoff.Sleep(ctx, quotaPoll) {
 			return errNoRoom

@@ -64,7 +64,7 @@ type Subscription struct {
 	LocalRetries bool // the broker's deliveries do not count as attempts
 	// OrderKey returns the ordering key of a message, or "" unless its order is kept.
 	OrderKey func(*core.Message) string
-	// Status returns whether it can receive messages, and its plugin's figures or nil.
+	// Status returns whether the subscription can receive messages, and its plugin's statistics or nil.
 	Status func() (open bool, stats *transportpb.SubscriptionStats)
 
 	// Only Tracker.report uses these.
@@ -72,14 +72,14 @@ type Subscription struct {
 	activity engine.Activity
 }
 
-// missed reports whether a move has finished with other settings than this process's. That never changes back.
+// missed reports whether a move has finished and left this process with outdated settings. That is permanent.
 func (e *Endpoint) missed(record *sources.Record, replica int64) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.follower.Missed(record, e.Name, replica, e.own)
 }
 
-// retire stops the handlers and publishes permanently, and leaves their messages to the other replicas.
+// retire permanently stops the endpoint's handlers and publishes, and leaves their messages to other replicas.
 // The host's other endpoints keep running, because their sources may drop messages or have no other reader.
 func (e *Endpoint) retire() {
 	if !e.retired {
@@ -96,7 +96,7 @@ func (e *Endpoint) retire() {
 	}
 }
 
-// follow stops or resumes the handlers, depending on whether the record shows a move.
+// follow stops the handlers while the record shows a move, and resumes them afterwards.
 func (e *Endpoint) follow(record *sources.Record) {
 	moving, wasMoving := record.Moving(e.Name), e.record.Load() != nil
 	switch {
@@ -121,7 +121,7 @@ func (e *Endpoint) follow(record *sources.Record) {
 	e.record.Store(record)
 }
 
-// noteSources updates the sources that missed compares with a move's result, and returns their broker.
+// noteSources remembers the endpoint's current sources for missed, and returns their broker.
 func (e *Endpoint) noteSources() queue.Broker {
 	b := e.Broker()
 	e.mu.Lock()
@@ -130,7 +130,7 @@ func (e *Endpoint) noteSources() queue.Broker {
 	return b
 }
 
-// sample returns the readings of the endpoint and its subscriptions, and updates its part in a move.
+// sample returns the state of the endpoint's sources, and updates its progress in a move.
 func (e *Endpoint) sample() []sources.Reading {
 	e.samplePublishes(e.record.Load())
 	b := e.noteSources()
@@ -146,8 +146,8 @@ func (e *Endpoint) sample() []sources.Reading {
 	return readings
 }
 
-// samplePublishes records whether the endpoint has published. After the halt, only the application's direct
-// publishes can occur.
+// samplePublishes records whether the endpoint has published since the last sample. Once the move has
+// halted the handlers and stored messages, only the application's direct publishes can occur.
 func (e *Endpoint) samplePublishes(record *sources.Record) {
 	var began time.Time
 	if record != nil {
@@ -202,8 +202,8 @@ func (s *Subscription) sample(publishedAt time.Time) {
 
 func toInt(n uint64) int { return int(min(n, math.MaxInt32)) }
 
-// returnQuota stops storing messages until onReported, so that the report covers every message that the
-// journal has not counted yet.
+// returnQuota gives up the replica's room in the journal until onReported. No more messages are stored
+// meanwhile, so the report covers every message that the journal has not counted yet.
 func (e *Endpoint) returnQuota() {
 	e.quota.left.Store(0)
 	e.part.WantsRoom = e.part.WantsRoom || e.quota.wanted.Swap(false)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package move keeps a host's part of the journal's record of sources up to date, and carries out the
-// moves that it finds there. Package sources has the rules.
+// Package move records a host's sources in the journal, and carries out the moves between brokers that
+// an operator starts there. Package sources has the rules.
 //
 // During a move:
 //
@@ -83,8 +83,8 @@ func (t *Tracker) Add(e *Endpoint) {
 	}
 }
 
-// BeforeConnect reads the moves before the endpoints connect, which can take long. If a move ended
-// meanwhile, this replica would otherwise look like a deliberate return to the old settings.
+// BeforeConnect reads the moves before the endpoints connect, which can take long. Otherwise, if a move
+// ended meanwhile, this replica's old settings would be mistaken for a deliberate rollback.
 func (t *Tracker) BeforeConnect(ctx context.Context) {
 	if t == nil || t.o.Membership == nil {
 		return
@@ -100,7 +100,7 @@ func (t *Tracker) BeforeConnect(ctx context.Context) {
 	}
 }
 
-// BeforeJoin notes the sources of the connected endpoints, because the first heartbeat may show that a move has ended.
+// BeforeJoin remembers the endpoints' sources, which the first heartbeat compares with any finished move.
 func (t *Tracker) BeforeJoin() {
 	if t == nil {
 		return
@@ -223,7 +223,7 @@ func (t *Tracker) report(ctx context.Context, leaving bool) {
 func (t *Tracker) isCurrent(view *shared.View, r *sources.Report) bool {
 	known := t.latest.Load()
 	if view.Sources == nil {
-		return known.Has(r) && len(known.changes)+len(known.unread) == 0 // notices need a new read, which shows whether they were dismissed
+		return known.Has(r) && len(known.changes)+len(known.unread) == 0 // if there are notices, read again to see whether an operator has dismissed them
 	}
 	s := &sources.State{Record: view.Sources, Facts: sources.Facts{Live: shared.Live(view.Replicas), Skew: known.Skew}}
 	if len(s.Moves) > 0 || !s.Has(r) {

@@ -19,9 +19,10 @@ import (
 const (
 	// Interval is how often the budget is divided again.
 	Interval = time.Second
-	// burstDelay replaces Interval when the first share fills up. It leaves time for others in the same burst.
+	// burstDelay replaces Interval when the first share fills up. Other shares can fill up meanwhile, so that one
+	// division serves the whole burst.
 	burstDelay = 200 * time.Millisecond
-	// usualFloor is the least that a share gets. It holds enough small messages to keep workers busy.
+	// usualFloor is the minimum size of a share. It holds enough small messages to keep workers busy.
 	usualFloor = 64 << 10
 )
 
@@ -118,7 +119,7 @@ func (b *Budget) divide() {
 	b.grant(rest, func(s *Share) int64 { return s.most - s.granted })
 	for _, s := range b.shares {
 		if s.granted < s.most {
-			s.granted -= s.granted % b.floor // each slight reduction would interrupt a plugin's read
+			s.granted -= s.granted % b.floor // round down, because every small reduction would interrupt a plugin's read
 		}
 		s.limit.Store(s.granted)
 	}

@@ -16,7 +16,7 @@ type Share struct {
 	filled      chan struct{} // the budget's, or nil
 	limit       atomic.Int64
 
-	// Since the last division.
+	// The highest use, and whether the limit was reached, since the budget was last divided.
 	peak atomic.Int64
 	full atomic.Bool
 

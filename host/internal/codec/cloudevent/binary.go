@@ -21,7 +21,7 @@ type headerStyle uint8
 const (
 	noAttributes headerStyle = iota
 	prefixed
-	bare // as on MQTT
+	bare // no prefix, as on MQTT
 )
 
 // IsPrefix reports whether [Decode] recognizes attributes whose header names start with prefix.

@@ -58,7 +58,7 @@ func (b *batch) removeFunc(match func(job) bool) bool {
 // gather fills the batch. It returns false when the dispatcher is closed.
 func (w *worker) gather() bool {
 	d, b := w.d, &w.batch
-	d.mu.Lock() // no defer: Batch.Open may end the goroutine while unlocked
+	d.mu.Lock() // not deferred, because Batch.Open runs unlocked and may call runtime.Goexit
 	w.endCall()
 	w.running = runningCall{}
 	w.renewContext()
@@ -79,8 +79,8 @@ func (w *worker) gather() bool {
 		case len(b.members) == 0:
 			d.gathering = nil
 			d.queue.release(&w.keys)
-		case w.leave == nil && d.moving: // the next iteration dissolves the batch
-		case w.leave == nil && (wait > 0 || d.suspended()): // an isolated message runs at once
+		case w.leave == nil && d.moving: // a move has begun, so the next iteration puts the members back in the queue
+		case w.leave == nil && (wait > 0 || d.suspended()): // wait for more, unless the message must run alone for crash detection
 			w.awaitMore(wait)
 		default:
 			d.gathering = nil
@@ -125,7 +125,7 @@ func (w *worker) addToBatch() (took bool) {
 	d.mu.Lock()
 	switch {
 	case !joins:
-	case d.discard(w.job): // a Sweep missed it while the lock was released
+	case d.discard(w.job): // the job became unwanted while the lock was released
 		w.s.Suspend()
 		if w.leave != nil {
 			d.mu.Unlock()

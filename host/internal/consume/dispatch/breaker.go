@@ -15,7 +15,7 @@ import (
 // maxSpareProbes bounds the messages that wait in the host, unhandled, through a long outage.
 const maxSpareProbes = 32
 
-// maxProbeLead is how long before a pause ends the broker may be asked for the next probe.
+// maxProbeLead is the most time before the end of a pause at which the next probe is requested from the broker.
 const maxProbeLead = 2 * time.Second
 
 // Circuit configures a circuit breaker. It opens when at least Share of the last Of
@@ -53,7 +53,7 @@ type breaker struct {
 	fetching   bool // the circuit is open, but the source already has credit for the next probe
 
 	refetchAlarm clock.Alarm
-	refetching   bool // a probe was inconclusive, and the broker may still be sending the next
+	refetching   bool // a probe gave no result, and the broker may still be sending the next message
 
 	recent   fifo[bool] // whether each result was a failure
 	failures int
@@ -176,15 +176,15 @@ func (d *Dispatcher) isCostlyProbe(j job) bool {
 	return d.breaker.state != CircuitClosed && d.executor.IsLastRetry(j.item)
 }
 
-// awaitsCheaperProbe reports whether the next job is a costly probe, and should wait for a new message.
-// No pause follows an inconclusive probe, so the broker has had no time to send one.
+// awaitsCheaperProbe reports whether the next job would use its last attempt as a probe, and should wait
+// for a new message. After a probe without a result there is no pause, so the broker has had no time to send one.
 func (d *Dispatcher) awaitsCheaperProbe() bool {
 	q := &d.queue
 	return d.breaker.refetching && !q.hasArrival() && q.due.len() > 0 && d.isCostlyProbe(*q.due.first())
 }
 
-// passOverCostlyProbes moves costly probes from the arrivals to the due retries, so that new messages go
-// first. They then count as waiting, so the window grows until the broker sends another message.
+// passOverCostlyProbes lets new messages overtake the jobs that would use their last attempt as a probe.
+// Those jobs then count as waiting, so the window grows until the broker sends another message.
 func (d *Dispatcher) passOverCostlyProbes() {
 	if d.breaker.state == CircuitClosed || d.c.KeepOrder {
 		return
@@ -205,7 +205,7 @@ func canBeOvertaken(item *stream.Item) bool {
 	if stream.AckTimeout(c) > 0 || c.OrdersKeys {
 		return false
 	}
-	// A lost connection also raises the broker's count. On an ordered source, such a message keeps its place.
+	// On an ordered source, a message keeps its place if only a lost connection has raised its delivery count.
 	return c.Order == core.OrderNone || c.Counts != core.CountNative || item.Requeued
 }
 

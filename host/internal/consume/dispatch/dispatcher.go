@@ -153,7 +153,7 @@ func (d *Dispatcher) Sweep(mark func(*stream.Item)) {
 		}
 		return d.discard(j)
 	}
-	for z := range d.snoozed { // a handover does not wait for a delay
+	for z := range d.snoozed { // a handover does not wait for snoozes to end
 		z.job.item.LeaveToNextOwner()
 	}
 	d.sweeping = true

@@ -17,7 +17,7 @@ var ErrKeyExited = errors.New("key function ended its goroutine with runtime.Goe
 // reader of a lost stream may still be inside Config.Key.
 type intake struct {
 	*Dispatcher
-	keys    []keyResult  // of the frame being prepared
+	keys    []keyResult  // the keys of the frame that is being prepared
 	message core.Message // the argument of Config.Key, kept here to avoid an allocation
 }
 

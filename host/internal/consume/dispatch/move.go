@@ -12,7 +12,7 @@ import (
 // its messages to the journal, regardless of its pause, circuit breaker and rate limit. Any other
 // subscription waits as in a pause.
 
-// Quota limits how many messages a move stores. Call UpdateCredit when it has changed.
+// Quota limits how many messages a move stores in the journal. Call UpdateCredit when it has changed.
 type Quota interface {
 	// Take uses up to n messages of the quota, and returns how many.
 	Take(n int) int
@@ -49,8 +49,8 @@ func (d *Dispatcher) Handling() bool {
 
 func (d *Dispatcher) storing() bool { return d.quota != nil }
 
-// setAside keeps a replayed dead letter until the move has ended, and reports whether j is one. Its key
-// becomes free, so that the broker's messages can be stored.
+// setAside holds back a replayed dead letter until the move has ended, and reports whether j is one. It frees
+// the job's key, so that the broker's messages with that key can be stored.
 func (d *Dispatcher) setAside(j job) bool {
 	if !d.moving || j.item.Origin != stream.FromDeadLetter {
 		return false
@@ -66,7 +66,7 @@ func (d *Dispatcher) setAside(j job) bool {
 	return true
 }
 
-// dissolveBatch queues the members of a gathering batch again. It releases the lock.
+// dissolveBatch puts the members of an unfinished batch back in the queue. It releases the lock.
 func (w *worker) dissolveBatch() {
 	d, members := w.d, w.batch.members
 	w.batch.members = nil

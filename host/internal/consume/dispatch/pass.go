@@ -8,27 +8,27 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/stream"
 )
 
-// Under Config.KeepOrder, a stored retry can own its key for a whole outage. New messages of that
-// key cannot wait so long if their source drops its overflow or has a fixed ack timeout. They "pass"
-// the retry instead: one at a time, they are diverted to the journal without running. That keeps
-// their order, because the journal puts them after the retry.
+// Under Config.KeepOrder, a stored retry can own its key for a whole outage. New messages of that key cannot
+// wait so long if their source drops messages when full, or has a fixed ack timeout. They "pass" the retry
+// instead: one at a time, they are stored in the journal without running. That keeps their order, because
+// the journal puts them after the retry.
 //
-// Without a journal, each ack timeout costs the waiting messages of a key one delivery. If the key's
-// owner is near the source's delivery limit, it is republished to its queue, and they follow in order.
-// Any other owner may keep the key for longer than they can wait. The waiting messages that are near
-// the limit then pass it, and are republished.
+// Without a journal, each ack timeout uses up one delivery of every message that waits for a key. If the
+// message that owns the key nears the source's delivery limit, it is republished to its queue, and the waiting
+// messages follow in order. Otherwise the owner may keep the key for longer than they can wait, so those near
+// the limit pass it and are republished.
 
-// passing is the part of a key's state that lets new messages pass its owner.
+// passing is the state with which a key's waiting jobs can be diverted while another job owns the key.
 type passing struct {
 	ownerIsStored bool
 	ownerCanStay  bool // the owner is not near the source's delivery limit
 	// offered means that the key is in queue.passable, or that a worker is diverting one of its
 	// jobs. It holds one of key.refs.
 	offered bool
-	sharers int // passing jobs that have not released the key
+	sharers int // diverted jobs that have not yet released the key
 }
 
-// nextToPass returns the index in k.backlog.items of the job that may pass the key's owner, or -1.
+// nextToPass returns the index in k.backlog.items of the job to divert while the key is owned, or -1.
 func (q *queue) nextToPass(k *key) int {
 	switch {
 	case k.ownerIsStored:
@@ -51,7 +51,7 @@ func (k *key) firstInBacklog(match func(job) bool) int {
 	return k.backlog.head + i
 }
 
-// offer queues a key for popPassing, if one of its jobs may pass.
+// offer queues a key for popPassing, if one of its waiting jobs must be diverted.
 func (q *queue) offer(k *key) {
 	if !k.offered && q.nextToPass(k) >= 0 {
 		k.offered = true
@@ -60,7 +60,7 @@ func (q *queue) offer(k *key) {
 	}
 }
 
-// popPassing returns a job that may pass its key's owner. The key's next job waits until release is called.
+// popPassing returns a job to divert while its key is owned. The key's next job waits until release is called.
 func (q *queue) popPassing(o *ownedKeys) (job, bool) {
 	for q.passable.len() > 0 {
 		k := q.passable.pop()

@@ -16,8 +16,8 @@ const (
 	maxIdleKeySize = 128
 )
 
-// newPerStored is how many new messages may go before one from the journal, under queue.newFirst.
-// The journal's backlog then shrinks even in an overload, at about 3% of the handlers' time.
+// newPerStored is how many new messages may go before one from the journal, if queue.newFirst is set.
+// The journal's backlog then gets about 3% of the handlers' time, and shrinks even in an overload.
 const newPerStored = 32
 
 // job is a delivery that is waiting for a handler.
@@ -29,8 +29,8 @@ type job struct {
 	lookup *local.Lookup
 	// ownsKey means that the job has run before and kept its key, under Config.KeepOrder.
 	ownsKey bool
-	// diverted means that the job leaves unhandled, to wait elsewhere for an earlier one of its key,
-	// or because it is rescued or moved.
+	// diverted means that the job is stored or republished without running: to wait for an earlier job of its
+	// key, for a move between brokers, or because shutdown could otherwise lose it.
 	diverted bool
 	moved    bool
 	// nearLimit means that a few more ack timeouts would make the source discard the message.
@@ -103,23 +103,23 @@ func (o *ownedKeys) hasBacklog() bool {
 // queue hands out jobs in arrival order, skipping those whose key has another owner. Due
 // retries take turns with new arrivals.
 type queue struct {
-	// newFirst means that the source drops its overflow. New arrivals then get most turns, because
-	// stored retries and replays are safe in the journal. Replays are then queued in due too.
+	// newFirst means that the source drops messages when it is full. New arrivals then usually go first, because
+	// stored retries and replays are safe in the journal. Replays are then queued with the due retries.
 	newFirst bool
 	// sawNearLimit means that some job has had nearLimit set. Until then, no backlog is searched for one.
 	sawNearLimit bool
-	// yields, if set, reports whether a job in due lets all new arrivals go first.
+	// yields, if set, reports whether a due retry lets all new arrivals go first.
 	yields func(job) bool
 
 	arrived  fifo[job]
 	due      fifo[job]
 	setAside fifo[job]  // replayed dead letters that wait for a move to end
-	newTurns int        // jobs taken from arrived since the last from due
+	newTurns int        // new arrivals taken since the last due retry
 	stored   int        // jobs in due that are stored retries
 	replayed int        // jobs in due that are replayed dead letters
-	pinned   ownedKeys  // the owner of keys that stay owned after their worker has finished
+	pinned   ownedKeys  // owns the keys that stay locked after their worker has finished
 	freed    fifo[*key] // released keys with a backlog
-	passable fifo[*key] // keys with a job that may pass their owner
+	passable fifo[*key] // owned keys that have a waiting job to divert
 	keys     map[string]*key
 	idleKeys int
 	backlog  int // jobs in the keys' backlogs
@@ -151,8 +151,8 @@ func (q *queue) countDue(j job, change int) {
 	}
 }
 
-// storedInBacklogs counts the stored retries that wait for their key. It omits those behind a hung handler,
-// because counting them would stop the retries of all other keys from being claimed.
+// storedInBacklogs counts the stored retries that wait for their key. It omits those that wait for a hung
+// handler, because counting them would stop the retries of all other keys from being claimed.
 func (q *queue) storedInBacklogs() (n int) {
 	if q.backlog == 0 {
 		return 0
@@ -170,7 +170,7 @@ func (q *queue) storedInBacklogs() (n int) {
 	return n
 }
 
-// dueIsNext reports whether the first job in due goes before the next arrival. A retry in memory normally
+// dueIsNext reports whether the first due retry goes before the next arrival. A retry in memory normally
 // lets only one arrival go first, because it uses credit that a new message could use.
 func (q *queue) dueIsNext() bool {
 	if q.yields != nil && q.yields(*q.due.first()) {
@@ -219,7 +219,7 @@ func (q *queue) pop(o *ownedKeys) (job, bool) {
 		switch k := j.key; {
 		case k == nil, j.ownsKey:
 		case k.owner == nil:
-			k.owner, o.keys = o, append(o.keys, k) // takes over the job's reference
+			k.owner, o.keys = o, append(o.keys, k) // the worker takes over the job's reference to the key
 		case k.owner == o:
 			k.refs--
 		default:
@@ -255,7 +255,7 @@ func (q *queue) pin(o *ownedKeys) {
 }
 
 func (q *queue) free(k *key) {
-	if k.sharers > 0 { // the last of the owner and the passing jobs frees the key
+	if k.sharers > 0 { // diverted jobs still use the key, and the last user frees it
 		k.sharers--
 		return
 	}

@@ -96,8 +96,8 @@ func (d *Dispatcher) endEarly(z *snooze) {
 func (d *Dispatcher) requeue(z *snooze) {
 	switch {
 	case z.retry,
-		z.stored && d.queue.newFirst,                  // as an arrival, it would overtake the other stored retries
-		d.breaker.state != CircuitClosed && !d.moving: // as a due retry, it alternates with new messages as the probe
+		z.stored && d.queue.newFirst,                  // queued as a new arrival, it would overtake the other stored retries
+		d.breaker.state != CircuitClosed && !d.moving: // queued as a retry, it takes turns with new messages as the probe
 		d.queue.pushDue(z.job)
 	default:
 		d.queue.arrived.push(z.job)

@@ -12,7 +12,7 @@ import (
 // ReturnUnstarted implements stream.Sink, so that a paused or slow replica does not keep messages
 // from idle ones. A job stays if a later message could overtake it.
 func (d *Dispatcher) ReturnUnstarted() {
-	if !d.running() || d.auto.Max == 0 && !d.stopped() { // a fixed window would fetch them again at once
+	if !d.running() || d.auto.Max == 0 && !d.stopped() { // with a fixed window, the returned messages would be fetched again at once
 		return
 	}
 	// If no delivery is in transit and all jobs go back, the source redelivers them in the same order.
@@ -60,7 +60,7 @@ func (d *Dispatcher) ReturnUnstarted() {
 	})
 }
 
-// isUnstarted reports whether a job can go back at no cost, and no handler has seen it.
+// isUnstarted reports whether no handler has seen a job, and the source would not count its return as a delivery.
 func isUnstarted(j job) bool { return j.item.Refundable() && (j.extra == nil || !j.extra.seen) }
 
 // markRescues chooses the jobs that shutdown stores in the journal: those near the source's delivery

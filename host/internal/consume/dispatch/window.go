@@ -11,18 +11,18 @@ import (
 // the plugin many times over.
 const ReadAhead = 5 * time.Millisecond
 
-// With a distant broker the window covers more. Credit takes four round trips to come back as a
-// delivery: an ack and a fetch may each wait for the one before.
+// With a distant broker, the window covers several round trips. Freed credit takes up to four to produce a
+// delivery, because the ack and the fetch may each wait for an earlier one.
 const (
 	roundTripsAhead = 4
 	maxReadAhead    = 200 * time.Millisecond
 )
 
-// lookupsAhead is how many lookups of blocked keys the window also covers: the workers run the messages
-// of one lookup while the next lookup is in flight.
+// lookupsAhead is how many journal lookups of blocked keys the window also covers. The workers run the
+// messages of one lookup while the next lookup is in flight.
 const lookupsAhead = 2
 
-// stalled is the age at which waiting deliveries stop a window from reading ahead.
+// stalled is how old the waiting deliveries may get before the window stops prefetching.
 const stalled = 20 * ReadAhead
 
 // maxUntimed is how many deliveries a worker handles between two readings of the clock.
@@ -45,13 +45,13 @@ type AutoWindow struct {
 type pace struct {
 	ahead   int
 	running int  // deliveries that are in a handler
-	widened bool // the window was last sized with room for waiting deliveries only
+	widened bool // the window currently exceeds its minimum only because of waiting deliveries
 
 	// lookups holds how long the latest lookups of blocked keys took. Only the shortest counts, so
 	// that a pause of the database does not widen the window.
 	lookups [3]time.Duration
 
-	// The totals since ahead last changed.
+	// The totals since the estimate last changed.
 	handled int
 	busy    time.Duration // summed over the workers
 }
@@ -111,10 +111,10 @@ func (d *Dispatcher) resize() {
 	}
 	extra := ahead + min(max(waiting, 0), d.auto.MaxWaiting)
 	if d.queue.newFirst && fromJournal > 0 {
-		extra += concurrency // a new message can go first only if it has arrived when a worker becomes free
+		extra += concurrency // a new message can overtake stored retries only if it was prefetched
 	}
 	d.pace.widened = ahead == 0 && waiting > 0
-	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // twice, for messages that are being settled
+	source.Resize(concurrency, min(extra, d.maxWindow(2*ahead)-concurrency)) // doubled, to allow for messages that are being settled
 }
 
 // maxWindow returns the limit of the window if the pace of the handlers calls for n messages.
@@ -125,8 +125,8 @@ func (d *Dispatcher) maxWindow(n int) int {
 	return min(n, d.auto.MaxDistant)
 }
 
-// narrow shrinks the window when a delivery stops waiting. A message that took its place would otherwise
-// wait for a whole run of a slow handler.
+// narrow shrinks the window when a delivery stops waiting. Otherwise the freed credit would fetch a message
+// that has to wait for a whole run of a slow handler.
 func (d *Dispatcher) narrow() {
 	if d.pace.widened && !d.sweeping {
 		d.resize()

@@ -20,7 +20,7 @@ var ErrExited = errors.New("handler ended its goroutine with runtime.Goexit; " +
 // worker runs one delivery or batch at a time.
 type worker struct {
 	d     *Dispatcher
-	s     *settlement.Settlement // the current delivery's, or a spare one
+	s     *settlement.Settlement // the settlement of the current delivery, or a spare one
 	job   job
 	keys  ownedKeys
 	batch batch
@@ -101,7 +101,7 @@ func (w *worker) run() {
 	}
 }
 
-// divert must be called without the lock.
+// divert stores or republishes the current job without running it. The caller does not hold the lock.
 func (w *worker) divert() {
 	var due time.Time
 	if x := w.job.extra; x != nil && w.job.moved {
@@ -158,13 +158,13 @@ func (w *worker) open() (run bool) {
 	if w.s.Open() {
 		w.leave, run = w.s.Isolate(w.d.c.Batch != nil)
 	}
-	if w.leave != nil && w.d.c.KeepOrder { // the process may have frozen while it waited
+	if w.leave != nil && w.d.c.KeepOrder { // the process may have frozen during Isolate, and lost the key
 		w.s.CancelIfReassigned()
 	}
 	return run
 }
 
-// endIsolation must be called without the lock.
+// endIsolation ends the handler call for crash detection. The caller does not hold the lock.
 func (w *worker) endIsolation() {
 	if w.leave != nil {
 		w.leave()

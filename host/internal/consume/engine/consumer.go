@@ -30,7 +30,7 @@ const (
 	creditBytes    = 8 << 20
 	// Fast handlers need a larger window to cover the round trip to a distant broker.
 	creditMessagesDistant = 4096
-	// A crash loses the whole window of a source without acks, so it exceeds this only for fast handlers.
+	// A crash loses the whole window of a source without acks, so its window is larger only for fast handlers.
 	creditMessagesNoAcks = 64
 )
 
@@ -70,8 +70,8 @@ type Consumer struct {
 	executor   *settlement.Executor
 	dispatcher *dispatch.Dispatcher
 	progress   progress
-	left       bool // see SetCutOff
-	retired    bool // see Retire
+	left       bool // it has left the source after losing the journal; see SetCutOff
+	retired    bool // its handlers have stopped permanently; see Retire
 }
 
 // State is a snapshot of a Consumer.
@@ -80,31 +80,31 @@ type State struct {
 	Attached   bool
 	Generation uint64
 	Ended      bool
-	Fault      *core.Fault // why it ended, or nil
-	Left       bool        // the host itself ended it; see SetCutOff
-	StaysAway  bool        // it has left its group, and must not be reopened yet
+	Fault      *core.Fault // why the stream ended, or nil
+	Left       bool        // the host itself ended the stream; see SetCutOff
+	StaysAway  bool        // the consumer has left its group, and must not be reopened yet
 	CaughtUp   bool
 	Paused     bool
 	Moving     bool
 	Seeking    bool
 	Throttled  bool
-	HeldBack   bool // the memory budget limits it
+	HeldBack   bool // the memory budget limits the window
 	Circuit    dispatch.CircuitState
-	Backlogged bool      // see settlement.Executor.BacklogFull
+	Backlogged bool      // too many messages wait in the journal for a failing destination
 	Regained   time.Time // when withheld credit was last restored
 	InWork     uint64
-	Reporting  bool   // see settlement.Executor.Reporting
-	Unacked    uint64 // see stream.Status
+	Reporting  bool   // a call of Options.Finished is still pending
+	Unacked    uint64 // released messages that the broker keeps in flight
 	Position   string // of the newest delivery
 }
 
 // Delays describes work that takes long without being stalled.
 type Delays struct {
-	OldestHandler time.Time      // see dispatch.Dispatcher.OldestHandler
+	OldestHandler time.Time      // when the oldest running handler was first sampled, or zero
 	RetriesDue    time.Time      // of the earliest stored retry that has not started, or zero
-	Blocked       stall.Blockage // see settlement.Executor.BacklogFull and stall.Intake.Blocked
+	Blocked       stall.Blockage // why the subscription takes no more messages
 	Stored        int            // local retries in the journal
-	Awaited       string         // see settlement.Executor.AwaitedEndpoint
+	Awaited       string         // a failing or slow endpoint that stored messages wait for, or ""
 }
 
 // Withheld reports whether the plugin cannot deliver now, so CaughtUp may be out of date.
@@ -191,7 +191,7 @@ func (c *Consumer) Detach(cause error) {
 	c.redeemQueued()
 }
 
-// RedeemQueued tells the scheduler which of its copies wait for a handler.
+// RedeemQueued tells the scheduler which of its published copies have arrived, and wait for a handler.
 func (c *Consumer) RedeemQueued() { c.locked(c.redeemQueued) }
 
 func (c *Consumer) redeemQueued() {

@@ -20,7 +20,7 @@ func (c *Consumer) Waiting() dispatch.Waiting {
 	defer c.mu.Unlock()
 	w, stored := c.dispatcher.Waiting(), c.o.Local.Retries()
 	w.Retries += stored.Waiting - stored.Held
-	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed entry is in both
+	w.BlockedKeys = max(w.BlockedKeys, stored.HeldKeys) // a snoozed journal entry is in both counts, so do not add them
 	w.Blocked += stored.Held
 	return w
 }

@@ -30,7 +30,7 @@ func (c *Consumer) Retire() {
 	})
 }
 
-// QuotaChanged lets the consumer store the messages that have waited for its quota.
+// QuotaChanged resumes storing messages after a move has granted more room in the journal.
 func (c *Consumer) QuotaChanged() { c.locked(c.dispatcher.UpdateCredit) }
 
 // Activity returns a snapshot.

@@ -22,7 +22,7 @@ type Surroundings struct {
 	Reachable bool
 	// Alone means that no other replica has the subscription; see stall.Reading.Alone.
 	Alone bool
-	// Stats are the plugin's figures, or nil.
+	// Stats are the plugin's statistics, or nil.
 	Stats *transportpb.SubscriptionStats
 }
 
@@ -33,7 +33,7 @@ type progress struct {
 	// Guarded by the lock.
 	acks    stream.AckWatch
 	intake  stall.Intake
-	awaited []string // see AwaitsPublish
+	awaited []string // the endpoints with a failing destination that messages wait for
 }
 
 // Sample returns the subscription's waiting work, and logs long handlers. One goroutine calls it,
@@ -191,7 +191,7 @@ func (c *Consumer) retryWaits(flow *stream.Flow) []stall.Wait {
 	}
 	return []stall.Wait{{
 		Place: c.place(), Check: "due retries", For: stall.Journal,
-		Progress: [2]uint64{uint64(due.UnixNano()), c.o.Local.Target.Injected()}, // another replica may claim them
+		Progress: [2]uint64{uint64(due.UnixNano()), c.o.Local.Target.Injected()}, // a new due time shows that another replica has claimed some
 		Reason:   "local retries are due, but cannot be claimed",
 	}}
 }

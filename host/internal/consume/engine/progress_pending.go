@@ -14,8 +14,8 @@ import (
 // pendingWatch follows the settlements that wait, grouped by what they wait for.
 //
 // A group makes progress when something has succeeded, and either one of its oldest waits has ended or its
-// publishes have advanced in a slow link's queue. A long queue that drains is therefore no stall. Newer
-// messages cannot hide one that is stuck, and redeliveries cannot hide that all of them fail.
+// publishes have advanced in a slow link's queue. A long queue that drains is therefore no stall. But a stuck
+// message is found even if newer ones succeed, and so are messages that fail on every redelivery.
 type pendingWatch struct {
 	samples   uint64
 	firstSeen map[settlement.WaitID]uint64

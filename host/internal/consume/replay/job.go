@@ -116,7 +116,7 @@ func (j *job) run() {
 		j.stop(fmt.Sprintf("the service crashed %d times without finishing a message: inspect the oldest pending dead letters", j.Starts))
 	default:
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replaying dead letters", "count", j.Pending)
-		j.Starts++ // deliver records this before it starts a message
+		j.Starts++ // deliver stores this count before it runs a message, so that crashes are counted
 		j.deliver()
 		j.Starts, j.waiting = 0, nil // waiting letters stay pending
 		lograte.Log(j.log, slog.LevelInfo, core.LogReplay, "replay ended", "succeeded", j.succeeded, "failed", j.failed)
@@ -259,14 +259,14 @@ func (j *job) start(m *message) {
 	m.attempt++
 	m.local = &stream.Local{Identity: m.Identity, MessageID: m.MessageID, Done: func() { j.results <- m }, Delivery: frame.Delivery{
 		Message: m.Message, Attempt: m.attempt, Carry: m.Carry,
-		Identity: fmt.Appendf(nil, "replay-%s-%x-%s", j.ID, j.Requested.UnixNano(), m.ID), // new in each replay, which restarts MaxElapsed
+		Identity: fmt.Appendf(nil, "replay-%s-%x-%s", j.ID, j.Requested.UnixNano(), m.ID), // a new identity for each replay, so that MaxElapsed starts over
 	}}
 	at := targetOf(&j.Replay)
 	if at.Endpoint != j.Endpoint {
-		m.local.Delivery.Carry = nil // it belongs to another transport
+		m.local.Delivery.Carry = nil // the carry data belongs to another transport
 	}
 	if at.Endpoint != j.Endpoint || at.Name != j.Subscription {
-		m.local.Identity = nil // the target's inbox could take it for one of its own messages, and skip the handler
+		m.local.Identity = nil // the target's inbox could mistake the message for a duplicate, and skip the handler
 	}
 	if m.Unreadable {
 		m.local.Delivery.Undecodable = &core.Fault{Code: core.FaultInvalid, Message: "the transport could not read this message"}
@@ -281,7 +281,7 @@ func (j *job) apply(m *message) {
 	verdict, failure := m.local.Verdict, m.local.Letter
 	if failure != nil {
 		m.Error, m.ErrorType, m.Stack = failure.Error, failure.ErrorType, failure.Stack
-		m.Type = cmp.Or(failure.Type, m.Type) // the replay's subscription may read no types
+		m.Type = cmp.Or(failure.Type, m.Type) // keep the stored type if the target subscription does not read types
 		m.History = settlement.AppendAttempt(m.History, dlq.Attempt{Number: uint64(m.attempt), Time: failure.Time, Error: m.Error, Replay: j.ID})
 	}
 	if verdict.Kind == core.VerdictRequeue {

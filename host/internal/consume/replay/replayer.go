@@ -137,7 +137,7 @@ func (r *Replayer) poll() {
 	for _, j := range r.jobs {
 		if !slices.ContainsFunc(replays, func(p dlq.Replay) bool { return p.ID == j.ID }) {
 			j.cancel()
-			ending[sourceOf(&j.Replay)] = true // its letters may be in a new replay already
+			ending[sourceOf(&j.Replay)] = true // a new replay may have the same letters, and must wait for this job to end
 		}
 	}
 	for _, p := range replays {

@@ -14,9 +14,9 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// overcountAllowance is how far over the attempt limit restarts and lost connections may push a
-// broker's count. Beyond it the message is the likelier cause: it crashes the host, or outlasts an
-// undeclared ack timeout.
+// overcountAllowance is how far over the attempt limit restarts and lost connections may push a broker's
+// delivery count. With a higher count, the message itself probably crashes the host, or its handler exceeds
+// an ack timeout that the transport has not declared.
 const overcountAllowance = 20
 
 // attempt holds the facts about one delivery: where it comes from, which attempt it is, and whether its
@@ -30,9 +30,9 @@ type attempt struct {
 
 	e         *Executor
 	item      *stream.Item       // nil once its verdict is answered; written with the lock held
-	caps      *core.Capabilities // of the item
+	caps      *core.Capabilities // the item's capabilities
 	admission admission
-	cancel    func(cause error) // cancels its handler; nil before Run, and once it was called
+	cancel    func(cause error) // cancels the handler; nil before Run and after it has been called
 	ticket    *copies.Ticket
 	mark      crash.Mark
 
@@ -135,16 +135,16 @@ func (a *attempt) recallPast(past *stream.Past) {
 	}
 }
 
-// correctCount lowers the broker's count, which includes deliveries that a restart or a lost connection
+// correctCount lowers the broker's delivery count, which includes deliveries that a restart or a lost connection
 // interrupted. A message is then over the limit only if this process has run its last attempt. Without a
-// journal, a very high count stays, because nothing else would stop a message that crashes the host.
+// journal, a very high count is not lowered, because nothing else would stop a message that crashes the host.
 func (a *attempt) correctCount() {
 	e, d := a.e, &a.Delivery
 	if e.o.Crashes == nil && (!a.caps.Overcounts || !a.mayBeOvercounted(a.deliveries)) {
 		return
 	}
-	// With local retries the journal counts failures. The broker's count then matters only for a
-	// handler that keeps missing a fixed ack timeout, since its results are void.
+	// With local retries, the journal counts the failures. The broker's count then matters only if a handler
+	// keeps missing a fixed ack timeout, because the journal never sees those results.
 	local := e.o.Policy.Local
 	if count := uint64(d.Attempt.Native); e.rules.IsLast(count) && (!local || stream.AckTimeout(a.caps) > 0) {
 		if _, made := e.history.lastAttempts.get(a.identity()); made && e.rules.IsOver(count) {

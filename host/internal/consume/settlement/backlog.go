@@ -21,8 +21,8 @@ const (
 	// MaxBacklog is how many of a subscription's messages may wait in the journal for one failing
 	// destination.
 	MaxBacklog = 10_000
-	// plainRetry is the delay of an entry that waits for a destination, for journals and replicas that ignore
-	// Awaits. It is short enough for the destination to still count as failing at the next try.
+	// plainRetry is the retry delay of an entry that waits for a destination, in case the journal or a replica
+	// ignores Awaits. It is short enough for the destination to still count as failing at the next try.
 	plainRetry = 30 * time.Second
 	// refusedRetry is the time between the probes of a destination that refuses messages.
 	refusedRetry = 5 * time.Second
@@ -122,7 +122,7 @@ func (bs *backlogs) review() {
 	bs.checkLimit()
 }
 
-// checkLimit stops or resumes reading. A source that drops its overflow is always read.
+// checkLimit stops or resumes reading. A source that drops messages when it is full is always read.
 func (bs *backlogs) checkLimit() {
 	e, was := bs.e, bs.full.Reason
 	bs.full = stall.Blockage{}

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
-// callLog counts the handler calls that did not end in an ack. The tally has the acks, so a
+// callLog counts the handler calls that did not end in an ack. Acks are counted elsewhere anyway, so a
 // success costs nothing here.
 type callLog struct {
 	mu      sync.Mutex
@@ -53,7 +53,7 @@ func (p planner) noteCall() {
 		return
 	}
 	log.calls.Failed++
-	// Different messages with equal contents can share an ID. An attempt number that has not risen reveals that.
+	// Messages with equal contents can share an ID. If the attempt number has not risen, this is another message.
 	if number := p.Delivery.Number; id != log.calls.MessageID || number != 0 && number <= log.attempt {
 		log.calls.Changes++
 	}

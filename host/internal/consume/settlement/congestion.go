@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// congestionLasts is how long a destination counts as congested after it was last found to be.
+	// congestionLasts is how long a destination counts as congested after the last check that found it so.
 	congestionLasts = time.Second
-	// If the window is full and a receipt takes slowReceipt or longer, the link counts as the cause. For a
-	// faster link, the journal would be little help.
+	// If the window is full and a receipt takes slowReceipt or longer, the destination counts as the bottleneck.
+	// Storing publishes in the journal would hardly help with a faster one.
 	slowReceipt = 50 * time.Millisecond
 )
 
-// congestion finds the destinations that work, but are too slow for a source that drops its
-// overflow. New publishes to them go straight to the journal, behind the earlier ones.
+// congestion finds the destinations that work, but are too slow for a source that drops messages when it is
+// full. New publishes to them go straight to the journal, after the earlier ones.
 type congestion struct {
 	fullSince time.Time // since when the source has been without credit at every check
 	latest    atomic.Pointer[congested]
@@ -30,7 +30,7 @@ type congestion struct {
 // congested is the result of one check.
 type congested struct {
 	until time.Time
-	since map[core.Destination]time.Time // by outage.to
+	since map[core.Destination]time.Time // when each destination began to delay the source
 }
 
 // current returns the congested destinations, with when each began to delay the source. It needs no lock.
@@ -54,7 +54,7 @@ func (c *congestion) update(e *Executor) {
 			continue
 		}
 		since := d.began
-		if s.fromPlugin() && s.OwnsKey { // a key's messages wait for each other's receipts
+		if s.fromPlugin() && s.OwnsKey { // it may also have waited for the receipts of its key's earlier messages
 			since = s.Delivery.Received
 		}
 		// With a small window, most of the queue is in the source, where the host cannot see its age.

@@ -30,7 +30,7 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if h := route.Caps.Headers; h == core.HeadersNativeText || h == core.HeadersNativeBytes || e.o.Causes {
 			cause = p.newCause(firstFailure)
 		} else if e.o.MaxElapsed > 0 {
-			// Without the cause headers, a consumer of the dead letter would take this for its own first failure.
+			// Without the cause headers, a consumer of the dead letter would apply this old time to its own MaxElapsed.
 			m.Headers = m.Headers.Without(core.FirstFailureHeader)
 		}
 		m.Headers = m.Headers.ForDeadLetter(step.Count, cause, route.Caps, len(m.Payload))
@@ -39,7 +39,7 @@ func (p planner) newCopy(step *core.Step, firstFailure time.Time) *copies.Record
 		if !firstFailure.IsZero() {
 			m.Headers = m.Headers.WithFirstFailure(firstFailure)
 		}
-		if reference, ok := m.Headers.Get(core.SchemaHeader); ok { // keep it only if the destination would still accept the copy
+		if reference, ok := m.Headers.Get(core.SchemaHeader); ok { // keep the schema header only if it fits the destination's limits
 			m.Headers = m.Headers.Without(core.SchemaHeader)
 			AddIfFits(&m, route.Caps, core.Header{Name: core.SchemaHeader, Value: reference})
 		}

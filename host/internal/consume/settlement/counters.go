@@ -73,7 +73,7 @@ func (e *Executor) Counters() Counters {
 	}
 }
 
-// SetMoving says whether the deliveries that begin from now on are stored by a move. The caller holds the lock.
+// SetMoving sets whether new deliveries are counted as stored by a move between brokers. The caller holds the lock.
 func (e *Executor) SetMoving(on bool) { e.tally.moving = on }
 
 // Reporting reports whether a counted delivery is still on its way to Options.Finished.

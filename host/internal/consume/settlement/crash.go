@@ -12,9 +12,9 @@ import (
 
 var errCrashes = fmt.Errorf("the host crashed %d times while it was handling this message", crash.Limit)
 
-// Isolate must be called after Open. It marks a message that may crash the host, and waits while any message
-// must run alone. The caller calls leave, unless it is nil, when the handler has returned. If run is
-// false the handler must not run, and the caller passes an empty result to Decide.
+// Isolate applies crash detection, after Open. It writes a crash mark for a suspect message, and waits while
+// any message must run alone. The caller calls leave, unless it is nil, when the handler has returned. If run
+// is false the handler must not run, and the caller passes an empty result to Decide.
 //
 // For the member of a batch, leave is nil unless the message must run alone.
 func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
@@ -47,7 +47,7 @@ func (a *attempt) Isolate(inBatch bool) (leave func(), run bool) {
 	}
 	switch {
 	case leave == nil:
-	case alone: // the next message must not start while a crash would count against this one
+	case alone: // delete the mark before other messages start, so that their crashes are not blamed on it
 		return a.unmarkBefore(leave), run
 	case inBatch: // a batch can take long to fill, so EnterBatch registers the call instead
 		leave()

@@ -96,7 +96,7 @@ func (p planner) noteFailure() []dlq.Attempt {
 		l.History = AppendAttempt(l.History, attempt)
 	case ran:
 		l.History = e.attempts.update(key, func(h []dlq.Attempt) []dlq.Attempt {
-			// Attempts from this number on belong to an earlier message with the same content.
+			// If the history already has this attempt number, that part belongs to an earlier message with the same ID.
 			if i := slices.IndexFunc(h, func(a dlq.Attempt) bool { return a.Number >= in.Number }); i >= 0 {
 				h = h[:i]
 			}
@@ -174,5 +174,5 @@ func readCause(l *dlq.Letter, from core.Destination) {
 		l.History = AppendAttempt(nil, dlq.Attempt{Number: l.Attempts, Time: at.UTC(), Error: l.Error})
 	}
 	l.Message.Headers = h.Without(core.AttemptsHeader)
-	l.MessageID, l.Carry = l.Message.ID(), nil // the carry belongs to the dead-letter topic's transport
+	l.MessageID, l.Carry = l.Message.ID(), nil // the carry data belongs to the dead-letter topic's transport
 }

@@ -54,7 +54,7 @@ func (x ending) finish() (reusable bool) {
 	if isLost && r.interruption.byHost() {
 		e.abandoned.Lost++
 	}
-	if summary != nil { // while s is active, so that shutdown waits for the call
+	if summary != nil { // report before deactivating s, so that shutdown waits for the callback
 		e.report(summary, result, isLost)
 	}
 	e.deactivate(s)
@@ -110,7 +110,7 @@ func (x ending) scheduleCopy() (reusable bool) {
 func (x ending) redeliver() (reusable bool) {
 	s, e, r := x.s, x.s.e, &x.s.run
 	if e.Phase() != Running && !s.item.Returns() && !e.rules.Limited() {
-		// Shutdown waits for a message that would be lost, so it must not be retried without limit.
+		// Shutdown waits for a message that the broker cannot redeliver, so unlimited retries must end here.
 		r.record(core.ResultCut, e.o.Observe != nil)
 		e.Lock.Lock()
 		e.abandoned.Settlements++
@@ -162,7 +162,7 @@ func (x ending) observer() func(copies.Outcome) {
 	}
 }
 
-// returnTicket lets the journal forget the row that this delivery was published from.
+// returnTicket reports the result for a copy that this host published from the journal, so that its row can go.
 func (x ending) returnTicket() {
 	s, r := x.s, &x.s.run
 	if s.ticket != nil {

@@ -191,8 +191,8 @@ func (e *Executor) Rewound() {
 	}
 }
 
-// Redeem tells the scheduler that a loopback copy has arrived and returns its ticket. It
-// returns nil for any other item.
+// Redeem tells the scheduler that a copy which it published has come back, and returns the ticket for its
+// journal row. It returns nil for any other item.
 func (e *Executor) Redeem(item *stream.Item) *copies.Ticket {
 	m := &item.Delivery().Message
 	token, _ := m.Headers.Get(core.JournalHeader)

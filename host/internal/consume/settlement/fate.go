@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/internal/fate"
 )
 
-// This file gathers the facts for fate.Decide. A result that is no failure has no fate.
+// This file gathers the facts for fate.Decide, which applies only to messages that have failed or must wait.
 
 func (o *Options) rules() fate.Rules {
 	return fate.Rules{
@@ -66,7 +66,7 @@ func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage)
 	return a.fateOf(c), cause
 }
 
-// outage is a failure that is no fault of the message. Its times are zero if they are unknown.
+// outage is a failure that is not the message's fault. Its times are zero if they are unknown.
 type outage struct {
 	blame    fate.Blame
 	to       core.Destination // the destination that a publish waits for, if any; like localretry.Entry.Awaits

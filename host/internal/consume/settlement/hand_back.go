@@ -28,7 +28,8 @@ func (e *Executor) NeedsRescue(item *stream.Item) bool {
 	return a.fateOf(fate.Case{Blame: fate.BlameNobody, Leaving: true}).Action == fate.WaitInJournal
 }
 
-// canRescue reports whether an item is to be stored, and would not overtake an earlier one of its key.
+// canRescue reports whether shutdown may store an item. It may not if an earlier item of its key went back
+// to the broker.
 func (e *Executor) canRescue(item *stream.Item) bool {
 	oldest, ok := e.handBacks.oldest[item.OrderKey]
 	return item.Rescued && (!ok || item.ID < oldest)
@@ -39,8 +40,8 @@ func countsReturn(item *stream.Item) bool {
 	return item.Origin == stream.FromPlugin && item.Void() == core.VoidLive && item.Caps.Overcounts && !item.Caps.Refunds
 }
 
-// noteHandBack records that shutdown leaves an item to the source. deliveries is the source's count, or 0
-// if a later call will pass it.
+// noteHandBack records that shutdown leaves an item to the source. deliveries is the source's delivery count,
+// or 0 if a later call supplies it.
 func (e *Executor) noteHandBack(item *stream.Item, deliveries uint32) {
 	limit, h := item.Caps.MaxDeliveries, &e.handBacks
 	if limit == 0 || item.Origin != stream.FromPlugin || e.Phase() == Running {

@@ -54,11 +54,11 @@ func (h *history) minDelay(d *Delivery, c *core.Case) time.Duration {
 	return backoff.Delay(firstMinDelay, cmp.Or(h.o.Floor, defaultMinDelay), int(min(returns-2, math.MaxInt32)))
 }
 
-// countReturn lets a backoff grow for requeues that the broker does not count, and
-// forgets messages that are done.
+// countReturn counts a message's delayed requeues if the broker does not, so that its backoff can grow.
+// It forgets messages that are done.
 func (h *history) countReturn(d *Delivery, c *decision) {
 	switch {
-	case len(d.Identity) == 0, c.Outcome.Kind == core.OutcomeRetry: // counted by minDelay
+	case len(d.Identity) == 0, c.Outcome.Kind == core.OutcomeRetry: // minDelay has already counted an immediate retry
 	case !h.o.Policy.Backoff, c.Outcome.Kind != core.OutcomeRetryAfter, c.Source.Counts == core.CountNative:
 		h.returns.forget(d.Identity)
 	default:

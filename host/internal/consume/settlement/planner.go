@@ -69,7 +69,7 @@ func (p planner) describeCase() {
 	d.Outcome, d.Void, d.Spent = result.Outcome, p.item.Void(), result.Spent || d.fate.Reason == fate.TimeLimit
 	d.Held, d.Floor, d.Full = 0, 0, false
 	if !p.fromPlugin() {
-		d.Retry = core.Route{} // the journal is its source, and requeues it
+		d.Retry = core.Route{} // the message came from the journal, so a retry is a requeue there
 	}
 	if p.replayed() {
 		d.Dead = StoreRoute() // a replayed letter is already in the store

@@ -34,13 +34,13 @@ type run struct {
 	reserved int64 // bytes reserved in the scheduler's quota
 }
 
-// purpose says what a run is for.
+// purpose is the reason why a plan runs.
 type purpose uint8
 
 const (
-	settling  purpose = iota // it carries out the handler's result
-	diverting                // it stores the message without an attempt, to wait for its key or for an outage
-	renewing                 // it republishes the message to its own queue, because of an outage
+	settling  purpose = iota // to carry out the handler's result
+	diverting                // to store the message without an attempt, until its key is free or an outage ends
+	renewing                 // to republish the message to its own queue during an outage
 )
 
 // copyState says what has become of a retry copy or dead letter. A higher state replaces a lower one.
@@ -54,7 +54,7 @@ const (
 	copyDeadLettered
 )
 
-// interruption says why a run did not reach its end. A higher one replaces a lower one.
+// interruption is why a plan did not reach its end. A higher value replaces a lower one.
 type interruption uint8
 
 const (
@@ -100,7 +100,7 @@ func (r *run) record(result core.Result, trace bool) {
 		r.interrupt(stale)
 	case result == core.ResultDone,
 		result == core.ResultStaleGone && r.step.Do != core.ActRequeue,
-		result == core.ResultUnknown && !r.step.Again: // counted as sent
+		result == core.ResultUnknown && !r.step.Again: // an unknown result that is not retried counts as sent
 		r.noteSuccess()
 	}
 }

@@ -30,7 +30,7 @@ type Settlement struct {
 	// of that key may start.
 	OwnsKey bool
 
-	moved    bool // it began during a move
+	moved    bool // the settlement began during a move between brokers
 	index    int  // in Executor.active
 	decision decision
 	run      run
@@ -109,9 +109,9 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
 	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive
 	switch {
-	case waits && r.Snooze && !r.Outage && !live: // not a failure, but the handler may keep missing its ack timeout
+	case waits && r.Snooze && !r.Outage && !live: // the ack timeout may have expired during the run, and could do so every time
 		s.noteLastAttempt(false)
-	case !waits && (len(r.Publishes) == 0 || !live): // otherwise the publishes decide whether it has failed
+	case !waits && (len(r.Publishes) == 0 || !live): // if there are publishes, their receipts decide whether the attempt has failed
 		s.noteLastAttempt(!r.succeeded())
 	}
 	if len(r.Publishes) == 0 && s.needsNoPlan(r) {
@@ -121,7 +121,7 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.run.begin(s.item, r)
 	switch {
 	case waits:
-		if r.asksForRetry() { // report it now, or a successful republish would count as the handler's success
+		if r.asksForRetry() { // report the failure now, or a successful republish would count as the handler's success
 			s.Report(&s.run.result)
 		}
 		return transfer{s}.start(nil)
@@ -132,13 +132,13 @@ func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	return s.execute()
 }
 
-// Divert stores a delivery that is rescued or moved, or whose key is blocked, without running its handler. due may
-// be zero. If there is no journal, the message goes back to its queue. The result is that of Settle.
+// Divert stores a delivery without running its handler: at shutdown, during a move, or because its key is blocked.
+// Without a journal, it republishes the message to its queue. due may be zero. The result is that of Settle.
 func (s *Settlement) Divert(due time.Time) (reusable bool) {
 	s.Open()
 	s.run.begin(s.item, &HandlerResult{})
 	if !s.e.rules.Journal {
-		// It has not run, so the broker's count must not make the plan give it up.
+		// The handler has not run, so ignore the broker's count, which could be over the attempt limit.
 		s.admission, s.decision.Attempt = passing, core.Attempt{Native: 1}
 		transfer{s}.renew()
 		return false

@@ -10,7 +10,7 @@ import (
 
 // The methods in this file need the lock, except Phase and noteCancelled.
 
-// MaxNamed is how many deliveries Abandoned names.
+// MaxNamed is how many deliveries Abandoned lists by name.
 const MaxNamed = 16
 
 // Phase is how far a subscription's shutdown has come.

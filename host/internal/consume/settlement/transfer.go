@@ -63,7 +63,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	past.Publishes = stored.EncodePublishes(outgoing)
 	cause := s.decision.outage
 	failing := cause.blame != fate.BlameDependency
-	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // it is due at once, to wait for its receipt
+	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // no destination to wait for, so the entry is due at once
 		return past
 	}
 	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // it may point into the frame
@@ -93,7 +93,7 @@ func storedResult(item *stream.Item) HandlerResult {
 	if err != nil {
 		return HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetry, Cause: core.CauseError}, Err: err}
 	}
-	// The destination's delay limit is not stored. With a limit of zero, the journal provides any delay.
+	// The destination's maximum delay is not stored. Assume zero, so that the journal implements any delay.
 	noDelays := new(core.Publishing)
 	publishes := make([]Publish, len(outgoing))
 	for i := range outgoing {

@@ -77,7 +77,7 @@ func (w *copyWait) onPublished(o publish.Outcome) {
 	case keep && o.Result == core.ResultDone:
 		r.notePublished()
 		verdictWait{s}.ask(frame.VerdictRun{Kind: core.VerdictAck})
-	case keep && o.Result == core.ResultCut: // shutdown is the planned end of this step
+	case keep && o.Result == core.ResultCut: // this step retries until shutdown, so that is no failure
 		if !r.saved && !s.item.Returns() {
 			r.noteCopy(copyLost)
 			r.copy.LogLost(r.fault)
@@ -99,7 +99,7 @@ func (w *copyWait) on(e event) {
 			w.interrupt(core.ResultCut)
 		}
 	case draining:
-		if endless || s.run.copy.Loopback() && !s.run.saved { // an in-process queue would have no reader left
+		if endless || s.run.copy.Loopback() && !s.run.saved { // after shutdown, nothing would read an in-process queue
 			w.interrupt(core.ResultCut)
 		}
 	case abandoned:

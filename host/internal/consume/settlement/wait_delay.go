@@ -43,7 +43,7 @@ func (w delayWait) drain() {
 	case s.item != nil && s.item.Returns(), waiting != nil && waiting.Loopback() && !s.decision.Journal:
 		s.waiter.endWith(core.ResultCut)
 	case waiting != nil && (waiting.Loopback() || waiting.Retains == core.RetainTransport && s.e.Phase() == Cancelled):
-		s.waiter.endWith(core.ResultDone) // storing or publishing it early beats losing it
+		s.waiter.endWith(core.ResultDone) // store or publish the copy early rather than lose it
 	}
 }
 

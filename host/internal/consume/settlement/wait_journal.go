@@ -23,9 +23,9 @@ func writeJournal(s *Settlement) (waits bool) {
 		}
 	}
 	switch {
-	case r.step.Do == core.ActStore && r.copy == nil: // a replayed message is still stored
+	case r.step.Do == core.ActStore && r.copy == nil: // a replayed dead letter is still in the store
 		return false
-	case r.step.Do == core.ActForget && r.copy.Key != "": // the ack failed, and the redelivery may already rely on the row
+	case r.step.Do == core.ActForget && r.copy.Key != "": // keep the row: the ack failed, and the redelivery may reuse it
 		return false
 	}
 	journalWait{s}.write()
@@ -68,7 +68,7 @@ func writeResult(s *Settlement, err error) core.Result {
 	case errors.Is(err, batch.ErrWithdrawn):
 		return core.ResultStaleReturns
 	case s.run.step.Do == core.ActPark && s.e.Phase() >= Draining && s.item != nil && s.item.Returns():
-		return core.ResultCut // a failure could make the plan ack and lose the message
+		return core.ResultCut // reporting a failure could make the plan ack the message, and lose it
 	}
 	s.run.fault = &core.Fault{Code: core.FaultInternal, Message: err.Error()}
 	return core.ResultFailed

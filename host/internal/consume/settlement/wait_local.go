@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/store/local"
 )
 
-// maxStoring bounds a subscription's queued writes. The window does not, because a delivery that
-// the broker takes back returns its credit while a failing journal keeps its write.
+// maxStoring limits a subscription's queued journal writes. The window cannot do that: if the broker takes
+// a delivery back, its credit is freed while its write still waits for a failing journal.
 const maxStoring = 4096
 
 // localWait waits for the journal to store a local retry, or a dead letter that reserves its key.
@@ -47,7 +47,7 @@ func storeLocally(s *Settlement) (done, waits bool) {
 	}
 	switch dead := r.step.To == core.TargetDead && s.decision.Dead.Store; {
 	case dead && s.stored():
-		s.item.Local.Letter = letterOf(r.copy) // it replaces the entry when that is acked
+		s.item.Local.Letter = letterOf(r.copy) // the dead letter replaces the journal entry when the delivery is acked
 		return true, false
 	case dead && e.o.LetterReservesKey && key != "" && r.copy != nil:
 		letter := letterOf(r.copy)

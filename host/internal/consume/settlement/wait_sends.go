@@ -21,11 +21,11 @@ import (
 // The publishes wait out an outage of their endpoint or destination, which is no fault of the message.
 type sends struct {
 	s     *Settlement
-	token uint64 // of the settlement's wait
+	token uint64 // identifies the settlement's wait
 	began time.Time
 	// inOutage is the delivery's fate if a destination fails.
 	inOutage fate.Fate
-	queued   atomic.Bool // sendAll no longer uses the publishes
+	queued   atomic.Bool // sendAll has finished queueing the publishes
 
 	state sendsState // guarded by the subscription's lock
 
@@ -33,7 +33,7 @@ type sends struct {
 	missing int
 	stopped bool // the host ended the wait before all receipts arrived
 	all     []send
-	one     [1]send // backs all in the usual case
+	one     [1]send // the backing array of the slice above, if there is only one publish
 }
 
 // sendsState says why the host has ended the wait for an outage, if it has.
@@ -73,7 +73,7 @@ func sendAll(s *Settlement) {
 		ok = d.prepare(i, &publishes[i]) && ok
 	}
 	if ok && d.inOutage.Urgent && d.mustTransfer(d.outage()) {
-		e.outages.check() // earlier deliveries go first
+		e.outages.check() // transfer earlier deliveries first, to keep their order
 		transfer{s}.start(publishes)
 		return
 	}
@@ -212,7 +212,7 @@ func (d *sends) stopWaiting(stuckToo bool) {
 		stuck = d.all[i].window.StopWaiting(&d.all[i].Item) || stuck
 	}
 	if stuck && stuckToo && d.s.waiter.claim(d.token) {
-		d.s.item.PinFrame() // sendAll may still be queueing
+		d.s.item.PinFrame() // sendAll may still be reading the frame
 		d.timeOut()
 	}
 }

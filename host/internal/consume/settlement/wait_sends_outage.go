@@ -16,13 +16,13 @@ import (
 // How often a subscription looks for outages while its publishes wait.
 const (
 	outageCheck   = time.Second
-	overflowCheck = 250 * time.Millisecond // if its source drops its overflow
-	// probeCheck soon returns a refused probe to the journal, where an operator can cancel it.
+	overflowCheck = 250 * time.Millisecond // for a source that drops messages when it is full
+	// probeCheck is short, so that a refused probe soon returns to the journal, where an operator can cancel it.
 	probeCheck = 20 * time.Millisecond
 )
 
-// outageWatch finds the deliveries whose publishes have waited for too long, and transfers them in the
-// order of their arrival. The subscription's lock guards it.
+// outageWatch finds the deliveries whose publishes have waited for too long, and moves them to the journal or
+// back to their queue, in order of arrival. The subscription's lock guards it.
 type outageWatch struct {
 	e          *Executor
 	alarm      clock.Alarm
@@ -103,7 +103,7 @@ func (w *outageWatch) transferOverdue(storedToo bool) (waiting bool) {
 			waiting = true
 			switch {
 			case !d.queued.Load(), !storedToo && s.stored():
-			case d.state == sendsReassigned: // its publish was in flight, and may have got stuck since
+			case d.state == sendsReassigned: // a publish was in flight at the reassignment, and may be stuck by now
 				d.release()
 			case d.mustTransfer(d.outage()):
 				overdue = append(overdue, d)
@@ -144,7 +144,7 @@ func (d *sends) mustTransfer(o outage) bool {
 	if o.to.Endpoint == "" || d.state == sendsReassigned || s.item.Void() == core.VoidReturns {
 		return false
 	}
-	if d.queued.Load() { // a slow link delays it as an outage does
+	if d.queued.Load() { // time spent waiting for a slow link counts like an outage
 		o.since = clock.Earliest(o.since, d.began)
 	}
 	o.since = clock.Earliest(o.since, s.e.outages.congestion.current()[o.to])
@@ -159,8 +159,8 @@ func (d *sends) mustTransfer(o outage) bool {
 	return true
 }
 
-// outage returns the longest outage that the publishes wait for. If there is none, only its destination is
-// set, to that of an unconfirmed publish. It is zero if any unconfirmed publish cannot wait elsewhere.
+// outage returns the longest outage that the publishes wait for. Without one, it sets only the destination of
+// an unconfirmed publish. It returns zero if any unconfirmed publish must keep waiting in memory.
 func (d *sends) outage() (longest outage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

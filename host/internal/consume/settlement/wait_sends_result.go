@@ -17,7 +17,7 @@ func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()
 	switch {
-	case len(unsent) > 0 && s.admission == passing: // a retry would run concurrently with its key's owner
+	case len(unsent) > 0 && s.admission == passing: // the message was overtaking a running one of its key, so it cannot be retried here
 		ending{s}.yield()
 	case len(unsent) > 0:
 		d.fail(unsent, outage)
@@ -74,7 +74,7 @@ func (d *sends) leaveToSource(shutdown, handover bool) {
 	switch s := d.s; {
 	case s.item.Void() == core.VoidReturns:
 	case shutdown:
-		s.e.halt() // or the next message of its key could overtake it
+		s.e.halt() // stop the workers, or the key's next message could overtake this one
 	case !handover && s.fromPlugin(): // the source may yet confirm that this replica owns the message
 		ending{s}.requeue(0)
 		return

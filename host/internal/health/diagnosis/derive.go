@@ -90,7 +90,7 @@ func addStall(all []Finding, s *stall.Stall, inbox []core.Destination) []Finding
 		return append(all, f)
 	case stall.Destination:
 		return addStalledDestination(all, s)
-	default: // a registry's failure is already a finding
+	default: // a schema registry's failure already has a finding
 		return all
 	}
 	return Join(all, f)
@@ -98,7 +98,7 @@ func addStall(all []Finding, s *stall.Stall, inbox []core.Destination) []Finding
 
 // addStalledDestination makes the finding of a stalled destination critical, or adds one.
 func addStalledDestination(all []Finding, s *stall.Stall) []Finding {
-	if s.Destination == "" { // the outbox's stall outlasts the failure by up to one sample
+	if s.Destination == "" { // an outbox stall without a destination is left over from a failure that has just ended
 		return all
 	}
 	cause := DestinationCause(s.Err)

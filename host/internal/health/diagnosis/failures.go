@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// minFailures and minPercent keep the occasional failures of a healthy service off the list.
+	// minFailures and minPercent keep the occasional failures of a healthy service from counting as a problem.
 	minFailures = 5
 	minPercent  = 10
 	// This many failures, if they are also half of all calls, suggest an outage rather than a few bad messages.

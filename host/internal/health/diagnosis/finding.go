@@ -110,7 +110,7 @@ func (f *Finding) place() core.Destination {
 // publishes if it has no Name, or the journal's own work if it is zero.
 func (f *Finding) holdsUp(place core.Destination) bool {
 	switch {
-	case f.Kind == Plugin && !f.Critical: // it is up again
+	case f.Kind == Plugin && !f.Critical: // the plugin is running again
 		return false
 	case place.Name != "":
 		return f.place() == place || slices.Contains(f.HoldsUp, place)

@@ -31,7 +31,7 @@ type kind struct {
 	sums bool
 }
 
-// waiting returns the kinds that result when a subscription handles no messages, followed by more.
+// waiting returns the kinds of finding that appear when a subscription handles no messages, plus the given ones.
 func waiting(more ...Kind) []Kind {
 	return append([]Kind{Blocked, KeysHeld, Overdue, Backlog}, more...)
 }

@@ -27,7 +27,7 @@ type Reading struct {
 	Alone     bool   // the journal shows that no other replica has the subscription
 
 	Backlog     *uint64 // nil if unknown
-	Indirect    bool    // the backlog does not come through the connection that delivers messages
+	Indirect    bool    // the backlog is measured over another connection than the deliveries use
 	Uncommitted uint64
 	Withheld    string // the plugin's reason for holding back new messages
 }
@@ -41,7 +41,7 @@ type Intake struct {
 	latest Reading
 	// The remaining fields start over with each delivery, and each time the backlog shrinks.
 	progress uint64
-	lowest   uint64 // the backlog at that time
+	lowest   uint64 // the backlog when these fields were last reset
 	quiet    int    // samples since the last delivery
 }
 

@@ -26,7 +26,7 @@ func (w *Window) Blame(r frame.Receipt) Blame {
 	return w.blame(r)
 }
 
-// blame needs the lock.
+// blame implements Blame. The lock is held.
 func (w *Window) blame(r frame.Receipt) Blame {
 	f := r.Fault
 	if f == nil {

@@ -214,7 +214,7 @@ func (c *conn) detach(cause error) {
 	w.mu.After(c.cancel)
 	monitor.Signal(c.wake)
 	for _, id := range slices.Sorted(maps.Keys(c.sent)) {
-		if p := c.sent[id]; p.stage != stageSending { // otherwise the writer delivers the receipt
+		if p := c.sent[id]; p.stage != stageSending { // the writer itself reports the receipt of a publish that it is still sending
 			delete(c.sent, id)
 			r := lostReceipt(cause)
 			w.countLoss(p, r)

@@ -76,8 +76,8 @@ func (w *Window) track(p *Item) *destination {
 }
 
 // forgetOne makes room for another destination. From a random sample, it forgets the idle destination
-// that has gone longest without a failure. The number of other destinations is bounded by the
-// configuration, by maxSlow and by the owners of Waiters.
+// that has gone longest without a failure. Destinations that are in use are never forgotten, but their
+// number is bounded by the configuration, by maxSlow and by the owners of Waiters.
 func (w *Window) forgetOne() {
 	if len(w.destinations) < maxTracked {
 		return

@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// maxFlights bounds the remembered flights, because a message does not come back if an operator
-// cancels it or another replica claims it. It is well above what all windows have in flight.
+// maxFlights limits how many receipts are kept for stored messages. Some are never collected, because an
+// operator cancels the message or another replica claims it. It is well above what all windows have in flight.
 const maxFlights = 1 << 16
 
 // flight is a publish that was in flight when its message was stored in the journal. A plugin cannot
@@ -56,8 +56,8 @@ func (w *Window) startFlight(p *Item) {
 	w.flights[w.lastFlight] = new(flight)
 }
 
-// endFlight handles the receipt of a publish after Leave. It passes the receipt to the stored message if
-// that has joined the flight, and otherwise keeps it for join.
+// endFlight handles the receipt of a publish whose message has gone to the journal. If the stored message is
+// already waiting for that receipt, it gets it now. Otherwise the receipt is kept for join.
 func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	f := w.flights[left.Tries.Flight]
 	f.answered, f.receipt, f.blame, f.suspicion = true, r, w.blame(r), left.Tries.Suspicion
@@ -69,11 +69,11 @@ func (w *Window) endFlight(left *Item, r frame.Receipt) {
 	}
 }
 
-// join gives p the receipt of its flight, now or later. It returns false if p must be sent.
+// join gives a stored message the receipt of its earlier publish, now or later. It returns false if p must be sent.
 func (w *Window) join(p *Item) bool {
 	f := w.flights[p.Tries.Flight]
 	switch {
-	case f == nil, f.joined != nil: // the flight belongs to another process, or the journal has the message twice
+	case f == nil, f.joined != nil: // another process made the earlier publish, or the journal has the message twice
 		p.Tries.Flight = 0
 		return false
 	case !f.answered:
@@ -89,7 +89,7 @@ func (w *Window) join(p *Item) bool {
 	return true
 }
 
-// takeFlight makes an answered flight the latest try of p.
+// takeFlight makes the finished earlier publish f the latest try of p.
 func (w *Window) takeFlight(p *Item, f *flight) {
 	delete(w.flights, p.Tries.Flight)
 	p.stage, p.Tries = stageQueued, stored.Tries{Suspicion: f.suspicion}

@@ -31,10 +31,10 @@ type Item struct {
 
 	stage      stage
 	checked    bool
-	abandoned  bool          // Cancel came too late
+	abandoned  bool          // Cancel was called after the publish was sent
 	resent     bool          // an earlier try may have been sent
 	connected  bool          // the plugin has had a connection during the latest try
-	advanced   time.Time     // see Window.Advanced
+	advanced   time.Time     // when a publish ahead of it last got a receipt
 	receipt    frame.Receipt // kept for Leave, which can be called before the Receiver gets it
 	window     *usage        // the window that counts it while it is in flight
 	seq        uint64        // orders the publishes that wait
@@ -70,7 +70,7 @@ const (
 	stageSending       // the writer is reading it
 	stageEarly         // the writer is reading it, and its receipt has arrived
 	stageSent          // waiting for its receipt
-	stageJoined        // waiting for the receipt of its flight
+	stageJoined        // waiting for the receipt of a publish from before it was stored
 	stageStoring       // with the Delayer
 	stageDone          // answered or cancelled
 )

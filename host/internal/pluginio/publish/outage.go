@@ -19,10 +19,10 @@ const linkLag = 100 * time.Millisecond
 // sends it one at a time, until a publish fails for lack of a connection.
 type outage struct {
 	suspended    queue // in the order of Send
-	doubtful     queue // see awaitLinkReport
+	doubtful     queue // refused publishes that wait briefly for a report of a lost connection
 	disconnected bool
 	stalled      bool        // the disconnected plugin has failed a publish
-	lossWeight   uint8       // the suspicion that a publish gains if the current connection loses it
+	lossWeight   uint8       // added to Tries.Suspicion of each publish that the current connection loses
 	lag          *time.Timer // nil unless it is running
 	began, ended time.Time   // of the last outage
 	lost         *core.Fault // nil unless the endpoint is lost permanently
@@ -89,7 +89,7 @@ func (w *Window) interrupted() bool {
 	return w.conn == nil || w.outage.disconnected || w.outage.lag != nil
 }
 
-// beginOutage must be called before the change that interrupts the window.
+// beginOutage records the start of an outage. Call it before marking the plugin as down or disconnected.
 func (w *Window) beginOutage() {
 	if !w.interrupted() {
 		w.outage.began = time.Now()
@@ -102,7 +102,7 @@ func (w *Window) endOutage() {
 	w.noteRecovery()
 }
 
-// noteRecovery must follow each change that may end an interruption.
+// noteRecovery records the end of an outage. Call it after each change that may end one.
 func (w *Window) noteRecovery() {
 	if w.interrupted() {
 		return
@@ -174,7 +174,7 @@ func (w *Window) suspend(p *Item, r frame.Receipt) bool {
 	if r.Status == frame.ReceiptConfirmed || w.blame(r) != BlameConnection || w.ended() != nil {
 		return false
 	}
-	if p.Kind == KindHandler { // even if p no longer waits, the lost link explains later refusals
+	if p.Kind == KindHandler { // record the lost connection even if p does not wait, because it explains later refusals
 		w.noteLostLink()
 	}
 	if !p.Waits {

@@ -21,12 +21,12 @@ type refusals struct {
 	refusedID     string      // the ID of the message that blocks the others, in case it is the cause
 	deferred      queue       // in the order of Send
 	probe         *Item       // the deferred publish that is in flight
-	lastDeferred  uint64      // the seq of the last publish that is sent alone
+	lastDeferred  uint64      // publishes up to this seq are sent one at a time
 
 	delays  backoff.Sequence
 	retryAt time.Time
-	turn    *turn // requested for the next probe; nil once it has come
-	mayTry  bool  // that turn has come
+	turn    *turn // the rate limiter's slot for the next probe; nil once it is granted
+	mayTry  bool  // the slot was granted
 }
 
 func newRefusals() refusals {

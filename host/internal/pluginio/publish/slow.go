@@ -10,7 +10,7 @@ const (
 	sweepInterval = time.Second
 	// silentAfter is how long a slow destination may send no receipts before it counts as failing.
 	silentAfter = 10 * time.Second
-	// cutNoticed is how long a plugin may need to notice that its link drops all packets.
+	// cutNoticed is how long a plugin may need to notice that its connection drops all packets.
 	cutNoticed = 3 * time.Minute
 	// maxSlow bounds the destinations with a window of their own. Together they stay below the
 	// SDK's limit on publishes in flight.
@@ -23,7 +23,7 @@ type slowness struct {
 	slow       bool
 	used       usage
 	queued     queue     // waiting for room, in the order of Send
-	answeredAt time.Time // when it, or a publish sent before all of its publishes, last got a receipt
+	answeredAt time.Time // the latest receipt for this destination, or for a publish queued ahead of it
 }
 
 func (s *slowness) silent() bool {

@@ -7,21 +7,21 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// A message can break its connection or crash its plugin, so it must not be resent forever. Its
-// suspicion grows each time it is lost in flight, unless the link is known to break for other reasons.
+// A message can break its connection or crash its plugin, so it must not be resent forever. Each time it is
+// lost in flight, its suspicion score grows, unless the connection is known to break for other reasons.
 const (
 	strongLoss   = 4 // added if the connection had confirmed nothing
 	weakLoss     = 1 // added if the connection had confirmed other publishes
 	maxSuspicion = 4 * strongLoss
-	// If a publish with a suspicion of at least clearsOthers is confirmed, the link breaks for other
-	// reasons. A message that breaks the link also loses other publishes, but rarely the same one twice.
+	// Once a publish with a score of clearsOthers or more is confirmed, the connection is known to break for other
+	// reasons. A harmful message also takes other publishes down with it, but rarely the same one twice.
 	clearsOthers = strongLoss + weakLoss
 )
 
-// Suspect reports whether a publish has been lost so often that it counts as the cause.
+// Suspect reports whether a publish was in flight during so many lost connections that it counts as their cause.
 func Suspect(t stored.Tries) bool { return t.Suspicion >= maxSuspicion }
 
-// countLoss updates the suspicions after the receipt of a sent publish. The lock is held.
+// countLoss updates the suspicion scores after the receipt of a sent publish. The lock is held.
 func (w *Window) countLoss(p *Item, r frame.Receipt) {
 	o := &w.outage
 	switch {

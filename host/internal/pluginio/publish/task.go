@@ -52,8 +52,8 @@ type Task struct {
 	// LeaveOutages ends the task at the first failure that is not the message's fault, which
 	// includes a missing receipt. The caller waits for the outage to end.
 	LeaveOutages bool
-	// TakesTurns counts the retries to a failing destination against the endpoint's limit. The task
-	// may then reach its deadline after one try, so its failure must not lose the message.
+	// TakesTurns applies the endpoint's retry rate limit while the destination is failing. The task may then
+	// reach its deadline after one try, so its failure must not lose the message.
 	TakesTurns bool
 	// Done is called exactly once, with no lock held. It must not block.
 	Done func(Outcome)
@@ -64,7 +64,7 @@ type Task struct {
 	due       time.Time // of the alarm; zero if it is not set
 	tries     uint64
 	current   *Item
-	waiter    *Waiter     // nil until it takes a turn
+	waiter    *Waiter     // nil until the task waits for the retry rate limit
 	interrupt core.Result // ResultDone if not interrupted
 	outcome   Outcome
 	expected  bool // the message was added to Window.Retries
@@ -85,7 +85,7 @@ type taskState uint8
 
 const (
 	taskIdle         taskState = iota // before the first try, or between tries
-	taskAwaitingTurn                  // between tries; see Task.TakesTurns
+	taskAwaitingTurn                  // between tries, waiting for the retry rate limit
 	taskSending                       // awaiting a receipt
 	taskDone
 )
@@ -195,7 +195,7 @@ func (t *Task) leavesOutage(r frame.Receipt) bool {
 	return t.outcome.Outage
 }
 
-// takesTurn reports whether the try after a failure must wait for its turn.
+// takesTurn reports whether the try after a failure is subject to the endpoint's retry rate limit.
 func (t *Task) takesTurn(r frame.Receipt) bool {
 	return t.TakesTurns && t.Window != nil && t.Window.Blame(r) == BlameDestination
 }
@@ -232,7 +232,7 @@ func (t *Task) backOff(takeTurn bool) {
 	}
 }
 
-// awaitTurn tries again at the first turn after from. It gives up at until, unless that is zero.
+// awaitTurn tries again after from, once the retry rate limit allows. It gives up at until, unless that is zero.
 func (t *Task) awaitTurn(from, until time.Time) {
 	if t.waiter == nil {
 		t.waiter = t.Window.NewWaiter(t.Message.Message.Name, t.onTurn)

@@ -33,14 +33,14 @@ func familyOf(destination string) string {
 // It is safe for concurrent use, and calls nothing while it is locked.
 type turns struct {
 	mu     sync.Mutex
-	lines  map[string]*line // by family; none is empty
-	order  list.List        // of the lines, starting with the next to be served
+	lines  map[string]*line // by family of destination names; no queue is empty
+	order  list.List        // the queues, starting with the next to be served
 	next   time.Time        // when the rate allows another turn
 	timer  *time.Timer      // nil unless it is running
 	closed bool
 }
 
-// line is the queue of one family's due turns, oldest first.
+// line is the queue of due retries for one family of destinations, oldest first.
 type line struct {
 	turns list.List
 	place *list.Element // in turns.order
@@ -51,7 +51,7 @@ type turn struct {
 	family string
 	wake   func()
 	delay  *time.Timer   // nil once the turn is due or cancelled
-	place  *list.Element // nil unless it is in its line
+	place  *list.Element // nil unless the request is queued
 }
 
 // request calls wake on another goroutine, after the delay and once the rate allows it.
@@ -122,7 +122,7 @@ func (ts *turns) onTimer() {
 
 // The remaining methods need the lock.
 
-// grant starts as many turns as the rate allows.
+// grant starts as many retries as the rate allows.
 func (ts *turns) grant() {
 	now := time.Now()
 	if earliest := now.Add(-turnBurst * turnInterval); ts.next.Before(earliest) {

@@ -70,7 +70,7 @@ type Window struct {
 	mu           monitor.Monitor
 	conn         *conn // nil while the endpoint is down
 	closed       bool
-	retired      bool // see Retire
+	retired      bool // detached permanently; see Retire
 	copies       queue
 	others       queue
 	delayed      delayed
@@ -79,7 +79,7 @@ type Window struct {
 	used         usage
 	answeredAt   time.Time // the time of the latest sweep that found a new receipt
 	flights      map[uint64]*flight
-	lastFlight   uint64 // starts at random, so that the IDs of other processes do not match
+	lastFlight   uint64 // the latest ID from Leave; starts at random, so that other processes' IDs do not match
 	destinations map[string]*destination
 	// queueing includes each destination that has publishes in its own queues. Only those are
 	// visited for each publish, because thousands of others may be failing.
@@ -196,7 +196,7 @@ func (w *Window) Down(r frame.Receipt) bool {
 // Closed reports whether r is a refusal because the host is shutting down.
 func (w *Window) Closed(r frame.Receipt) bool { return r.Fault == w.closedFault }
 
-// Reserved returns how many publishes of KindCopy can be in flight beside a full window of others.
+// Reserved returns how many slots of the window only copies and dead letters may use.
 func (w *Window) Reserved() int { return w.o.Messages - w.limit(KindApplication).messages }
 
 // Retries returns the published retry copies. Subscriptions remove each one when it arrives.

@@ -46,7 +46,7 @@ func (c *conn) onAnswers(results []frame.SettleResult) error {
 		}
 		if r.First == 0 {
 			c.answers.passBarrier()
-			r.First, n = 1, n-1 // the plugin may have merged it with the results that follow
+			r.First, n = 1, n-1 // the plugin may have merged the barrier's answer with those for deliveries from 1 on
 		}
 		if n > 0 {
 			c.requeues.accepted(r.First, n)
@@ -89,8 +89,8 @@ func (c *conn) answer(id uint64, r *frame.SettleResult) (expected bool) {
 			delete(a.stray, id)
 		}
 	case i.extensions > 0:
-		// Answers come in verdict order. A stale extension shows up later, as a Void or
-		// a stale verdict.
+		// Answers come in verdict order, so this one is for a lease extension. A stale result can be ignored,
+		// because a Void or a stale verdict follows.
 		if r.Status == frame.SettleFailed {
 			i.extendAgain()
 		}

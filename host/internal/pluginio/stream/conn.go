@@ -27,8 +27,8 @@ type conn struct {
 	out       requests
 	answers   answers
 	requeues  requeues
-	refunding int   // unanswered barriers of AwaitRefunds
-	seek      *seek // nil unless one is unanswered
+	refunding int   // unanswered barriers that AwaitRefunds has sent
+	seek      *seek // nil unless a seek is unanswered
 
 	roundTrip roundTrip
 	ownership ownership

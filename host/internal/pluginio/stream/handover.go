@@ -70,8 +70,8 @@ func (c *conn) onHandover(m *transportpb.Handover) {
 	c.sink.Wake()
 }
 
-// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. This fills the
-// gaps between finished messages, so that the next owner does not have to repeat them.
+// HandOverAll begins a handover of all partitions of a consumer group, for a shutdown. Messages before the last
+// finished one still run, so that cumulative acks cover it and the next owner does not repeat it.
 func (s *Source) HandOverAll() {
 	c := s.conn
 	if c == nil {
@@ -153,7 +153,7 @@ func (i *Item) endHandover() {
 // startedIDs has the ID of the newest started item of each scope with cumulative acks. A
 // handover finishes the items before it, or the next owner would repeat finished work.
 type startedIDs struct {
-	scope  string // of the item that was started last; its entry in others may be out of date
+	scope  string // the scope of the item that started last; its entry in the map below may be stale
 	id     uint64
 	others map[string]uint64
 }

@@ -52,10 +52,10 @@ type Item struct {
 
 	awaited    bool // the answer to its verdict is outstanding
 	credited   bool // it counts against the window
-	waiting    bool // see MarkWaiting
+	waiting    bool // the item may stay long; see MarkWaiting
 	weight     uint64
 	extendAt   time.Duration // after Received; 0 if the lease cannot be extended
-	extensions int           // unanswered
+	extensions int           // lease extensions that the plugin has not answered
 	prev, next *Item
 }
 
@@ -231,7 +231,7 @@ func (i *Item) markVoid(returns bool) {
 		state = core.VoidReturns
 	}
 	i.void.Store(uint32(state))
-	i.revoked = returns && i.conn.seek == nil // a seek reassigns no key, and a handler may be waiting for the seek
+	i.revoked = returns && i.conn.seek == nil // a seek reassigns no key, and must not cancel a handler that is waiting for it
 	i.conn.window.refund(i)
 	if i.Watcher != nil {
 		i.Watcher.Voided()

@@ -92,8 +92,8 @@ func (i *Item) extendAgain() {
 	i.conn.source.extendBy(i.Received.Add(i.extendAt))
 }
 
-// Overstays reports whether the host has held the item for about one lease, that is from its second
-// extension on. It is always false if the source does not refund deliveries.
+// Overstays reports whether the host has held the item for about one ack timeout. It is always false if the
+// source cannot take messages back without counting a delivery.
 func (i *Item) Overstays() bool {
 	return i.Caps.Refunds && time.Since(i.Received) > extension(i.Caps)*3/4
 }

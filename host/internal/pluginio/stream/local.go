@@ -19,9 +19,9 @@ type Local struct {
 	Delivery frame.Delivery
 	// Past is nil for a dead letter. A failed attempt updates it.
 	Past *Past
-	// Line is nil unless the order of its key is kept.
+	// Line links the delivery to the other retries of its ordering key. It is nil unless key order is kept.
 	Line *Line
-	// Follower means that another delivery is ahead of it in its Line. A follower counts as received only
+	// Follower means that an earlier retry of its key was injected with it. A follower counts as received only
 	// once a worker takes it, because it may go back to the journal many times before that.
 	Follower bool
 	// LeasedUntil, if set, returns when this replica must stop running the delivery. It returns zero once
@@ -67,7 +67,7 @@ type Line struct {
 	Stopped bool
 }
 
-// Line returns the line of a stored retry, or nil if the item is in none.
+// Line returns the link to the other stored retries of the item's key, or nil.
 func (i *Item) Line() *Line {
 	if i.Origin != FromStoredRetry {
 		return nil

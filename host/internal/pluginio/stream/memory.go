@@ -17,7 +17,7 @@ func (i *Item) MarkWaiting() {
 	i.conn.source.updateByteCredit()
 }
 
-// SetProbing lifts the memory budget while a circuit breaker needs its spare probes.
+// SetProbing lifts the memory budget while a circuit breaker prefetches messages to probe with.
 func (s *Source) SetProbing(on bool) {
 	s.probing = on
 	s.updateByteCredit()
@@ -76,8 +76,8 @@ func (w *window) markStuck() {
 	}
 }
 
-// patience returns StuckAfter, doubled for each MiB that waits already. An outage in which all
-// handlers hang would otherwise fill every window within minutes.
+// patience returns StuckAfter, doubled for each MiB of deliveries that already count as waiting. An outage in
+// which all handlers hang would otherwise fill every window within minutes.
 func (w *window) patience() time.Duration {
 	const maxDoublings = 6
 	return StuckAfter << min(w.waitingBytes>>20, maxDoublings)

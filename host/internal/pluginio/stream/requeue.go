@@ -33,7 +33,7 @@ type requeues struct {
 
 	// Unanswered delayed requeues, by delivery.
 	latest   map[uint64]struct{} // not yet followed by a barrier
-	awaited  map[uint64]struct{} // nil unless the barrier after them is unanswered
+	awaited  map[uint64]struct{} // followed by a barrier that is still unanswered; otherwise nil
 	overflow map[uint64]struct{}
 }
 

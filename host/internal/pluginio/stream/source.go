@@ -128,7 +128,7 @@ type Source struct {
 	intake     intake
 	withheld   bool
 	withheldAt time.Time // when withheld last became true
-	probing    bool      // see SetProbing
+	probing    bool      // a circuit breaker is prefetching probes; see SetProbing
 	status     Status
 	position   []byte // of the newest delivery
 	injected   int    // local items that are not recycled
@@ -137,7 +137,7 @@ type Source struct {
 
 	onRecycle func()
 
-	fullLogged time.Time // see DelaysFull
+	fullLogged time.Time // when a full delay queue was last logged
 }
 
 // NewSource returns a source with no stream attached.

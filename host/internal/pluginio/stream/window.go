@@ -21,8 +21,8 @@ type window struct {
 	first, last  *Item
 }
 
-// Resize grants credit for the messages that run at a time and some extra, up to the stream's
-// limit. It ignores a slight reduction of the extra, which would interrupt the plugin's read.
+// Resize grants credit for concurrency+extra messages, up to the stream's limit. It ignores a slight
+// reduction, which would interrupt the plugin's read.
 func (s *Source) Resize(concurrency, extra int) {
 	if s.conn == nil {
 		return
@@ -46,8 +46,8 @@ func (s *Source) Unsettled() int {
 	return s.injected + int(s.conn.window.used.Messages)
 }
 
-// Full reports whether the plugin has no credit left: its byte credit is used up, or its message
-// credit is and at least n deliveries are unsettled.
+// Full reports whether the plugin has no byte credit left, or has no message credit left while at least
+// n deliveries are unsettled.
 func (s *Source) Full(n int) bool {
 	if s.conn == nil {
 		return false

@@ -19,7 +19,7 @@ const maxRuns = 1024
 type requests struct {
 	credit   bool
 	runs     []frame.VerdictRun
-	verdicts uint64 // in runs, without lease extensions
+	verdicts uint64 // the number of queued verdicts, without lease extensions
 	seek     *transportpb.Seek
 	stop     bool
 	confirm  bool
@@ -100,7 +100,7 @@ func (c *conn) barrier(passed func()) {
 	c.queueVerdict(frame.VerdictRun{Count: 1, Kind: core.VerdictRelease, WantResult: true})
 }
 
-// write sends requests when woken. Batches form while it lingers or a send blocks.
+// write sends the queued requests when woken. Requests that arrive meanwhile share the next frame.
 func (c *conn) write() {
 	var q requests
 	for {

@@ -101,7 +101,7 @@ func (b *BatchStore) apply(ctx context.Context, writes []write) error {
 	}
 	b.mu.Lock()
 	for _, w := range writes {
-		// New records count until the next Stats, so that the host never looks idle in between.
+		// Count new records now, so that the host does not look idle until the next Stats call.
 		switch {
 		case w.op != opAdd:
 			b.claims.remove(w.record.ID)

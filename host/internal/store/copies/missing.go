@@ -73,7 +73,7 @@ func (p *pacer) findMissing() {
 	}
 }
 
-// observe polls l's reader, and adds the result to the absence of each copy in l.
+// observe polls the lane's subscription, and records the evidence that the broker has dropped each copy.
 func (p *pacer) observe(l *lane) (overtaken bool) {
 	idle, passed := l.reader.Poll()
 	p.mu.Lock()
@@ -101,7 +101,7 @@ func (p *pacer) observe(l *lane) (overtaken bool) {
 	return overtaken
 }
 
-// resend puts the missing copies at the front of their lane. They keep their tokens, so a copy that
+// resend puts the missing copies at the front of their queue. They keep their tokens, so a copy that
 // arrives late is still recognized.
 func (p *pacer) resend(l *lane) {
 	p.mu.Lock()

@@ -37,7 +37,7 @@ type pacer struct {
 	s       *Scheduler
 	advance clock.Alarm
 	watch   clock.Alarm
-	paced   atomic.Int64 // records in lanes, or on their way from there to the scheduler
+	paced   atomic.Int64 // records that are queued here, or on their way to the scheduler
 
 	mu       monitor.Monitor
 	stopped  bool
@@ -122,7 +122,7 @@ func (p *pacer) add(r *Record, route *core.Route) bool {
 	return true
 }
 
-// scheduleNext schedules the waiting records for which their lane's window has room.
+// scheduleNext schedules as many waiting records as each destination's window has room for.
 func (p *pacer) scheduleNext() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,8 +145,8 @@ func (p *pacer) scheduleNext() {
 	}
 }
 
-// releaseWaiting returns the records that a slow or paused handler is holding up to the store, where
-// they go to the back of the queue.
+// releaseWaiting gives the store back the records that wait for a slow or paused handler. They go to the
+// back of the store's queue.
 func (p *pacer) releaseWaiting(endpoint string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,7 +178,7 @@ func (p *pacer) stop() {
 
 func (p *pacer) wake() { p.s.o.Clock.Set(&p.advance, time.Now()) }
 
-// enterWindow adds r to its lane's window. It returns false if r's missing copy has arrived after all.
+// enterWindow counts r as in flight. It returns false if r was to be resent, but its copy has arrived after all.
 func (p *pacer) enterWindow(l *lane, r *Record, now time.Time) bool {
 	switch t := r.ticket; {
 	case !l.returns():

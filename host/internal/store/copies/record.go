@@ -50,8 +50,8 @@ type Record struct {
 	withdrawn atomic.Bool
 	size      int64     // counted against the quota
 	seq       uint64    // keeps records with equal due times in order
-	claimed   time.Time // when it was added to a pacer lane
-	ticket    *Ticket   // set before its lane schedules it
+	claimed   time.Time // when the pacer queued it
+	ticket    *Ticket   // set before the pacer schedules the record
 }
 
 // recordOf returns the record of a stored copy.

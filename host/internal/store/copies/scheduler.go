@@ -144,7 +144,7 @@ func (s *Scheduler) Restore(r *Record) {
 		return
 	}
 	r.Retains, r.ResendUnknown = route.Caps.Retains, true
-	if route.Caps.Headers == core.HeadersNone { // a program without a host adds an ID header to each message that it schedules
+	if route.Caps.Headers == core.HeadersNone { // the destination has no headers, so drop the ID header that a program without a host adds
 		r.Out.Message.Headers = r.Out.Message.Headers.Without(core.IDHeader)
 	}
 	if !s.Offloads() || !s.pacer.add(r, &route) {
@@ -201,8 +201,8 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 	t := &publish.Task{
 		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
-		TakesTurns: s.Offloads() || deadline.IsZero(), // otherwise fewer tries could lose the message
-		// An offloading store retries, so it can keep the message until the destination has a reader again.
+		TakesTurns: s.Offloads() || deadline.IsZero(), // rate-limit the retries only if giving up early cannot lose the message
+		// A store that offloads retries later, so it can keep the message until the destination has a reader.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
 	if r.ID != "" && r.returns() {

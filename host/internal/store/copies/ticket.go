@@ -28,7 +28,7 @@ type Ticket struct {
 	// Guarded by the pacer's lock.
 	sent     bool
 	received bool
-	entered  time.Time // when it entered its lane's window; zero if it is not in the window
+	entered  time.Time // when the pacer began to count the copy as in flight; zero if it does not
 	absence  absence
 }
 

@@ -11,10 +11,10 @@ import (
 const (
 	// alertPeriod is how long after a crash a broker may still return the message that caused it.
 	alertPeriod = 15 * time.Minute
-	// maxSuspects is how many deliveries of each feed are suspects after a crash. If the culprit
+	// maxSuspects is how many deliveries of each partition or queue are suspects after a crash. If the culprit
 	// comes later, it crashes the host again, and then has fewer messages ahead of it.
 	maxSuspects = 1024
-	// maxFeeds bounds an alert's memory. Further scopes of a subscription count as one.
+	// maxFeeds bounds the partitions that are tracked after a crash. Further ones of a subscription count as one.
 	maxFeeds = 4096
 )
 
@@ -39,7 +39,7 @@ func newAlert() *alert {
 	return &alert{until: time.Now().Add(alertPeriod), suspects: make(map[feed]int)}
 }
 
-// early counts a delivery, and reports whether it is one of the first of its feed.
+// early counts a delivery, and reports whether it is among the first maxSuspects of f since the crash.
 func (a *alert) early(f feed) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

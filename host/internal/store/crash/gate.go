@@ -67,7 +67,7 @@ func (g *gate) enterAlone(ctx context.Context) (leave func(), err error) {
 		g.admitOthers()
 		return nil, err
 	}
-	g.calls.Add(1) // count the call, because it may outlast its turn
+	g.calls.Add(1) // count the call, because it may still be running when maxWait lets others start
 	limit := time.AfterFunc(maxWait, g.admitOthers)
 	return func() {
 		g.leave()

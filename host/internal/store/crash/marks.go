@@ -155,7 +155,7 @@ func (m *marks) update(ctx context.Context, key string, f func(*runningMark)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	r.refs--
-	if r.refs == 0 && r.messages == 0 { // no other call can be changing messages
+	if r.refs == 0 && r.messages == 0 { // with no references left, r.messages is safe to read
 		delete(m.running, key)
 	}
 }

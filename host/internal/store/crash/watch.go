@@ -73,8 +73,8 @@ func (w *Watch) Suspect(d Delivery) bool {
 	return d.Redelivered || a.early(feed{watch: w, scope: d.Scope, stored: d.Stored})
 }
 
-// mayPrecedeAlert reports whether a delivery may come from a replica that has crashed too recently
-// to look silent.
+// mayPrecedeAlert reports whether a delivery may come from a replica that has crashed so recently that its
+// missing heartbeats have not been noticed.
 func (w *Watch) mayPrecedeAlert(d Delivery) bool {
 	if w.g.replicas == nil || d.Stored {
 		return false

@@ -78,7 +78,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	if len(groups) == 0 {
 		return wait, nil
 	}
-	queued, running := q.Target.Queued() // once, so that each group gets the same room
+	queued, running := q.Target.Queued() // read once, so that each group gets the same room
 	q.setStarved(true)                   // set before claiming, so that an entry that finishes meanwhile wakes the feeder
 	if !running {
 		return readAhead, nil
@@ -95,7 +95,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 			return 0, err
 		}
 		q.busy, starved = q.busy || n >= busyPace, starved || n >= c.Messages
-		wait = min(wait, batch.Linger) // even after an empty claim: the journal's clock may be behind ours
+		wait = min(wait, batch.Linger) // retry soon even after an empty claim, because the journal's clock may be behind ours
 		if n > 0 {
 			wait = 0
 		}
@@ -107,7 +107,7 @@ func (q *Queue) feed(ctx context.Context, s *localretry.Stats) (time.Duration, e
 	return wait, nil
 }
 
-// setStarved sets q.starved, and returns the pace.
+// setStarved sets q.starved, and returns how many entries the handlers finish in readAhead.
 func (q *Queue) setStarved(starved bool) (ahead int) {
 	q.f.mu.Lock()
 	defer q.f.mu.Unlock()
@@ -215,8 +215,8 @@ func (q *Queue) settle(e *localretry.Entry, l *stream.Local, g *waitGroup) {
 	g.noteResult(e, &w, now)
 	switch {
 	case l.Line == nil:
-	// The line continues only after an ack. After any other result, its later entries wait for the commit.
-	// Otherwise a crash could run this entry again after them.
+	// The key's later entries may run at once only after an ack. After any other result they wait for the
+	// commit, or a crash could run this entry again after them.
 	case w.op == opRemove && l.Verdict.Kind == core.VerdictAck:
 		q.followers = min(q.followers+1, maxClaimed)
 	default:

@@ -87,7 +87,7 @@ func (f *Feeder) postpone(w write) bool {
 	if !w.check.active() || w.queue.owned() {
 		return false
 	}
-	w.queue.lookups.noteAdd(w.blocks) // this round's lookups will not find the entry
+	w.queue.lookups.noteAdd(w.blocks) // the lookups cannot see the uncommitted entry, so mark its key as blocked
 	return true
 }
 

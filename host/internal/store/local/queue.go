@@ -45,13 +45,13 @@ type Queue struct {
 	bytes   int64 // the total size of the claimed messages
 	starved bool  // more entries were due than the subscription had room for
 	pace    pace
-	// followers limits how many entries a claim may include that are not first in their line.
-	// It grows with each success and shrinks with each failure, because a failure sends the rest
-	// of the line back to the journal.
+	// followers limits how many entries a claim may include that are not the first of their key. It grows
+	// with each success and shrinks with each failure, because a failure sends the key's later entries back
+	// to the journal.
 	followers int
 	// ownedUntil is when the source may give the subscription's keys to another replica.
 	ownedUntil time.Time
-	disowned   bool // shutdown has dropped a checked write
+	disowned   bool // shutdown has dropped a write whose ownership was unconfirmed
 	moving     bool
 	moveEnded  time.Time
 }

@@ -43,7 +43,7 @@ func (g *waitGroup) noteClaim(e *localretry.Entry, past *stream.Past) {
 	}
 	g.entries++
 	g.bytes += int64(e.Message.Size())
-	if !g.failing && past.Publishes.InFlight() { // this entry only collects a receipt, so admit the next one too
+	if !g.failing && past.Publishes.InFlight() { // the entry only waits for an earlier publish's receipt, so allow another claim
 		g.grow(1, time.Now())
 	}
 }
@@ -98,7 +98,7 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 
 // dueGroups returns the groups to claim from now, and when the next of the others is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
-	// Go backward, so that a topic's own group, which has its oldest entries, precedes its endpoint's group.
+	// Go backward, so that a topic's group comes before its endpoint's group, which has the topic's newer entries.
 	for _, w := range slices.Backward(stored.Waits(*s)) {
 		if !w.Ready {
 			continue

@@ -27,9 +27,9 @@ const (
 	queryTimeout  = 5 * time.Second
 	// retryInterval is the longest pause after a query that got no tokens.
 	retryInterval = time.Second
-	// minValidity lets a replica spread a batch of permits over two query intervals.
+	// minValidity is the shortest life of a permit. It lets a replica spread a batch over two query intervals.
 	minValidity = 100 * time.Millisecond
-	// maxValidity keeps a low rate's permits from being used close together.
+	// maxValidity is the longest life of a permit. It keeps a low rate's permits from being used close together.
 	maxValidity = time.Second
 	// exactOver is the period over which the rate and the burst are guaranteed.
 	exactOver = 10 * time.Second
@@ -68,8 +68,8 @@ func newLimit(b shared.Bucket, store shared.Buckets, log *slog.Logger) *limit {
 		store: store, local: rate.NewLimiter(rate.Limit(b.PerSecond), b.Burst),
 		log: log.With("limit", b.Name), wake: make(chan struct{}, 1),
 	}
-	// A permit that outlives its period can be used together with later ones. A rate that is
-	// up to 1% lower makes up for that.
+	// A permit that is valid for longer than 1/rate can be used together with later ones. Lower the rate by
+	// up to 1% to make up for that.
 	l.bucket.PerSecond *= float64(exactOver) / float64(exactOver+max(l.validity-period, 0))
 	return l
 }
@@ -126,7 +126,7 @@ func (l *limit) enqueue(p *Pacer, now time.Time) time.Duration {
 	if now.Before(l.nextQuery) {
 		return l.nextQuery.Sub(now) + time.Millisecond
 	}
-	return min(now.Sub(l.nextQuery)/2+time.Millisecond, minValidity/4) // less often while the query is slow
+	return min(now.Sub(l.nextQuery)/2+time.Millisecond, minValidity/4) // poll less often the longer the query takes
 }
 
 // run reserves permits whenever they are needed, until ctx ends. After a failure it keeps querying

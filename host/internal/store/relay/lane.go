@@ -16,18 +16,18 @@ import (
 // parkDelay is when a parked message is tried again.
 const parkDelay = 5 * time.Second
 
-// lane publishes the messages of one read from an outbox lane (see shared.Outbox), until an outage stops
-// it. A message is parked only if the failure is its own fault.
+// lane publishes one batch of outbox messages for a destination or key (see shared.Outbox), until an outage
+// stops it. A message is parked only if the failure is its own fault.
 type lane struct {
 	p      *pump
 	term   *term
 	id     int64
 	width  int             // how many messages may be in flight
-	silent map[string]bool // see pump.silent
+	silent map[string]bool // the destinations whose receipts are overdue
 
 	mu      sync.Mutex
 	done    []stored.Outgoing
-	blocked *stored.Outgoing // see result
+	blocked *stored.Outgoing // the oldest message that an outage has stopped, or nil
 	outage  publish.Outcome
 }
 
@@ -37,8 +37,8 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 	dedups := l.p.Caps.Dedups
 	for i := range messages {
 		m := &messages[i]
-		// A message without a token can be stored twice. The later messages then lose their tokens too, so that
-		// the broker keeps their repeats and the duplicate does not end up last.
+		// The broker may keep a duplicate of a message without a deduplication token. Clear the later tokens too,
+		// so that the later messages are also repeated and the duplicate does not end up last.
 		dedups = dedups && m.Token != ""
 		if !dedups {
 			m.Token = ""
@@ -49,9 +49,9 @@ func (l *lane) publish(messages []stored.Outgoing) result {
 		pending[i] = m
 	}
 	switch {
-	case shared.IsKeyLane(l.id): // a destination allows one chain at a time, so key lanes cannot use chains
+	case shared.IsKeyLane(l.id): // keys are published concurrently, but a destination allows only one chain at a time
 		l.publishSerially(pending)
-	case l.p.Caps.Chains: // also keeps the order of each key, and a busy key does not slow it down
+	case l.p.Caps.Chains: // a chain keeps each key's order too, and a busy key does not slow it down
 		l.publishChains(pending)
 	case l.p.r.ByKey && l.width > 1:
 		l.publishByKey(pending)
@@ -78,7 +78,7 @@ func sizeOf(messages []stored.Outgoing) (n int64) {
 // in order, or it could overtake a message that waits for an outage to end.
 func isDelayed(m *stored.Outgoing) bool { return m.Due.After(time.Now()) }
 
-// stopsLane reports whether an unpublished message stays in the outbox and blocks the later ones.
+// stopsLane reports whether a failed message stays in the outbox and blocks the later ones.
 // Window.Blame decides what counts as an outage.
 func stopsLane(o publish.Outcome) bool { return o.Outage || o.Result == core.ResultCut }
 
@@ -141,7 +141,7 @@ func (l *lane) publishChains(messages []*stored.Outgoing) {
 			case o.Result == core.ResultDone:
 				l.finish(chain[i], time.Time{})
 			case stopsLane(o):
-				// The later messages are repeated with this one, so that it does not arrive last.
+				// The later messages are also sent again, so that this one does not arrive last.
 				l.stop(chain[i], o)
 				return
 			default:
@@ -152,7 +152,7 @@ func (l *lane) publishChains(messages []*stored.Outgoing) {
 	l.publishSerially(append(refused, messages...))
 }
 
-// nextChain returns the first messages that are due, have one destination and fit in the lane's width.
+// nextChain returns the leading messages that are due and have one destination, up to the in-flight limit.
 func (l *lane) nextChain(messages []*stored.Outgoing) []*stored.Outgoing {
 	for i, m := range messages {
 		if i == l.width || isDelayed(m) || m.Copy.To.Name != messages[0].Copy.To.Name {

@@ -20,8 +20,8 @@ const (
 	// PgBouncer, and unlike NOTIFY it does not serialize the application's commits.
 	// Only a backlog is read more often, because a read costs much more than a message does.
 	pollInterval = 40 * time.Millisecond
-	// The journal reports a write, but not its commit. After a write that follows quietGap of silence, the pump
-	// polls after firstLook and then at doubling intervals. Busier writers share the usual polls.
+	// The journal reports a write, but not its commit. If there was no other write within quietGap, the pump
+	// polls after firstLook and then at doubling intervals. More frequent writes wait for the regular polls.
 	quietGap  = 10 * time.Millisecond
 	firstLook = time.Millisecond
 	// idleInterval is how often a replica that is not the relay checks whether it has become the relay.
@@ -30,7 +30,7 @@ const (
 	storeTimeout  = 30 * time.Second
 	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
 	stopTimeout = 5 * time.Second
-	// maxLanes is how many lanes of an endpoint are published concurrently.
+	// maxLanes is how many lanes (ordered outbox queues, by destination or key) of an endpoint publish concurrently.
 	maxLanes = 64
 	// maxRetried is how many of those may be retries of failing lanes, which can take long to fail again.
 	maxRetried = maxLanes - maxLanes/4
@@ -40,11 +40,11 @@ const (
 	maxBytes = maxLanes * largeLane
 	// largeLane is the size that is assumed for a lane before any was read.
 	largeLane = 1 << 20
-	// pollPerRest is added to pollInterval for each resting lane, because a read must skip them all.
+	// pollPerRest is added to pollInterval for each lane that waits out an outage, because a read must skip them all.
 	pollPerRest = 50 * time.Microsecond
 )
 
-// pump relays one endpoint. Each lane that it reads has a goroutine.
+// pump publishes the outbox of one endpoint, with a goroutine for each destination or key that it is sending.
 type pump struct {
 	Endpoint
 	r       *Relay
@@ -52,7 +52,7 @@ type pump struct {
 	memory  *budget.Share
 	results chan result
 	err     atomic.Pointer[error]
-	active  atomic.Bool   // see Relay.Publishing
+	active  atomic.Bool   // publishes may be in flight; see Relay.Publishing
 	chains  atomic.Uint64 // the latest chain's ID
 
 	lastWrite atomic.Int64  // in Unix nanoseconds
@@ -67,8 +67,8 @@ type pump struct {
 	term      *term     // of the current round
 	laneBytes int64     // the expected size of the next lane
 
-	// One silent destination could fill all lanes with its keys. So lanes with an overdue receipt do not
-	// count against maxLanes, and other key lanes rest while their destination is silent.
+	// The keys of one unresponsive destination could use up maxLanes. So keys with an overdue receipt do not
+	// count against it, and other keys wait while their destination does not answer.
 	overdue map[int64]bool
 	silent  map[string]bool
 }
@@ -168,7 +168,7 @@ func (p *pump) round() (time.Duration, error) {
 	p.active.Store(!moving || len(p.busy) > 0)
 	p.term = p.role.lead()
 	if p.term == nil || !p.Ready() || moving {
-		p.resting.clear() // the next relay reports these lanes, or the endpoint reports its outage or move
+		p.resting.clear() // the next relay reports these failures, or the endpoint's own outage or move does
 		return idleInterval, nil
 	}
 	if down, _ := p.Window.Outage(); down {
@@ -193,8 +193,8 @@ func (p *pump) round() (time.Duration, error) {
 // none is repeated at the new broker.
 func (p *pump) moving() bool { return p.r.Moving(p.Name) }
 
-// record deletes the messages that the finished lanes have published. It keeps those from an earlier
-// tenure: another relay may have resent only the first few, so the rest must be resent to stay in order.
+// record deletes the published messages from the outbox, unless another replica may have been the relay
+// since. That replica may have resent only the first few, so the rest must be resent to stay in order.
 func (p *pump) record(ctx context.Context) error {
 	var done []stored.Outgoing
 	for _, r := range p.finished {
@@ -238,7 +238,7 @@ func (p *pump) lanesInBudget() int {
 	return int((room + p.laneBytes - 1) / p.laneBytes)
 }
 
-// retryLanes starts the resting lanes whose turn has come.
+// retryLanes tries again the lanes whose retry delay after an outage has ended.
 func (p *pump) retryLanes(ctx context.Context) error {
 	room := maxRetried
 	for lane := range p.busy {
@@ -266,7 +266,7 @@ func (p *pump) retryLanes(ctx context.Context) error {
 	return nil
 }
 
-// findLanes starts up to n lanes that are neither busy nor resting.
+// findLanes starts up to n lanes that are neither being published nor waiting out an outage.
 func (p *pump) findLanes(ctx context.Context, n int) error {
 	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, n)
@@ -286,7 +286,7 @@ func (p *pump) start(lanes [][]stored.Outgoing) {
 	for _, messages := range lanes {
 		bytes := sizeOf(messages)
 		p.busy[messages[0].Lane] = load{bytes, time.Now()}
-		p.laneBytes = max(bytes, p.laneBytes-p.laneBytes/4) // it falls gradually, and never to 0
+		p.laneBytes = max(bytes, p.laneBytes-p.laneBytes/4) // the estimate falls gradually, and never to 0
 	}
 	for _, messages := range lanes {
 		l := &lane{p: p, term: p.term, id: messages[0].Lane, width: p.widthOf(messages[0].Lane), silent: p.silent}

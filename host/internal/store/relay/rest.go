@@ -27,10 +27,10 @@ type rests struct {
 	lanes  map[int64]*rest
 
 	mu  sync.Mutex
-	due []*rest // the rests whose turn to retry has come
+	due []*rest // the lanes that may be tried again now
 }
 
-// rest is the wait of one lane. It lasts until a message leaves the lane.
+// rest is one lane's wait for a failing destination. It lasts until one of the lane's messages is done.
 type rest struct {
 	lane   int64
 	name   string // of the failing destination
@@ -42,7 +42,7 @@ func (rs *rests) len() int             { return len(rs.lanes) }
 func (rs *rests) has(lane int64) bool  { return rs.lanes[lane] != nil }
 func (rs *rests) all() iter.Seq[int64] { return maps.Keys(rs.lanes) }
 
-// note begins, continues or ends the rest of a lane that was tried.
+// note begins, continues or ends a lane's wait for its destination, according to the result of a try.
 func (rs *rests) note(tried result) {
 	if len(tried.done) > 0 || tried.blocked == nil {
 		rs.end(tried.lane, len(tried.done) > 0)
@@ -75,7 +75,7 @@ func (rs *rests) onTurn(r *rest) {
 	rs.due = append(rs.due, r)
 }
 
-// takeDue returns up to n lanes whose turn has come. Any others wait for another turn.
+// takeDue returns up to n lanes that may be tried again. Any others go back to the retry rate limiter.
 func (rs *rests) takeDue(n int) (lanes []int64) {
 	rs.mu.Lock()
 	due := rs.due
@@ -83,7 +83,7 @@ func (rs *rests) takeDue(n int) (lanes []int64) {
 	rs.mu.Unlock()
 	for _, r := range due {
 		switch {
-		case rs.lanes[r.lane] != r: // the rest has ended meanwhile
+		case rs.lanes[r.lane] != r: // the wait has ended meanwhile
 		case len(lanes) < n:
 			lanes = append(lanes, r.lane)
 		default:
@@ -93,10 +93,10 @@ func (rs *rests) takeDue(n int) (lanes []int64) {
 	return lanes
 }
 
-// putBack requests another turn for a lane that could not use its last one.
+// putBack requests another retry for a lane that could not use its last one.
 func (rs *rests) putBack(lane int64) { rs.lanes[lane].waiter.Retry(0) }
 
-// end ends a lane's rest, if it has one.
+// end ends a lane's wait for its destination, if it has one.
 func (rs *rests) end(lane int64, succeeded bool) {
 	if r := rs.lanes[lane]; r != nil {
 		r.waiter.End(succeeded)
@@ -104,7 +104,7 @@ func (rs *rests) end(lane int64, succeeded bool) {
 	}
 }
 
-// clear ends all rests.
+// clear ends the waits of all lanes.
 func (rs *rests) clear() {
 	for lane := range rs.lanes {
 		rs.end(lane, false)

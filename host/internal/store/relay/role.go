@@ -40,7 +40,7 @@ type tenure struct {
 	resignations int
 }
 
-// claim reports whether a heartbeat should take or keep the role. Otherwise the replica resigns.
+// claim reports whether a heartbeat should make or keep this replica the relay. Otherwise the replica resigns.
 func (ro *role) claim() bool {
 	ready := ro.Ready()
 	ro.mu.Lock()
@@ -73,8 +73,8 @@ func (ro *role) lead() *term {
 	return nil
 }
 
-// leads reports whether the replica has the role and should keep it. Without a connection, it keeps
-// the role only if there is no other replica.
+// leads reports whether the replica is the relay and should remain so. Without a broker connection, it
+// remains the relay only if there is no other replica.
 func (ro *role) leads(view *shared.View) bool {
 	return view.Lease.Valid() && slices.Contains(view.Relays, ro.Name) && (len(view.Replicas) == 1 || ro.Ready())
 }
@@ -85,7 +85,7 @@ func (ro *role) lasts(t *term) bool {
 	return view.Lease.Owner == t.owner && ro.leads(view)
 }
 
-// tenure returns the current tenure.
+// tenure identifies the current period in which no other replica can have been the relay.
 func (ro *role) tenure() tenure {
 	owner := ro.r.Store.View().Lease.Owner
 	ro.mu.Lock()

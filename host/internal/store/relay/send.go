@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// errSilent is the fault of a key lane that is not tried, because its destination does not answer.
+// errSilent is the fault for a key's messages that are not tried, because their destination does not answer.
 var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the destination has not confirmed earlier messages yet"}
 
 // send publishes one message, or several as a chain, and returns their outcomes. It tries until an

@@ -117,7 +117,7 @@ func (w *Watch) Claim(ctx context.Context, c journaltype.JournalClaim) (claimed 
 	w.mu.Lock()
 	due := w.due[c.Endpoint]
 	delete(w.due, c.Endpoint)
-	w.expected = time.Now().Add(batch.PollInterval) // by then, the messages count as copies
+	w.expected = time.Now().Add(batch.PollInterval) // by then, the journal's statistics count the claimed messages as copies
 	w.mu.Unlock()
 	if !w.o.CanPublish(c.Endpoint) {
 		return nil, nil
@@ -126,7 +126,7 @@ func (w *Watch) Claim(ctx context.Context, c journaltype.JournalClaim) (claimed 
 	if len(claimed) > 0 {
 		monitor.Signal(w.wake)
 	} else {
-		w.o.Wake() // the caller must find its next due time without these messages
+		w.o.Wake() // let the caller compute its next due time without these messages
 	}
 	if err == nil && (len(claimed) == 0 || claimed[0].Due.After(due)) {
 		w.mu.Lock()

@@ -121,13 +121,13 @@ func (d *Database) remove(replica string, e *entry) {
 	d.report(replica, Removed, e.message())
 }
 
-// line is the entries and dead letters of one order key.
+// line holds the entries and dead letters that share one order key.
 type line struct {
 	entries []*entry
 	letters int
 }
 
-// lines holds the lines of a queue by order key.
+// lines groups the entries and dead letters of a queue by order key.
 type lines map[string]line
 
 func (d *Database) linesOf(q queue) lines {
@@ -157,7 +157,7 @@ func compareDestinations(a, b core.Destination) int {
 	return cmp.Or(cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Name, b.Name))
 }
 
-// queues returns the queues of one kind that have entries or lines, sorted by name.
+// queues returns the queues of one kind that have entries or blocked keys, sorted by name.
 func (d *Database) queues(local bool) []queue {
 	var all []queue
 	for _, e := range d.entries {

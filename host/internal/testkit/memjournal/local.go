@@ -103,8 +103,8 @@ func (j *Journal) ClaimLocal(ctx context.Context, c localretry.Claim) ([]localre
 	return entries, err
 }
 
-// chooseLocal returns the entries of a claim that are first in their lines, and then their followers.
-// Each line gets an equal share of the followers, and its unused share goes to the later lines.
+// chooseLocal returns the entries for a claim: the first of each order key, and then later ones. Each key
+// gets an equal share of the later ones, and its unused share goes to the following keys.
 func (d *Database) chooseLocal(c *localretry.Claim, free func(*entry) bool) []*entry {
 	q := localQueue(c.Endpoint, c.Subscription)
 	all := d.linesOf(q)

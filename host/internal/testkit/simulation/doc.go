@@ -64,7 +64,7 @@
 //
 // # Repeating a seed
 //
-// Each decision is drawn from the seed and the name of the message or call, so it does not
-// depend on earlier draws. The Go runtime still orders simultaneous events and select cases at
-// random, so a seed may need a few runs to fail again.
+// Each random decision depends only on the seed and the name of the message or call, not on earlier
+// decisions. The Go runtime still orders simultaneous events and select cases at random, so a seed
+// may need a few runs to fail again.
 package simulation
