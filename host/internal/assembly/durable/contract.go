@@ -29,7 +29,7 @@ type Builtin interface {
 // Single is a built-in journal that serves one host.
 type Single interface {
 	Builtin
-	// PostProblems stores the result of diagnosis.Encode where the CLI can read it.
+	// PostProblems stores the host's encoded health problems where the CLI can read them.
 	PostProblems(encoded []byte) error
 }
 

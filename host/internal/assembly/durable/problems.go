@@ -9,7 +9,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
-// sharedProblems is the latest result of diagnosis.Encode.
+// sharedProblems holds this replica's latest health problems, encoded for the other replicas and the CLI.
 type sharedProblems struct{ encoded atomic.Pointer[[]byte] }
 
 func (p *sharedProblems) load() []byte {
@@ -19,8 +19,8 @@ func (p *sharedProblems) load() []byte {
 	return nil
 }
 
-// ShareProblems publishes the result of diagnosis.Encode to the other replicas and the CLI. With a shared
-// journal, it is sent with the next heartbeat.
+// ShareProblems makes this replica's encoded health problems visible to the other replicas and the CLI.
+// With a shared journal, they are sent with the next heartbeat.
 func (r *Runtime) ShareProblems(encoded []byte) {
 	if bytes.Equal(encoded, r.problems.load()) {
 		return

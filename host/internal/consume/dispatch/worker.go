@@ -190,8 +190,8 @@ func (w *worker) settle(r *settlement.HandlerResult) {
 	}
 }
 
-// settleJob decides and carries out a delivery's fate, and reports whether s can be reused. The caller does
-// not hold the lock.
+// settleJob decides and carries out what happens to a delivery, and reports whether s can be reused.
+// The caller does not hold the lock.
 func (w *worker) settleJob(j job, s *settlement.Settlement, r *settlement.HandlerResult) (reusable bool) {
 	f := s.Decide(r, j.probesUnacked)
 	if givingUp := w.d.c.GivingUp; f.Action == fate.GiveUp && givingUp != nil {

@@ -249,8 +249,8 @@ func outcomeOf(payload []byte) core.Outcome {
 	return outcomes[n%len(outcomes)]
 }
 
-// resultWithPublishes returns the outcome that the payload selects. With an ack, it also forwards the message
-// sends times, sharing the delivery's buffer.
+// resultWithPublishes returns the outcome that the payload selects. An ack also gets the given number of
+// publishes, which share the delivery's buffer.
 func resultWithPublishes(d *settlement.Delivery, sends int) settlement.HandlerResult {
 	result := settlement.HandlerResult{Outcome: outcomeOf(d.Message.Payload)}
 	if result.Outcome.Kind == core.OutcomeAck {

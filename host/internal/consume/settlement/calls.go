@@ -39,7 +39,7 @@ func (p planner) noteCall() {
 	failed := result.Err != nil || result.asksForRetry() || result.Outcome.Kind == core.OutcomeDeadLetter
 	var text string
 	if result.Err != nil {
-		text = strings.Clone(errtext.Truncate(result.Err.Error(), errtext.Long)) // it may point into the frame
+		text = strings.Clone(errtext.Truncate(result.Err.Error(), errtext.Long)) // cloned, because its buffer is reused
 	}
 	var id string
 	if failed {

@@ -65,7 +65,7 @@ func (c *congestion) update(e *Executor) {
 			continue
 		}
 		if o := d.outage(); o.blame == fate.BlameDependency {
-			o.to.Name = strings.Clone(o.to.Name) // it may point into the frame
+			o.to.Name = strings.Clone(o.to.Name) // cloned, because its buffer is reused
 			found[o.to] = since
 		}
 	}

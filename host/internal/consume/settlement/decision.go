@@ -13,7 +13,7 @@ import (
 // delivery, which usually has the same profile.
 type decision struct {
 	fate   fate.Fate
-	outage outage // the cause, if the fate is a wait
+	outage outage // the cause, if the message must wait
 
 	core.Case
 	plan    core.Plan

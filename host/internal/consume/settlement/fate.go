@@ -38,8 +38,8 @@ func (a *attempt) fateOf(c fate.Case) fate.Fate {
 	return fate.Decide(&a.e.rules, &source, &c)
 }
 
-// fateOfResult returns the fate of a message whose handler has returned r, and the outage of a
-// publish if that is the cause. probe is fate.Case.Probe.
+// fateOfResult decides what happens to a message whose handler has returned r. It also returns the outage if
+// a failed publish is the cause. probe means that the delivery tests an open circuit, and stays unacked if it fails.
 func (a *attempt) fateOfResult(r *HandlerResult, probe bool) (fate.Fate, outage) {
 	c := fate.Case{Delay: r.Outcome.After, Leaving: a.leaving(), Probe: probe}
 	cause := noPublishOutage
@@ -78,8 +78,8 @@ type outage struct {
 // noPublishOutage is an outage of anything but a destination or its broker.
 var noPublishOutage = outage{blame: fate.BlameDependency}
 
-// outageOf returns why publishes to a destination wait. If they do not, the blame is
-// fate.BlameDependency and since is zero. fixed is publish.Item.Fixed.
+// outageOf returns why publishes to a destination wait. If they do not, the blame is fate.BlameDependency
+// and since is zero. fixed means that the destination's name does not depend on the message.
 func (e *Executor) outageOf(to core.Destination, fixed bool) outage {
 	window := e.o.PublishWindows(to.Endpoint)
 	if window == nil {

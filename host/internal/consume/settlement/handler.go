@@ -28,7 +28,7 @@ type Delivery struct {
 	Undecodable *core.Fault // the transport could not read the message
 	KeyErr      error       // the ordering key function failed
 	Snoozes     int
-	Returned    uint32 // redeliveries that the broker does not count, as far as the host remembers; for the backoff
+	Returned    uint32 // the host's own count of redeliveries that the broker does not count; used for the backoff
 	Value       any    // the decoded message, in a batch
 	Trace       *Trace // nil unless a tracer links attempts
 	MessageID   string // empty until ID is called
@@ -104,13 +104,13 @@ func (r *HandlerResult) asksForRetry() bool {
 // Publish is a message that a HandlerResult depends on. It may point into the delivery.
 type Publish struct {
 	To           core.Destination
-	Caps         *core.Publishing // see publish.Item
+	Caps         *core.Publishing // the destination's capabilities; may be nil
 	Message      core.Message
 	Purpose      uint8        // a transportpb.Purpose
 	Type         string       // of the value, for the log
 	WithCarry    bool         // send the delivery's carry along
-	Fixed        bool         // see publish.Item
-	Tries        stored.Tries // see publish.Item
+	Fixed        bool         // the destination does not depend on the message
+	Tries        stored.Tries // set for a message from the journal
 	LacksSchema  bool         // the delivery's core.SchemaHeader did not fit into Message
 	Options      []byte
 	DedupID      string

@@ -69,8 +69,8 @@ func (s *Settlement) Open() bool {
 	return s.admission == admitted
 }
 
-// Decide returns the fate of the message, which Settle then follows. It fills in r if no handler
-// has run. probe is fate.Case.Probe.
+// Decide returns whether the message is retried, waits or is given up, for Settle to carry out. It fills in r if
+// no handler has run. probe means that the delivery tests an open circuit, and stays unacked if it fails.
 func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	d := &s.decision
 	switch {
@@ -95,16 +95,16 @@ func (s *Settlement) Decide(r *HandlerResult, probe bool) fate.Fate {
 	return d.fate
 }
 
-// Postpone replaces the fate from Decide, and the result r, with a wait for an outage. Call it if an
-// outage prevents the work that must precede that fate, such as recording a give-up in the inbox.
+// Postpone replaces the result of Decide, and r, with a wait for an outage. Call it if an outage prevents
+// work that must come first, such as recording in the inbox that the message was given up.
 func (s *Settlement) Postpone(r *HandlerResult, cause error) fate.Fate {
 	*r = HandlerResult{Outcome: core.Outcome{Kind: core.OutcomeRetryAfter}, Err: cause, Snooze: true, Outage: true}
 	s.decision.fate, s.decision.outage = s.fateOfResult(r, false)
 	return s.decision.fate
 }
 
-// Settle carries out the message's fate as far as it can without waiting. It reports whether s is
-// unused again. If not, s has detached and the caller must not touch it.
+// Settle carries out the result of Decide as far as it can without waiting. It reports whether s is
+// unused again. If not, s has left the worker and the caller must not touch it.
 func (s *Settlement) Settle(r *HandlerResult) (reusable bool) {
 	s.mark.Delete()
 	waits, live := s.decision.fate.Action.Waits(), s.item.Void() == core.VoidLive

@@ -22,8 +22,8 @@ var errRenewed = errors.New("an outage has outlasted the broker's delivery limit
 // return the same result as Settle.
 type transfer struct{ s *Settlement }
 
-// start carries out the settlement's fate. unsent are the publishes that are left if the handler has
-// succeeded.
+// start sends the delivery to the place where it must wait. If the handler has succeeded, unsent are its
+// remaining publishes.
 func (t transfer) start(unsent []Publish) (reusable bool) {
 	s := t.s
 	switch s.decision.fate.Action {
@@ -66,7 +66,7 @@ func (t transfer) pastInOutage(unsent []Publish) *stream.Past {
 	if cause.to.Endpoint == "" || past.Publishes.InFlight() && !failing { // no destination to wait for, so the entry is due at once
 		return past
 	}
-	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // it may point into the frame
+	past.Awaits = core.Destination{Endpoint: cause.to.Endpoint, Name: strings.Clone(cause.to.Name)} // cloned, because its buffer is reused
 	if failing {
 		past.Due = time.Now().Add(plainRetry)
 		s.e.backlogs.add(past.Awaits, s.stored())

@@ -23,7 +23,7 @@ type sends struct {
 	s     *Settlement
 	token uint64 // identifies the settlement's wait
 	began time.Time
-	// inOutage is the delivery's fate if a destination fails.
+	// inOutage is what happens to the delivery if a destination fails.
 	inOutage fate.Fate
 	queued   atomic.Bool // sendAll has finished queueing the publishes
 
@@ -179,7 +179,7 @@ func (d *sends) on(e event) {
 func (d *sends) listPending(p Pending, add func(Pending)) {
 	for i := range d.all {
 		one, p := &d.all[i], p
-		p.For, p.To = AwaitsPublish, core.Destination{Endpoint: one.to.Endpoint, Name: strings.Clone(one.to.Name)} // it may point into the frame
+		p.For, p.To = AwaitsPublish, core.Destination{Endpoint: one.to.Endpoint, Name: strings.Clone(one.to.Name)} // cloned, because its buffer is reused
 		d.s.e.Lock.After(func() {
 			d.mu.Lock()
 			answered := one.answered

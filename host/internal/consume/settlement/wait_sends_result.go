@@ -11,8 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// complete executes the handler's result if all publishes are confirmed, and otherwise the fate
-// that follows from their failure.
+// complete applies the handler's result if all its publishes are confirmed, and otherwise handles their failure.
 func (d *sends) complete() {
 	s, r := d.s, &d.s.run
 	unsent, outage := d.unsent()

@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/host/journaltype"
 )
 
-// recovery is how long a sampled finding may outlast its cause.
+// recovery is how long a finding that comes from stall detection may outlast its cause.
 const recovery = 3 * stall.Interval
 
 // Facts are the state of a replica at one moment.
@@ -146,7 +146,7 @@ func lasting(all []Finding, now time.Time, earlier map[identity]time.Time) (kept
 	return kept, seen
 }
 
-// withoutAftereffects removes the sampled findings whose cause has just ended.
+// withoutAftereffects removes the findings from stall detection whose cause has just ended.
 func withoutAftereffects(all []Finding, now time.Time, earlier map[identity]time.Time) (kept []Finding, explained map[identity]time.Time) {
 	explained = make(map[identity]time.Time)
 	for _, f := range all {

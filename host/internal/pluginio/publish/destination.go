@@ -27,7 +27,7 @@ type destination struct {
 
 	updated time.Time // when it last failed or was slow
 	expires time.Time // when it is forgotten if it is idle
-	ofCopy  bool      // see Failure.Copy
+	ofCopy  bool      // the latest failure was of a retry copy or dead letter
 	refusals
 	slowness
 	waiters int

@@ -51,7 +51,8 @@ type Wait struct {
 	Silent   bool // the destination does not answer
 }
 
-// WaitFor returns why publishes to the named destination wait. fixed is Item.Fixed.
+// WaitFor returns why publishes to the named destination wait. fixed means that the name does not depend on
+// the message.
 func (w *Window) WaitFor(name string, fixed bool) (wait Wait) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -85,7 +86,7 @@ func (w *Window) Cause(name string) error {
 }
 
 // Failing returns the failing destinations, sorted by name. If there are many, it returns those with
-// publishes waiting in memory, and the longest failing ones of each family (see familyOf).
+// publishes waiting in memory, and the longest failing ones of each name pattern (see familyOf).
 func (w *Window) Failing() []Failure {
 	all := w.candidates()
 	listed := choose(all)
@@ -107,7 +108,7 @@ type candidate struct {
 	d        *destination
 	since    time.Time
 	inMemory bool // publishes in memory wait for it
-	rank     int  // its position in its family, oldest failure first
+	rank     int  // its position among the destinations with its name pattern, oldest failure first
 }
 
 func (w *Window) candidates() (all []candidate) {

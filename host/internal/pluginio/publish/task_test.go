@@ -62,7 +62,7 @@ func TestTaskWaitsOnlyWhileEarlierPublishesGetReceipts(t *testing.T) {
 		}
 		for n := 1; n <= tasks; n++ {
 			want := core.ResultDone
-			if n == unanswered+1 { // one later publish is confirmed before it times out
+			if n == unanswered+1 { // the unanswered publish times out only after the next one is confirmed
 				want = core.ResultTransient
 			}
 			if got := <-results; got != want {

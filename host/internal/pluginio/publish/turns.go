@@ -29,18 +29,18 @@ func familyOf(destination string) string {
 }
 
 // turns limits the rate at which an endpoint's failing destinations are tried again, however many
-// there are. The families take turns, so that thousands of similar names do not delay other names.
+// there are. Name patterns are served in rotation, so that thousands of similar names do not delay others.
 // It is safe for concurrent use, and calls nothing while it is locked.
 type turns struct {
 	mu     sync.Mutex
-	lines  map[string]*line // by family of destination names; no queue is empty
+	lines  map[string]*line // by name pattern (see familyOf); no queue is empty
 	order  list.List        // the queues, starting with the next to be served
-	next   time.Time        // when the rate allows another turn
+	next   time.Time        // when the rate allows another retry
 	timer  *time.Timer      // nil unless it is running
 	closed bool
 }
 
-// line is the queue of due retries for one family of destinations, oldest first.
+// line is the queue of due retries for destinations with one name pattern, oldest first.
 type line struct {
 	turns list.List
 	place *list.Element // in turns.order
@@ -50,7 +50,7 @@ type line struct {
 type turn struct {
 	family string
 	wake   func()
-	delay  *time.Timer   // nil once the turn is due or cancelled
+	delay  *time.Timer   // nil once the retry is due or cancelled
 	place  *list.Element // nil unless the request is queued
 }
 
@@ -77,7 +77,7 @@ func (ts *turns) cancel(t *turn) {
 	}
 }
 
-// succeeded notes that a retry has succeeded, and starts more of its family.
+// succeeded notes that a retry has succeeded, and starts more retries for destinations with similar names.
 func (ts *turns) succeeded(family string) {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

@@ -27,7 +27,7 @@ type conn struct {
 	out       requests
 	answers   answers
 	requeues  requeues
-	refunding int   // unanswered barriers that AwaitRefunds has sent
+	refunding int   // unanswered requests to confirm that refunds were applied
 	seek      *seek // nil unless a seek is unanswered
 
 	roundTrip roundTrip

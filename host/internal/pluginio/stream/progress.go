@@ -27,18 +27,18 @@ func (s *Source) Flow() Flow {
 	return f
 }
 
-// Injected returns how many deliveries were injected so far. The caller holds the lock.
+// Injected returns how many deliveries from the journal have been queued so far. The caller holds the lock.
 func (in *Injector) Injected() uint64 { return in.conn.lastID }
 
-// AckWatch detects whether a plugin still applies verdicts. Most verdicts get no answer, so it sends
-// a barrier after them. Its zero value is ready to use.
+// AckWatch detects whether a plugin still applies verdicts. Most verdicts get no answer, so it follows them
+// with a barrier: a request that the plugin answers after all earlier ones. Its zero value is ready to use.
 type AckWatch struct {
-	awaited *conn  // the stream with an unanswered barrier, or nil
-	settled uint64 // the argument of Check when the last barrier was sent
+	awaited *conn  // the stream with an unanswered check, or nil
+	settled uint64 // the argument of Check when the plugin was last asked
 	passed  uint64
 }
 
-// Check reports whether verdicts may be outstanding, and how many barriers have been answered.
+// Check reports whether verdicts may be outstanding, and how many checks the plugin has answered.
 // settled is any number that grows with each verdict.
 func (w *AckWatch) Check(s *Source, settled uint64) (outstanding bool, passed uint64) {
 	c := s.conn

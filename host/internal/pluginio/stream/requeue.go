@@ -27,13 +27,13 @@ const redeliveryTimeout = 5 * time.Second
 // requeues tracks the messages that were requeued on one stream.
 //
 // A plugin answers verdicts in order, except delayed requeues that do not fit in its delay queue.
-// So if a requeue is still unanswered when a later barrier returns, that queue is full.
+// So if a requeue is still unanswered when a later request (a barrier) is answered, that queue is full.
 type requeues struct {
 	expected publish.Expected
 
 	// Unanswered delayed requeues, by delivery.
-	latest   map[uint64]struct{} // not yet followed by a barrier
-	awaited  map[uint64]struct{} // followed by a barrier that is still unanswered; otherwise nil
+	latest   map[uint64]struct{} // queued since the last barrier request
+	awaited  map[uint64]struct{} // queued before a barrier request that is still unanswered; otherwise nil
 	overflow map[uint64]struct{}
 }
 
@@ -83,7 +83,8 @@ func (c *conn) requeued(i *Item, v *frame.VerdictRun) {
 	}
 }
 
-// sendRequeueBarrier sends a barrier after the latest delayed requeues, unless one is still unanswered.
+// sendRequeueBarrier asks the plugin to confirm that it has read the latest delayed requeues, unless such a
+// request is still unanswered.
 func (c *conn) sendRequeueBarrier() {
 	if q := &c.requeues; len(q.latest) > 0 && q.awaited == nil && c.state == connOpen {
 		q.awaited, q.latest = q.latest, nil

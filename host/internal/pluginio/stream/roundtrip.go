@@ -28,7 +28,7 @@ func (s *Source) RoundTrip() time.Duration {
 	return slices.Min(s.conn.roundTrip.samples[:])
 }
 
-// probe measures the round trip with a barrier after the queued acks. It does so at most once per
+// probe times a request that the plugin answers after the queued acks. It does so at most once per
 // probeInterval, and only if the window is sized automatically.
 func (c *conn) probe() {
 	r := &c.roundTrip

@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// maxRuns is how many runs of verdicts go in one request.
+// maxRuns is how many groups of equal, consecutive verdicts go in one request.
 const maxRuns = 1024
 
 // requests is what the writer has yet to send.

@@ -33,7 +33,7 @@ type Reader interface {
 	// Poll reports whether a copy at the broker would be delivered at once, and how many
 	// messages that could have been ahead of it have arrived since the previous call.
 	Poll() (idle bool, passed uint64)
-	// RedeemQueued redeems the copies that have arrived and wait for a handler.
+	// RedeemQueued reports to the scheduler the copies that have arrived and wait for a handler.
 	RedeemQueued()
 }
 
@@ -73,7 +73,7 @@ func (p *pacer) findMissing() {
 	}
 }
 
-// observe polls the lane's subscription, and records the evidence that the broker has dropped each copy.
+// observe polls the subscription that reads l's copies, and records any evidence that the broker dropped them.
 func (p *pacer) observe(l *lane) (overtaken bool) {
 	idle, passed := l.reader.Poll()
 	p.mu.Lock()

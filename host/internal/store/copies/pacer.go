@@ -30,7 +30,7 @@ const (
 )
 
 // pacer keeps a backlog of due copies from flooding their destination. It holds the records
-// that an offloading store has claimed, so the claim window bounds its memory.
+// that the store has claimed from disk, so the limit on claims bounds its memory.
 //
 // Its lock may be taken under a subscription's, so it calls the scheduler only from alarms.
 type pacer struct {
@@ -46,7 +46,7 @@ type pacer struct {
 	lanes    map[laneKey]*lane
 }
 
-// laneKey identifies a lane. For copies that do not return to this host, only the endpoint is set.
+// laneKey identifies a queue of due copies. For copies that do not return to this host, only the endpoint is set.
 type laneKey struct {
 	core.Destination
 	reader string

@@ -39,7 +39,7 @@ type Record struct {
 	ResendUnknown bool
 	// Generation, Delivery and Attempt identify the failed delivery in the log.
 	Generation, Delivery, Attempt uint64
-	// History lists the failed attempts for operators. Only a Store that offloads keeps it.
+	// History lists the failed attempts for operators. Only a Store whose records wait on disk keeps it.
 	History []dlq.Attempt
 	// Letter, if set, makes BatchStore.Save add it to the dead-letter store with Out.Message.
 	// Nothing is published.

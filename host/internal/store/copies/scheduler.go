@@ -202,7 +202,7 @@ func (s *Scheduler) NewTask(r *Record, deadline time.Time, done func(publish.Out
 		Window: s.o.PublishWindows(r.Endpoint), Endpoint: r.Endpoint, Clock: s.o.Clock,
 		Message: r.Out, Deadline: deadline, ResendUnknown: r.ResendUnknown, Done: done,
 		TakesTurns: s.Offloads() || deadline.IsZero(), // rate-limit the retries only if giving up early cannot lose the message
-		// A store that offloads retries later, so it can keep the message until the destination has a reader.
+		// If records wait on disk, the store can keep the message until the destination has a reader again.
 		RequireReader: s.Offloads() && r.Out.Purpose != uint8(transportpb.Purpose_PURPOSE_APPLICATION),
 	}
 	if r.ID != "" && r.returns() {

@@ -39,13 +39,13 @@ type Store interface {
 	Close(ctx context.Context)
 }
 
-// Status describes a Store. The counts are zero unless it offloads.
+// Status describes a Store. The counts are zero unless its records wait on disk.
 type Status struct {
 	Waiting   int
 	Scheduled int // see host.JournalStats
 	Parked    int
 	Orphaned  int                        // for endpoints that are not configured
-	Writes    int                        // outstanding
+	Writes    int                        // writes that have not finished
 	NextDue   time.Time                  // the earliest due time of an unclaimed record, or zero
 	Endpoints []journaltype.JournalStats // only configured endpoints; must not be modified
 	Err       error                      // why the journal does not work, or nil

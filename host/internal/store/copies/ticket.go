@@ -23,7 +23,7 @@ const sentBeforeShutdown = "published before the last shutdown, with the token "
 type Ticket struct {
 	token  string
 	record *Record
-	lane   *lane // nil if the store does not offload
+	lane   *lane // the pacer's queue for the copy; nil unless records wait on disk
 
 	// Guarded by the pacer's lock.
 	sent     bool
@@ -32,7 +32,7 @@ type Ticket struct {
 	absence  absence
 }
 
-// Row returns the ID of the row.
+// Row returns the ID of the copy's journal row.
 func (t *Ticket) Row() string { return t.record.ID }
 
 // Redelivers reports whether a broker keeps the copy while it is unacked, across restarts.

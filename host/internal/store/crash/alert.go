@@ -49,7 +49,7 @@ func (a *alert) early(f feed) bool {
 	if a.suspects[f] == maxSuspects {
 		return false
 	}
-	f.scope = strings.Clone(f.scope) // it may point into a frame
+	f.scope = strings.Clone(f.scope) // cloned, because its buffer is reused
 	a.suspects[f]++
 	return true
 }

@@ -37,7 +37,7 @@ type Target struct {
 	*stream.Injector
 	// Capacity is how many messages the workers handle at a time.
 	Capacity int
-	// Queued returns how many injected entries wait for a worker, and whether the workers may
+	// Queued returns how many claimed entries wait for a worker, and whether the workers may
 	// start any. They may not during a pause, for example.
 	Queued func() (n int, running bool)
 	// Answered is called when a Lookup is done, with the time that its first key has waited.

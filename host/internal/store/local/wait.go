@@ -66,8 +66,8 @@ func (g *waitGroup) noteResult(e *localretry.Entry, w *write, now time.Time) {
 
 func (g *waitGroup) grow(n int, now time.Time) { g.limit, g.grown = min(g.limit+n, maxClaimed), now }
 
-// room returns how much of the group may be claimed now. The groups share half of the subscription's
-// limits, so that a slow link leaves room for other retries.
+// room returns how many of the destination's waiting entries may be claimed now. All destinations share half
+// of the subscription's limits, so that a slow link leaves room for other retries.
 //
 // budgeted is the subscription's share of the memory budget. The waiting bytes do not count against it.
 func (g *waitGroup) room(groups int, budgeted, waiting int64) usage {
@@ -84,7 +84,7 @@ func (q *Queue) groupBytes() (n int64) {
 	return n
 }
 
-// due returns when the group may be claimed from. probeDelay is the result of Target.ProbeDelay.
+// due returns when the destination's waiting entries may be claimed. probeDelay is the result of Target.ProbeDelay.
 func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 	g.failing = probeDelay > 0
 	switch {
@@ -96,7 +96,7 @@ func (g *waitGroup) due(probeDelay time.Duration, now time.Time) time.Time {
 	return g.returned.Add(probeDelay)
 }
 
-// dueGroups returns the groups to claim from now, and when the next of the others is due.
+// dueGroups returns the destinations whose waiting entries may be claimed now, and when the next other one is due.
 func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup, next time.Time) {
 	// Go backward, so that a topic's group comes before its endpoint's group, which has the topic's newer entries.
 	for _, w := range slices.Backward(stored.Waits(*s)) {
@@ -119,7 +119,7 @@ func (q *Queue) dueGroups(s *localretry.Stats, now time.Time) (due []*waitGroup,
 	return due, next
 }
 
-// forgetGroups forgets the groups that are empty. The caller holds the lock.
+// forgetGroups forgets the destinations that no entry waits for. The caller holds the lock.
 func (q *Queue) forgetGroups() {
 	maps.DeleteFunc(q.groups, func(to core.Destination, _ *waitGroup) bool { return Awaiting(&q.stats, to) == 0 })
 }

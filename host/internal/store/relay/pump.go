@@ -30,17 +30,17 @@ const (
 	storeTimeout  = 30 * time.Second
 	// stopTimeout bounds the wait for receipts at shutdown. A missing one costs only a duplicate.
 	stopTimeout = 5 * time.Second
-	// maxLanes is how many lanes (ordered outbox queues, by destination or key) of an endpoint publish concurrently.
+	// maxLanes is how many ordered outbox queues (one for each destination or key) an endpoint publishes at once.
 	maxLanes = 64
-	// maxRetried is how many of those may be retries of failing lanes, which can take long to fail again.
+	// maxRetried is how many of those may be retries after an outage, which can take long to fail again.
 	maxRetried = maxLanes - maxLanes/4
-	// maxBusy bounds all busy lanes, including key lanes whose receipt is overdue.
+	// maxBusy bounds the outbox queues in flight, including those of keys whose receipt is overdue.
 	maxBusy = 8 * maxLanes
 	// maxBytes is the largest share of the memory budget. With that much, only maxLanes limits an endpoint.
 	maxBytes = maxLanes * largeLane
-	// largeLane is the size that is assumed for a lane before any was read.
+	// largeLane is the size that is assumed for a batch of outbox messages before any was read.
 	largeLane = 1 << 20
-	// pollPerRest is added to pollInterval for each lane that waits out an outage, because a read must skip them all.
+	// pollPerRest is added to pollInterval for each outbox queue that waits out an outage, since a read must skip them.
 	pollPerRest = 50 * time.Microsecond
 )
 
@@ -59,13 +59,13 @@ type pump struct {
 	written   chan struct{} // signaled by a write after quietGap
 
 	// Used by run alone.
-	busy      map[int64]load // lanes that are being published or recorded
-	finished  []result       // the busy lanes whose results must be recorded
+	busy      map[int64]load // the outbox queues whose batch is being published or deleted
+	finished  []result       // the batches whose results must be recorded
 	resting   rests
 	nextRead  time.Time // zero if messages are probably waiting
 	awaited   time.Time // the time of a write that no read has found yet, or zero
 	term      *term     // of the current round
-	laneBytes int64     // the expected size of the next lane
+	laneBytes int64     // the expected size of the next batch of outbox messages
 
 	// The keys of one unresponsive destination could use up maxLanes. So keys with an overdue receipt do not
 	// count against it, and other keys wait while their destination does not answer.
@@ -73,7 +73,7 @@ type pump struct {
 	silent  map[string]bool
 }
 
-// load is the size and start time of a busy lane's read.
+// load is the size and start time of a batch that is being published.
 type load struct {
 	bytes int64
 	since time.Time
@@ -85,7 +85,7 @@ type result struct {
 	done    []stored.Outgoing
 	blocked *stored.Outgoing // the oldest message that an outage has stopped, or nil
 	outage  publish.Outcome  // of that message
-	backlog bool             // the lane probably has more messages
+	backlog bool             // the outbox queue probably has more messages
 }
 
 func newPump(r *Relay, e Endpoint) *pump {
@@ -157,7 +157,7 @@ func (p *pump) note(r result) {
 	p.resting.note(r)
 }
 
-// round records the finished lanes, starts new ones, and returns when to look again.
+// round records the finished batches, starts new ones, and returns when to look again.
 func (p *pump) round() (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(p.r.open, storeTimeout)
 	defer cancel()
@@ -214,14 +214,14 @@ func (p *pump) record(ctx context.Context) error {
 	return nil
 }
 
-// room returns how many more lanes may start.
+// room returns how many more outbox queues may start publishing.
 func (p *pump) room() int {
 	lanes := min(maxLanes+len(p.overdue), maxBusy) - len(p.busy)
 	return max(min(lanes, p.lanesInBudget()), 0)
 }
 
-// lanesInBudget returns how many more lanes the memory budget allows. Lanes that are failing or overdue
-// count as waiting, so that they leave room for another.
+// lanesInBudget returns how many more outbox queues the memory budget allows. Those that are failing or
+// overdue count as waiting, so that they leave room for another.
 func (p *pump) lanesInBudget() int {
 	var held, waiting int64
 	now := time.Now()
@@ -238,7 +238,7 @@ func (p *pump) lanesInBudget() int {
 	return int((room + p.laneBytes - 1) / p.laneBytes)
 }
 
-// retryLanes tries again the lanes whose retry delay after an outage has ended.
+// retryLanes restarts the outbox queues whose retry delay after an outage has ended.
 func (p *pump) retryLanes(ctx context.Context) error {
 	room := maxRetried
 	for lane := range p.busy {
@@ -266,7 +266,7 @@ func (p *pump) retryLanes(ctx context.Context) error {
 	return nil
 }
 
-// findLanes starts up to n lanes that are neither being published nor waiting out an outage.
+// findLanes starts up to n outbox queues that are neither being published nor waiting out an outage.
 func (p *pump) findLanes(ctx context.Context, n int) error {
 	skipped := slices.AppendSeq(slices.Collect(maps.Keys(p.busy)), p.resting.all())
 	lanes, more, err := p.r.Store.ReadOutbox(ctx, p.Name, skipped, n)
@@ -294,7 +294,7 @@ func (p *pump) start(lanes [][]stored.Outgoing) {
 	}
 }
 
-// widthOf returns how many messages a lane may have in flight. The lanes share a part of the
+// widthOf returns how many messages an outbox queue may have in flight. The queues share a part of the
 // window, so that a backlog does not delay the service's other publishes. One message is enough
 // to find out whether a failing destination works again.
 func (p *pump) widthOf(lane int64) int {

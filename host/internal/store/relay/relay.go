@@ -55,7 +55,7 @@ type Relay struct {
 	Options
 	running, open, watching context.Context // until Stop, Abandon and Close
 	stop, abandon, close    context.CancelFunc
-	goroutines              sync.WaitGroup // the pumps and their lanes
+	goroutines              sync.WaitGroup // all goroutines that publish
 	watchers                sync.WaitGroup // see role.watch
 	pumps                   []*pump
 	parks                   *lograte.Limiter

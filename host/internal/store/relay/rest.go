@@ -13,24 +13,24 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// maxResting bounds the memory of the lanes that wait for their destination, at about 1 KB each.
-// Any further lanes are tried again whenever a read finds them.
+// maxResting limits how many outbox queues are tracked while their destination fails, at about 1 KB each.
+// Any further ones are tried again whenever a read finds them.
 const maxResting = 100_000
 
-// restDelays spaces out the tries of a lane whose destination is failing.
+// restDelays spaces out the tries of an outbox queue whose destination is failing.
 var restDelays = backoff.Sequence{First: 100 * time.Millisecond, Limit: 5 * time.Second, Jitter: 0.25}
 
-// rests holds the lanes that an outage has stopped. Their messages wait in the journal, and the
+// rests tracks the outbox queues that an outage has stopped. Their messages wait in the journal, and the
 // publish window says when each may be tried again. Only the pump's goroutine may call its methods.
 type rests struct {
 	window *publish.Window
 	lanes  map[int64]*rest
 
 	mu  sync.Mutex
-	due []*rest // the lanes that may be tried again now
+	due []*rest // the outbox queues that may be tried again now
 }
 
-// rest is one lane's wait for a failing destination. It lasts until one of the lane's messages is done.
+// rest is one outbox queue's wait for a failing destination. It lasts until one of its messages is done.
 type rest struct {
 	lane   int64
 	name   string // of the failing destination
@@ -42,7 +42,7 @@ func (rs *rests) len() int             { return len(rs.lanes) }
 func (rs *rests) has(lane int64) bool  { return rs.lanes[lane] != nil }
 func (rs *rests) all() iter.Seq[int64] { return maps.Keys(rs.lanes) }
 
-// note begins, continues or ends a lane's wait for its destination, according to the result of a try.
+// note begins, continues or ends an outbox queue's wait for its destination, according to the result of a try.
 func (rs *rests) note(tried result) {
 	if len(tried.done) > 0 || tried.blocked == nil {
 		rs.end(tried.lane, len(tried.done) > 0)
@@ -75,7 +75,7 @@ func (rs *rests) onTurn(r *rest) {
 	rs.due = append(rs.due, r)
 }
 
-// takeDue returns up to n lanes that may be tried again. Any others go back to the retry rate limiter.
+// takeDue returns up to n outbox queues that may be tried again. Any others go back to the retry rate limiter.
 func (rs *rests) takeDue(n int) (lanes []int64) {
 	rs.mu.Lock()
 	due := rs.due
@@ -93,10 +93,10 @@ func (rs *rests) takeDue(n int) (lanes []int64) {
 	return lanes
 }
 
-// putBack requests another retry for a lane that could not use its last one.
+// putBack requests another retry for an outbox queue that could not use its last one.
 func (rs *rests) putBack(lane int64) { rs.lanes[lane].waiter.Retry(0) }
 
-// end ends a lane's wait for its destination, if it has one.
+// end ends an outbox queue's wait for its destination, if it has one.
 func (rs *rests) end(lane int64, succeeded bool) {
 	if r := rs.lanes[lane]; r != nil {
 		r.waiter.End(succeeded)
@@ -104,7 +104,7 @@ func (rs *rests) end(lane int64, succeeded bool) {
 	}
 }
 
-// clear ends the waits of all lanes.
+// clear ends the waits of all outbox queues.
 func (rs *rests) clear() {
 	for lane := range rs.lanes {
 		rs.end(lane, false)

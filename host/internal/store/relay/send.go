@@ -17,7 +17,7 @@ import (
 var errSilent = &core.Fault{Code: core.FaultTimeout, Transient: true, Message: "the destination has not confirmed earlier messages yet"}
 
 // send publishes one message, or several as a chain, and returns their outcomes. It tries until an
-// outage or the publish timeout, or until the lane's term ends.
+// outage or the publish timeout, or until this replica stops being the relay.
 func (l *lane) send(messages ...*stored.Outgoing) []publish.Outcome {
 	p := l.p
 	if shared.IsKeyLane(l.id) && l.silent[messages[0].Copy.To.Name] {

@@ -39,7 +39,7 @@ func newTerm(t tenure) *term {
 	return &term{tenure: t, flights: make(map[*flight]struct{}), unconfirmed: make(map[int64]struct{})}
 }
 
-// add records f before its tasks start. It returns false if the term has ended.
+// add records f before its tasks start. It returns false if the replica may no longer publish.
 func (t *term) add(f *flight) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -85,7 +85,7 @@ type Member struct {
 	Connected func(endpoint string) bool
 	// Retired, if set, reports whether the replica has stopped serving an endpoint's subscriptions permanently.
 	Retired func(endpoint string) bool
-	// Problems, if set, is called before each heartbeat. It returns the result of diagnosis.Encode.
+	// Problems, if set, is called before each heartbeat. It returns the replica's encoded health problems.
 	Problems func() []byte
 	// Changed is called after each heartbeat, one call at a time.
 	Changed func(*View)
@@ -183,35 +183,35 @@ type Pause struct {
 	Version int64
 }
 
-// The limits of one read from a lane. After a crash, up to that many messages can be published twice.
+// The limits of one read from an outbox queue. After a crash, up to that many messages can be published twice.
 const (
 	MaxLaneMessages = 256
 	MaxLaneBytes    = 256 << 10 // exceeded by at most one message
 )
 
-// Outbox holds the messages that transactions have committed. A lane is the messages of one
-// destination or key, or rarely of several, in commit order.
+// Outbox holds the messages that transactions have committed. A lane is an ordered queue within it: the
+// messages of one destination or key, or rarely of several, in commit order.
 type Outbox interface {
 	// WatchOutbox sets the function that is called when this process has stored a message for an
 	// endpoint. Its transaction may commit later, or never. written must not block.
 	WatchOutbox(endpoint string, written func())
-	// UseKeyLanes puts each new message that has a key in the lane of that key.
+	// UseKeyLanes orders new messages by their key, if they have one, instead of by their destination.
 	UseKeyLanes()
-	// ReadOutbox returns the first messages of up to n lanes that are not busy, and whether it
-	// may have missed others. Successive calls take the lanes in turn.
+	// ReadOutbox returns the first messages of up to n outbox queues that are not busy, and whether it
+	// may have missed others. Successive calls rotate through the queues.
 	ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]stored.Outgoing, more bool, err error)
-	// ReadOutboxLanes returns the first messages of the given lanes, except those that are empty.
+	// ReadOutboxLanes returns the first messages of the given outbox queues, except those that are empty.
 	ReadOutboxLanes(ctx context.Context, endpoint string, lanes []int64) ([][]stored.Outgoing, error)
 	// SettleOutbox deletes messages. Those with a Due time become ordinary copies. It deletes
 	// nothing unless the replica is their relay, because the next relay must repeat all of them or none.
 	SettleOutbox(ctx context.Context, done []stored.Outgoing) error
 }
 
-// KeyLanes is the number of lanes for keys, which are the lowest ones. The lane of a destination is a
-// 63-bit hash, so it is almost never among them. If it is, it only publishes one message at a time.
+// KeyLanes is the number of outbox queue IDs that are reserved for keys, from 0 up. A destination's ID is a
+// 63-bit hash, so it is almost never among them. If it is, its messages are merely published one at a time.
 const KeyLanes = 1 << 40
 
-// IsKeyLane reports whether a lane has the messages of a key, for any destinations.
+// IsKeyLane reports whether an outbox queue belongs to a key, rather than to a destination.
 func IsKeyLane(lane int64) bool { return lane < KeyLanes }
 
 // InboxOptions are the settings of a subscription's inbox transactions.
@@ -256,10 +256,10 @@ const GeneratedKey = "~"
 // OutboxWrites holds the callbacks of Outbox.WatchOutbox. The zero value is ready to use.
 type OutboxWrites struct{ byEndpoint sync.Map }
 
-// Watch sets an endpoint's function.
+// Watch sets the callback for an endpoint's outbox writes.
 func (w *OutboxWrites) Watch(endpoint string, written func()) { w.byEndpoint.Store(endpoint, written) }
 
-// Report calls an endpoint's function, if it has one.
+// Report calls the endpoint's callback, if Watch has set one.
 func (w *OutboxWrites) Report(endpoint string) {
 	if written, ok := w.byEndpoint.Load(endpoint); ok {
 		written.(func())()

@@ -19,8 +19,7 @@ func (j *Journal) UseKeyLanes() {
 	j.db.keyLanes = true
 }
 
-// ReadOutbox implements [shared.Outbox]. It prefers the lanes with the oldest messages, so each
-// lane gets its turn.
+// ReadOutbox implements [shared.Outbox]. It prefers the queues with the oldest messages, so that none starves.
 func (j *Journal) ReadOutbox(ctx context.Context, endpoint string, busy []int64, n int) (lanes [][]stored.Outgoing, more bool, err error) {
 	skipped := setOf(busy)
 	lanes, err = j.readLanes(ctx, endpoint, n, func(lane int64) bool { return !skipped[lane] })
@@ -40,7 +39,7 @@ func setOf(lanes []int64) map[int64]bool {
 	return set
 }
 
-// readLanes returns the first messages of up to n wanted lanes.
+// readLanes returns the first messages of up to n wanted outbox queues.
 func (j *Journal) readLanes(ctx context.Context, endpoint string, n int, wanted func(lane int64) bool) ([][]stored.Outgoing, error) {
 	return query(ctx, j, CallReadOutbox, func() (lanes [][]stored.Outgoing) {
 		for i := range j.db.outbox {

@@ -72,7 +72,7 @@ func (j *Journal) start(ctx context.Context) error {
 	}
 	j.loopsStarted = true
 	j.runPeriodically(func(ctx context.Context) {
-		_ = j.heartbeatLock.with(ctx, func() error { return j.heartbeat(ctx) }) // the view reports errors
+		_ = j.heartbeatLock.with(ctx, func() error { return j.heartbeat(ctx) }) // View reports the error
 	})
 	j.runPeriodically(func(ctx context.Context) {
 		if j.stable.Load() {
@@ -99,7 +99,7 @@ func (j *Journal) runPeriodically(f func(context.Context)) {
 	})
 }
 
-// heartbeat renews the lease and updates the view. The caller holds heartbeatLock.
+// heartbeat renews the lease and updates the result of View. The caller holds heartbeatLock.
 func (j *Journal) heartbeat(ctx context.Context) error {
 	if j.lifetime.Err() != nil {
 		return errClosed

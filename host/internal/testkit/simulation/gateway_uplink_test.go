@@ -68,7 +68,7 @@ type post struct {
 	breaks      int
 }
 
-// nextCut returns the current cut, or else the next one.
+// nextCut returns the uplink's current outage, or else its next one.
 func (g *gateway) nextCut() cut {
 	for _, c := range g.Cuts {
 		if g.now() < c.end() {

@@ -165,7 +165,7 @@ func (o *ownership) checkHandovers(x *excuses) {
 }
 
 // mayHaveWaited reports whether a handler call may have begun before the handover, and then waited for another
-// replica: a redelivery for the other's crash detection record, or an inbox batch for the other's commit.
+// replica. A redelivery can wait for crash detection, and an inbox batch for that replica's commit.
 func (o *ownership) mayHaveWaited(s start, t *tenure, x *excuses) bool {
 	w := o.w
 	if w.Journal != "shared" {
