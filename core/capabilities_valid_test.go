@@ -26,27 +26,27 @@ func TestCapabilitiesValid(t *testing.T) {
 		{"reject without acks", core.Capabilities{Reject: core.RejectDrops}, "Reject"},
 		{"a count without acks", core.Capabilities{Counts: core.CountNative}, "Counts"},
 		{"extend without acks", core.Capabilities{Extend: true, MaxHold: s}, "Extend"},
-		{"a hold without acks", core.Capabilities{MaxHold: s}, "MaxHold"},
-		{"a return without acks", core.Capabilities{Unsettled: core.UnsettledOnResume}, "Unsettled"},
+		{"an ack timeout without acks", core.Capabilities{MaxHold: s}, "MaxHold"},
+		{"redelivery without acks", core.Capabilities{Unsettled: core.UnsettledOnResume}, "Unsettled"},
 		{"cumulative requeue", core.Capabilities{Ack: core.AckCumulative, Requeue: core.RequeueNow}, "Requeue"},
 		{"cumulative reject", core.Capabilities{Ack: core.AckCumulative, Reject: core.RejectDrops}, "Reject"},
-		{"on timeout without one", core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout}, "MaxHold"},
-		{"extend without a hold", core.Capabilities{Ack: core.AckSingle, Extend: true}, "Extend"},
+		{"redelivery on timeout without an ack timeout", core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnTimeout}, "MaxHold"},
+		{"extend without an ack timeout", core.Capabilities{Ack: core.AckSingle, Extend: true}, "Extend"},
 		{"MaxDelay without a delay", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, MaxDelay: s}, "MaxDelay"},
-		{"a count in memory", core.Capabilities{Ack: core.AckSingle, Counts: core.CountNative, Recounts: true}, ""},
-		{"no count in memory", core.Capabilities{Ack: core.AckSingle, Recounts: true}, "Recounts"},
-		{"too high a count without one", core.Capabilities{Ack: core.AckSingle, Overcounts: true}, "Overcounts"},
+		{"Recounts with a count", core.Capabilities{Ack: core.AckSingle, Counts: core.CountNative, Recounts: true}, ""},
+		{"Recounts without a count", core.Capabilities{Ack: core.AckSingle, Recounts: true}, "Recounts"},
+		{"Overcounts without a count", core.Capabilities{Ack: core.AckSingle, Overcounts: true}, "Overcounts"},
 		{"a delivery limit without a count", core.Capabilities{Ack: core.AckSingle, MaxDeliveries: 21}, "MaxDeliveries"},
-		{"a continued count without one", core.Capabilities{Ack: core.AckSingle, ContinuesCount: true}, "ContinuesCount"},
+		{"ContinuesCount without a count", core.Capabilities{Ack: core.AckSingle, ContinuesCount: true}, "ContinuesCount"},
 		{"refunds without a count", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Refunds: true}, "Refunds"},
 		{"key order without redelivery", core.Capabilities{Ack: core.AckSingle, OrdersKeys: true}, "OrdersKeys"},
 		{"an own address that fans out", core.Capabilities{Address: "orders", FansOut: true}, "Address"},
 		{"a requeue that rewinds", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Order: core.OrderPerScope, Rewinds: true}, ""},
-		{"a delayed one, in order as a whole", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Order: core.OrderTotal, Rewinds: true}, ""},
+		{"a delayed requeue that rewinds, with total order", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Order: core.OrderTotal, Rewinds: true}, ""},
 		{"a rewind without a requeue", core.Capabilities{Ack: core.AckSingle, Order: core.OrderPerScope, Rewinds: true}, "Rewinds"},
-		{"a rewind of no order", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Rewinds: true}, "Rewinds"},
+		{"a rewind without order", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueNow, Rewinds: true}, "Rewinds"},
 		{"negative delay", core.Capabilities{Ack: core.AckSingle, Requeue: core.RequeueDelayed, MaxDelay: -s}, "MaxDelay"},
-		{"negative hold", core.Capabilities{Ack: core.AckSingle, MaxHold: -s}, "MaxHold"},
+		{"negative ack timeout", core.Capabilities{Ack: core.AckSingle, MaxHold: -s}, "MaxHold"},
 		{"an unknown ack mode", core.Capabilities{Ack: 3}, "Ack"},
 		{"an unknown requeue mode", core.Capabilities{Ack: core.AckSingle, Requeue: 3}, "Requeue"},
 		{"an unknown reject mode", core.Capabilities{Ack: core.AckSingle, Reject: 3}, "Reject"},
@@ -73,8 +73,8 @@ func TestCapabilitiesValid(t *testing.T) {
 	}
 }
 
-// The rules leave the number of sets that the walk over every case takes.
-func TestValidSets(t *testing.T) {
+// The property tests run over validSets, so a change to Valid must not shrink it unnoticed.
+func TestNumberOfValidSets(t *testing.T) {
 	withDelay, without := 0, 0
 	for _, c := range validSets() {
 		if c.MaxDelay > 0 {
@@ -83,7 +83,7 @@ func TestValidSets(t *testing.T) {
 			without++
 		}
 	}
-	// Without limits on delays: 1 without acks, 22 cumulative, 198 single.
+	// Of the sets without a MaxDelay, 1 has no acks, 22 have cumulative acks and 198 have single acks.
 	if without != 221 || withDelay != 66 {
 		t.Errorf("%d valid sets and %d with a limited delay, want 221 and 66", without, withDelay)
 	}

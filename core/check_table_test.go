@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// checkRows are the rows that Check decides.
+// checkRows has a test for each row of testdata/rows.tsv that describes a startup check.
 var checkRows = map[string]func(t *testing.T){
 	"S-GEN-60": func(t *testing.T) {
 		for name, p := range policies {
@@ -56,7 +56,8 @@ var checkRows = map[string]func(t *testing.T){
 	"S-STD-02": noAddress("U"),
 	"S-MQT-17": noAddress("M"),
 	"S-PUL-19": func(t *testing.T) {
-		// Exclusive and Failover do not count: their refusal is the transport's.
+		// This covers Pulsar's shared subscriptions, which count deliveries. For the other types,
+		// the transport itself refuses RetryTo.
 		found := core.Check(core.Policy{RetryTo: true}, caps("B", ""), open, core.Route{}, core.Declared{RetryTo: true})
 		wantRefusal(t, "Shared", found, "RetryTo")
 	},
@@ -75,7 +76,7 @@ var checkRows = map[string]func(t *testing.T){
 	},
 }
 
-// partialCheckRows are the rows that are partly about startup checks.
+// partialCheckRows is like checkRows, for the rows that also describe a plan.
 var partialCheckRows = map[string]func(t *testing.T){"S-MQT-41": noAddress("M")}
 
 var open = core.Route{To: core.Destination{Endpoint: "other", Name: "x"}, State: core.RouteOpen, Caps: outcometable.DefaultPublishing()}
@@ -86,7 +87,7 @@ type declaredPolicy struct {
 	declared core.Declared
 }
 
-// policies are declarations without a destination for copies.
+// policies are retry policies that set no destination for retry copies.
 var policies = map[string]declaredPolicy{
 	"nothing":     {},
 	"cap":         {core.Policy{MaxAttempts: 3}, core.Route{}, core.Declared{Cap: true}},
@@ -138,7 +139,7 @@ func wantWarning(t *testing.T, name string, found []core.Finding, option string)
 	}
 	for _, f := range found {
 		if !f.Warning {
-			t.Errorf("%s: the start is refused: %v", name, f)
+			t.Errorf("%s: got an error, want only warnings: %v", name, f)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// What no row shows.
+// These cases are not covered by testdata/rows.tsv.
 func TestCheck(t *testing.T) {
 	a, b := outcometable.Kinds()["A"], outcometable.Kinds()["B"]
 	counting := outcometable.Kinds()["M"]
@@ -33,38 +33,38 @@ func TestCheck(t *testing.T) {
 		s           core.Capabilities
 		retry, dead core.Route
 		d           core.Declared
-		refuses     string // options, joined
+		refuses     string // the options of the expected errors, separated by spaces
 		warns       string
 	}{
-		{name: "all well", p: core.Policy{MaxAttempts: 3, DeadLetter: true}, s: a, retry: open, dead: open, d: core.Declared{Cap: true, DeadLetter: true}},
-		{name: "nothing can carry the copies", s: a, retry: refused, d: core.Declared{RetryTo: true}, refuses: "RetryTo"},
-		{name: "nothing can carry the dead letter", p: core.Policy{DeadLetter: true}, s: a, retry: open, dead: refused, refuses: "DeadLetterTo"},
-		{name: "a dead letter to nowhere", p: core.Policy{DeadLetter: true}, s: a, retry: open, refuses: "DeadLetterTo"},
+		{name: "a valid policy", p: core.Policy{MaxAttempts: 3, DeadLetter: true}, s: a, retry: open, dead: open, d: core.Declared{Cap: true, DeadLetter: true}},
+		{name: "a refused retry destination", s: a, retry: refused, d: core.Declared{RetryTo: true}, refuses: "RetryTo"},
+		{name: "a refused dead-letter destination", p: core.Policy{DeadLetter: true}, s: a, retry: open, dead: refused, refuses: "DeadLetterTo"},
+		{name: "no dead-letter destination", p: core.Policy{DeadLetter: true}, s: a, retry: open, refuses: "DeadLetterTo"},
 		{name: "copies without headers", p: core.Policy{MaxAttempts: 3}, s: a, retry: plain, refuses: "RetryTo"},
 		{name: "dead letters without headers", p: core.Policy{DeadLetter: true}, s: a, retry: open, dead: plain, warns: "DeadLetterTo"},
-		{name: "nonsense", s: a, retry: open, d: core.Declared{Cap: true, LongestBackoff: -1, Floor: -1, Workers: -1}, refuses: "MaxAttempts Backoff Floor Workers"},
+		{name: "invalid numbers", s: a, retry: open, d: core.Declared{Cap: true, LongestBackoff: -1, Floor: -1, Workers: -1}, refuses: "MaxAttempts Backoff Floor Workers"},
 		{name: "capabilities that contradict", s: core.Capabilities{Extend: true}, retry: open, refuses: "-"},
-		{name: "a count without a way back", p: core.Policy{MaxAttempts: 3}, s: counting, warns: "MaxAttempts"},
-		{name: "a count without a way back, one attempt", p: core.Policy{MaxAttempts: 1}, s: counting},
+		{name: "a count without redelivery", p: core.Policy{MaxAttempts: 3}, s: counting, warns: "MaxAttempts"},
+		{name: "a count without redelivery, one attempt", p: core.Policy{MaxAttempts: 1}, s: counting},
 		{name: "attempts up to the broker's limit", p: core.Policy{MaxAttempts: 21}, s: quorum},
 		{name: "attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22}, s: quorum, refuses: "MaxAttempts"},
 		{name: "local attempts beyond the broker's limit", p: core.Policy{MaxAttempts: 22, Local: true}, s: quorum, retry: localStored},
 		{name: "unlimited attempts under a broker's limit", s: quorum, refuses: "MaxAttempts"},
 		{name: "unlimited attempts where the broker dead-letters at its limit", s: deadLettering},
-		{name: "backoff within a hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 29 * time.Second}},
-		{name: "backoff beyond the hold", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
-		{name: "backoff that a copy carries", p: core.Policy{Backoff: true}, s: a, retry: open, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "backoff within the ack timeout", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 29 * time.Second}},
+		{name: "backoff that reaches the ack timeout", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: limited, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
+		{name: "backoff through a delayed copy", p: core.Policy{Backoff: true}, s: a, retry: open, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "backoff and dead letter without a limit", p: core.Policy{Backoff: true, DeadLetter: true}, s: b, dead: open, d: core.Declared{LongestBackoff: time.Hour}, warns: "Backoff"},
 		{name: "backoff and dead letter with a time limit", p: core.Policy{Backoff: true, DeadLetter: true, Elapsed: true}, s: a, retry: open, dead: open, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "delayed reactions and dead letter without a limit", p: core.Policy{DeadLetter: true}, s: b, dead: open, d: core.Declared{Panic: later, Errors: []core.ErrorClass{{Reaction: later}}}, warns: "OnPanic OnError"},
-		{name: "backoff on a source that takes nothing back", p: core.Policy{Backoff: true, MaxAttempts: 1}, s: counting, d: core.Declared{LongestBackoff: time.Hour}, refuses: "Backoff"},
+		{name: "backoff on a source that cannot requeue", p: core.Policy{Backoff: true, MaxAttempts: 1}, s: counting, d: core.Declared{LongestBackoff: time.Hour}, refuses: "Backoff"},
 		{name: "backoff whose copies have no destination", p: core.Policy{Backoff: true, MaxAttempts: 3}, s: outcometable.Kinds()["U"], d: core.Declared{LongestBackoff: time.Hour}, refuses: "RetryTo"},
 		{name: "local retries need no destination", p: core.Policy{MaxAttempts: 3, Local: true}, s: outcometable.Kinds()["U"], retry: localInPlace},
-		{name: "chosen local retries need no destination", p: core.Policy{MaxAttempts: 3, Backoff: true}, s: outcometable.Kinds()["U"], retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
+		{name: "automatic local retries need no destination", p: core.Policy{MaxAttempts: 3, Backoff: true}, s: outcometable.Kinds()["U"], retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "local retries where the source cannot retry", p: core.Policy{MaxAttempts: 3, Local: true}, s: counting, retry: localInPlace},
-		{name: "retries in place within the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 14 * time.Second}},
-		{name: "retries in place that add up to the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 15 * time.Second}, warns: "LocalRetries"},
-		{name: "a retry in place that reaches the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
+		{name: "in-memory retries within the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 14 * time.Second}},
+		{name: "in-memory retries that add up to the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 15 * time.Second}, warns: "LocalRetries"},
+		{name: "an in-memory retry that reaches the ack timeout", p: thriceLocally, s: limited, retry: localInPlace, d: core.Declared{LongestBackoff: 30 * time.Second}, refuses: "Backoff"},
 		{name: "a stored retry beyond the ack timeout", p: thriceLocally, s: limited, retry: localStored, d: core.Declared{LongestBackoff: time.Hour}},
 		{name: "key order on a source without order", p: thriceLocally, s: core.Capabilities{}, retry: localStored, d: core.Declared{KeepOrder: true}, warns: "KeepOrder"},
 		{name: "key order on a source that redelivers late", p: thriceLocally, s: core.Capabilities{Ack: core.AckSingle, MaxHold: time.Minute, Unsettled: core.UnsettledOnTimeout, Order: core.OrderTotal}, retry: localStored, d: core.Declared{KeepOrder: true}, warns: "KeepOrder"},
@@ -91,7 +91,7 @@ func TestCheck(t *testing.T) {
 					t.Errorf("%+v does not say what is wrong and what to do", f)
 				}
 				if f.Warning && len(refuses) < strings.Count(tt.refuses, " ") {
-					t.Error("a warning stands before a refusal")
+					t.Error("a warning is listed before an error")
 				}
 			}
 			if got := strings.Join(refuses, " "); got != tt.refuses {

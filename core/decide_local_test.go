@@ -24,16 +24,16 @@ func TestLocalRetryPlans(t *testing.T) {
 		after           time.Duration
 		stored, inPlace string
 	}{
-		"at once":                   {always, kinds["M"], core.Attempt{}, 0, "STORE(local,1,0s); ACK", "REDELIVER(0s)"},
-		"after a delay":             {always, kinds["M"], core.Attempt{Copies: 1}, time.Minute, "STORE(local,2,1m); ACK", "REDELIVER(1m)"},
-		"without acks":              {always, kinds["U"], core.Attempt{}, time.Minute, "STORE(local,1,1m); RELEASE", "REDELIVER(1m)"},
-		"at the limit":              {always, kinds["M"], core.Attempt{Copies: 2}, 0, "WARN(L-CAP-RJ); ACK", "WARN(L-CAP-RJ); ACK"},
-		"without a limit":           {core.Policy{Local: true}, kinds["M"], core.Attempt{}, 0, "STORE(local,1,1s); ACK", "REDELIVER(1s)"},
-		"instead of a requeue":      {always, kinds["C"], core.Attempt{Native: 2}, 0, "STORE(local,2,0s); ACK", "REDELIVER(0s)"},
-		"beyond the ack timeout":    {always, timeout, core.Attempt{}, time.Minute, "STORE(local,1,1m); ACK", "WARN(L-DELAY); REDELIVER(1m)"},
-		"with an extended lease":    {always, extended, core.Attempt{}, time.Minute, "STORE(local,1,1m); ACK", "REDELIVER(1m)"},
-		"chosen instead of a copy":  {chosen, kinds["M"], core.Attempt{}, 0, "STORE(local,1,0s); ACK", "REDELIVER(0s)"},
-		"chosen, keeping a requeue": {chosen, kinds["C"], core.Attempt{Native: 1}, 0, "REQUEUE", "REQUEUE"},
+		"at once":                               {always, kinds["M"], core.Attempt{}, 0, "STORE(local,1,0s); ACK", "REDELIVER(0s)"},
+		"after a delay":                         {always, kinds["M"], core.Attempt{Copies: 1}, time.Minute, "STORE(local,2,1m); ACK", "REDELIVER(1m)"},
+		"without acks":                          {always, kinds["U"], core.Attempt{}, time.Minute, "STORE(local,1,1m); RELEASE", "REDELIVER(1m)"},
+		"at the limit":                          {always, kinds["M"], core.Attempt{Copies: 2}, 0, "WARN(L-CAP-RJ); ACK", "WARN(L-CAP-RJ); ACK"},
+		"without a limit":                       {core.Policy{Local: true}, kinds["M"], core.Attempt{}, 0, "STORE(local,1,1s); ACK", "REDELIVER(1s)"},
+		"instead of a requeue":                  {always, kinds["C"], core.Attempt{Native: 2}, 0, "STORE(local,2,0s); ACK", "REDELIVER(0s)"},
+		"beyond the ack timeout":                {always, timeout, core.Attempt{}, time.Minute, "STORE(local,1,1m); ACK", "WARN(L-DELAY); REDELIVER(1m)"},
+		"with an extended lease":                {always, extended, core.Attempt{}, time.Minute, "STORE(local,1,1m); ACK", "REDELIVER(1m)"},
+		"automatic, instead of a copy":          {chosen, kinds["M"], core.Attempt{}, 0, "STORE(local,1,0s); ACK", "REDELIVER(0s)"},
+		"automatic, but the source can requeue": {chosen, kinds["C"], core.Attempt{Native: 1}, 0, "REQUEUE", "REQUEUE"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for route, want := range map[core.Route]string{localStored: tt.stored, localInPlace: tt.inPlace} {
@@ -78,7 +78,7 @@ func TestLocalRetryGuarantees(t *testing.T) {
 	}
 }
 
-func TestExplainTellsStoredRetriesFromDeadLetters(t *testing.T) {
+func TestExplainDistinguishesStoredRetriesFromDeadLetters(t *testing.T) {
 	table := core.Explain(core.Policy{MaxAttempts: 3, Local: true}, []core.Capabilities{outcometable.Kinds()["M"]}, localStored, core.Route{},
 		core.Declared{Journal: true, BatchJournal: true})
 	if got := table.Summary(); !strings.Contains(got, "store in the journal, ack, run again") || strings.Contains(got, "dead letter") {

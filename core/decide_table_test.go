@@ -13,8 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// Every row is a plan that Decide makes, a finding of Check, or one of the
-// rows listed with the reason why it is neither.
+// Each row of testdata/rows.tsv is tested against Decide or Check, unless it is excluded with a reason.
 func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	counts := map[string]int{}
 	seen := map[string]bool{}
@@ -34,7 +33,7 @@ func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 			if check != nil {
 				t.Errorf("%s is listed twice", r.ID)
 			}
-			t.Logf("%s is no decision: %s", r.ID, reason)
+			t.Logf("%s is excluded: %s", r.ID, reason)
 		case check != nil:
 			counts["check"]++
 			t.Run(name, check)
@@ -45,12 +44,12 @@ func TestDecisionsFollowTheSettlementTable(t *testing.T) {
 	}
 	for id := range others {
 		if !seen[id] {
-			t.Errorf("%s is listed and not in rows.tsv", id)
+			t.Errorf("%s is excluded, but is not in rows.tsv", id)
 		}
 	}
 	for id := range checkRows {
 		if !seen[id] {
-			t.Errorf("%s is checked and not in rows.tsv", id)
+			t.Errorf("%s is in checkRows, but not in rows.tsv", id)
 		}
 	}
 	t.Logf("%d rows: %d plans, %d findings, %d listed as neither", len(seen), counts["plan"], counts["check"], counts["other"])
@@ -62,7 +61,7 @@ func testPlanRow(t *testing.T, r outcometable.Row) {
 		t.Fatal(err)
 	}
 	if len(trials) == 0 {
-		t.Fatal("no trial came out of the row")
+		t.Fatal("the row has no test cases")
 	}
 	if half := partialCheckRows[r.ID]; half != nil {
 		t.Run("start", half)

@@ -52,7 +52,7 @@ func TestDecideDoesNotAllocate(t *testing.T) {
 				t.Errorf("%v allocations, want none", n)
 			}
 			if steps == 0 {
-				t.Error("no step was walked")
+				t.Error("the plan has no steps")
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func TestCopyHeadersAllocateLittle(t *testing.T) {
 		count, _ := h.Count()
 		into = h.ForCopy(into[:0], count+1)
 	}); n > 1 {
-		t.Errorf("%v allocations, want the count's alone", n)
+		t.Errorf("%v allocations, want at most one, for the count header", n)
 	}
 }
 
@@ -105,9 +105,9 @@ func TestAttemptNumber(t *testing.T) {
 		{"first of a source that does not count", core.Attempt{}, core.CountNone, true, 1},
 		{"third", core.Attempt{Copies: 2}, core.CountNone, true, 3},
 		{"saturates", core.Attempt{Copies: math.MaxUint64}, core.CountNone, true, math.MaxUint64},
-		{"unknown where nothing counts", core.Attempt{Copies: 2}, core.CountNone, false, 0},
-		{"the source's own, the header ignored", core.Attempt{Native: 1, Copies: 9}, core.CountNative, true, 1},
-		{"the source counts and does not say", core.Attempt{Copies: 9}, core.CountNative, false, 0},
+		{"unknown without a count or copies", core.Attempt{Copies: 2}, core.CountNone, false, 0},
+		{"the source's count overrides the header", core.Attempt{Native: 1, Copies: 9}, core.CountNative, true, 1},
+		{"the source counts but reports no count", core.Attempt{Copies: 9}, core.CountNative, false, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if got := tt.a.Number(core.Capabilities{Counts: tt.counts}, tt.copies); got != tt.want {
@@ -122,17 +122,17 @@ func TestFloor(t *testing.T) {
 	const ms = time.Millisecond
 	for k, want := range []time.Duration{0, 0, 50 * ms, 100 * ms, 200 * ms, 400 * ms, 800 * ms, time.Second, time.Second} {
 		if got := core.Floor(uint32(k)); got != want {
-			t.Errorf("floor of return %d is %s, want %s", k, got, want)
+			t.Errorf("Floor(%d) is %s, want %s", k, got, want)
 		}
 	}
 	if got := core.Floor(math.MaxUint32); got != time.Second {
-		t.Errorf("floor of the last return there is is %s", got)
+		t.Errorf("Floor(MaxUint32) is %s, want 1s", got)
 	}
 }
 
-// The floor is for a plain requeue without a cap, and takes the best that the
-// source offers.
-func TestFloorTakesWhatTheSourceOffers(t *testing.T) {
+// The minimum retry delay applies only without an attempt limit. The plan prefers a delayed
+// requeue, and otherwise keeps the delivery unacked for as long as the ack timeout allows.
+func TestMinimumDelayFitsTheSourcesLimits(t *testing.T) {
 	set := func(requeue core.RequeueMode, maxDelay, maxHold time.Duration) core.Capabilities {
 		return core.Capabilities{Ack: core.AckSingle, Requeue: requeue, MaxDelay: maxDelay, MaxHold: maxHold, Unsettled: core.UnsettledOnDisconnect}
 	}
@@ -149,7 +149,7 @@ func TestFloorTakesWhatTheSourceOffers(t *testing.T) {
 		{"beyond both", core.Policy{}, set(core.RequeueDelayed, time.Second, time.Second), 0, "REQUEUE(max)"},
 		{"as long as it may be held", core.Policy{}, set(core.RequeueNow, 0, time.Second), 100 * time.Millisecond, "HOLD(max); REQUEUE"},
 		{"held long enough already", core.Policy{}, set(core.RequeueNow, 0, time.Second), 950 * time.Millisecond, "REQUEUE"},
-		{"none under a cap", core.Policy{MaxAttempts: 3}, set(core.RequeueNow, 0, 0), 0, "REQUEUE"},
+		{"no delay with an attempt limit", core.Policy{MaxAttempts: 3}, set(core.RequeueNow, 0, 0), 0, "REQUEUE"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := core.Case{Source: tt.s, Held: tt.held, Floor: time.Second, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
@@ -162,7 +162,7 @@ func TestFloorTakesWhatTheSourceOffers(t *testing.T) {
 	}
 }
 
-// What no row shows: the limits are reached in the ladder too.
+// These cases are not covered by testdata/rows.tsv. Most involve a failed step or a void delivery.
 func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	held := outcometable.Kinds()["A"]
 	held.MaxHold = 30 * time.Second
@@ -188,28 +188,28 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 		result func(core.Step) core.Result
 		want   string
 	}{
-		{"the rung's hold is what is left", core.Policy{MaxAttempts: 3},
+		{"the wait after a failed publish fits in the ack timeout", core.Policy{MaxAttempts: 3},
 			core.Case{Source: held, Retry: open, Outcome: retry, Held: 26500 * time.Millisecond}, fail(core.ActPublish, core.ResultTransient),
 			"PUBLISH(retry,1)=TRANSIENT; WARN(L-COPY); HOLD(500ms); REQUEUE"},
-		{"nothing is left for the rung's hold", core.Policy{MaxAttempts: 3},
+		{"no time is left to wait after a failed publish", core.Policy{MaxAttempts: 3},
 			core.Case{Source: held, Retry: open, Outcome: retry, Held: 29500 * time.Millisecond}, fail(core.ActPublish, core.ResultTransient),
 			"PUBLISH(retry,1)=TRANSIENT; WARN(L-COPY); REQUEUE"},
-		{"a counting source's longest is its delay or its hold", core.Policy{},
+		{"a delay beyond a counting source's limits is shortened", core.Policy{},
 			core.Case{Source: lease, Outcome: later(time.Minute), Held: 5 * time.Second}, nil, "WARN(L-DELAY); REQUEUE(max)"},
-		{"gone on a counting source: no copy, and said", core.Policy{MaxAttempts: 3},
+		{"permanently void on a counting source: a warning and no copy", core.Policy{MaxAttempts: 3},
 			core.Case{Source: lost, Retry: open, Attempt: core.Attempt{Native: 1}, Outcome: retry, Void: core.VoidGone}, nil, "WARN(L-UNS)"},
-		{"gone at the cap", core.Policy{MaxAttempts: 3, DeadLetter: true},
+		{"permanently void at the attempt limit", core.Policy{MaxAttempts: 3, DeadLetter: true},
 			core.Case{Source: lost, Dead: open, Attempt: core.Attempt{Native: 3}, Outcome: retry, Void: core.VoidGone}, fail(core.ActPublish, core.ResultRefused),
 			"WARN(L-CAP-DL); PUBLISH(dead,3)=REFUSED; ERROR(L-LOST)"},
-		{"gone with a delay", core.Policy{},
+		{"permanently void with a delay", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: later(time.Second), Void: core.VoidGone}, nil, "PUBLISH+1s(retry,1)"},
-		{"gone and acked", core.Policy{}, core.Case{Source: outcometable.Kinds()["A"], Outcome: core.Outcome{Kind: core.OutcomeAck}, Void: core.VoidGone}, nil, "NONE"},
-		{"a returning delivery has no steps", core.Policy{MaxAttempts: 1, DeadLetter: true},
+		{"permanently void and acked", core.Policy{}, core.Case{Source: outcometable.Kinds()["A"], Outcome: core.Outcome{Kind: core.OutcomeAck}, Void: core.VoidGone}, nil, "NONE"},
+		{"a void delivery that will be redelivered has no steps", core.Policy{MaxAttempts: 1, DeadLetter: true},
 			core.Case{Source: outcometable.Kinds()["A"], Dead: open, Outcome: core.Outcome{Kind: core.OutcomeFailFast, Cause: core.CausePanic}, Void: core.VoidReturns}, nil, "NONE"},
 		{"cumulative, with a journal", core.Policy{MaxAttempts: 1, DeadLetter: true},
 			core.Case{Source: outcometable.Kinds()["K"], Retry: open, Dead: open, Outcome: retry, Journal: true}, fail(core.ActPublish, core.ResultTransient),
 			"WARN(L-CAP-DL); PUBLISH(dead,1)=TRANSIENT; WARN(L-COPY); PARK(dead,1); ACK"},
-		{"a row that cannot become a parked one stays", core.Policy{MaxAttempts: 3},
+		{"the journal row stays if parking fails", core.Policy{MaxAttempts: 3},
 			core.Case{Source: outcometable.Kinds()["U"], Retry: process, Outcome: retry, Journal: true},
 			func(s core.Step) core.Result {
 				switch s.Do {
@@ -222,19 +222,19 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 				}
 			},
 			"STORE(retry,1,0s); PUBLISH(retry,1)=TRANSIENT; WARN(L-COPY); PARK(retry,1)=FAILED; RELEASE"},
-		{"a requeue that comes too late for a delivery that is gone", core.Policy{},
+		{"a requeue of a permanently void delivery", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["A"], Outcome: retry}, fail(core.ActRequeue, core.ResultStaleGone), "REQUEUE=STALE; WARN(L-UNS)"},
-		{"a requeue after a hold that fails", core.Policy{},
+		{"a failed requeue after a wait", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["A"], Outcome: retry, Floor: time.Second}, fail(core.ActRequeue, core.ResultFailed), "HOLD(1s); REQUEUE=FAILED; WARN(L-NACK)"},
-		{"it comes back during the hold", core.Policy{},
+		{"voided during the wait", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: later(time.Second), Full: true}, fail(core.ActHold, core.ResultStaleReturns), "HOLD(1s)=STALE"},
-		{"it comes back after its row was stored", core.Policy{},
+		{"voided after its copy was stored", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: later(time.Second), Journal: true}, fail(core.ActAck, core.ResultStaleReturns),
 			"STORE(retry,1,1s); ACK=STALE; FORGET"},
-		{"it comes back while its copy is under way", core.Policy{MaxAttempts: 3},
+		{"voided while its copy is in flight", core.Policy{MaxAttempts: 3},
 			core.Case{Source: outcometable.Kinds()["A"], Retry: process, Outcome: retry, Journal: true}, fail(core.ActPublish, core.ResultStaleReturns),
 			"STORE(retry,1,0s); PUBLISH(retry,1)=STALE; FORGET"},
-		{"cut", core.Policy{MaxAttempts: 3},
+		{"interrupted by shutdown", core.Policy{MaxAttempts: 3},
 			core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: retry}, fail(core.ActPublish, core.ResultCut), "PUBLISH(retry,1)=CUT"},
 		{"an undecodable delivery whose ack fails", core.Policy{},
 			core.Case{Source: outcometable.Kinds()["M"], Outcome: core.Outcome{Kind: core.OutcomeDrop, Cause: core.CauseUndecodable}}, fail(core.ActAck, core.ResultFailed),
@@ -254,8 +254,8 @@ func TestPlansOutsideTheSettlementTable(t *testing.T) {
 	}
 }
 
-// An unknown receipt is sent again until the caller says that it is enough.
-func TestCursorSendsAgain(t *testing.T) {
+// The caller ends the repeats by passing ResultTransient.
+func TestCursorRepeatsAPublishWhoseResultIsUnknown(t *testing.T) {
 	c := core.Case{Source: outcometable.Kinds()["M"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
 	p := core.Policy{MaxAttempts: 3}
 	var plan core.Plan
@@ -288,7 +288,7 @@ func TestCursorIsAValue(t *testing.T) {
 	first, _ := c.Next(core.ResultDone)
 	second, _ := d.Next(core.ResultDone)
 	if first != second {
-		t.Errorf("two cursors at one place give %v and %v", first, second)
+		t.Errorf("a cursor and its copy return different steps: %v and %v", first, second)
 	}
 	for range 5 {
 		c.Next(core.ResultDone)

@@ -12,29 +12,29 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Every enum's words are different, hyphenated, and read back as themselves.
-func TestWords(t *testing.T) {
-	testWords(t, core.AckMode(0), 3)
-	testWords(t, core.RequeueMode(0), 3)
-	testWords(t, core.RejectMode(0), 3)
-	testWords(t, core.CountMode(0), 2)
-	testWords(t, core.Unsettled(0), 5)
-	testWords(t, core.OrderMode(0), 3)
-	testWords(t, core.Confirm(0), 4)
-	testWords(t, core.Retention(0), 3)
-	testWords(t, core.HeaderMode(0), 4)
-	testWords(t, core.OutcomeKind(0), int(core.OutcomeFailFast)+1)
-	testWords(t, core.Cause(0), int(core.CauseReplyFailed)+1)
-	testWords(t, core.Void(0), int(core.VoidGone)+1)
-	testWords(t, core.VerdictKind(0), int(core.VerdictExtend)+1)
-	testWords(t, core.FaultCode(0), int(core.FaultInternal)+1)
-	testWords(t, core.RouteState(0), int(core.RouteRefused)+1)
-	testWords(t, core.Action(0), int(core.ActRedeliver)+1)
-	testWords(t, core.Target(0), int(core.TargetDead)+1)
-	testWords(t, core.LogLevel(0), int(core.LevelError)+1)
-	testWords(t, core.LogCode(0), int(core.LogProblem)+1)
-	testWords(t, core.Result(0), int(core.ResultCut)+1)
-	testWords(t, core.Party(0), int(core.PartyTargetBroker)+1)
+// Each value of an enum has a unique, hyphenated name that parses back to that value.
+func TestEnumNames(t *testing.T) {
+	testEnumNames(t, core.AckMode(0), 3)
+	testEnumNames(t, core.RequeueMode(0), 3)
+	testEnumNames(t, core.RejectMode(0), 3)
+	testEnumNames(t, core.CountMode(0), 2)
+	testEnumNames(t, core.Unsettled(0), 5)
+	testEnumNames(t, core.OrderMode(0), 3)
+	testEnumNames(t, core.Confirm(0), 4)
+	testEnumNames(t, core.Retention(0), 3)
+	testEnumNames(t, core.HeaderMode(0), 4)
+	testEnumNames(t, core.OutcomeKind(0), int(core.OutcomeFailFast)+1)
+	testEnumNames(t, core.Cause(0), int(core.CauseReplyFailed)+1)
+	testEnumNames(t, core.Void(0), int(core.VoidGone)+1)
+	testEnumNames(t, core.VerdictKind(0), int(core.VerdictExtend)+1)
+	testEnumNames(t, core.FaultCode(0), int(core.FaultInternal)+1)
+	testEnumNames(t, core.RouteState(0), int(core.RouteRefused)+1)
+	testEnumNames(t, core.Action(0), int(core.ActRedeliver)+1)
+	testEnumNames(t, core.Target(0), int(core.TargetDead)+1)
+	testEnumNames(t, core.LogLevel(0), int(core.LevelError)+1)
+	testEnumNames(t, core.LogCode(0), int(core.LogProblem)+1)
+	testEnumNames(t, core.Result(0), int(core.ResultCut)+1)
+	testEnumNames(t, core.Party(0), int(core.PartyTargetBroker)+1)
 }
 
 type anyEnum interface {
@@ -43,9 +43,9 @@ type anyEnum interface {
 	encoding.TextMarshaler
 }
 
-var wordRE = regexp.MustCompile(`^([a-z]+(-[a-z]+)*|L-[A-Z]+(-[A-Z]+)*)$`)
+var enumNameRE = regexp.MustCompile(`^([a-z]+(-[a-z]+)*|L-[A-Z]+(-[A-Z]+)*)$`)
 
-func testWords[E anyEnum](t *testing.T, _ E, n int) {
+func testEnumNames[E anyEnum](t *testing.T, _ E, n int) {
 	t.Helper()
 	seen := map[string]bool{}
 	for i := range n {
@@ -54,8 +54,8 @@ func testWords[E anyEnum](t *testing.T, _ E, n int) {
 		if err != nil {
 			t.Errorf("%T(%d): %v", e, i, err)
 		}
-		if string(text) != e.String() || !wordRE.Match(text) || seen[string(text)] {
-			t.Errorf("%T(%d) is %q as text and %q as string, want one word of its own", e, i, text, e)
+		if string(text) != e.String() || !enumNameRE.Match(text) || seen[string(text)] {
+			t.Errorf("%T(%d) is %q as text and %q as string, want the same unique name", e, i, text, e)
 		}
 		seen[string(text)] = true
 		var back E
@@ -65,11 +65,11 @@ func testWords[E anyEnum](t *testing.T, _ E, n int) {
 	}
 	var unknown *core.WordError
 	if _, err := E(n).MarshalText(); !errors.As(err, &unknown) {
-		t.Errorf("%T(%d) marshals: %v, want a *WordError; is a word missing here?", E(n), n, err)
+		t.Errorf("%T(%d) marshals: %v, want a *WordError; does the enum have a new value?", E(n), n, err)
 	}
 	var e E
 	if err := any(&e).(encoding.TextUnmarshaler).UnmarshalText([]byte("no such word")); !errors.As(err, &unknown) || len(unknown.Words) != n {
-		t.Errorf("%T reads nonsense: %v, want a *WordError with its %d words", e, err, n)
+		t.Errorf("%T parses an unknown name: %v, want a *WordError with its %d words", e, err, n)
 	}
 }
 

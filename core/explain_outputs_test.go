@@ -16,12 +16,12 @@ func TestExplainSaysWherePublishesWaitInAnOutage(t *testing.T) {
 		drops, journal bool
 		want           string
 	}{
-		"patient source with a journal": {journal: true, want: "fails for 1m, publishes wait in the journal"},
-		"patient source without one":    {want: "intake waits"},
-		"overflow with a journal":       {drops: true, journal: true, want: "wait in the journal"},
-		"overflow without one":          {drops: true, want: "uses attempts"},
-		"ack timeout with a journal":    {ackTimeout: time.Minute, journal: true, want: "wait in the journal"},
-		"ack timeout without one":       {ackTimeout: time.Minute, want: "redelivered every 1m"},
+		"no ack timeout, with a journal":    {journal: true, want: "fails for 1m, publishes wait in the journal"},
+		"no ack timeout, without a journal": {want: "intake waits"},
+		"overflow with a journal":           {drops: true, journal: true, want: "wait in the journal"},
+		"overflow without a journal":        {drops: true, want: "uses attempts"},
+		"ack timeout with a journal":        {ackTimeout: time.Minute, journal: true, want: "wait in the journal"},
+		"ack timeout without a journal":     {ackTimeout: time.Minute, want: "redelivered every 1m"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			source := core.Capabilities{Ack: core.AckSingle, Unsettled: core.UnsettledOnDisconnect, MaxHold: tt.ackTimeout}

@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Where a source rewinds, the end of a hold takes the scope back as a requeue does.
+// If a requeue rewinds the partition, so does an ack timeout.
 func TestExplainTimeoutsThatRewind(t *testing.T) {
 	for _, tt := range []struct {
 		name      string

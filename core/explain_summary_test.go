@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/outcometable"
 )
 
-// checkFitsScreen checks a summary's size, and that no section was cut to meet it.
+// checkFitsScreen checks that a summary fits on one screen and still has its essential sections.
 func checkFitsScreen(t interface{ Errorf(string, ...any) }, summary string) {
 	if n := strings.Count(summary, "\n"); n > 25 {
 		t.Errorf("got %d lines, want at most 25:\n%s", n, summary)

@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of testdata/explain")
 
-// goldenCases are the registrations that have golden tables.
+// goldenCases are the configurations whose Explain output is in testdata/explain.
 var goldenCases = []struct {
 	name     string
 	p        core.Policy
@@ -42,7 +42,7 @@ var goldenCases = []struct {
 		core.Route{To: core.Destination{Endpoint: "in", Name: "q"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: outcometable.DefaultPublishing()},
 		core.Declared{Cap: true, DeadLetter: true},
 	},
-	{ // its copies would have a way, and it makes none
+	{ // the source requeues and counts, so the retry route stays unused
 		"group", core.Policy{MaxAttempts: 3, DeadLetter: true, Backoff: true},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Counts: core.CountNative, Address: "own", Unsettled: core.UnsettledOnResume, Durable: true, Order: core.OrderTotal}},
 		core.Route{To: core.Destination{Endpoint: "in", Name: "own"}, State: core.RouteOpen, Own: true, Restarts: true, Caps: core.Publishing{Confirms: core.ConfirmHandedOver, Retains: core.RetainTransport, Headers: core.HeadersEnveloped}},
@@ -91,7 +91,7 @@ var goldenCases = []struct {
 			},
 		},
 	},
-	{ // a requeue takes its partition back
+	{ // a requeue rewinds the partition
 		"rewinds", core.Policy{},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueDelayed, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderPerScope, Rewinds: true}},
 		core.Route{}, core.Route{}, core.Declared{},
@@ -118,7 +118,7 @@ var goldenCases = []struct {
 		[]core.Capabilities{outcometable.Kinds()["M"], {}}, localInPlace, core.Route{},
 		core.Declared{Cap: true, LongestBackoff: time.Minute, LocalRetries: true},
 	},
-	{ // the host chose it, because there is no address
+	{ // retries are local because the source has no address for copies
 		"local-chosen", core.Policy{},
 		[]core.Capabilities{{Ack: core.AckSingle, Requeue: core.RequeueNow, Unsettled: core.UnsettledOnDisconnect, Durable: true, Order: core.OrderTotal}},
 		localStored, core.Route{},
@@ -144,7 +144,7 @@ func TestExplainGolden(t *testing.T) {
 	}
 }
 
-// What is explained is what is decided: the row of a plain retry is its plan.
+// Explain's row for a first retry shows the plan that Decide returns.
 func TestExplainPrintsThePlan(t *testing.T) {
 	p := core.Policy{MaxAttempts: 3}
 	c := core.Case{Source: outcometable.Kinds()["A"], Retry: open, Outcome: core.Outcome{Kind: core.OutcomeRetry}}
@@ -183,7 +183,7 @@ func golden(t *testing.T, name, got string) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff(string(want), got); d != "" {
-		t.Errorf("%s differs; run with -update where that is meant (-want +got):\n%s", file, d)
+		t.Errorf("%s differs; if that is intended, run with -update (-want +got):\n%s", file, d)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// FuzzDecide gives Decide anything, contradictions of a broken plugin
-// included: a plan comes out that ends, the same one each time.
+// FuzzDecide checks that Decide returns a finite, deterministic plan for any input, including the
+// contradictory capabilities of a faulty plugin.
 func FuzzDecide(f *testing.F) {
 	f.Add([]byte{})
 	f.Add([]byte{1, 1, 1, 1, 3, 1, 1, 1, 0, 1, 5, 2, 1, 1, 2, 3, 0, 1, 1, 1})
@@ -54,12 +54,12 @@ func FuzzDecide(f *testing.F) {
 		core.Decide(&p, &c, &plan)
 		core.Decide(&p, &c, &again)
 		if plan != again {
-			t.Fatalf("decided twice: %s and %s", &plan, &again)
+			t.Fatalf("two calls gave different plans: %s and %s", &plan, &again)
 		}
 		everyPath(&plan, func(path core.Path) {
 			for dies := core.PartyNobody; dies <= core.PartyTargetBroker; dies++ {
 				if core.Fate(path, len(path)/2, dies, &c) == 0 {
-					t.Fatalf("no ending of %s if %s dies", path, dies)
+					t.Fatalf("Fate returns no ending for %s if %s crashes", path, dies)
 				}
 			}
 		})

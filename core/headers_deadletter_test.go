@@ -38,7 +38,7 @@ func TestForDeadLetter(t *testing.T) {
 	if d := cmp.Diff(want, h.ForDeadLetter(3, cause, bytesTo, 0)); d != "" {
 		t.Errorf("headers differ (-want +got):\n%s", d)
 	}
-	// Without a cause, as on enveloped destinations, what the message had stays.
+	// With a nil cause, the message keeps its earlier cause headers.
 	plain := headers("a", "1", "X-Longshore-Reason", "an older one", "x-longshore-stack", "an older one", core.CountHeader, "1")
 	if d := cmp.Diff(plain, h.ForDeadLetter(1, nil, bytesTo, 0)); d != "" {
 		t.Errorf("headers without a cause differ (-want +got):\n%s", d)
@@ -48,7 +48,7 @@ func TestForDeadLetter(t *testing.T) {
 	}
 }
 
-func TestForDeadLetterCuts(t *testing.T) {
+func TestForDeadLetterTruncatesLongValues(t *testing.T) {
 	long := strings.Repeat("ü", 5000)
 	got := core.Headers(nil).ForDeadLetter(1, &core.DeadLetter{Endpoint: long, Error: long, Reason: long, Stack: "goroutine 1 [running]:\nmain.main()\n\t" + long}, bytesTo, 0)
 	for name, limit := range map[string]int{
@@ -57,7 +57,7 @@ func TestForDeadLetterCuts(t *testing.T) {
 	} {
 		v := got.Value(name)
 		if len(v) > limit || len(v) < limit-4 || !strings.HasSuffix(v, "...") || !utf8.ValidString(v) {
-			t.Errorf("%s has %d bytes, want just %d, whole and marked as cut", name, len(v), limit)
+			t.Errorf("%s has %d bytes, want nearly %d of valid UTF-8, ending in an ellipsis", name, len(v), limit)
 		}
 	}
 	if v := got.Value(core.StackHeader); !strings.HasPrefix(v, "goroutine 1 [running]: main.main() ü") {
@@ -65,8 +65,8 @@ func TestForDeadLetterCuts(t *testing.T) {
 	}
 }
 
-// A dead letter too large for its destination loses the stack first, then the
-// reason, then the rest of the cause. The protocol's own limit is one as well.
+// A dead letter that is too large loses the stack first, then the reason, then the other cause
+// headers. Both the destination's size limit and the plugin protocol's apply.
 func TestForDeadLetterFitsItsDestination(t *testing.T) {
 	const protocol, payload = 64 << 20, 10
 	cause := &core.DeadLetter{Error: "e", Reason: "why", Stack: strings.Repeat("s", 100)}
@@ -95,13 +95,13 @@ func TestForDeadLetterFitsItsDestination(t *testing.T) {
 				t.Errorf("got %v", got)
 			}
 			if !got.Has(core.CountHeader) {
-				t.Error("the count is gone")
+				t.Error("the count header is missing")
 			}
 		})
 	}
 }
 
-func TestForDeadLetterEncodes(t *testing.T) {
+func TestForDeadLetterEncodesUnsupportedHeaders(t *testing.T) {
 	once := textTo
 	once.Repeats = false
 	few := textTo
@@ -110,7 +110,7 @@ func TestForDeadLetterEncodes(t *testing.T) {
 		name    string
 		h       core.Headers
 		to      core.Publishing
-		want    core.Headers // without the count
+		want    core.Headers // excludes the count header
 		encoded core.Headers
 	}{
 		{"bytes on a text destination", headers("a", "1", "x-bin", "\x00\xff"), textTo,
@@ -121,11 +121,11 @@ func TestForDeadLetterEncodes(t *testing.T) {
 		{"repeats", headers("a", "1", "b", "2", "A", "3"), once, headers("b", "2", "A", "3"), headers("a", "1")},
 		{"enveloped takes all", headers("a:b", "1\n", "a:b", "\xff"), core.Publishing{Headers: core.HeadersEnveloped, Repeats: true}, headers("a:b", "1\n", "a:b", "\xff"), nil},
 		{"too many", headers("a", "1", "b", "2", "c", "3"), few, headers("a", "1"), headers("c", "3", "b", "2")},
-		{"an earlier hop's, nothing new", headers("X-Longshore-Headers", headers("x", "\xff").Encode()), textTo,
+		{"an earlier encoding is kept", headers("X-Longshore-Headers", headers("x", "\xff").Encode()), textTo,
 			headers("X-Longshore-Headers", headers("x", "\xff").Encode()), nil},
-		{"an earlier hop's joins", headers("X-Longshore-Headers", headers("x", "\xff").Encode(), "y", "\xfe"), textTo,
+		{"an earlier encoding is extended", headers("X-Longshore-Headers", headers("x", "\xff").Encode(), "y", "\xfe"), textTo,
 			nil, headers("x", "\xff", "y", "\xfe")},
-		{"an unreadable earlier one is replaced", headers("X-Longshore-Headers", "?", "y", "\xfe"), textTo, nil, headers("y", "\xfe")},
+		{"an invalid earlier encoding is replaced", headers("X-Longshore-Headers", "?", "y", "\xfe"), textTo, nil, headers("y", "\xfe")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := tt.h.ForDeadLetter(1, nil, tt.to, 0).Without(core.CountHeader)
@@ -149,8 +149,7 @@ func TestForDeadLetterEncodes(t *testing.T) {
 	}
 }
 
-// A dead letter holds nothing that its destination cannot carry, and nothing
-// of the message is lost.
+// A dead letter has only headers that its destination supports. All others are found in EncodedHeader.
 func TestForDeadLetterLosesNoHeader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		pair := rapid.Custom(func(t *rapid.T) core.Header {
@@ -170,7 +169,7 @@ func TestForDeadLetterLosesNoHeader(t *testing.T) {
 			t.Fatalf("count is %d, %t", n, bad)
 		}
 		if to.MaxHeaders > 0 && len(got) > to.MaxHeaders {
-			t.Fatalf("%d headers, at most %d", len(got), to.MaxHeaders)
+			t.Fatalf("got %d headers, want at most %d", len(got), to.MaxHeaders)
 		}
 		left := map[string]int{}
 		note := func(h core.Headers, by int) {
@@ -187,7 +186,7 @@ func TestForDeadLetterLosesNoHeader(t *testing.T) {
 				t.Fatalf("%q cannot be carried", x)
 			}
 			if !to.Repeats && got[i+1:].Has(x.Name) {
-				t.Fatalf("%q is there twice", x.Name)
+				t.Fatalf("header %q is repeated", x.Name)
 			}
 			if x.Name == core.EncodedHeader {
 				list, err := core.DecodeHeaders(string(x.Value))
@@ -201,13 +200,13 @@ func TestForDeadLetterLosesNoHeader(t *testing.T) {
 		}
 		for k, n := range left {
 			if n != 0 {
-				t.Fatalf("%q is there %d times too few", k, n)
+				t.Fatalf("header %q is missing %d times", k, n)
 			}
 		}
 	})
 }
 
-func TestDecodeHeadersRefuses(t *testing.T) {
+func TestDecodeHeadersRejectsInvalidInput(t *testing.T) {
 	for _, s := range []string{"?", "AAAA", "AAAABXgtYmluAAAAAgD", "/////w==", "AAAABXgtYmlu"} {
 		h, err := core.DecodeHeaders(s)
 		var want *core.HeadersError

@@ -17,17 +17,17 @@ func TestFirstFailureIsRead(t *testing.T) {
 		headers core.Headers
 		want    time.Time
 	}{
-		"none":                            {nil, time.Time{}},
-		"to the nanosecond":               {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
-		"in any case":                     {core.Headers{{Name: "X-Longshore-First-Failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
-		"in another zone":                 {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("2026-11-30T13:00:05.25+01:00")}}, at},
-		"the last one wins":               {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("x")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
-		"no time":                         {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("yesterday")}}, time.Time{}},
-		"year 1, which is none":           {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("0001-01-01T00:00:00Z")}}, time.Time{}},
-		"of bytes":                        {core.Headers{{Name: "x-longshore-first-failure", Value: []byte{0xff}}}, time.Time{}},
-		"of a dead letter":                {core.Headers{{Name: "x-longshore-time", Value: []byte("2026-11-30T12:00:05Z")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05Z")}}, time.Time{}},
-		"of a dead letter's own":          {core.Headers{{Name: "x-longshore-time", Value: []byte("2026-11-30T12:00:05Z")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
-		"of a dead letter without a time": {core.Headers{{Name: "x-longshore-time", Value: []byte("?")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
+		"none":                      {nil, time.Time{}},
+		"to the nanosecond":         {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
+		"in any case":               {core.Headers{{Name: "X-Longshore-First-Failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
+		"in another zone":           {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("2026-11-30T13:00:05.25+01:00")}}, at},
+		"the last one wins":         {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("x")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
+		"not a time":                {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("yesterday")}}, time.Time{}},
+		"the zero time":             {core.Headers{{Name: "x-longshore-first-failure", Value: []byte("0001-01-01T00:00:00Z")}}, time.Time{}},
+		"invalid UTF-8":             {core.Headers{{Name: "x-longshore-first-failure", Value: []byte{0xff}}}, time.Time{}},
+		"not after the dead letter": {core.Headers{{Name: "x-longshore-time", Value: []byte("2026-11-30T12:00:05Z")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05Z")}}, time.Time{}},
+		"after the dead letter":     {core.Headers{{Name: "x-longshore-time", Value: []byte("2026-11-30T12:00:05Z")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
+		"invalid dead-letter time":  {core.Headers{{Name: "x-longshore-time", Value: []byte("?")}, {Name: "x-longshore-first-failure", Value: []byte("2026-11-30T12:00:05.25Z")}}, at},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, ok := c.headers.FirstFailure()
@@ -51,12 +51,12 @@ func TestFirstFailureIsReplaced(t *testing.T) {
 		t.Errorf("headers (-want +got):\n%s", diff)
 	}
 	if string(h[1].Value) != "old" {
-		t.Error("the headers it is made of were changed")
+		t.Error("WithFirstFailure modified its receiver")
 	}
 }
 
-// What is written is read again, whatever time a dead letter before it says.
-func TestFirstFailureBehindADeadLetter(t *testing.T) {
+// FirstFailure returns the time that WithFirstFailure set, whenever the message was dead-lettered before.
+func TestFirstFailureAfterADeadLetter(t *testing.T) {
 	at := time.Date(2026, 11, 30, 12, 0, 5, 0, time.UTC)
 	for _, died := range []string{"2026-11-30T12:00:04Z", "2026-11-30T12:00:05Z", "9999-01-01T00:00:00Z", "?"} {
 		h := core.Headers{{Name: "X-Longshore-Time", Value: []byte(died)}, {Name: "a", Value: []byte("1")}}.WithFirstFailure(at)
@@ -79,10 +79,10 @@ func FuzzFirstFailure(f *testing.F) {
 		if !ok {
 			return
 		}
-		// Written and read again it is the same, whatever zone it came in.
+		// The time survives a round trip, whatever its original zone.
 		again, ok := h[:1].WithFirstFailure(at).FirstFailure()
 		if year := at.Year(); 0 <= year && year <= 9999 && (!ok || !again.Equal(at)) {
-			t.Errorf("%q is read as %v, and that as %v", failed, at, again)
+			t.Errorf("%q is read as %v, but as %v after a round trip", failed, at, again)
 		}
 	})
 }

@@ -20,7 +20,7 @@ func headers(pairs ...string) core.Headers {
 	return h
 }
 
-// Lookups ignore case, the last one counts.
+// Lookups ignore ASCII case, and return the last match.
 func TestHeadersGet(t *testing.T) {
 	h := headers("X-Tenant", "a", "x-tenant", "b", "x-straße", "ß", "empty", "")
 	for _, tt := range []struct {
@@ -51,13 +51,13 @@ func TestHeadersGet(t *testing.T) {
 func TestHeadersWithout(t *testing.T) {
 	h := headers("a", "1", "B", "2", "a", "3")
 	if got := h.Without("c"); &got[0] != &h[0] {
-		t.Error("a list with nothing to leave out was copied")
+		t.Error("Without copied the list although no header matched")
 	}
 	if d := cmp.Diff(headers("B", "2"), h.Without("A", "x")); d != "" {
 		t.Errorf("headers differ (-want +got):\n%s", d)
 	}
 	if d := cmp.Diff(headers("a", "1", "B", "2", "a", "3"), h); d != "" {
-		t.Errorf("the list itself changed (-want +got):\n%s", d)
+		t.Errorf("Without modified its receiver (-want +got):\n%s", d)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestMessageClone(t *testing.T) {
 			if bytes.ContainsRune(h.Value, '!') {
 				t.Error("the clone shares a header's value")
 			}
-			// Growing one value must not run into the next.
+			// Appending to one value must not overwrite the data next to it.
 			c.Headers[i].Value = append(h.Value, "????????"...)
 		}
 		if bytes.ContainsRune(c.Payload, '?') {
@@ -159,8 +159,8 @@ func TestForCopy(t *testing.T) {
 	}{
 		{"appended", headers("a", "1"), headers("a", "1", core.CountHeader, "7")},
 		{"replaced in its place", headers("a", "1", core.CountHeader, "6", "b", "2"), headers("a", "1", core.CountHeader, "7", "b", "2")},
-		{"any case, all of them, the first place", headers("X-Ruststream-Retry-Count", "1", "a", "1", core.CountHeader, "6"), headers(core.CountHeader, "7", "a", "1")},
-		{"journal taken off", headers("X-Longshore-Journal", "r1", "a", "1"), headers("a", "1", core.CountHeader, "7")},
+		{"repeats in any case are merged at the first position", headers("X-Ruststream-Retry-Count", "1", "a", "1", core.CountHeader, "6"), headers(core.CountHeader, "7", "a", "1")},
+		{"journal header removed", headers("X-Longshore-Journal", "r1", "a", "1"), headers("a", "1", core.CountHeader, "7")},
 		{"nothing else stripped, repeats and case kept", headers("X-Tenant", "a", "x-tenant", "b", "reply-to", "r", "stream-sequence", "4", "x-longshore-reason", "old"),
 			headers("X-Tenant", "a", "x-tenant", "b", "reply-to", "r", "stream-sequence", "4", "x-longshore-reason", "old", core.CountHeader, "7")},
 	} {
@@ -170,7 +170,7 @@ func TestForCopy(t *testing.T) {
 				t.Errorf("headers differ (-want +got):\n%s", d)
 			}
 			if d := cmp.Diff(before, tt.h); d != "" {
-				t.Errorf("the delivery's own changed (-want +got):\n%s", d)
+				t.Errorf("ForCopy modified its receiver (-want +got):\n%s", d)
 			}
 		})
 	}
@@ -191,9 +191,9 @@ func FuzzCount(f *testing.F) {
 		h := core.Headers{{Name: core.CountHeader, Value: v}}
 		n, bad := h.Count()
 		if bad && n != 0 {
-			t.Fatalf("%q is bad and %d", v, n)
+			t.Fatalf("%q is malformed, but its count is %d, want 0", v, n)
 		}
-		// What a copy carries reads back as what was written.
+		// The count survives a round trip through ForCopy.
 		again, bad := h.ForCopy(nil, n).Count()
 		if again != n || bad {
 			t.Fatalf("%q: %d reads back as %d, %t", v, n, again, bad)

@@ -23,7 +23,7 @@ func validSets() []core.Capabilities {
 	return out
 }
 
-// everySet is every combination of modes, valid or not.
+// everySet yields capability sets with every combination of modes, valid or not.
 func everySet() iter.Seq[core.Capabilities] {
 	return func(yield func(core.Capabilities) bool) {
 		for i := range 3 * 3 * 3 * 2 * 4 * 2 * 2 * 2 {
@@ -59,7 +59,7 @@ type decision struct {
 	policy core.Policy
 	c      core.Case
 	plan   core.Plan
-	capped bool // the cap is reached, or passed
+	capped bool // the attempt limit is reached or exceeded
 }
 
 func (s *decision) String() string {
@@ -67,8 +67,8 @@ func (s *decision) String() string {
 }
 
 var (
-	// retryRoutes are: stored by a transport, none, refused, read by this process
-	// alone, delaying by itself, returning through a broker, and the two local ones.
+	// retryRoutes lists, in order: a durable destination, no route, a refused route, an in-process queue, a
+	// destination with delays, a broker that returns copies to this host, and the two local routes.
 	retryRoutes = []core.Route{
 		{State: core.RouteOpen, Caps: outcometable.DefaultPublishing(), Restarts: true},
 		{},
@@ -101,9 +101,8 @@ var (
 	}
 )
 
-// everyDecision yields combinations of capability set, policy, outcome, attempt,
-// routes, void state and journal. It covers every valid set, and every step-th
-// combination of the rest.
+// everyDecision yields combinations of capability set, policy, outcome, attempt, routes, void state and
+// journal. It samples one combination in every step, which still covers every valid capability set.
 func everyDecision(step int) iter.Seq[*decision] {
 	sets := validSets()
 	return func(yield func(*decision) bool) {
@@ -144,7 +143,7 @@ func everyPolicy() []core.Policy {
 	return out
 }
 
-// everyCase yields the cases that one registration can produce, filtered by take.
+// everyCase yields the cases for one source, policy and outcome. It skips a case if take returns false.
 func everyCase(caps core.Capabilities, p core.Policy, o core.Outcome, take func() bool) iter.Seq[core.Case] {
 	return func(yield func(core.Case) bool) {
 		copies := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter || o.Kind == core.OutcomeDeadLetter
@@ -164,7 +163,7 @@ func everyCase(caps core.Capabilities, p core.Policy, o core.Outcome, take func(
 						c.Void = core.VoidGone
 					}
 					if bits&8 != 0 {
-						// Late, and due for a floor.
+						// The delivery is close to its ack timeout, and has a minimum retry delay.
 						c.Held, c.Floor = 29*time.Second+500*time.Millisecond, time.Second
 					}
 					if caps.Counts == core.CountNative {

@@ -17,9 +17,9 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Every table has a row for each outcome, names every attempt once for it, and
-// says the same each time.
-func TestExplainIsWhole(t *testing.T) {
+// Every table has a row for each outcome and no duplicate rows. It is deterministic, and survives a
+// round trip through JSON.
+func TestExplainCoversEveryOutcome(t *testing.T) {
 	want := []string{"ack", "drop", "retry", "retry-after", "dead-letter", "leave", "error", "error Is(a)", "panic", "undecodable", "snooze"}
 	rapid.Check(t, func(t *rapid.T) {
 		s := rapid.SampledFrom(validSets()).Draw(t, "capabilities")
@@ -51,11 +51,11 @@ func TestExplainIsWhole(t *testing.T) {
 			}
 			key := row.Outcome + ": " + row.Attempt
 			if rowsOf[name][key] {
-				t.Fatalf("%s is there twice", key)
+				t.Fatalf("duplicate row %s", key)
 			}
 			rowsOf[name][key] = true
 			if row.Plan == "" || row.Order == "" || row.Ends == 0 || len(row.Steps) == 0 {
-				t.Fatalf("%s lacks something: %+v", key, row)
+				t.Fatalf("row %s has an empty field: %+v", key, row)
 			}
 		}
 		for _, w := range want {
@@ -65,7 +65,7 @@ func TestExplainIsWhole(t *testing.T) {
 		}
 		again := core.Explain(p, profiles, r, deadRoute, d)
 		if d := cmp.Diff(table, again); d != "" {
-			t.Fatalf("explained twice (-first +second):\n%s", d)
+			t.Fatalf("two calls of Explain differ (-first +second):\n%s", d)
 		}
 		js, err := json.Marshal(table)
 		if err != nil {

@@ -11,14 +11,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Before the first step, Fate follows the source's Unsettled mode.
+// After a crash before the first step, the message's fate depends on whether the source redelivers it.
 func fateBeforeTheFirstStep(s *decision, path core.Path) string {
 	if s.c.Void != core.VoidLive {
 		return ""
 	}
 	o := s.c.Outcome.Kind
 	more := o != core.OutcomeAck && o != core.OutcomeDrop
-	if has(path, core.LogCapReject, core.LogRefused) || o == core.OutcomeDeadLetter && !s.policy.DeadLetter && !s.capped {
+	if logsAny(path, core.LogCapReject, core.LogRefused) || o == core.OutcomeDeadLetter && !s.policy.DeadLetter && !s.capped {
 		more = false
 	}
 	if s.plan.Notes&core.NoteOverCap != 0 {
@@ -41,15 +41,15 @@ func fateBeforeTheFirstStep(s *decision, path core.Path) string {
 	return ""
 }
 
-// Every journal row is deleted, parked, tied to its copy's delivery or left for the
-// next run.
+// No plan leaks a journal row. Each is deleted, parked, deleted once its copy is settled, or left
+// for the next startup.
 func noOrphanedRows(s *decision, path core.Path) string {
 	row, out := false, false
 	for _, d := range path {
 		ok := d.Result == core.ResultDone
 		switch d.Step.Do {
 		case core.ActStore:
-			row = ok && !s.c.Retry.Store || ok && d.Step.To != core.TargetRetry // a local retry is meant to stay
+			row = ok && !s.c.Retry.Store || ok && d.Step.To != core.TargetRetry // the row of a local retry stays until the retry runs
 		case core.ActPublish, core.ActPublishLater:
 			out = out || ok || d.Result == core.ResultUnknown && !d.Step.Again
 		case core.ActForget:
@@ -58,10 +58,10 @@ func noOrphanedRows(s *decision, path core.Path) string {
 			}
 			row = false
 		case core.ActPark:
-			row = false // or it waits for the next run
+			row = false // even if parking fails, the next startup finds the row
 		case core.ActForgetLater:
 			if !out {
-				return "a row waits for a copy that is not out"
+				return "a row is kept for a copy that was not published"
 			}
 			row = false
 		default:
@@ -72,12 +72,12 @@ func noOrphanedRows(s *decision, path core.Path) string {
 	}
 	last := path[len(path)-1]
 	if row && last.Result != core.ResultCut && (last.Step.Code != core.LogDouble || !s.retainsProcess(path)) {
-		return "the row stays"
+		return "the row is never deleted"
 	}
 	return ""
 }
 
-// stored reports whether the journal took the copy.
+// stored reports whether the path stores a message in the journal.
 func stored(path core.Path) bool {
 	for _, d := range path {
 		if d.Step.Do == core.ActStore && d.Result == core.ResultDone {
@@ -87,7 +87,7 @@ func stored(path core.Path) bool {
 	return false
 }
 
-// retainsProcess reports whether the copy goes where only this process reads.
+// retainsProcess reports whether the retry copy goes to a queue in this process's memory.
 func (s *decision) retainsProcess(path core.Path) bool {
 	for _, d := range path {
 		if d.Step.To == core.TargetRetry {
@@ -106,10 +106,10 @@ func crashLosesNothing(s *decision, path core.Path) string {
 	if src.Unsettled == core.UnsettledLost || weak || s.c.Void == core.VoidGone || s.plan.Notes&core.NoteWindow != 0 {
 		return ""
 	}
-	// What the destination's end leads to stands in the plan.
-	lastRung := slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Code == core.LogLost })
+	// If the plan logs a failed publish as a loss, a crash of the destination's plugin may lose the message.
+	logsLoss := slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Code == core.LogLost })
 	for done := range len(path) + 1 {
-		said := has(path[:done], core.LogLost, core.LogUnsettled, core.LogDelay, core.LogDecode) || cutShort(path) || has(path, core.LogLost)
+		logged := logsAny(path[:done], core.LogLost, core.LogUnsettled, core.LogDelay, core.LogDecode) || cutShort(path) || logsAny(path, core.LogLost)
 		gone := false
 		for _, d := range path[:done] {
 			gone = gone || d.Result == core.ResultStaleGone
@@ -119,8 +119,8 @@ func crashLosesNothing(s *decision, path core.Path) string {
 			if end == 0 {
 				return fmt.Sprintf("no ending if %s dies after %d steps", dies, done)
 			}
-			target := dies == core.PartyTargetPlugin && lastRung
-			if end&core.EndingLost != 0 && !said && !gone && !target {
+			target := dies == core.PartyTargetPlugin && logsLoss
+			if end&core.EndingLost != 0 && !logged && !gone && !target {
 				return fmt.Sprintf("lost if %s dies after %d steps", dies, done)
 			}
 		}
@@ -134,9 +134,9 @@ func noDuplicatesWithoutFailure(s *decision) string {
 	end := core.Fate(path, len(path), core.PartyNobody, &s.c)
 	switch o := s.c.Outcome.Kind; {
 	case end&core.EndingDoubled != 0:
-		return "it is doubled"
+		return "the message is duplicated"
 	case (o == core.OutcomeAck || o == core.OutcomeDrop) && !s.capped && end != core.EndingDone:
-		return "it ends " + end.String()
+		return "the message ends as " + end.String()
 	}
 	return ""
 }

@@ -25,13 +25,13 @@ func spentActsLikeAttemptLimit(s *decision) string {
 			c.Attempt.Native = max(c.Attempt.Native, 1)
 			p.MaxAttempts = c.Attempt.Native
 		case c.Retry.State == core.RouteNone:
-			return "" // the attempt is unknown, and no cap is ever reached
+			return "" // the attempt number is unknown, so no attempt limit can be reached
 		}
 	}
 	var plan core.Plan
 	core.Decide(&p, &c, &plan)
 	if plan != s.plan {
-		return "at the cap it is " + plan.String()
+		return "at the attempt limit the plan is " + plan.String()
 	}
 	return ""
 }
@@ -53,7 +53,7 @@ func timeLimitActsLikeAttemptLimit(s *decision) string {
 	var plan core.Plan
 	core.Decide(&p, &c, &plan)
 	if plan != s.plan {
-		return "under a cap it is " + plan.String()
+		return "below an attempt limit the plan is " + plan.String()
 	}
 	return ""
 }

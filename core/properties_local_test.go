@@ -16,7 +16,7 @@ func (s *decision) does(a core.Action) bool {
 	return slices.ContainsFunc(s.plan.Steps[:], func(st core.Step) bool { return st.Do == a })
 }
 
-// retriesLocally reports whether the plan returns the message to its handler by itself.
+// retriesLocally reports whether the plan makes a local retry.
 func (s *decision) retriesLocally() bool {
 	return s.does(core.ActRedeliver) || s.c.Retry.Local && hasRetryStep(&s.plan)
 }
@@ -25,12 +25,12 @@ func hasRetryStep(p *core.Plan) bool {
 	return slices.ContainsFunc(p.Steps[:], func(st core.Step) bool { return st.To == core.TargetRetry })
 }
 
-// A local route only stores or waits. Under Policy.Local it takes every retry below the limit.
+// A local route never publishes. With Policy.Local, every retry below the attempt limit is local.
 func localRetriesPublishNothing(s *decision) string {
 	for _, st := range s.plan.Steps[:s.plan.N] {
 		switch {
 		case st.Do == core.ActRedeliver && (!s.c.Retry.Local || s.c.Retry.Store):
-			return "it waits in place on another route"
+			return "the retry waits in memory, although its route is not the in-memory one"
 		case st.To == core.TargetRetry && s.c.Retry.Local && (st.Do != core.ActStore || !s.c.Retry.Store):
 			return "a local route has " + st.Text(core.Names{})
 		}
@@ -54,7 +54,7 @@ func localRetriesReplaceOnlyCopies(s *decision) string {
 	var copies core.Plan
 	core.Decide(&s.policy, &c, &copies)
 	if hasRetryStep(&copies) != s.retriesLocally() || !s.retriesLocally() && copies != s.plan {
-		return "with copies it is " + copies.String()
+		return "with copies the plan is " + copies.String()
 	}
 	return ""
 }

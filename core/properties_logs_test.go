@@ -10,7 +10,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// L-UNS is not logged after L-DEC or at the attempt limit, and no code is logged twice.
+// No code is logged twice. LogUnsettled is omitted after a decode error and at the attempt limit.
 func logsAreNotRepeated(s *decision, path core.Path) string {
 	seen := map[core.LogCode]int{}
 	for _, d := range path {
@@ -20,11 +20,11 @@ func logsAreNotRepeated(s *decision, path core.Path) string {
 	}
 	for code, n := range seen {
 		if n > 1 {
-			return fmt.Sprintf("%s is said %d times", code, n)
+			return fmt.Sprintf("%s is logged %d times", code, n)
 		}
 	}
 	if seen[core.LogUnsettled] > 0 && (seen[core.LogDecode] > 0 || s.capped) {
-		return "L-UNS is not for a delivery that was undecodable or at the cap"
+		return "L-UNS is logged after a decode error or at the attempt limit"
 	}
 	return ""
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// What the walk does not vary is drawn: limits, delays, counts, causes, routes.
-func TestPropertiesOfDrawnCases(t *testing.T) {
+// This test uses random limits, delays, counts, causes and routes, for which
+// TestEveryPlanHasTheProperties has only a few fixed values.
+func TestRandomPlansHaveTheProperties(t *testing.T) {
 	sets := validSets()
 	rapid.Check(t, func(t *rapid.T) {
 		delay := rapid.OneOf(rapid.Just(time.Duration(0)), rapid.Map(rapid.Int64Range(1, int64(2*time.Hour)), func(n int64) time.Duration { return time.Duration(n) }))
 		caps := rapid.SampledFrom(sets).Draw(t, "capabilities")
-		caps.Durable = true // what the walk's checks take for granted
+		caps.Durable = true // the properties assume a durable source
 		if caps.MaxDelay > 0 {
 			caps.MaxDelay = delay.Draw(t, "MaxDelay") + 1
 		}

@@ -26,21 +26,21 @@ var properties = []property{
 	{name: "one verdict", onPath: oneVerdict},
 	{name: "verdicts within capabilities", onPlan: verdictsWithinCapabilities},
 	{name: "no ack before confirmation", onPath: noAckBeforeConfirmation},
-	{name: "no copy below the cap where the source counts", onPlan: noCopyWhereTheSourceCounts},
-	{name: "nothing is lost in silence", onPath: lossesAreLogged},
+	{name: "no retry copy if the source counts deliveries", onPlan: noCopyWhereTheSourceCounts},
+	{name: "losses are logged", onPath: lossesAreLogged},
 	{name: "delays fit the limits", onPath: delaysFitTheLimits},
 	{name: "well formed", onPlan: wellFormed},
 	{name: "fate before the first step", onPath: fateBeforeTheFirstStep},
 	{name: "empty policy publishes nothing", onPlan: emptyPolicyPublishesNothing},
 	{name: "pure", onPlan: pure},
-	{name: "spent is the cap", onPlan: spentActsLikeAttemptLimit},
-	{name: "a budget is a cap", onPlan: timeLimitActsLikeAttemptLimit},
-	{name: "lines are not repeated", onPath: logsAreNotRepeated},
-	{name: "rows do not stay", onPath: noOrphanedRows},
-	{name: "nothing is lost by a death", onPath: crashLosesNothing},
+	{name: "Spent acts like the attempt limit", onPlan: spentActsLikeAttemptLimit},
+	{name: "a time limit acts like an attempt limit", onPlan: timeLimitActsLikeAttemptLimit},
+	{name: "logs are not repeated", onPath: logsAreNotRepeated},
+	{name: "no orphaned journal rows", onPath: noOrphanedRows},
+	{name: "a crash loses nothing", onPath: crashLosesNothing},
 	{name: "local retries publish nothing", onPlan: localRetriesPublishNothing},
 	{name: "local retries replace only copies", onPlan: localRetriesReplaceOnlyCopies},
-	{name: "nothing is doubled in peace", onPlan: noDuplicatesWithoutFailure},
+	{name: "no duplicates without a failure", onPlan: noDuplicatesWithoutFailure},
 }
 
 // stride is the sampling interval over the cases. It is coprime to the size of every
@@ -68,8 +68,7 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 		found[name] = why + "\n" + s.String()
 	}
 	plans, paths := 0, 0
-	// Plans repeat: one that was walked under a case that the checks see as the
-	// same is not walked again.
+	// Many cases have the same plan and pathInputs. Check their paths only once.
 	seen := map[pathInputs]bool{}
 	for s := range everyDecision(step()) {
 		plans++
@@ -100,8 +99,8 @@ func TestEveryPlanHasTheProperties(t *testing.T) {
 	}
 }
 
-// No plan is longer than there is room for, whatever opens it.
-func TestPropertyPlansFit(t *testing.T) {
+// No plan exceeds MaxSteps, whatever the outcome and its cause. Decide would panic if one did.
+func TestPlansFitInMaxSteps(t *testing.T) {
 	longest, take := uint8(0), everyNth(step())
 	var plan core.Plan
 	for _, s := range validSets() {
@@ -157,7 +156,7 @@ func cutShort(path core.Path) bool {
 	return false
 }
 
-func has(path core.Path, codes ...core.LogCode) bool {
+func logsAny(path core.Path, codes ...core.LogCode) bool {
 	for _, d := range path {
 		for _, c := range codes {
 			if d.Step.Code == c {
@@ -181,7 +180,7 @@ func oneVerdict(s *decision, path core.Path) string {
 		repeated = true
 	}
 	want := 1
-	if s.c.Void == core.VoidGone || s.does(core.ActRedeliver) { // the next attempt settles it
+	if s.c.Void == core.VoidGone || s.does(core.ActRedeliver) { // an in-memory retry is settled by a later attempt
 		want = 0
 	}
 	if n > want || n < want && !cutShort(path) {
@@ -213,8 +212,8 @@ func verdictsWithinCapabilities(s *decision) string {
 	return ""
 }
 
-// No ack precedes the confirmation of a publish or store, unless the plan notes a loss
-// window or logs a loss or refusal.
+// The original is acked only after its copy is published or stored. The exceptions are plans with
+// NoteWindow, and those that log a loss or refusal.
 func noAckBeforeConfirmation(s *decision, path core.Path) string {
 	owed, safe := false, false
 	for i, d := range path {
@@ -229,7 +228,7 @@ func noAckBeforeConfirmation(s *decision, path core.Path) string {
 			for _, e := range path[i:] {
 				later = later || e.Step.Do == core.ActPublishLater
 			}
-			if (owed || later) && !safe && s.plan.Notes&core.NoteWindow == 0 && !has(path[:i], core.LogLost, core.LogRefused) {
+			if (owed || later) && !safe && s.plan.Notes&core.NoteWindow == 0 && !logsAny(path[:i], core.LogLost, core.LogRefused) {
 				return "acked before the copy was safe"
 			}
 		default:
@@ -251,7 +250,7 @@ func noCopyWhereTheSourceCounts(s *decision) string {
 	return ""
 }
 
-// A retry below the attempt limit that has no effect is logged.
+// If a retry below the attempt limit cannot be carried out, the plan logs that.
 func lossesAreLogged(s *decision, path core.Path) string {
 	o := s.c.Outcome
 	retry := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
@@ -259,20 +258,20 @@ func lossesAreLogged(s *decision, path core.Path) string {
 		return ""
 	}
 	end := core.Fate(path, len(path), core.PartyNobody, &s.c)
-	left := end == core.EndingLost // a receipt that says neither counts as sent
+	left := end == core.EndingLost // an unknown receipt does not count as a loss
 	for _, d := range path {
-		// Left to a disconnect or a resume that nobody asked for.
+		// A release also needs a log line if only a later reconnect would redeliver the message.
 		left = left || d.Step.Do == core.ActRelease && s.c.Source.Unsettled != core.UnsettledOnTimeout && end&core.EndingDone == 0 &&
-			!has(path, core.LogCopy)
+			!logsAny(path, core.LogCopy)
 	}
-	said := has(path, core.LogUnsettled, core.LogDelay, core.LogLost, core.LogRefused, core.LogNack, core.LogDouble, core.LogCopy, core.LogDecode)
-	if left && !said {
-		return fmt.Sprintf("it ends %s and no line says so", end)
+	logged := logsAny(path, core.LogUnsettled, core.LogDelay, core.LogLost, core.LogRefused, core.LogNack, core.LogDouble, core.LogCopy, core.LogDecode)
+	if left && !logged {
+		return fmt.Sprintf("the message ends as %s, but nothing is logged", end)
 	}
 	return ""
 }
 
-// Holds and delays fit the limits.
+// Waits end before the ack timeout, and delays stay below the MaxDelay of the source or destination.
 func delaysFitTheLimits(s *decision, path core.Path) string {
 	src := &s.c.Source
 	held := s.c.Held
@@ -284,7 +283,7 @@ func delaysFitTheLimits(s *decision, path core.Path) string {
 		case st.Do == core.ActHold:
 			held += st.Delay
 			if st.Delay == 0 {
-				return "a hold of nothing"
+				return "a hold has no delay"
 			}
 			if src.MaxHold > 0 && !src.Extend && held >= src.MaxHold && s.c.Void != core.VoidGone {
 				return fmt.Sprintf("held for %s", held)
@@ -294,7 +293,7 @@ func delaysFitTheLimits(s *decision, path core.Path) string {
 		case st.Do == core.ActPublish && st.Delay > 0 && st.Delay >= s.c.Retry.Caps.MaxDelay:
 			return "published beyond the destination's MaxDelay"
 		case st.Do == core.ActPublishLater && st.Delay == 0:
-			return "a wait of nothing"
+			return "a delayed publish has no delay"
 		}
 	}
 	return ""
@@ -321,14 +320,14 @@ func wellFormed(s *decision) string {
 		switch {
 		case st.End:
 		case i+1 == p.N:
-			return "the last step does not say that it is"
+			return "the last step does not have End set"
 		default:
 			reached[i+1] = true
 		}
 	}
 	for _, st := range p.Steps[p.N:] {
 		if st != (core.Step{}) {
-			return "there is something behind the plan"
+			return "a step after the end of the plan is not zero"
 		}
 	}
 	return ""
@@ -347,7 +346,7 @@ func emptyPolicyPublishesNothing(s *decision) string {
 	return ""
 }
 
-// A plan depends on nothing but its arguments, and changes neither.
+// Decide depends only on the policy and the case, and modifies neither.
 func pure(s *decision) string {
 	var again core.Plan
 	p, c := s.policy, s.c
@@ -358,7 +357,7 @@ func pure(s *decision) string {
 	core.Decide(&p, &c, &again)
 	switch {
 	case again != s.plan:
-		return "decided twice it is " + again.String()
+		return "a second call gives the plan " + again.String()
 	case p != s.policy || c != s.c:
 		return "the arguments changed"
 	}

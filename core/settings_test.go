@@ -14,8 +14,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 )
 
-// Whatever is printed, logged or marshalled, the value stays inside.
-func TestSecretStaysInside(t *testing.T) {
+func TestSecretIsRedactedWhenPrintedLoggedOrMarshaled(t *testing.T) {
 	const value = "hunter2"
 	type settings struct {
 		Name     string
@@ -38,7 +37,7 @@ func TestSecretStaysInside(t *testing.T) {
 			t.Errorf("%q shows the value", got)
 		}
 		if !strings.Contains(got, "[redacted]") {
-			t.Errorf("%q does not say that there is one", got)
+			t.Errorf("%q lacks [redacted]", got)
 		}
 	}
 	if s.Reveal() != value || s.IsZero() {
@@ -65,7 +64,7 @@ func TestDurationText(t *testing.T) {
 	}
 	d := core.Duration(time.Second)
 	if err := d.UnmarshalText([]byte("5")); err == nil || !strings.Contains(err.Error(), "1.5s") || d != core.Duration(time.Second) {
-		t.Errorf("a number without a unit: %v, and it is %s now", err, d)
+		t.Errorf("a number without a unit: got error %v and value %s, want an error and 1s", err, d)
 	}
 }
 

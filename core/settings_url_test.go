@@ -20,7 +20,7 @@ func TestRedactURL(t *testing.T) {
 		"mqtt://:hunter2@broker":               "mqtt://:[redacted]@broker",
 		"mqtt://[::1]:1883/x":                  "mqtt://[::1]:1883/x",
 		"https://ann:hunter2@host/a?b#c":       "https://ann:[redacted]@host/a?b#c",
-		"https://host:8080/a?mail=ann@example": "https://host:[redacted]@example", // it could be one
+		"https://host:8080/a?mail=ann@example": "https://host:[redacted]@example", // the text before the @ could be a password
 	} {
 		if got := core.RedactURL(in); got != want {
 			t.Errorf("%q is shown as %q, want %q", in, got, want)
