@@ -110,10 +110,10 @@ type Capabilities struct {
 	// While a message is unacked, no other consumer gets a later one of its key, and redelivery
 	// starts at the oldest. The key must be in the partition-key header.
 	OrdersKeys bool
-	// Refunds means that a requeue can leave its delivery out of the count. A replica then returns
-	// the messages that it has not started within an ack timeout, where that keeps their order. The
-	// source should redeliver them in order, before later ones. With OrdersKeys, a key's unacked
-	// messages must all come from one read, so that none is still on its way when the others return.
+	// Refunds means that a requeue can leave its delivery out of the delivery count. A replica then
+	// requeues the messages that it has not started within an ack timeout, if that keeps their order. The
+	// source should redeliver them in order, before later ones. With OrdersKeys, a key's unacked messages
+	// must all come from one read, so that none is still in transit when the others are requeued.
 	Refunds bool
 }
 

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// reachableDeliveries is the highest delivery limit that restarts alone can use up.
+// reachableDeliveries is the highest delivery limit that is reported as a risk. Restarts alone are
+// unlikely to use up a higher one.
 const reachableDeliveries = 10_000
 
 // Risks returns a warning for each way in which the plans that [Explain] describes lose
@@ -68,7 +69,7 @@ func (r riskFinder) checkOutcomes(losesWaiting bool) {
 		}
 	}
 	if len(discarded) > 0 {
-		// Without a limit, a dead-letter destination would end all retries.
+		// Without a retry limit, a dead-letter destination would take every message on its first failure.
 		fix := "add StoreDeadLetters or DeadLetterTo"
 		if !r.policy.hasLimit() {
 			fix = "set MaxAttempts, and " + fix
@@ -96,7 +97,7 @@ func discardName(result namedOutcome, plan *Plan) string {
 func (r riskFinder) checkRoutes() {
 	check := func(option, noun string, to *Route, journaled bool, fix string) {
 		kept := to.Caps.Retains == RetainTransport && to.Caps.Confirms >= ConfirmHandedOver || to.Caps.Retains == RetainProcess && journaled
-		// A session that is not kept also loses what is sent to it. That is the source's risk.
+		// A non-persistent session also loses the messages sent to it. The source's own warning covers that.
 		sameCause := to.Own && r.e.source.Ack != AckNone && r.e.source.Unsettled == UnsettledLost
 		if to.State == RouteOpen && !kept && !sameCause {
 			r.addWarning(option, fmt.Sprintf("%s go to %s, where nothing keeps them if the receiver is down or crashes",

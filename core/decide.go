@@ -92,12 +92,12 @@ func (pl *planner) planOutcome() {
 func (p *Policy) rules() *fate.Rules {
 	rules := &fate.Rules{MaxAttempts: p.MaxAttempts, DeadLetter: p.DeadLetter}
 	if p.Elapsed {
-		rules.MaxElapsed = math.MaxInt64 // Case.Spent says whether it has passed
+		rules.MaxElapsed = math.MaxInt64 // a placeholder; Case.Spent says whether the time limit has passed
 	}
 	return rules
 }
 
-// fateOf returns the fate of a message whose outcome is a retry.
+// fateOf decides whether a message whose handler asked for a retry is retried or given up.
 func fateOf(p *Policy, c *Case) fate.Fate {
 	failure := fate.Case{Attempt: c.Attempt.Number(c.Source, c.Retry.State != RouteNone)}
 	if c.Spent {

@@ -105,7 +105,7 @@ func crashSetOf(p Party, to *Route) crashSet {
 type location uint8
 
 const (
-	absent     location = 1 << iota // it no longer exists
+	absent     location = 1 << iota // the original or copy no longer exists
 	present                         // at the source or destination
 	pending                         // in the journal or the host's memory
 	duplicated                      // at the destination, and will be published again

@@ -84,7 +84,7 @@ func (e *explainer) firstRetryRoute() RetryKind {
 func (e *explainer) route(profiles []Capabilities) Choice {
 	choice := ChooseRoute(*e.policy, append([]Capabilities{*e.source}, profiles...), *e.declared)
 	if taken := e.firstRetryRoute(); taken != choice.Kind {
-		// The host follows ChooseRoute, but another caller of Explain may not.
+		// The host passes the route that ChooseRoute selects, but other callers of Explain may pass another.
 		return Choice{Kind: taken, Reason: "the given policy and destinations lead to that"}
 	}
 	return choice

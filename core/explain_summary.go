@@ -79,7 +79,7 @@ func (t Table) Summary() string {
 		entries = append(entries, labeledEntry(priorityWarning, label, f.String()))
 	}
 	summary := fitScreen(entries)
-	if t.Memory != "" { // it depends on the machine, so it must not displace other entries
+	if t.Memory != "" { // added after fitScreen, so that this machine-dependent text displaces no other entry
 		summary += strings.Join(twoColumns("Memory", labelColumns, t.Memory), "\n") + "\n"
 	}
 	return summary

@@ -109,7 +109,7 @@ func (h Headers) ForDeadLetter(count uint64, cause *DeadLetter, to Publishing, p
 		if int64(payload)+int64(out.Size()) <= limit {
 			break
 		}
-		if cause == nil && names[0] != SchemaHeader { // any cause headers are then part of the message
+		if cause == nil && names[0] != SchemaHeader { // any cause headers came with the message, so keep them
 			continue
 		}
 		list = list.Without(names...)
