@@ -48,7 +48,7 @@ func plain[T any](f Handler[T]) *runner[T] {
 	}
 }
 
-// A batcher reuses its messages and slices, so raw batches do not allocate either.
+// A batcher reuses its messages and slices, so batches of []byte do not allocate.
 func TestRawBatchesDoNotAllocate(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector makes sync.Pool drop items at random")

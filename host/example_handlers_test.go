@@ -151,8 +151,7 @@ func ExampleHandle_protobuf() {
 	// 1h30m0s
 }
 
-// Raw payloads are valid only until the handler returns. Clone a message to keep
-// it.
+// Clone copies a message. You need it to modify the bytes, or to keep a message under ReuseBuffers.
 func ExampleMessage_Clone() {
 	b := hosttest.NewBroker()
 	h := host.New(b.Replace(), quiet())

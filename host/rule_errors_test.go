@@ -52,7 +52,7 @@ func TestOnErrorMapsErrorsToOutcomes(t *testing.T) {
 		"Is, inside a PathError": {[]Rule{OnError(Is(fs.ErrNotExist), AsDrop)}, &fs.PathError{Err: fs.ErrNotExist}, kind(core.OutcomeDrop)},
 		"As":                     {[]Rule{OnError(As[*net.OpError](), AsRetryAfter(time.Minute))}, fmt.Errorf("send: %w", &net.OpError{Err: errGone}), after(time.Minute)},
 		"As an interface":        {[]Rule{OnError(As[net.Error](), AsAck)}, &net.DNSError{IsTimeout: true}, kind(core.OutcomeAck)},
-		"When":                   {[]Rule{OnError(When(func(err error) bool { return err == errGone }), AsDeadLetter)}, errGone, kind(core.OutcomeDeadLetter)}, //nolint:errorlint // the value itself
+		"When":                   {[]Rule{OnError(When(func(err error) bool { return err == errGone }), AsDeadLetter)}, errGone, kind(core.OutcomeDeadLetter)}, //nolint:errorlint // compare by identity
 		"the first match wins":   {[]Rule{OnError(Is(errOther), AsAck), OnError(When(func(error) bool { return true }), AsDrop), OnError(Is(errGone), AsAck)}, errGone, kind(core.OutcomeDrop)},
 		"never retried":          {[]Rule{OnError(Is(errGone), NeverRetry), constant}, errGone, never},
 		"a retry backs off":      {[]Rule{OnError(Is(errGone), AsRetry), constant}, errGone, after(time.Second)},

@@ -73,7 +73,7 @@ func TestPublishedEventIsStructuredOnlyIfItHasTooManyHeaders(t *testing.T) {
 
 func TestHandlersEventsWithTooManyHeadersAreStructured(t *testing.T) {
 	for name, tt := range map[string]struct {
-		limit int // the event arrives with four headers
+		limit int // the destination's header limit; the received event has four headers
 		rules []host.Rule
 	}{
 		"raw":                  {3, nil},

@@ -56,7 +56,6 @@ func (s *hostStorm) fault(format string, args ...any) {
 
 func (s *hostStorm) note(format string, args ...any) { s.choices += fmt.Sprintf(format, args...) + " " }
 
-// pick returns a random element of vs.
 func pick[T any](s *hostStorm, vs ...T) T { return vs[s.n(len(vs))] }
 
 // stormKey returns a message's key, which is the last byte of its payload.
@@ -216,7 +215,7 @@ func (s *hostStorm) deliverWithFaults(kind string, service *hosttest.Service) {
 		case 4, 5, 6:
 			s.orders.Resume()
 		case 7:
-			if kind != "K" { // on a log, the next cumulative ack would cover the failed one
+			if kind != "K" { // skip cumulative acks, where the next ack would cover the failed one
 				s.b.FailVerdicts("orders", 1)
 			}
 		case 8:

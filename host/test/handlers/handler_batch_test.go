@@ -21,7 +21,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// joined joins a batch's payloads with "+".
 func joined(ms []*host.Message[[]byte]) string {
 	var out []string
 	for _, m := range ms {

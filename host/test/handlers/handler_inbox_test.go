@@ -42,7 +42,7 @@ func TestInboxMessageUsesNoAttemptHoweverLongItWaitsForTheDatabase(t *testing.T)
 					transact()
 					return nil
 				})
-				var committed atomic.Uint64 // the attempt
+				var committed atomic.Uint64 // the number of the attempt that committed
 				r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 					attempt := m.Attempt()
 					memjournal.OnCommit(ctx, func() { committed.Store(attempt) })

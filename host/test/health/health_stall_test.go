@@ -286,7 +286,7 @@ func TestJournalCallThatFailsOrHangsIsAStall(t *testing.T) {
 	}
 }
 
-// faultyJournal can fail to list replays, or claim no retries without returning an error.
+// faultyJournal has two faults: listing replays fails, or claims return nothing although retries are due.
 type faultyJournal struct {
 	durable.Single
 	replays, claims rig.Blocker

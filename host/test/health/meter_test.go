@@ -18,7 +18,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// recordingMeter is a Meter that records every event.
 type recordingMeter struct {
 	rig.HookLog
 	began  time.Time

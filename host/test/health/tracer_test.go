@@ -113,7 +113,6 @@ func TestTracerPanicIsTreatedAsAHandlerPanic(t *testing.T) {
 	}
 }
 
-// panicking is a tracer that panics.
 type panicking struct{}
 
 func (panicking) StartHandling(context.Context, host.Incoming) (context.Context, func(error)) {

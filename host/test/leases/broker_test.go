@@ -18,7 +18,7 @@ const lease = leasetest.Lease
 var (
 	refunding = leasetest.Refunding()
 	limited   = leasetest.Limited(5)
-	// unordered is a source that refunds deliveries but does not order keys, as without KeepOrder.
+	// unordered is a source that can requeue without counting the delivery, but does not keep key order.
 	unordered = func() core.Capabilities {
 		c := refunding
 		c.OrdersKeys = false
@@ -28,7 +28,7 @@ var (
 
 type message = leasetest.Message
 
-// publish adds the next n versions of a key.
+// publish publishes n messages with the given key. Each carries the key's next version number.
 func (w *world) publish(key string, n int) {
 	for range n {
 		w.versions[key]++

@@ -11,7 +11,8 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/inproc"
 )
 
-// frozenHost sends protocol frames directly, because a real host cannot be frozen without its in-process plugin.
+// frozenHost is a fake host that sends protocol frames directly. Freezing a real host would also
+// freeze its in-process plugin.
 type frozenHost struct {
 	beat  func(d time.Duration) // sends heartbeats for d
 	grant func(messages uint64)

@@ -42,7 +42,7 @@ func eachOrder(t *testing.T, test func(*world)) {
 	}
 }
 
-// interruptBacklog makes the handler fast. It calls interrupt with the number of each call.
+// interruptBacklog installs a fast handler that first calls interrupt with the number of the call.
 func (w *world) interruptBacklog(interrupt func(r *replica, call int32)) {
 	var calls atomic.Int32
 	w.work = func(_ context.Context, r *replica, _ string) error {
@@ -82,7 +82,8 @@ func TestPausedReplicaReturnsAllItsMessagesAndResumesInOrder(t *testing.T) {
 	})
 }
 
-// resumeDuringRefund delays the refund that is due after d, and resumes the replica meanwhile.
+// resumeDuringRefund delays the requeue of the prefetched messages, which is due after d. It
+// resumes the replica while that requeue is in flight.
 func (r *replica) resumeDuringRefund(d time.Duration) {
 	time.Sleep(d - 100*time.Millisecond)
 	r.inject(delayed, 200*time.Millisecond)

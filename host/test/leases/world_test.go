@@ -34,12 +34,12 @@ type world struct {
 
 	// Set these before a replica starts.
 	keyHeader string
-	excess    int // see leasetest.Session
+	excess    int // how many messages each fetch takes beyond its credit
 	workers   int
 	batches   bool
 	order     []host.Rule
 	rules     []host.Rule
-	// work is the body of the handler. A success is recorded as a run.
+	// work is the body of the handler. Each successful call is recorded.
 	work func(ctx context.Context, r *replica, m string) error
 
 	replicas []*replica
@@ -80,7 +80,7 @@ func takes(d time.Duration) func(context.Context, *replica, string) error {
 	}
 }
 
-// replica runs one host at a time.
+// replica is one instance of the service. A restart gives it a new host.
 type replica struct {
 	w    *world
 	name string

@@ -17,7 +17,6 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/rig"
 )
 
-// expectAddresses checks the addresses that an endpoint listens on.
 func expectAddresses(t *testing.T, when string, e *host.Endpoint, want ...string) {
 	t.Helper()
 	if d := cmp.Diff(want, e.Addresses()); d != "" {

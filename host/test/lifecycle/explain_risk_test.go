@@ -95,8 +95,8 @@ func (s riskSetup) risks(t *testing.T) ([]host.Finding, error) {
 	return slices.DeleteFunc(found, func(f host.Finding) bool { return !f.Risk || f.Subscription != "orders" }), err
 }
 
-// explainedLosses maps each way to lose a message that explain shows to the options whose risks could cover it.
-// The empty option is the risk of a source that does not redeliver, which can lose a message at any stage.
+// explainedLosses returns the ways to lose a message that Explain shows. Each maps to the Option
+// values of the risks that could report it. "" is the risk of a source that does not redeliver.
 func explainedLosses(s riskSetup, table core.Table) map[string][]string {
 	o, losses := table.Profiles[0].Overview, map[string][]string{}
 	note := func(shown bool, loss string, options ...string) {

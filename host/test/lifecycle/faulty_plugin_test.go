@@ -67,7 +67,6 @@ func part(p any) *pb.SubscribeResponse {
 	return r
 }
 
-// deliver sends deliveries with these ids.
 func (s *hostileStream) deliver(ids ...uint64) bool {
 	d := &pb.Deliveries{}
 	for _, id := range ids {
@@ -171,7 +170,6 @@ func hostilePublishing() *pb.Publishing {
 	}
 }
 
-// service returns the plugin's gRPC service.
 func (h *hostile) service() *grpc.ServiceDesc {
 	d := &grpc.ServiceDesc{ServiceName: "longshore.transport.v1.TransportService", HandlerType: (*any)(nil)}
 	unary(d, "Describe", func(*pb.DescribeRequest) any {

@@ -114,7 +114,7 @@ func (l *killLoad) run(t *testing.T) {
 		rules = append(rules, host.Workers(4), host.ByKeyFunc(func(m core.Message) string { return string(m.Payload[4:]) }))
 	}
 	var options []host.SubscriptionOption
-	if l.source.Unsettled == core.UnsettledLost { // the window bounds the loss
+	if l.source.Unsettled == core.UnsettledLost { // this source loses unacked messages, so a fixed window limits the loss
 		options = append(options, host.Window(window, 0))
 	}
 	orders := in.Subscription("orders", options...)

@@ -148,7 +148,7 @@ func TestOperatorSeesAndCancelsAPublishThatWaitsInTheJournal(t *testing.T) {
 				r.start(host.ByKey(), host.KeepOrder())
 				r.Send("a1!", "a2")
 				r.After(3 * time.Minute)
-				if r.stored()[0].State == journal.StateRunning { // each probe claims it briefly
+				if r.stored()[0].State == journal.StateRunning { // the host claims the entry briefly each time it probes the destination
 					r.After(2 * time.Second)
 				}
 				first, stalls := r.stored()[0], r.Health().Stalls

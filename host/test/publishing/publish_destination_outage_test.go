@@ -89,7 +89,7 @@ func TestHandlerThatPublishesToAFailingDestinationUsesNoAttempt(t *testing.T) {
 	})
 }
 
-// The handler's deadline ends the publish, so no fault from the broker names the destination.
+// The publish fails with the handler's own timeout, so no broker error points to the destination.
 func TestHandlerThatTimesOutOnASilentDestinationUsesNoAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := rig.NewOutage(t, false)
@@ -244,7 +244,7 @@ func TestRetriesWithoutAJournalNeverUseUpTheBrokersDeliveryLimit(t *testing.T) {
 				return rig.ErrBroken
 			}
 			return nil
-		}, host.LocalRetries(), rig.Every(70*time.Second)) // never at the moment of an ack timeout
+		}, host.LocalRetries(), rig.Every(70*time.Second)) // with this delay, no retry coincides with an ack timeout
 		r.Send("a")
 		r.After(70 * time.Minute)
 		r.Expect("1", r.Counts().Counters.Acked)
@@ -288,7 +288,7 @@ func TestWaitBehindAKeyNeverUsesUpTheBrokersDeliveryLimit(t *testing.T) {
 func TestMessageBehindAKeyIsLeftToTheBrokerIfItCannotBeRepublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := waitBehindAKey(t)
-		r.After(14 * time.Minute) // a1 has been republished, and the others are due at 17m
+		r.After(14 * time.Minute) // a1 has been republished by now; a2 and a3 would be at 17m
 		r.Broker.FailPublishes("orders", hosttest.Refused, hosttest.Always)
 		r.Expect("[] 1", r.After(3*time.Minute), r.Acked())
 	})

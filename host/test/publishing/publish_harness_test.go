@@ -10,7 +10,6 @@ import (
 	"github.com/longshore-go/longshore/host"
 )
 
-// isDone reports whether a publish has completed.
 func isDone(p *host.Pending) bool {
 	select {
 	case <-p.Done():

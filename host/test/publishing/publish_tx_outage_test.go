@@ -26,11 +26,11 @@ func newRelayRig(t *testing.T, publishTimeout time.Duration) (*rig.Local, rig.Ou
 }
 
 func TestOutboxMessagesWaitInOrderThroughAnOutage(t *testing.T) {
-	// The outage must end between two heartbeats, or the host would stop being the relay.
+	// The outage must end between two heartbeats, or the host would give up publishing the outbox.
 	const publishTimeout = 400 * time.Millisecond
 	for name, c := range map[string]struct {
-		down     time.Duration // the broker accepts no connections
-		starting time.Duration // and then it refuses publishes
+		down     time.Duration // how long the broker accepts no connections
+		starting time.Duration // how long it then refuses publishes
 	}{
 		"outage outlasts the publish timeout":          {down: publishTimeout * 3 / 2},
 		"outage uses up a part of the publish timeout": {down: publishTimeout / 2, starting: publishTimeout * 3 / 4},

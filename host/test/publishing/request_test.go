@@ -33,7 +33,6 @@ func requestError(t *testing.T, err error) *host.RequestError {
 	return e
 }
 
-// request sends a raw request.
 func request(ctx context.Context, x *rig.Exchange, name, text string, opts ...host.SendOption) (string, error) {
 	reply, err := host.Request[[]byte, []byte](ctx, x.Host, x.Mem.To(name), []byte(text), opts...)
 	return string(reply), err

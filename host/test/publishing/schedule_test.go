@@ -35,7 +35,7 @@ func newScheduleRig(t *testing.T, link memjournal.Link) *scheduleRig {
 	return r
 }
 
-// serve calls register with the subscription and the rule that declares the publisher.
+// serve starts the host. register gets the subscription, and the Publishes rule that its handler needs.
 func (r *scheduleRig) serve(register func(*host.Subscription, host.Rule)) *scheduleRig {
 	sub := r.Declare()
 	r.later = host.To[[]byte](r.Host, r.In.To("later"))
@@ -81,7 +81,7 @@ func (r *scheduleRig) deliver(payloads ...string) {
 	synctest.Wait()
 }
 
-// holdName cancels a name in a transaction that stays open until end is called.
+// holdName locks a schedule name, by cancelling it in a transaction that stays open until end is called.
 func (r *scheduleRig) holdName(name string) (end func(error)) {
 	result := make(chan error)
 	go r.db.Transact(func(tx host.Tx) error {
@@ -242,7 +242,7 @@ func TestLockedNameDoesNotDelayTheOtherMessagesOfItsBatch(t *testing.T) {
 	})
 }
 
-// unclaimable is a journal whose named messages cannot be claimed.
+// unclaimable is a journal that fails to claim scheduled messages that have a name.
 type unclaimable struct{ *memjournal.Journal }
 
 type failingClaims struct{ schedule.Store }

@@ -28,10 +28,10 @@ type endlessWait struct {
 	handle    stuckHandler // handles the stuck messages
 	publishes bool         // the stuck message is a publish to "next", not a handler call
 
-	crowd        int    // the number of stuck messages in the volume test; 1,200 by default
+	crowd        int    // how many stuck messages beginCrowdedWait sends; 1,200 by default
 	stops        string // the unrelated messages that one stuck message blocks, if any
-	crowdStops   string // the same in the volume test, if different
-	crowdReports string // expected in the status in the volume test
+	crowdStops   string // the unrelated messages that many stuck messages block, if different
+	crowdReports string // text that the status must contain with many stuck messages
 	shows        string // the status that an operator sees with one stuck message
 
 	release func(*waitRig) // the operator action that gets the message handled or published
@@ -334,7 +334,8 @@ func TestUnconfirmedOwnershipStopsOnlySubscriptionsThatKeepOrder(t *testing.T) {
 	})
 }
 
-// The publish is in flight when ownership lapses. The host notices only later that the destination is silent.
+// The publish is in flight when the replica can no longer confirm that it owns the partition. The
+// host notices only later that the destination does not answer.
 func TestPublishToASilentDestinationMovesToTheJournalAfterALapseOfOwnership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := rig.NewFrozenQueues()

@@ -26,7 +26,7 @@ import (
 func TestManyWaitingMessagesStopOnlyWhatTheyMustAndHealthSaysWhy(t *testing.T) {
 	forEachWait(t, nil, func(t *testing.T, w endlessWait) {
 		r := beginCrowdedWait(t, w)
-		// Retries that never finish are claimed as slowly as ten a second, depending on the scheduler.
+		// Poll for the status, because the host may claim as few as ten of these retries a second.
 		for time.Since(r.Began) < 5*time.Minute && !strings.Contains(r.shown(), w.crowdReports) {
 			r.After(10 * time.Second)
 		}
@@ -102,7 +102,7 @@ func TestCancellingPartOfAFullBacklogResumesReading(t *testing.T) {
 		r.After(time.Second)
 		r.Expect("[]", r.published("healthy"))
 
-		r.storeOthers(2, "") // so that the journal's total does not fall
+		r.storeOthers(2, "") // keeps the journal's total from falling when one message is cancelled
 		cancelled, err := r.Store.Cancel(t.Context(), journal.Filter{IDs: []string{r.stored()[0].ID}})
 		r.Expect("1 <nil>", cancelled.Changed, err)
 		r.After(45 * time.Second)

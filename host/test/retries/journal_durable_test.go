@@ -206,7 +206,7 @@ func TestRedeliveryAfterALostAckStartsNoSecondChain(t *testing.T) {
 				rig.StopAtOnce(t, rig.ServeOrders(t, q, handler, host.WithJournal(j)))
 				rig.ServeOrders(t, q, handler, host.WithJournal(j))
 				time.Sleep(after)
-				q.Put("orders", "one") // the payload is the identity
+				q.Put("orders", "one") // simulates a redelivery, because this transport identifies messages by payload
 				time.Sleep(30 * time.Second)
 				if copies := len(q.Took("orders")) - 2; copies != 1 || len(q.Left("orders")) != 0 {
 					t.Errorf("%d copies with %v unacked, want 1 and none", copies, q.Left("orders"))
@@ -224,7 +224,7 @@ func TestLoopbackRowStaysUntilItsCopyIsSettled(t *testing.T) {
 			if swallowed.Swap(true) {
 				return nil
 			}
-			return &pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed} // stuck in the plugin's queue
+			return &pluginapi.Receipt{Status: pluginapi.ReceiptConfirmed} // confirms the first copy, but never delivers it
 		}
 		q.Put("orders", "one")
 		var copies atomic.Int32

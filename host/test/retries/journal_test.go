@@ -74,7 +74,7 @@ func TestJournalKeepsCopiesAcrossRestarts(t *testing.T) {
 					t.Errorf("%d messages, want no copy yet", got)
 				}
 				second := journalRun(t, q, d, 10*time.Second)
-				time.Sleep(7 * time.Second) // 9s of the 10s delay have passed
+				time.Sleep(7 * time.Second) // brings the total to 9s of the 10s delay
 				if got := len(q.Took("orders")); got != 2 {
 					t.Errorf("%d messages, want no copy before it is due", got)
 				}

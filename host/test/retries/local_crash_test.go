@@ -19,8 +19,8 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 
-// markedJournal keeps crash marks in memory. While crashed is set it ignores changes, as if the process
-// had died.
+// markedJournal keeps in memory the marks with which the host detects messages that crash it. While
+// crashed is set it ignores changes, as if the process had died.
 type markedJournal struct {
 	*journal.Journal
 	mu      sync.Mutex
@@ -57,8 +57,8 @@ func (j *markedJournal) setCrashed(crashed bool) (was bool) {
 	return was
 }
 
-// accuse sets the marks of a crashed run, in which each given message is one crash short of the limit.
-func (j *markedJournal) accuse(payloads ...string) {
+// markAsSuspects sets the marks of a crashed run, in which each given message is one crash short of the limit.
+func (j *markedJournal) markAsSuspects(payloads ...string) {
 	j.marks["running"] = 1
 	for _, p := range payloads {
 		m := core.Message{Payload: []byte(p), Headers: hosttest.Text(p).With("partition-key", p[:1]).Headers}
@@ -180,7 +180,7 @@ func TestOneCrashDoesNotShrinkBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
 		j := withMarks(r)
-		j.accuse()
+		j.markAsSuspects()
 		r.Send("a", "b", "b", "c")
 		var sizes []int
 		host.HandleBatch(r.Declare(), 4, time.Second, func(_ context.Context, ms []*rig.RawMessage) []error {
@@ -200,7 +200,7 @@ func TestSuspectsLastAttemptWaitsForRunningHandlers(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := rig.NewLocal(t, rig.AcksOnly(), true)
-			withMarks(r).accuse("accused")
+			withMarks(r).markAsSuspects("accused")
 			r.Start(func(_ context.Context, m *rig.RawMessage) error {
 				if string(m.Value) == "slow" {
 					time.Sleep(slow - time.Second)
@@ -219,7 +219,7 @@ func TestSuspectsLastAttemptWaitsForRunningHandlers(t *testing.T) {
 func TestSuspectThatHangsStopsOtherHandlersForFiveMinutesAndIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
-		withMarks(r).accuse("accused")
+		withMarks(r).markAsSuspects("accused")
 		r.Start(func(ctx context.Context, m *rig.RawMessage) error {
 			if string(m.Value) == "accused" {
 				<-ctx.Done()
@@ -237,7 +237,7 @@ func TestShutdownDoesNotWaitForSuspectsThatHaveNotStarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := rig.NewLocal(t, rig.AcksOnly(), true)
 		j := withMarks(r)
-		j.accuse("a", "b", "c")
+		j.markAsSuspects("a", "b", "c")
 		r.Send("a", "b", "c")
 		r.Start(j.crashOn(r), host.Workers(4), host.MaxAttempts(1))
 		r.ShutDown(t)
@@ -269,7 +269,7 @@ func TestSuccessWhoseAckIsLostUsesNoAttempt(t *testing.T) {
 	for name, tt := range map[string]struct {
 		maxDeliveries uint32
 		lostAcks      int
-		want          string // runs and dead letters
+		want          string // the number of handler calls, then the dead letters
 	}{
 		"a few lost acks":                {0, 5, "6 []"},
 		"no ack ever arrives":            {0, 30, "21 [a]"},

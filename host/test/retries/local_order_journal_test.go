@@ -176,8 +176,8 @@ func TestKeyKeepsItsOrderWhileASharedJournalFails(t *testing.T) {
 	}
 }
 
-// The source cannot confirm ownership, so the host cannot tell whether its prefetched messages have been
-// reassigned to another replica.
+// This source cannot confirm which partitions the replica owns, so after the outage the host cannot
+// tell whether its prefetched messages have been reassigned.
 func TestKeyOrderReopensTheSubscriptionAfterTheJournalsLeaseHasLapsed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := rig.AcksOnly()

@@ -27,7 +27,7 @@ import (
 // queue is full. Unlike hosttest, it leaves the automatic window on.
 type alteredTransport struct {
 	*transport.Transport
-	name  string // if set, a move sees a different transport
+	name  string // replaces the transport's name if set, to simulate a move to another transport
 	drops bool
 }
 

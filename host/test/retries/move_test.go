@@ -292,7 +292,7 @@ func TestPublishesOfAReplicaThatMissedTheFinishReachTheNewBroker(t *testing.T) {
 	for name, publish := range publishes {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				// The readings cannot wait at their source, and a failed attempt would lose them.
+				// The source "sensors" drops messages that wait too long, and each message has only one attempt.
 				serve := func(s *rig.Service, in *host.Endpoint) *memory.Broker {
 					sensors, orders := memtest.Broker(t), host.To[[]byte](s.Host, in.To("orders"))
 					plugin := host.Plugin{InProcess: alteredTransport{Transport: transport.New(transport.Dial(sensors.Dial)), drops: true}}

@@ -34,7 +34,7 @@ type scenario struct {
 	payloads []string
 	headers  core.Headers
 	refuse   string        // publishes to this name are refused
-	delay    time.Duration // the value of the row's placeholder d
+	delay    time.Duration // the retry delay, which the table's row calls d
 	window   int           // 0 selects the default
 	ran      []string      // the expected handler calls, in order; "1+2" is a batch
 	anyOrder bool          // ignore order within a batch, since simultaneous retries may be reordered
@@ -100,7 +100,7 @@ func (r *scenario) wanted(cell string) map[string]string {
 				want[p[:1]+"#1"] = steps
 			}
 		case label == "all" && steps == "ERROR(L-PAN)":
-			all = steps + "; " // the log line names the batch's first delivery
+			all = steps + "; " // a batch's panic is logged for its first delivery
 		case label == "all":
 			want["all"] = steps
 		default:
@@ -114,7 +114,7 @@ func (r *scenario) wanted(cell string) map[string]string {
 	return want
 }
 
-// trace collects the steps that were seen, by delivery.
+// trace records what the host did with each delivery, in the step notation of the settlement table.
 type trace struct {
 	mu    sync.Mutex
 	began time.Time
@@ -122,7 +122,6 @@ type trace struct {
 	steps map[string][]string
 }
 
-// add records a step of a delivery.
 func (x *trace) add(key, step string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
