@@ -18,7 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// This file describes the host's endpoints to the tools, and to the journal's record of sources.
+// This file describes the host's endpoints for the operator tools, and for the journal, which
+// records what each subscription reads.
 
 var errEndpointDown = errors.New("its plugin is not connected: try again when the endpoint is up")
 
@@ -33,7 +34,7 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	b := queue.Broker{Changeable: a.spec.GetChangesQueues(), Err: errEndpointDown}
 	b.Source = stored.Source{Endpoint: a.config.name, Transport: a.spec.GetName(), Searchable: a.spec.GetListsQueues()}
 	var needsSchemas bool
-	if a.supervisor != nil { // Check builds none
+	if a.supervisor != nil { // nil during Host.Check
 		b.Store = a.supervisor.QueueStore()
 		if g := a.supervisor.Current(); g != nil {
 			b.Link, b.Err = g.Link(), nil
@@ -56,7 +57,7 @@ func (a *attachedEndpoint) broker() queue.Broker {
 	return b
 }
 
-// describeSource completes the description of the subscription's endpoint.
+// describeSource adds the subscription's details to source, which describes its endpoint.
 func (s *servedSubscription) describeSource(source stored.Source) stored.Source {
 	source.Subscription, source.Address, source.GroupUnknown = s.config.name, s.ownAddress().Name, s.group == nil
 	if s.group != nil {
@@ -71,7 +72,8 @@ func (s *servedSubscription) describeSource(source stored.Source) stored.Source 
 	return source
 }
 
-// acks reports whether one of the endpoint's subscriptions has acks, or could have if there are none.
+// acks reports whether any of the endpoint's subscriptions has acks. Without subscriptions, it
+// reports whether the transport supports them.
 func (a *attachedEndpoint) acks() bool {
 	if len(a.subs) == 0 {
 		return slices.ContainsFunc(convert.ToProfiles(a.spec.GetCeilings()), hasAcks)
@@ -91,7 +93,8 @@ func (s *servedSubscription) leavesDeadLettersToBroker() bool {
 		slices.ContainsFunc(s.profiles, func(c core.Capabilities) bool { return c.Reject == core.RejectDeadLetters })
 }
 
-// movable returns what a move needs of the endpoint. Its subscriptions must have been built.
+// movable returns the parts of the endpoint that "longshore move" uses. Call it after the
+// subscriptions have been built.
 func (a *attachedEndpoint) movable() *move.Endpoint {
 	e := &move.Endpoint{
 		Name: a.config.name, Log: a.log, Window: a.window, Destinations: a.declaredNames(),
@@ -137,10 +140,10 @@ func (a *attachedEndpoint) refusalOf(ctx context.Context, out *frame.Outgoing) (
 	if dest.capsAssumed {
 		return "", errEndpointDown
 	}
-	if dest.caps.Headers == core.HeadersNone { // the relay omits it too
+	if dest.caps.Headers == core.HeadersNone { // the outbox also omits the ID header for such a destination
 		out.Message.Headers = out.Message.Headers.Without(core.IDHeader)
 	}
-	dest.caps.Compresses = false // only a publish could show that the message shrinks enough
+	dest.caps.Compresses = false // apply the size limit, because the compressed size is unknown here
 	if fault := dest.validate(out); fault != nil {
 		return fault.Error(), nil
 	}
@@ -153,7 +156,8 @@ func (s *servedSubscription) moveStatus() (open bool, stats *transportpb.Subscri
 	return problem == "" && !state.Ended && s.endpoint.supervisor.Ready(), s.stream.Stats()
 }
 
-// orderKey returns "" if the key function fails. The message's first attempt then reports that.
+// orderKey returns m's key under KeepOrder. It returns "" if the key function fails, and leaves it
+// to the message's first attempt to report that failure.
 func (s *servedSubscription) orderKey(m *core.Message) (key string) {
 	switch rules := s.rules(); {
 	case !rules.keepOrder:

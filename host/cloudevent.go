@@ -18,7 +18,7 @@ type CloudEvent struct {
 	ID              string // unique among the events of Source
 	Source          string // a URI reference that names the producer, such as "/shop"
 	Type            string // what happened, such as "order.placed"
-	Subject         string // what it happened to
+	Subject         string // what the event is about, such as an order ID
 	Time            time.Time
 	DataSchema      string // the URI of the data's schema
 	DataContentType string
@@ -96,7 +96,7 @@ func (dest *boundDestination) newEvent(attributes *CloudEvent, m core.Message, c
 	if err := e.Validate(); err != nil {
 		return core.Message{}, fmt.Errorf("invalid CloudEvent: %w", err)
 	}
-	if dest.endpoint == nil { // the program runs no host
+	if dest.endpoint == nil { // the function PublishTx has no endpoint
 		e.Structured = true
 		return e.Encode(m, cloudevent.DefaultPrefix, &dest.caps)
 	}

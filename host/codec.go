@@ -78,8 +78,8 @@ func WithCodec(c Codec) Option {
 // codecs holds the codecs registered with WithCodec. A nil *codecs is empty.
 type codecs struct {
 	byType    map[string]registeredCodec
-	schemas   schemacodec.Codec          // the one among them that uses a schema registry, if any
-	transport schemacodec.TransportCodec // the one that uses the schemas of transports, if any
+	schemas   schemacodec.Codec          // the registered codec that uses a schema registry, if any
+	transport schemacodec.TransportCodec // the registered codec that gets schemas from transports, if any
 }
 
 type registeredCodec struct {
@@ -133,10 +133,11 @@ func (cs *codecs) find(contentType string) Codec {
 	return cs.byType[cloudevent.MediaType(contentType)].codec
 }
 
-// findFor is like find, but also selects a registry's codec by the message itself.
+// findFor is like find, but returns the schema registry's codec if that recognizes the message.
 func (cs *codecs) findFor(m *core.Message, contentType string) Codec {
 	c := cs.find(contentType)
-	// A codec for plain JSON or protobuf cannot read a frame, but any other format may begin like one.
+	// Plain JSON and protobuf codecs cannot read a payload with the registry's schema ID prefix.
+	// Other codecs keep their messages, whose payloads may start with the same bytes by chance.
 	if cs != nil && cs.schemas != nil && (c == nil || isJSONOrProtobuf(contentType)) && cs.schemas.Recognizes(*m) {
 		return cs.schemas.(Codec)
 	}

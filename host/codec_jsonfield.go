@@ -9,7 +9,7 @@ import (
 
 // jsonField is a field as encoding/json sees it.
 type jsonField struct {
-	name   string // in JSON
+	name   string // the field's name in JSON
 	path   string // Go field names, joined with dots through embedded structs
 	typ    reflect.Type
 	tagged bool

@@ -16,8 +16,9 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
 
-// schemaSource chooses the endpoint that a subscription's [core.SchemaHeader] refers to. That is
-// its own endpoint, unless it reads the retry copies or dead letters of another that has schemas.
+// schemaSource chooses the endpoint on which a subscription looks up a [core.SchemaHeader]. That is
+// the subscription's own endpoint, unless it reads the retry copies or dead letters of another
+// endpoint that stores schemas.
 type schemaSource struct {
 	own      *attachedEndpoint
 	upstream []*attachedEndpoint
@@ -26,7 +27,7 @@ type schemaSource struct {
 // schemaFinder looks up schemas through an endpoint's plugin.
 type schemaFinder struct{ endpoint *attachedEndpoint }
 
-// provideSchemas puts the subscription's schema source into the contexts in which it decodes.
+// provideSchemas wraps the handlers in o, so that codecs find the subscription's schemaSource in their context.
 func (s *servedSubscription) provideSchemas(o *engine.Options) {
 	s.schemaSource = schemaSource{own: s.endpoint, upstream: s.upstreamEndpoints()}
 	if s.endpoint.run.opts.codecs.transport == nil {
@@ -92,7 +93,7 @@ func (s *schemaSource) Finder() (schemacodec.Finder, error) {
 	return schemaFinder{chosen}, nil
 }
 
-// isAt reports whether the references belong to the named endpoint.
+// isAt reports whether schemas are looked up on the named endpoint.
 func (s *schemaSource) isAt(endpoint string) bool {
 	finder, err := s.Finder()
 	return err == nil && finder.(schemaFinder).endpoint.config.name == endpoint

@@ -14,12 +14,12 @@ import (
 const (
 	// maxSchemaVersions limits the versions that a subscription remembers. It ignores further ones.
 	maxSchemaVersions = 1000
-	// maxSchemaReference limits the bytes of a core.SchemaHeader that is remembered.
+	// maxSchemaReference is the size in bytes above which a core.SchemaHeader is ignored.
 	maxSchemaReference = 4 << 10
 )
 
-// versionWatch warns of each new schema version that reaches a handler which ignores schemas. With
-// another layout, a binary payload can decode into wrong values without an error.
+// versionWatch warns when a new schema version reaches a handler that does not decode with schemas.
+// If the layout has changed, a binary payload can decode into wrong values without an error.
 type versionWatch struct {
 	log *slog.Logger
 

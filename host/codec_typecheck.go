@@ -116,7 +116,8 @@ func isJSONKey(t reflect.Type) bool {
 	return false
 }
 
-// jsonAllowsKeyType asks encoding/json about a kind of map key that it refused before Go 1.27.
+// jsonAllowsKeyType reports whether encoding/json accepts t as a map key. Go 1.27 accepts more key
+// types than earlier versions.
 func jsonAllowsKeyType(t reflect.Type) bool {
 	empty := reflect.MakeMap(reflect.MapOf(t, reflect.TypeFor[int]()))
 	_, err := json.Marshal(empty.Interface())

@@ -18,15 +18,15 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/errtext"
 )
 
-// maxLoggedMembers is enough to recognize an envelope.
+// maxLoggedMembers limits the JSON member names in the warning. A few are enough to recognize an envelope.
 const maxLoggedMembers = 12
 
 // unmatchedWatch warns once if a struct is decoded from a JSON object that has none of its fields.
 // That is no error to a JSON decoder, but usually means that the value is inside an envelope.
 type unmatchedWatch struct {
 	log     *slog.Logger
-	indexes []int    // of the struct's fields that a decoder can set
-	names   []string // of the members that match a field
+	indexes []int    // the indexes of the struct fields that a decoder can set
+	names   []string // the JSON member names that match a field
 	warned  atomic.Bool
 }
 
@@ -49,7 +49,7 @@ func newUnmatchedWatch(t reflect.Type, cs *codecs, log *slog.Logger) *unmatchedW
 		for _, f := range jsonFields(t) {
 			w.names = append(w.names, f.name)
 		}
-	case cs.fetchSchemas() && len(w.indexes) > 0: // only a schema's codec ignores unknown members; a dynamic message has no fields
+	case cs.fetchSchemas() && len(w.indexes) > 0: // plain protobuf decoding rejects unknown members, and a dynamic message has no exported fields
 		fields := m.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			w.names = append(w.names, fields.Get(i).JSONName(), fields.Get(i).TextName())
@@ -68,7 +68,7 @@ func (w *unmatchedWatch) suspects(pointer any) bool {
 		return false
 	}
 	v := reflect.Indirect(reflect.ValueOf(pointer).Elem())
-	if !v.IsValid() { // JSON's null
+	if !v.IsValid() { // the payload was a JSON null
 		return false
 	}
 	for _, i := range w.indexes {
@@ -81,7 +81,7 @@ func (w *unmatchedWatch) suspects(pointer any) bool {
 
 // check logs the warning if text is a JSON object with members, none of which matches a field.
 func (w *unmatchedWatch) check(text []byte, typeName string) {
-	// Most empty values are meant, as in {"count":0}. Their first name saves parsing them again.
+	// Most empty values are legitimate, as in {"count":0}. Check the first name to avoid parsing them again.
 	if rest, ok := bytes.CutPrefix(text, []byte(`{"`)); ok {
 		if first, _, _ := bytes.Cut(rest, []byte(`"`)); w.matches(string(first)) {
 			return

@@ -47,7 +47,6 @@ type Plugin struct {
 // os.Stdin and os.Stdout.
 type Stdio struct{ In, Out *os.File }
 
-// files returns In and Out with their defaults applied.
 func (s *Stdio) files() (in, out *os.File) {
 	in, out = s.In, s.Out
 	if in == nil {
@@ -71,7 +70,7 @@ type Endpoint struct {
 	subs     []*Subscription
 	defaults []Rule
 
-	eventPrefix *string // nil for the transport's own
+	eventPrefix *string // set by CloudEventsPrefix; nil selects the transport's default
 }
 
 // Endpoint attaches a transport to the host. name must be unique; it identifies the

@@ -10,14 +10,14 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/process"
 )
 
-// pluginEnv returns the variables that the user has allowed a plugin to inherit. The plugin's
-// description has no part in that, or a plugin could grant itself secrets.
+// pluginEnv returns the variables that the user has allowed a plugin to inherit. It ignores those
+// that the plugin itself asks for, or a plugin could grant itself secrets.
 func pluginEnv(p Plugin, settings []byte) []string {
 	return slices.Concat(p.Env, fallback.For(p.Name).Env(settings))
 }
 
 // checkEnv warns of variables that are allowed but not set, and of those that the plugin asks for
-// but may not have.
+// but is not allowed to inherit.
 func (a *attachedEndpoint) checkEnv() (found []Finding) {
 	p := a.config.plugin
 	if p.InProcess != nil {

@@ -77,7 +77,7 @@ func (a *attachedEndpoint) spawnInProcess(number uint64) (process.Generation, er
 		a.run.goroutines.Go(func() {
 			select {
 			case <-g.Done():
-			case <-a.run.lifetime.Done(): // the transport did not stop, but the host has
+			case <-a.run.lifetime.Done(): // the host has stopped without waiting for the transport
 			}
 			closeStdio(o.Stdio)
 		})

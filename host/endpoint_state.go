@@ -42,7 +42,7 @@ type attachedEndpoint struct {
 	publishSchema         *schemacheck.Schema         // validates message options
 	validOptions          frame.OptionCache           // message options that passed publishSchema
 
-	supervisor    *endpoint.Supervisor // nil until the engine is built; so is window
+	supervisor    *endpoint.Supervisor // supervisor and window are nil until build runs
 	window        *publish.Window
 	requests      requestLimiter
 	trends        endpointTrends
@@ -62,7 +62,7 @@ type servedSubscription struct {
 	queues          []string // the transport's IDs of the queues that it reads
 	group           *string  // nil if the plugin does not report groups
 	temporary       bool     // see pluginapi.RegistrationReport
-	sharedQueue     bool     // the source does not fan out
+	sharedQueue     bool     // the source has no fan-out, so all readers share one queue
 	policy          core.Policy
 	declared        core.Declared
 	retryRoute      core.Route
@@ -70,7 +70,7 @@ type servedSubscription struct {
 	causeHeaders    bool
 
 	forwardOptions []byte
-	forwardsCarry  bool // the Forward rule's destination wants the carry, and can read it
+	forwardsCarry  bool // Forward passes the delivery's carry on to its destination
 	inbox          inboxState
 	registry       registryWatch
 	trends         subscriptionTrends
@@ -105,8 +105,8 @@ func (a *attachedEndpoint) plugin() string {
 	return a.config.plugin.Name
 }
 
-// chooseEventPrefix returns the user's CloudEvents prefix, or else the transport's. A test's
-// in-memory broker gets that of the transport that it replaces.
+// chooseEventPrefix returns the user's CloudEvents prefix, or else the transport's. In tests, the
+// in-memory broker uses the prefix of the transport that it replaces.
 func (a *attachedEndpoint) chooseEventPrefix() string {
 	prefix := cmp.Or(a.config.eventPrefix, a.spec.CloudEventsPrefix)
 	if _, fake := a.config.plugin.InProcess.(hostlink.Repeatable); fake && prefix == nil {

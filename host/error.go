@@ -160,7 +160,6 @@ func (e *AbandonedError) Error() string {
 	return b.String()
 }
 
-// fix suggests how to avoid the unfinished work.
 func (e *AbandonedError) fix() string {
 	var all Abandoned
 	for _, s := range e.Subscriptions {

@@ -76,8 +76,8 @@ func (a *attachedEndpoint) risks(ctx context.Context) (found []Finding) {
 	return found
 }
 
-// planRisks returns the risks of the subscription's plans. It omits that of the source if
-// sourceExplained is set, because the transport has named the option that causes it.
+// planRisks returns the risks of the subscription's plans. If sourceExplained is set, it omits the
+// general warning about the source, because the transport has reported a more specific one.
 func (s *servedSubscription) planRisks(sourceExplained bool) (found []Finding) {
 	risks := core.Risks(s.policy, s.profiles, s.retryRoute, s.deadLetterRoute, s.declared)
 	if to := s.resolve(s.rules().retryTo); !to.IsZero() && len(s.endpoint.run.targetReport(to, transportpb.Purpose_PURPOSE_RETRY).GetReturnsTo()) == 0 {

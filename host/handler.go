@@ -111,7 +111,7 @@ func (reg *registration) mergeDefaults(s *Subscription, defaults ...[]Rule) []Fi
 	}
 	reg.rules, _ = resolveRules(reg.ownRules, func(r Rule) bool {
 		c := reg.checkApplies(r.name)
-		if c != nil && r.name == "Middleware" { // report this one, because the handler may depend on it
+		if c != nil && r.name == "Middleware" { // warn about skipped middleware, because the handler may depend on it
 			add(Finding{
 				Option: r.name, Message: "the default is not used: it " + c.message, Fix: c.fix + ", or add NoDefaults",
 				Places: locationStrings(r.location, reg.location), Warning: true,

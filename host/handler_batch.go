@@ -156,7 +156,7 @@ func (b *batcher[T]) call(ctx context.Context, ds []*settlement.Delivery, ms []*
 	if errs == nil {
 		*outcomes = -1
 	}
-	storing := make(map[int]*schedule.Pending) // all begin before the first wait, so that they share a commit
+	storing := make(map[int]*schedule.Pending) // start all writes before waiting for any, so that they share a commit
 	for i, d := range ds {
 		switch {
 		case errs == nil, i < len(errs) && errs[i] == nil:

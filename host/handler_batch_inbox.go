@@ -48,7 +48,7 @@ func (b inboxBatcher[T]) handleMembers(ctx context.Context, ds []*settlement.Del
 	for i, m := range members {
 		results[i] = m.result
 	}
-	return len(ds) // each call has checked its own number of results
+	return len(ds) // callMembers has already checked the number of results
 }
 
 func (b inboxBatcher[T]) callMembers(ctx context.Context, members []*inboxMember) (errs []error) {
@@ -58,7 +58,7 @@ func (b inboxBatcher[T]) callMembers(ctx context.Context, members []*inboxMember
 		ds[i], ms[i] = m.delivery, m.e.self.(*Message[T])
 		m.delivery.Value, m.e.index = ms[i], i
 	}
-	// The rest of the batch must survive runtime.Goexit.
+	// Use a separate goroutine, so that runtime.Goexit in the handler cannot abandon the rest of the batch.
 	panicked, exited := guard.Isolate(func() { errs = b.run(ctx, ds, ms) })
 	switch {
 	case panicked != nil:

@@ -42,13 +42,12 @@ func (om *outcomeMapper) checkNull() error {
 	return errNull
 }
 
-// decodeValue fills in m.Value.
 func (r *runner[T]) decodeValue(ctx context.Context, m *Message[T]) error {
 	if err := r.decodePayload(ctx, m); err != nil {
 		return err
 	}
 	if r.unmatched.suspects(&m.Value) {
-		text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // the codec has accepted any invalid bytes
+		text, _ := m.e.content.jsonText(&m.e.delivery.Message, r.rules.contentType) // ignore invalid bytes, because decoding has succeeded
 		r.unmatched.check(text, m.Type())
 	}
 	return nil
@@ -83,8 +82,8 @@ func (r *runner[T]) decodePayload(ctx context.Context, m *Message[T]) error {
 	return err
 }
 
-// schemaOf returns the reference to the transport's schema, if m's value is to be decoded with one.
-// The schema of a structured event describes only its envelope.
+// schemaOf returns m's [core.SchemaHeader], if m's value is to be decoded with that schema. A
+// structured CloudEvent is not, because its schema describes only the envelope.
 func (r *runner[T]) schemaOf(m *core.Message, c *content) (reference string, ok bool) {
 	if r.codecs == nil || r.codecs.transport == nil || isRaw[T]() || c.isStructured() {
 		return "", false

@@ -47,8 +47,8 @@ func withNumberedEventID(hs core.Headers, n int) core.Headers {
 	return hs
 }
 
-// numberInheritedEventIDs tells apart the messages that a handler has built from the headers of a
-// received event. An inbox would skip all but the first that go to one destination.
+// numberInheritedEventIDs adds a suffix to event IDs that a handler has copied from the received event.
+// Otherwise a consumer's inbox could skip all but the first message to each destination as duplicates.
 func numberInheritedEventIDs(publishes []settlement.Publish, received core.Headers) {
 	inherited := cloudevent.IDHeader(received)
 	if inherited < 0 {

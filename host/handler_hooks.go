@@ -25,9 +25,9 @@ type hooks struct {
 	log            *slog.Logger
 	afterSettle    func(context.Context, Settled)
 	onFinalFailure func(context.Context, Failure)
-	base           Settled          // the endpoint and subscription names, copied into each call
-	deadLetterTo   core.Destination // the dead-letter destination
-	ctx            context.Context  //nolint:containedctx // passed to the hooks; cancelled by shutdown
+	base           Settled // the endpoint and subscription names, copied into each call
+	deadLetterTo   core.Destination
+	ctx            context.Context //nolint:containedctx // passed to the hooks; cancelled by shutdown
 	cancel         context.CancelFunc
 
 	mu      sync.Mutex

@@ -15,11 +15,11 @@ import (
 // part of one, or a single message.
 type inboxMember struct {
 	delivery  *settlement.Delivery
-	received  core.Message // before a handler could change it
+	received  core.Message // the message as received, before any handler call
 	content   *content
 	marks     [][]byte
-	e         *envelope // nil once a handler call has used it
-	conflicts int       // transactions that it lost to a conflict while it ran alone
+	e         *envelope // nil after a handler call, until the message is decoded again
+	conflicts int       // how often a transaction with only this message failed with a conflict
 	result    settlement.HandlerResult
 	finished  bool // result is set
 }
@@ -33,7 +33,7 @@ func unfinishedMembers(group []*inboxMember) []*inboxMember {
 // inboxHandler is the part of the inbox that depends on the handler's type.
 type inboxHandler interface {
 	// decodeMember gives m a new Message, so that nothing carries over from a call that was rolled
-	// back. It finishes m if that fails.
+	// back. If decoding fails, it sets m's result.
 	decodeMember(ctx context.Context, m *inboxMember)
 	// callMembers calls the handler. It returns nil, or one error for each member.
 	callMembers(ctx context.Context, members []*inboxMember) []error
@@ -77,7 +77,8 @@ func (r *runner[T]) callMembers(ctx context.Context, members []*inboxMember) []e
 	return nil
 }
 
-// newMember decodes and identifies a delivery. The member is finished if either fails.
+// newMember decodes a delivery and computes its inbox marks. If either step fails, the member
+// already has its result.
 func (r inboxRunner) newMember(ctx context.Context, d *settlement.Delivery, c *content) *inboxMember {
 	m := &inboxMember{delivery: d, received: d.Message, content: c}
 	r.handler.decodeMember(ctx, m)
@@ -85,7 +86,7 @@ func (r inboxRunner) newMember(ctx context.Context, d *settlement.Delivery, c *c
 		return m
 	}
 	switch p := guard.Call(func() { m.marks = r.inboxMarks(m.e) }); {
-	case p != nil: // from InboxID
+	case p != nil: // the InboxID function panicked
 		m.finish(r.panicked(ctx, d, (*PanicError)(p)))
 	case len(m.marks) == 0:
 		m.finish(r.classify(ctx, d, errNoInboxID))

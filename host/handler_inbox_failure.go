@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// maxDisconnects is how many times in a row a message may lose its connection to a working
-	// database. The last time counts as a failure of the handler. A single loss may be the work
-	// of an operator or a proxy.
+	// maxDisconnects is how many times in a row a message's transaction may lose its connection
+	// while the database is up. Only the last time counts as a handler failure, because an operator
+	// or a proxy may cause a single loss.
 	maxDisconnects = 3
-	// maxConflicts is the same for serialization failures and deadlocks.
+	// maxConflicts is like maxDisconnects, for serialization failures and deadlocks.
 	maxConflicts = 10
 	// conflictPause is the longest pause after a first conflict. It doubles with each further one,
 	// so the pauses of one attempt add up to at most a second.
@@ -29,11 +29,11 @@ const (
 type inboxBlame int
 
 const (
-	blameMessage    inboxBlame = iota // the message or its handler; it costs an attempt
+	blameMessage    inboxBlame = iota // the message or its handler failed, which uses an attempt
 	blameDatabase                     // an outage, which all messages wait out
-	blameLock                         // another transaction has a mark, and only that message waits
-	blameDisconnect                   // the message waits, until maxDisconnects
-	blameConflict                     // the message runs again at once, until maxConflicts
+	blameLock                         // another transaction has locked the message's mark; only this message waits
+	blameDisconnect                   // the connection was lost; the message waits, up to maxDisconnects times
+	blameConflict                     // a conflict or deadlock; the message runs again at once, up to maxConflicts times
 )
 
 // inboxStage says whether a handler has run in a transaction.
@@ -62,8 +62,8 @@ func blameInbox(err error, stage inboxStage) inboxBlame {
 	return blameMessage
 }
 
-// failGroup handles a failure that any member may have caused. It counts only against a message
-// that ran alone. The result is err if that is an outage, and otherwise nil.
+// failGroup handles a failure that any member may have caused. A message is blamed only if it was
+// alone in its transaction. failGroup returns err if that is a database outage, and otherwise nil.
 func (r inboxRunner) failGroup(ctx context.Context, group []*inboxMember, blame inboxBlame, err error) error {
 	m := group[0]
 	switch {
@@ -85,18 +85,18 @@ func (r inboxRunner) failGroup(ctx context.Context, group []*inboxMember, blame 
 	return nil
 }
 
-// failMember finishes a member with a failure of its own.
+// failMember sets the result of a message that caused err itself.
 func (r inboxRunner) failMember(ctx context.Context, m *inboxMember, err error) {
 	r.served.inbox.disconnects.reset(m.marks[0])
-	if errors.Is(err, errNoResult) { // the OnError rules must not ack or drop it
+	if errors.Is(err, errNoResult) { // bypass the OnError rules, which could ack or drop the message
 		m.finish(r.missingResult(ctx, m.delivery))
 		return
 	}
 	m.finish(r.classify(ctx, m.delivery, err))
 }
 
-// countDisconnect makes a member wait. If it keeps losing its connection it fails instead, because
-// it would wait for ever for an outage to end.
+// countDisconnect records a lost connection, and snoozes the message without using an attempt.
+// After maxDisconnects in a row it fails the message, which would otherwise be snoozed forever.
 func (r inboxRunner) countDisconnect(ctx context.Context, m *inboxMember, err error) {
 	if r.served.inbox.disconnects.increment(m.marks[0]) >= maxDisconnects {
 		r.failMember(ctx, m, fmt.Errorf("the inbox transaction lost its connection %d times in a row while the database was working: %s: "+
@@ -108,7 +108,8 @@ func (r inboxRunner) countDisconnect(ctx context.Context, m *inboxMember, err er
 	m.finish(r.outageResult(ctx, m.delivery, err))
 }
 
-// countConflict leaves a member unfinished, so that it runs again. If it keeps losing, it fails.
+// countConflict records a conflict and sets no result, so that the message runs again. After
+// maxConflicts it fails the message.
 func (r inboxRunner) countConflict(ctx context.Context, m *inboxMember, err error) {
 	m.conflicts++
 	if m.conflicts >= maxConflicts {

@@ -13,10 +13,10 @@ import (
 
 var errGaveUpBefore = errors.New("the message was redelivered after it had been given up, and later messages of its key may have run since")
 
-// gaveUpMark returns the mark of a message that was given up, or nil if it needs
-// none. Under KeepOrder, its redelivery must not run: the inbox would skip the later messages of
-// its key, and its effect would be the last. A replay or a new publish of it may run, so the mark
-// comes from the transport's identity. The format is stored in the database and must not change.
+// gaveUpMark returns the inbox mark for a message that was dead-lettered, dropped or skipped, or
+// nil if it needs none. Under KeepOrder a redelivery must not run, because its effect would follow
+// those of later messages of its key. A replay or a new publish may run, so the mark is built from
+// the transport's message identity. The format is stored in the database and must not change.
 func (om *outcomeMapper) gaveUpMark(d *settlement.Delivery) []byte {
 	if !om.rules.keepOrder || d.Replayed || len(d.Identity) == 0 {
 		return nil
@@ -29,7 +29,7 @@ func (om *outcomeMapper) gaveUpMark(d *settlement.Delivery) []byte {
 func (om *outcomeMapper) markGivenUp(ctx context.Context, d *settlement.Delivery, o core.Outcome) error {
 	retried := o.Kind == core.OutcomeRetry || o.Kind == core.OutcomeRetryAfter
 	mark := om.gaveUpMark(d)
-	if mark == nil || o.Cause == core.CauseUndecodable && !retried { // that would only fail again
+	if mark == nil || o.Cause == core.CauseUndecodable && !retried { // a redelivery of an undecodable message cannot run anyway
 		return nil
 	}
 	return om.commitMark(ctx, mark)

@@ -25,16 +25,16 @@ func (om *outcomeMapper) inboxMarks(e *envelope) (marks [][]byte) {
 			return [][]byte{stored.IDMark(prefix, id)}
 		}
 	}
-	// Source and id are not enough, because producers such as Debezium reuse ids. The database may
-	// have marks with only those two. They must not be read or written.
+	// An event's source and id do not identify it, because producers such as Debezium reuse ids.
+	// The database may still hold marks made of only those two; do not read or write that format.
 	if event, data, ok := e.anyEvent(); ok {
 		marks = append(marks, fmt.Appendf(prefix, "event %q %q %q %q %x", event.Source, event.ID, event.Type, event.Subject, event.DataHash(data)))
 	}
 	if id := e.headers().Value(core.IDHeader); id != "" {
 		return append(marks, stored.IDMark(prefix, id))
 	}
-	// A notification can arrive twice, with two identities. Include the payload, because a handler
-	// may have passed the header on to other messages.
+	// An SNS notification can arrive twice, with different transport identities. Include the
+	// payload, because a handler may have copied the header to other messages.
 	if id := e.headers().Value(headerNotificationID); id != "" && len(marks) == 0 {
 		marks = append(marks, append(fmt.Appendf(prefix, "notification %q ", id), e.payload()...))
 	}
@@ -74,7 +74,7 @@ func withoutDuplicates(group []*inboxMember, tx shared.InboxTx) (fresh []*inboxM
 		duplicate := false
 		for _, mark := range m.marks {
 			duplicate = duplicate || seen[string(mark)] || tx.Found(mark)
-			if len(group) > 1 { // a mark may contain a whole payload, so avoid the copy
+			if len(group) > 1 { // skip this copy for a single message, because a mark may contain a whole payload
 				seen[string(mark)] = true
 			}
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/longshore-go/longshore/internal/base/loglimit"
 )
 
-// maxDisconnected bounds the messages in a disconnectCounts. An entry stays if its message
-// does not return, for example after a rebalance.
+// maxDisconnected limits the entries of a disconnectCounts. An entry is never deleted if its
+// message is not redelivered here, for example after a rebalance.
 const maxDisconnected = 4096
 
 // inboxState is what the inbox transactions of a subscription share. The zero value is ready to use.

@@ -29,7 +29,7 @@ const (
 var errOtherFailed = errors.New("the inbox transaction was rolled back, because another message of the batch failed")
 
 // transact runs a group in one transaction. It returns an error only for an outage. Otherwise the
-// members that it leaves unfinished must run again.
+// caller must run again any members that still have no result.
 func (r inboxRunner) transact(ctx context.Context, group []*inboxMember) error {
 	gaveUp := r.gaveUpMark(group[0].delivery) // nil in a batch, which cannot have KeepOrder
 	tx, err := r.beginInbox(ctx, sortedMarks(group), gaveUp)
@@ -75,8 +75,8 @@ func (om *outcomeMapper) beginInbox(ctx context.Context, marks [][]byte, lookUp 
 	}
 }
 
-// commitMark stores a mark in a transaction of its own. No handler runs in it, so the message must
-// wait after any error; see blameInbox.
+// commitMark stores an inbox mark in a separate transaction. No handler runs in it, so an error is
+// not the message's fault, and must not use an attempt.
 func (om *outcomeMapper) commitMark(ctx context.Context, mark []byte) error {
 	tx, err := om.beginInbox(ctx, [][]byte{mark}, nil)
 	if err != nil {
@@ -86,10 +86,10 @@ func (om *outcomeMapper) commitMark(ctx context.Context, mark []byte) error {
 	return om.commitInbox(ctx, tx, nil)
 }
 
-// execute calls the handler, commits and acks the members. If it cannot commit, it finishes only
-// the members that are known to be at fault.
+// execute calls the handler, commits and acks the members. If it cannot commit, it sets results
+// only for the members that are known to be at fault.
 func (r inboxRunner) execute(ctx context.Context, tx shared.InboxTx, members []*inboxMember) (committed bool, outage error) {
-	err, blame := dispatch.ErrExited, blameMessage // unless the handler returns
+	err, blame := dispatch.ErrExited, blameMessage // these values remain if the handler calls runtime.Goexit
 	defer func() { retireMessages(members, err) }()
 	if p := guard.Call(func() {
 		defer tx.Rollback()
@@ -104,8 +104,8 @@ func (r inboxRunner) execute(ctx context.Context, tx shared.InboxTx, members []*
 	return false, r.failGroup(ctx, members, blame, err)
 }
 
-// callAndCommit returns errOtherFailed if it has finished the members that failed. Any member may
-// have caused another error.
+// callAndCommit calls the handler, and commits if it succeeds. If it knows which members failed, it
+// sets their results and returns errOtherFailed. Any other error may come from any member.
 func (r inboxRunner) callAndCommit(ctx context.Context, tx shared.InboxTx, members []*inboxMember) error {
 	for _, m := range members {
 		m.e.inbox = tx
@@ -201,14 +201,14 @@ func abortInbox(tx shared.InboxTx, err error) error {
 	if ended == nil {
 		return err
 	}
-	// The handler's own outcome stands, except that a conflict is run again before it costs an attempt.
+	// Keep the handler's explicit outcome, unless it is a retry after a conflict, which should use no attempt.
 	if explicit, _ := outcomeIn(err); explicit != nil {
 		costsAttempt := (explicit.kind == core.OutcomeRetry || explicit.kind == core.OutcomeRetryAfter) && !explicit.snooze
 		if !costsAttempt || blameInbox(ended, afterHandler) != blameConflict {
 			return err
 		}
 	}
-	// The driver closes the connection when the context of a query ends.
+	// Do not count this as a lost connection: the driver closes the connection when a query's context ends.
 	if errors.Is(ended, shared.ErrDisconnected) && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)) {
 		return err
 	}

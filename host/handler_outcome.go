@@ -114,7 +114,8 @@ func (om *outcomeMapper) isDeclared(to core.Destination) bool {
 	return om.served != nil && om.served.endpoint.run.targetReport(to, transportpb.Purpose_PURPOSE_APPLICATION) != nil
 }
 
-// awaited returns the value of settlement.HandlerResult.Awaits for a failed publish.
+// awaited returns the destination that a message waits for after a failed publish. The name is left
+// empty unless it was declared at startup; see settlement.HandlerResult.Awaits.
 func (om *outcomeMapper) awaited(to core.Destination) *core.Destination {
 	if !om.isDeclared(to) {
 		to.Name = ""

@@ -96,11 +96,11 @@ func encodeReply[T any](cs *codecs, topic string, v any, contentType string) (co
 	if isRaw[T]() {
 		contentType = ""
 	}
-	payload, headers, headerValue, err := encode(context.Background(), cs, topic, reply, contentType) // a registry has its own timeout
+	payload, headers, headerValue, err := encode(context.Background(), cs, topic, reply, contentType) // needs no deadline, because a schema registry has its own timeout
 	if err != nil {
 		return core.Message{}, err
 	}
-	headers = headers.Without(core.SchemaHeader) // it may be the request's
+	headers = headers.Without(core.SchemaHeader) // the handler may have copied this header from the request
 	m := core.Message{Payload: payload, Headers: headers}
 	if headerValue != "" {
 		m.Headers = withHeaders(headers, nil, headerValue)

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/internal/wire/frame"
 )
 
-// cancelBuffered withdraws the named message that e, or another message of its batch, has buffered.
-// It reports whether there was one.
+// cancelBuffered cancels a scheduled message with this name that PublishWith has buffered for e, or
+// for another message of e's batch. It reports whether there was one.
 func (e *envelope) cancelBuffered(name string) (found bool) {
 	if e.batch == nil {
 		return e.buffer.Load().cancel(name)
@@ -27,8 +27,8 @@ func (e *envelope) cancelBuffered(name string) (found bool) {
 	return found
 }
 
-// cancel reports whether the buffer, which may be nil, has a message with a name. It adds an entry
-// without a destination instead of removing that message, so that truncateBuffer can undo it.
+// cancel cancels the buffered message with this name, and reports whether there was one. It appends a
+// marker instead of removing the message, so that truncateBuffer can undo the cancellation. b may be nil.
 func (b *publishBuffer) cancel(name string) bool {
 	if b == nil {
 		return false
@@ -54,8 +54,8 @@ func lastWithName(publishes []settlement.Publish, name string) int {
 	return -1
 }
 
-// resolveSchedules leaves out the buffered messages that were replaced or cancelled. It shortens the
-// delays by the time that the handler has run since.
+// resolveSchedules leaves out the buffered messages that were replaced or cancelled. It recomputes
+// each delay from its send time, because time has passed since the message was buffered.
 func resolveSchedules(buffered []settlement.Publish) []settlement.Publish {
 	if !slices.ContainsFunc(buffered, func(p settlement.Publish) bool { return p.Schedule != nil }) {
 		return buffered
@@ -73,9 +73,9 @@ func resolveSchedules(buffered []settlement.Publish) []settlement.Publish {
 	return resolved
 }
 
-// beginAck is fillAck for a handler without the inbox. It takes the named messages out of the
-// publishes, which may have to wait with the delivery, where a cancel would not find them. If there
-// are any, it begins to store them, and the caller must pass the result to finishAck.
+// beginAck is fillAck for a handler without the inbox. It also starts to store the messages that have a
+// schedule name; if there are any, the caller must pass the result to finishAck. They are stored at once,
+// because a cancellation could not find them while they waited with the delivery's other publishes.
 func (om *outcomeMapper) beginAck(ctx context.Context, e *envelope, result *settlement.HandlerResult) *schedule.Pending {
 	om.fillAck(e, result)
 	if e.buffer.Load() == nil {
@@ -87,7 +87,7 @@ func (om *outcomeMapper) beginAck(ctx context.Context, e *envelope, result *sett
 			return false
 		}
 		m := e.storedPublish(&p)
-		// The writer may outlive a cancelled handler, whose memory is reused.
+		// Copy the message, because the journal write may outlast a cancelled handler, whose buffers are reused.
 		m.Copy.Message, m.Copy.DedupID = m.Copy.Message.Clone(), strings.Clone(m.Copy.DedupID)
 		changes = append(changes, schedule.Change{Name: p.Schedule.Name, Message: &m})
 		return true
@@ -98,7 +98,7 @@ func (om *outcomeMapper) beginAck(ctx context.Context, e *envelope, result *sett
 	return om.served.endpoint.run.durable.ChangeSchedule(ctx, changes...)
 }
 
-// finishAck waits for the named messages, and replaces the ack if they could not be stored.
+// finishAck waits for the write that beginAck started. If the write fails, it replaces the ack in result.
 func (om *outcomeMapper) finishAck(ctx context.Context, d *settlement.Delivery, storing *schedule.Pending, result *settlement.HandlerResult) {
 	if _, err := storing.Wait(ctx); err != nil {
 		*result = om.outageResult(ctx, d, fmt.Errorf("store scheduled message in the journal: %w", err))

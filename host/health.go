@@ -35,8 +35,9 @@ type Health struct {
 	// Waiting is the number of delayed retries that the host holds.
 	Waiting int `json:"waiting"`
 	// Scheduled is the number of messages that the application has published for a later time, and
-	// that wait in a SQLite or PostgreSQL journal. Other journals count them in Waiting. The count of
-	// those with a name, or from a move, lags by 5 s, or by up to a minute if there are millions.
+	// that wait in a SQLite or PostgreSQL journal. Other journals count them in Waiting. For
+	// messages that have a schedule name or were stored by "longshore move", the count lags by 5 s,
+	// or by up to a minute if there are millions.
 	Scheduled int `json:"scheduled,omitempty"`
 	// Parked is the number of messages in a [BatchJournal] whose publish failed and will be
 	// tried again.
@@ -49,7 +50,7 @@ type Health struct {
 	// Orphaned and Outbox cover all replicas.
 	Outbox int `json:"outbox,omitempty"`
 	// OverdueSince is the due time of the oldest stored retry that has not started although it
-	// is due. It is zero if there is none. Waiting for a move does not make a retry overdue.
+	// is due. It is zero if there is none. A retry that waits for "longshore move" is not overdue.
 	OverdueSince time.Time `json:"overdue_since,omitzero"`
 	// DeadLetters counts the stored dead letters, including those of subscriptions that are no
 	// longer configured. OldestDeadLetter is when the first was stored. Both lag by up to 5 s.
@@ -229,8 +230,8 @@ type SubscriptionHealth struct {
 	// BacklogUnacked is the part of Backlog that the broker has delivered, if the transport reports
 	// it. It includes retries that wait at the broker.
 	BacklogUnacked int `json:"backlog_unacked,omitempty"`
-	// QueuedRetries counts those retries, if the transport reports them. QueuedDelayed counts the
-	// messages that the broker holds until their time, which are not part of Backlog.
+	// QueuedRetries counts the retries that wait at the broker, if the transport reports them. QueuedDelayed
+	// counts the broker's delayed messages that are not due yet, which are not part of Backlog.
 	QueuedRetries int `json:"queued_retries,omitempty"`
 	QueuedDelayed int `json:"queued_delayed,omitempty"`
 	// RateLimited means that messages are waiting for a [RateLimit] or a [SharedRateLimit].
@@ -246,7 +247,7 @@ type SubscriptionHealth struct {
 
 // Rate describes a [RateLimit] or a [SharedRateLimit].
 type Rate struct {
-	Name      string  `json:"name,omitempty"` // of a shared limit
+	Name      string  `json:"name,omitempty"` // the name passed to SharedRateLimit
 	PerSecond float64 `json:"per_second"`
 	Burst     int     `json:"burst"`
 }

@@ -24,7 +24,7 @@ const (
 // minRestarts is how many recent restarts make a plugin a problem while it is up.
 const minRestarts = 2
 
-// finder collects the findings of one health snapshot. It needs the lock of the run's problemWatch.
+// finder collects the findings of one health snapshot. The caller must hold problemWatch.mu.
 type finder struct {
 	run      *run
 	health   *Health
@@ -33,7 +33,7 @@ type finder struct {
 
 func (f *finder) add(finding diagnosis.Finding) { f.findings = append(f.findings, finding) }
 
-// findAll returns what is wrong with a serving host, including the effects of other findings.
+// findAll returns all findings about a serving host, including those that are only effects of others.
 func (f *finder) findAll(stored *durable.Status) []diagnosis.Finding {
 	f.findings = f.run.outages(stored.Err)
 	f.findInJournal(stored)
@@ -90,8 +90,8 @@ func (f *finder) findInSources() {
 	}
 }
 
-// findInRetries reports a subscription's waiting messages. If they wait for an endpoint, that also
-// explains why keys are blocked and later messages are overdue.
+// findInRetries adds findings for a subscription's waiting retries. If they wait to publish to an
+// endpoint, it reports only that, because it also explains any blocked keys and overdue messages.
 func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delays *engine.Delays) {
 	found := diagnosis.Finding{Endpoint: at.Endpoint, Subscription: at.Name}
 	if f.run.opts.journal.StoresLocalRetries() {
@@ -109,7 +109,8 @@ func (f *finder) findInRetries(at core.Destination, h *SubscriptionHealth, delay
 	}
 }
 
-// findOverdue takes the earliest due time among the stored messages of a subscription or an endpoint.
+// findOverdue adds a finding if due has passed. due is the earliest due time among the stored
+// messages of a subscription or an endpoint.
 func (f *finder) findOverdue(at core.Destination, due time.Time) {
 	if !due.IsZero() && due.Before(time.Now()) {
 		f.add(diagnosis.Finding{Kind: diagnosis.Overdue, Endpoint: at.Endpoint, Subscription: at.Name, Since: due, Messages: diagnosis.InRetries})
@@ -130,7 +131,8 @@ func (f *finder) findInEndpoint(a *attachedEndpoint, e *EndpointHealth) {
 	}
 }
 
-// findDestinations adds one finding for each cause, because a deleted stream can have thousands of names.
+// findDestinations reports an endpoint's failing destinations. It groups them by cause, because one
+// deleted stream can make thousands of destinations fail.
 func (f *finder) findDestinations(a *attachedEndpoint) {
 	var found []diagnosis.Finding
 	for _, d := range a.window.Failing() {
@@ -169,7 +171,7 @@ func (f *finder) findDestinations(a *attachedEndpoint) {
 	}
 }
 
-// findInSubscription adds what keeps a subscription from handling messages.
+// findInSubscription adds findings for whatever keeps a subscription from handling messages.
 func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth) {
 	at, state := s.endpoint.config.To(s.config.name), s.consumer.State()
 	add := func(finding diagnosis.Finding) {
@@ -192,7 +194,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	delays := s.consumer.Delays()
 	f.findInRetries(at, h, &delays)
 	blockage := cmp.Or(s.retryBlockage(), delays.Blocked)
-	blocked := blockage.Reason != "" && !h.Paused && !state.Moving // a paused one would not read in any case
+	blocked := blockage.Reason != "" && !h.Paused && !state.Moving // a paused or moving subscription would not handle messages anyway
 	if blocked {
 		add(diagnosis.Finding{Kind: diagnosis.Blocked, Detail: blockage.Reason, Cause: blockage.Fix})
 	}
@@ -202,7 +204,7 @@ func (f *finder) findInSubscription(s *servedSubscription, h *SubscriptionHealth
 	final := failing && failures.Detail == "" // the failed messages are not retried
 	if n, since := s.trends.dropped.Update(h.Counters.Dropped-min(h.Counters.Lost, h.Counters.Dropped), eventListed); n > 0 {
 		discarded := diagnosis.Finding{Kind: diagnosis.Discarded, Since: since, Count: n}
-		if final { // one entry is enough for both
+		if final { // report the failures and the discarded messages as one problem
 			discarded.Critical, discarded.Error = failures.Critical, failures.Error
 			failing = false
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/base/clock"
 )
 
-// addStored adds the journal's counts and replicas to a snapshot that has its State.
+// addStored adds the journal's counts and replicas to h. h.State must already be set.
 func (h *Health) addStored(s *durable.Status) {
 	h.Waiting, h.Parked, h.Orphaned, h.Outbox = s.Waiting, s.Parked, s.Orphaned, s.Outbox
 	h.Scheduled, h.CountsStale = s.Scheduled, s.Err != nil
@@ -27,7 +27,7 @@ func (h *Health) addStored(s *durable.Status) {
 	}
 }
 
-// addDeadLetters adds the counts of stored dead letters to a snapshot that has its endpoints.
+// addDeadLetters adds the counts of stored dead letters to h. h.Endpoints must already be set.
 func (h *Health) addDeadLetters(all []dlq.Stats) {
 	for _, stats := range all {
 		h.DeadLetters += stats.Count

@@ -9,8 +9,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
 )
 
-// outages returns the findings that make a serving host unready. They need no lock of the
-// problemWatch, and little time while there are none.
+// outages returns the findings that make a serving host unready. It does not lock the problemWatch,
+// and is fast if there are none.
 func (r *run) outages(journalErr error) (all []diagnosis.Finding) {
 	if journalErr != nil {
 		failure := diagnosis.JournalFailure(journalErr)
@@ -60,7 +60,7 @@ func (a *attachedEndpoint) outage() diagnosis.Finding {
 	return down
 }
 
-// subscriptions returns those that match and have not ended.
+// subscriptions returns the names of the subscriptions that match, except those that have ended normally.
 func (r *run) subscriptions(match func(*servedSubscription) bool) (all []core.Destination) {
 	for _, s := range r.subs {
 		if state := s.consumer.State(); match(s) && (!state.Ended || state.Fault != nil) {

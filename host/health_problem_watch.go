@@ -12,15 +12,15 @@ import (
 	"github.com/longshore-go/longshore/internal/base/monitor"
 )
 
-// problemWatch is what a run remembers in order to find problems. Its lock also guards the trends
-// of the endpoints and subscriptions.
+// problemWatch holds the state with which a run detects problems. Its lock also guards the trends
+// fields of the endpoints and subscriptions.
 type problemWatch struct {
 	mu      sync.Mutex
-	sample  stall.Sample // the latest
+	sample  stall.Sample // the latest sample of waiting work
 	memory  diagnosis.Memory
-	result  diagnosis.Result // the latest
+	result  diagnosis.Result // the latest diagnosis
 	log     diagnosis.Log    // only sampleProblems uses it, without the lock
-	sampled chan struct{}    // has room for one signal to shareProblems
+	sampled chan struct{}    // wakes shareProblems; capacity 1
 }
 
 type endpointTrends struct{ lost, restarts diagnosis.Burst }
@@ -41,10 +41,10 @@ func (r *run) sampleProblems(waits []stall.Wait) {
 	}
 	r.problems.mu.Unlock()
 
-	r.host.Health() // each sample must be diagnosed, even if nobody asks
+	r.host.Health() // Health diagnoses the new sample, which must happen even if the application never calls it
 	samples, result := r.problems.latest()
 	samples.LogChanges(r.log, earlier)
-	if r.serving() { // a shutdown neither causes problems nor ends them
+	if r.serving() { // do not log problems as beginning or ending during shutdown
 		r.problems.log.Update(r.log, &result)
 	}
 	monitor.Signal(r.problems.sampled)
@@ -64,7 +64,7 @@ func (r *run) shareProblems() {
 		case <-r.problems.sampled:
 			_, result := r.problems.latest()
 			r.durable.ShareProblems(diagnosis.Encode(result.Causes))
-			r.durable.Sources().Wake() // a journal that is not shared has no heartbeats
+			r.durable.Sources().Wake() // update the record of sources, because an unshared journal has no heartbeat to do so
 		case <-r.lifetime.Done():
 			return
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/longshore-go/longshore/host/internal/health/stall"
 )
 
-// registryWatch notices that a subscription's messages wait for a schema registry. Messages with a
-// cached schema succeed meanwhile, so the wait ends only when the latest one to fail gets through.
+// registryWatch detects that a subscription's messages wait for a schema registry. Messages with a cached
+// schema succeed even then, so the wait ends only when the message that failed last is decoded.
 type registryWatch struct {
 	latest atomic.Pointer[registryFailure]
 }
@@ -27,7 +27,8 @@ type registryFailure struct {
 	err       error
 }
 
-// watchRegistry passes the results of a subscription that may use a registry to its watch.
+// watchRegistry makes the handlers in o report their results to s.registry, if the subscription may
+// use a schema registry.
 func (s *servedSubscription) watchRegistry(o *engine.Options) {
 	if _, custom := s.rules().given["TypeFunc"]; !custom && !s.endpoint.run.opts.codecs.fetchSchemas() {
 		return
@@ -64,7 +65,7 @@ func (s *servedSubscription) watchRegistry(o *engine.Options) {
 	}
 }
 
-// note records a delivery's result, and reports whether a wait begins with it.
+// note records a delivery's result, and reports whether it is the first failure of a registry outage.
 func (w *registryWatch) note(d *settlement.Delivery, err error) (begins bool) {
 	if errors.Is(err, schemacodec.ErrUnavailable) {
 		return w.latest.Swap(&registryFailure{d.ID(), time.Now(), err}) == nil
@@ -81,7 +82,7 @@ func (w *registryWatch) failure() error {
 	if f == nil {
 		return nil
 	}
-	if time.Since(f.at) >= stillTried { // the message may have moved to another replica
+	if time.Since(f.at) >= stillTried { // forget an old failure, because its message may have moved to another replica
 		w.latest.CompareAndSwap(f, nil)
 		return nil
 	}

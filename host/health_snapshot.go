@@ -134,7 +134,6 @@ func (e *Endpoint) unopenedHealth(now Health) EndpointHealth {
 	return out
 }
 
-// health returns the endpoint's health, given the host's.
 func (a *attachedEndpoint) health(host Health) EndpointHealth {
 	st, p := a.supervisor.Status(), a.window.Counts()
 	out := EndpointHealth{
@@ -156,7 +155,6 @@ func (a *attachedEndpoint) health(host Health) EndpointHealth {
 	return out
 }
 
-// health returns the subscription's health, given the endpoint's and the host's.
 func (s *servedSubscription) health(st *endpoint.Status, host Health) SubscriptionHealth {
 	consumer, waiting, lost := s.consumer.State(), s.consumer.Waiting(), s.stream.FatalError()
 	delays := s.consumer.Delays()
@@ -170,7 +168,7 @@ func (s *servedSubscription) health(st *endpoint.Status, host Health) Subscripti
 	out.RateLimit, out.SharedRateLimit = s.rules().rates()
 	if stats := s.stream.Stats(); stats != nil {
 		out.Uncommitted = clampInt(stats.GetUncommitted())
-		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // otherwise it is out of date
+		if stats.Backlog != nil && st.State == endpoint.Up && problem == "" { // the backlog is out of date while the subscription cannot read
 			out.Backlog = new(clampInt(stats.GetBacklog()))
 			out.BacklogUnacked = clampInt(min(stats.GetBacklogUnacked(), stats.GetBacklog()))
 			out.QueuedRetries = min(clampInt(stats.GetBacklogRetries()), out.BacklogUnacked)

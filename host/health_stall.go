@@ -12,13 +12,13 @@ import (
 	"github.com/longshore-go/longshore/host/internal/pluginio/publish"
 )
 
-// How long after a refused publish its work counts as waiting.
+// How long after its last refused publish a destination still counts as holding up work.
 const (
-	// stillTried is longer than the delays of snoozed handlers, and too short for one refusal to
-	// be a stall.
+	// stillTried exceeds the delay between the tries of a snoozed handler, but is too short for a
+	// single refusal to count as a stall.
 	stillTried = 45 * time.Second
-	// copyStillTried covers the minute for which a message goes back to its broker after its copy
-	// or dead letter was refused.
+	// copyStillTried applies to a refused retry copy or dead letter. It exceeds the minute for
+	// which the original is then requeued.
 	copyStillTried = 75 * time.Second
 )
 
@@ -55,8 +55,8 @@ func (r *run) watchStalls() {
 	}
 }
 
-// sample returns the waiting work. parked means that the journal has messages whose publish has
-// failed, which are tried only every few minutes.
+// sample returns the endpoint's waiting work. parked means that the journal has parked messages,
+// which are tried only every few minutes.
 func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	st, counts := a.supervisor.Status(), a.window.Counts()
 	if n := counts.Refused + counts.Unknown; n != a.failures {
@@ -66,7 +66,8 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	for _, s := range a.subs {
 		waits = append(waits, s.sample(up)...)
 	}
-	// A lost connection sends the waiting messages back to the broker, which does not end a stall.
+	// A lost connection returns the waiting messages to the broker. Their destination must still
+	// count as stalled.
 	failing := a.sampleDestinations(parked || !up)
 	waits = append(waits, failing...)
 	if !up {
@@ -81,8 +82,8 @@ func (a *endpointSampler) sample(parked bool) (waits []stall.Wait) {
 	return waits
 }
 
-// sampleDestinations returns a wait for each failing destination that work depends on. untried
-// means that there may be work which is not being tried now.
+// sampleDestinations returns a stall.Wait for each failing destination that holds up work. Set untried if
+// work may be waiting without being tried; destinations with no recent failure then count too.
 func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) {
 	for _, f := range a.window.Failing() {
 		reason, tried := "publishes keep failing", stillTried
@@ -108,11 +109,11 @@ func (a *endpointSampler) sampleDestinations(untried bool) (waits []stall.Wait) 
 	return waits
 }
 
-// sampleOutage returns a wait if any work needs an endpoint that is not up. A subscription always
-// does, because its backlog is then unknown.
+// sampleOutage returns a stall.Wait if any work needs this endpoint, which is down. An active
+// subscription always counts as work, because its backlog is unknown during an outage.
 func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Counts, parked bool) []stall.Wait {
 	needed := counts.Missing > 0 || parked || time.Since(a.failedAt) < stillTried || a.run.durable.Outbox(a.config.name) > 0
-	moved := counts.Confirmed // a broker that blocks publishers may still deliver
+	moved := counts.Confirmed // deliveries count as progress too, because a broker that blocks publishers may still deliver
 	for _, s := range a.subs {
 		needed = needed || s.wantsMessages()
 		moved += s.consumer.Delivered()
@@ -126,7 +127,7 @@ func (a *endpointSampler) sampleOutage(st *endpoint.Status, counts publish.Count
 	}}
 }
 
-// sample returns the subscription's waiting work. up is the state of its endpoint.
+// sample returns the subscription's waiting work. up says whether its endpoint is up.
 func (s *servedSubscription) sample(up bool) (waits []stall.Wait) {
 	a, state := s.endpoint, s.consumer.State()
 	place := stall.Place{Endpoint: a.config.name, Subscription: s.config.name}

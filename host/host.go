@@ -48,7 +48,7 @@ func New(opts ...Option) *Host {
 	h := &Host{byName: make(map[string]*Endpoint), state: StateNew, since: time.Now()}
 	h.abortCtx, h.abort = context.WithCancel(context.Background())
 	h.findings = h.options.apply(opts)
-	if h.options.outboxAcrossNames { // now, because PublishTx can use the journal before Run
+	if h.options.outboxAcrossNames { // apply this option now, because PublishTx can use the journal before Run
 		h.options.journal.UseKeyLanes()
 	}
 	next, _ := publishChain(h.options.middleware)

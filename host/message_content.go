@@ -17,7 +17,7 @@ import (
 type content struct {
 	typeName string
 	event    *cloudevent.Event // nil without the CloudEvents rule
-	data     []byte            // of a structured event
+	data     []byte            // the data of a structured event
 }
 
 // Type returns the type under which [HandleTypes] routed the message. For other handlers, it
@@ -55,8 +55,8 @@ func (c *content) unwrap(received *core.Message) core.Message {
 	return c.event.Binary(m, cloudevent.DefaultPrefix)
 }
 
-// dataOnly returns an event's data for a codec. Rebuilding the headers is costly, so it has only the
-// one that a codec reads. A structured event's schema would describe its envelope.
+// dataOnly returns an event's data as a message for a codec. For speed, the only header is the schema ID. A
+// structured event omits that too, because its schema describes the envelope and not the data.
 func (c *content) dataOnly(received *core.Message) *core.Message {
 	m := &core.Message{Name: received.Name, Payload: c.payload(received)}
 	if id, ok := received.Headers.Get(schemacodec.IDHeader); ok && !c.isStructured() {
@@ -81,10 +81,10 @@ func (c *content) contentType(received *core.Message, defaultType string) string
 	return cmp.Or(contentTypeOf(received.Headers), defaultType)
 }
 
-// jsonText returns the payload without any schema registry's frame, as [charset.JSON] does.
+// jsonText returns the payload as UTF-8, using [charset.JSON]. It strips any schema registry prefix.
 func (c *content) jsonText(received *core.Message, defaultType string) ([]byte, error) {
 	payload := c.payload(received)
-	if f, ok := framed.Parse(payload); ok && !charset.IsUTF16(payload) { // UTF-16 can start with a zero byte too
+	if f, ok := framed.Parse(payload); ok && !charset.IsUTF16(payload) { // UTF-16 can start with a zero byte, as the registry's prefix does
 		payload = f.Body
 	}
 	return charset.JSON(payload, c.contentType(received, defaultType))

@@ -37,7 +37,7 @@ func WithServiceDefaults(more ...Option) Option {
 			{name: "WithServiceDefaults", set: func(s *ruleSet) *problem { s.prefersLocal = true; return nil }},
 		}
 		for i := range o.serviceRules {
-			o.serviceRules[i].location = "" // it would point into this file
+			o.serviceRules[i].location = "" // the location would name this file, not the user's code
 		}
 		return nil
 	}}
@@ -52,8 +52,9 @@ func (s *ruleSet) dropDefaultAttempts() {
 	}
 }
 
-// addNativePolicies gives the plugins the retry policies that the service defaults have
-// left to them, once the sources are known. It reports whether there are any.
+// addNativePolicies adds the retry policy to the Inspect request of each subscription for which the
+// service defaults have chosen native retries. That choice needs the source's capabilities, so call
+// it after the first Inspect. It reports whether it added any.
 func (top *topology) addNativePolicies() (added bool) {
 	for _, s := range top.subs {
 		if s.rules().prefersLocal && len(s.profiles) > 0 && !s.requestsLocalRetries() {

@@ -102,8 +102,7 @@ func (op *publishOp) wait(ctx context.Context, timeout <-chan time.Time) (_ Rece
 		op.publisher.capacity.release(op.size)
 	}
 	if sent {
-		// The caller may modify the bytes after we return, so wait until the window has
-		// written them.
+		// The caller may modify the bytes after we return, so wait until they have been written to the plugin.
 		op.dest.endpoint.window.AwaitWritten(&op.entry)
 	}
 	return Receipt{}, &PublishError{To: op.dest.to, MaybeSent: sent, Err: err}, false

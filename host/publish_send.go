@@ -150,7 +150,7 @@ func buildOutgoing[T any](ctx context.Context, out *frame.Outgoing, s *send, des
 	if s.key != "" {
 		headers = append(slices.Clip(headers.Without(headerPartitionKey)), core.Header{Name: headerPartitionKey, Value: []byte(s.key)})
 	}
-	// The headers may be those of a delivery with another payload.
+	// Remove the schema header, which may have been copied from a delivery with another payload.
 	m := core.Message{Name: dest.to.Name, Payload: payload, Headers: headers.Without(core.SchemaHeader)}
 	if _, framed := cs.find(encodedAs).(schemacodec.Codec); framed {
 		m.Headers = m.Headers.Without(schemacodec.IDHeader)

@@ -66,7 +66,7 @@ func destinationOf(t Target) (d core.Destination, ok bool) {
 // is not confirmed, m is retried and the others remain published. While an endpoint
 // restarts or reconnects, its messages wait, and that costs m no attempt. They also wait
 // for a slow link, and for a destination that is missing, full or not answering. If [WithName]
-// chose the destination, a refusal costs an attempt, and so does silence without a journal.
+// chose the destination, a refusal costs an attempt. Without a journal, so does a timeout.
 //
 // Messages with [WithScheduleName] are stored first. Without the [Inbox] rule, they stay scheduled
 // if another publish fails, and a retry of m schedules them again. If several messages of a batch
@@ -135,7 +135,7 @@ func (e *envelope) handlerContext() context.Context {
 	return e.ctx
 }
 
-// isHandled reports whether e, which may be nil, is the own message of a running handler.
+// isHandled reports whether e belongs to a running handler and is not a clone. e may be nil.
 func (e *envelope) isHandled() bool { return e != nil && e.delivery != nil && !e.cloned }
 
 // bufferOf returns the publish buffer of e, which may be nil.
@@ -170,7 +170,7 @@ func (s *ruleSet) declaresPublish(endpoint string, d core.Destination) bool {
 
 // add validates a message and buffers it.
 func (b *publishBuffer) add(ctx context.Context, dest *boundDestination, out *frame.Outgoing) error {
-	fitted := *out // an event must stay binary until fillAck has numbered its ID
+	fitted := *out // validate a copy, because a CloudEvent must stay in binary mode until fillAck has numbered its ID
 	caps, err := dest.validateAndGetCaps(ctx, &fitted, 0)
 	if err != nil {
 		return err

@@ -201,7 +201,8 @@ func (r *router) findRoute(text string) (name string, route *typeRoute) {
 	return cmp.Or(name, text), nil
 }
 
-// typeFailed returns the outcome of a message whose type was not found. A TypeFunc may have chosen it.
+// typeFailed returns the outcome for a message whose type could not be determined. The error of a
+// TypeFunc may select an explicit outcome.
 func (r *router) typeFailed(ctx context.Context, d *settlement.Delivery, err error) settlement.HandlerResult {
 	if explicit, panicked := outcomeIn(err); explicit == nil && panicked == nil {
 		return r.decodeFailed(ctx, d, err)
@@ -209,7 +210,8 @@ func (r *router) typeFailed(ctx context.Context, d *settlement.Delivery, err err
 	return r.classify(ctx, d, err)
 }
 
-// metricType returns a type for metrics. Messages must not be able to create series. r may be nil.
+// metricType returns the type label for metrics. Unknown types share one label, so that messages
+// cannot create unlimited time series. r may be nil.
 func (r *router) metricType(name string) string {
 	switch {
 	case r == nil:

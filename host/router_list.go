@@ -27,8 +27,8 @@ func listedTypes(text string) (types []string) {
 	return types
 }
 
-// spellings returns the names under which a listed type can have a handler, most specific first.
-// A .NET type may lack its assembly, whose version changes with each release.
+// spellings returns the names under which a listed type can have a handler, most specific first. A
+// handler's name for a .NET type may omit the assembly, whose version changes with each release.
 func spellings(listed string) [3]string {
 	arguments := strings.LastIndexByte(listed, ']') + 1
 	name := listed

@@ -176,7 +176,8 @@ func (s *servedSubscription) pacer() paceFunc {
 	}
 }
 
-// limitBefore asks next only if l has a token, and uses the token only if next allows the delivery.
+// limitBefore applies the rate limit l before next. It calls next only if l has a token, and gives
+// the token back if next makes the delivery wait.
 func limitBefore(l *rate.Limiter, next paceFunc) paceFunc {
 	return func(now time.Time) time.Duration {
 		r := l.ReserveN(now, 1)

@@ -42,7 +42,6 @@ func (r Reaction) String() string {
 // negative d is treated as 0.
 func AsRetryAfter(d time.Duration) Reaction { return Reaction(max(d, 0)) }
 
-// outcome returns the outcome that r selects, with the given cause.
 func (r Reaction) outcome(cause core.Cause) core.Outcome {
 	o := core.Outcome{Cause: cause}
 	switch {

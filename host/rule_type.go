@@ -56,7 +56,7 @@ func TypeField(path string) Rule {
 		s.typeOf = func(_ context.Context, m *core.Message, c *content, defaultContentType string) (string, error) {
 			text, err := c.jsonText(m, defaultContentType)
 			switch t := typeAt(text, path); {
-			case err != nil && (t == "" || strings.ContainsRune(t, utf8.RuneError)): // other invalid bytes are left to the codec
+			case err != nil && (t == "" || strings.ContainsRune(t, utf8.RuneError)): // invalid bytes outside the type field are left for the codec to report
 				return "", fmt.Errorf("find the message's type: %w", err)
 			case t != "":
 				return t, nil

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// maxScheduleName is the length of a name in bytes. It must fit in an index entry.
+	// maxScheduleName is the maximum length of a schedule name in bytes. A name must fit in an index entry.
 	maxScheduleName = 255
 	// maxYearsAhead catches a time in the wrong unit. Journals store times up to the year 2262.
 	maxYearsAhead = 100
@@ -141,8 +141,8 @@ func (s *send) applySchedule(out *frame.Outgoing) error {
 		return nil
 	}
 	at, now := s.sendAt, time.Now()
-	// The journal converts times to its own clock. If that is slow and is corrected later, the message
-	// would be early by both clocks.
+	// The journal converts the time to the database's clock. Add that clock's lag, or the message
+	// would be sent early if the clock were corrected in the meantime.
 	if at.After(now) && s.clock != nil {
 		at = at.Add(s.clock.ClockLag())
 	}
@@ -154,7 +154,7 @@ func (s *send) applySchedule(out *frame.Outgoing) error {
 	if at.After(now.AddDate(maxYearsAhead, 0, 0)) {
 		return newFault(core.FaultInvalid, "the time %s is over %d years ahead; check its unit", at.UTC().Format(time.DateOnly), maxYearsAhead)
 	}
-	if at.Before(now) { // the stored time decides which message is claimed first
+	if at.Before(now) { // a time in the past must not let the message overtake others that are already due
 		at = now
 	}
 	out.Schedule = &frame.Schedule{Name: strings.Clone(s.scheduleName), At: at}

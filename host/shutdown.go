@@ -99,7 +99,8 @@ func (r *run) close(drain context.Context, unfinished *unfinishedWork) {
 		return nil
 	})
 	r.durable.Close(ctx)
-	// Slow plugins may have used up ctx, and the other replicas should not wait for the lease.
+	// Slow plugins may have used up ctx. Deregister with a new timeout, so that the other replicas
+	// need not wait for this one's lease to expire.
 	leaving, cancelLeave := context.WithTimeout(context.Background(), endpoint.CloseTimeout(drain))
 	defer cancelLeave()
 	r.durable.Leave(leaving)
@@ -115,7 +116,6 @@ func (r *run) abandonStart(cause error) error {
 	return cause
 }
 
-// stopGoroutines cancels r.lifetime and waits for the goroutines in r.goroutines.
 func (r *run) stopGoroutines() {
 	r.endLifetime()
 	r.goroutines.Wait()

@@ -138,7 +138,7 @@ func (l appLifecycle) BeginShutdown() (ctx context.Context, cancel context.Cance
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.state == StateServing {
-		// The drain inherits this deadline. It reads abortCtx only after setState has taken the lock.
+		// Shutdown derives its deadline from abortCtx. This write is safe, because shutdown takes the lock first.
 		l.abortCtx = ctx
 	}
 	if l.state == StateServing || l.state == StateNew {

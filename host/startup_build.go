@@ -47,7 +47,7 @@ func (r *run) build() {
 	r.host.setBuiltRun(r)
 }
 
-// build hands the first plugin to a new supervisor.
+// build creates the endpoint's supervisor, and hands it the plugin process that startup has configured.
 func (a *attachedEndpoint) build() {
 	r, o, name := a.run, a.run.opts, a.config.name
 	a.supervisor = endpoint.New(endpoint.Options{
@@ -88,7 +88,7 @@ func (s *servedSubscription) build() {
 	s.config.handler.runner.bind(s)
 	s.consumer = s.config.pauseState.newConsumer(s.consumerOptions(), a.spec.GetSeeks())
 	registration := a.usage.request.Registrations[s.id]
-	registration.MaxWindow = s.registration().GetMaxWindow() // it depends on the profiles, which Inspect has returned since
+	registration.MaxWindow = s.registration().GetMaxWindow() // recompute this, now that Inspect has returned the capabilities
 	s.stream = a.supervisor.AddSubscription(endpoint.SubscriptionOptions{
 		Registration: registration, Consumer: s.consumer, Profiles: s.profiles, Check: s.checkOpened,
 	})

@@ -75,7 +75,7 @@ func (s *servedSubscription) describeRules() (core.Policy, core.Declared) {
 		StoreDeadLetters: rules.storeDeadLetters,
 	}
 	if _, chosen := rules.given["OnUndecodable"]; !chosen && rules.onUndecodable == AsDrop {
-		declared.Undecodable = core.Reaction{} // only a drop that nobody chose is a risk
+		declared.Undecodable = core.Reaction{} // mark the drop as the default, because an explicit AsDrop is not reported as a risk
 	}
 	if !s.config.handler.nilHandler { // without a handler, nothing can snooze
 		declared.Snooze = core.Snooze{Times: rules.maxSnoozes, Total: rules.maxSnoozeTime}

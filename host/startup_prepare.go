@@ -42,7 +42,7 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	for _, a := range r.endpoints {
 		for _, f := range a.checkEnv() {
 			found = append(found, f)
-			if !a.configured { // a StartError omits warnings, but this one may be the cause
+			if !a.configured { // log the warning now: it may explain the failure, and a StartError omits warnings
 				r.logWarning(f)
 			}
 		}
@@ -52,7 +52,7 @@ func (r *run) prepare(ctx context.Context) []Finding {
 	return append(found, r.check(found)...)
 }
 
-// inspectAll has every plugin validate its subscriptions and destinations. The first
+// inspectAll asks every plugin to validate its subscriptions and destinations. The first
 // pass reveals the subscriptions' capabilities, and a second pass validates the retry
 // policies and destinations that depend on them. The errors of the first pass are kept,
 // because the second may not report them again.

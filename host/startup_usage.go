@@ -118,7 +118,6 @@ func (s *servedSubscription) formatDestination(d core.Destination) string {
 	return d.String()
 }
 
-// destinationUser returns the destinationUser for one of the subscription's rules.
 func (s *servedSubscription) destinationUser(rule string) destinationUser {
 	return destinationUser{sub: s, option: rule, location: s.locationOf(rule)}
 }

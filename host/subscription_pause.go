@@ -95,7 +95,6 @@ func (p *pauseState) newConsumer(o engine.Options, seeks bool) *engine.Consumer 
 	return p.consumer
 }
 
-// clearConsumer clears the consumer at shutdown.
 func (p *pauseState) clearConsumer() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

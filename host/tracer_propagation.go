@@ -55,7 +55,8 @@ func TraceInfoOf(m Incoming) TraceInfo {
 	return info
 }
 
-// groupOf returns a subscription's consumer group. A temporary group has only a placeholder for a name.
+// groupOf returns a subscription's consumer group. It returns "" for a temporary group, whose name
+// is only a placeholder.
 func (a *attachedEndpoint) groupOf(config *Subscription) string {
 	for _, s := range a.subs {
 		if s.config == config && s.group != nil && !s.temporary {
@@ -159,7 +160,7 @@ func (e *envelope) eventTrace() core.Headers {
 	}
 }
 
-// tracedEvent shows a tracer the trace context of an event among its headers.
+// tracedEvent adds a CloudEvent's trace context to the headers that a tracer sees.
 type tracedEvent struct {
 	Incoming
 	headers core.Headers

@@ -11,7 +11,7 @@ import (
 // Destination is what a host knows about a place that it publishes to.
 type Destination struct {
 	Transport string
-	Declared  bool // it was known at startup, so its name does not come from a message
+	Declared  bool // the destination was declared at startup, so its name does not come from a message
 }
 
 // Destinations describes a host's destinations. It is safe for concurrent use.
@@ -21,12 +21,12 @@ type Destinations interface {
 
 type destinationsKey struct{}
 
-// WithDestinations returns a context for a tracer, with which DescribeDestination asks d.
+// WithDestinations returns a context that carries d, so that a tracer can call DescribeDestination.
 func WithDestinations(ctx context.Context, d Destinations) context.Context {
 	return context.WithValue(ctx, destinationsKey{}, d)
 }
 
-// DescribeDestination returns the zero value unless ctx comes from WithDestinations.
+// DescribeDestination describes to. It returns the zero value unless ctx comes from WithDestinations.
 func DescribeDestination(ctx context.Context, to core.Destination) Destination {
 	if d, ok := ctx.Value(destinationsKey{}).(Destinations); ok {
 		return d.Describe(to)

@@ -48,17 +48,17 @@ type Checked struct {
 // Parts are what package hosttest may see of a host.
 type Parts struct {
 	InProcess     []pluginapi.Transport
-	ReadScheduled ScheduleReader // nil unless the journal keeps named messages
+	ReadScheduled ScheduleReader // nil unless the journal supports WithScheduleName
 }
 
-// ScheduleReader queries a journal about the messages for some endpoints.
+// ScheduleReader queries a journal about the scheduled messages for the given endpoints.
 type ScheduleReader func(ctx context.Context, endpoints []string) (Scheduled, error)
 
-// Scheduled describes the messages that wait for their time. A time is zero if there are none.
+// Scheduled describes a journal's scheduled messages. A time is zero if there is no such message.
 type Scheduled struct {
-	Unnamed   int       // includes named messages whose publish has begun
+	Unnamed   int       // counts messages without a schedule name, and named ones whose publish has begun
 	NextNamed time.Time // the earliest due time of a named message
-	NextCopy  time.Time // that of any other, including retry copies
+	NextCopy  time.Time // the earliest due time of any other message, including retry copies
 }
 
 // Repeatable marks a transport whose subscriptions get a fixed window by default. The order of

@@ -11,7 +11,7 @@ import (
 type Lifecycle interface {
 	// Run is Host.Run.
 	Run(ctx context.Context) error
-	// StayUp applies the option of that name. Call it before Run.
+	// StayUp applies the option host.StayUp. Call it before Run.
 	StayUp()
 	// Phase returns the host's phase, and a channel that is closed when it may have changed.
 	Phase() (_ Phase, changed <-chan struct{})
@@ -29,7 +29,7 @@ type Phase int
 // The phases, in order.
 const (
 	Starting Phase = iota
-	Serving        // publishers work
+	Serving        // the application can publish
 	Stopping
 )
 
