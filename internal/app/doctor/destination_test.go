@@ -20,7 +20,7 @@ import (
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
 
-// finder is a session that can only look for destinations. Their names say what it finds.
+// finder is a session that only looks up destinations. The destination's name selects the result.
 type finder struct{ driver.Session }
 
 func (finder) Close(context.Context) error { return nil }
@@ -60,7 +60,7 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		offline bool
-		want    string // the check of the destination
+		want    string // the status and detail that the report shows for the destination
 		fails   bool
 	}{
 		{name: "present", want: "ok present@e exists or will be created"},
@@ -97,7 +97,7 @@ func TestOnlyAMissingDestinationFailsStrict(t *testing.T) {
 	}
 }
 
-// sourceFinder also looks for sources.
+// sourceFinder is a finder that can look up sources too.
 type sourceFinder struct{ finder }
 
 func (f sourceFinder) FindSource(ctx context.Context, source pluginapi.Registration) error {

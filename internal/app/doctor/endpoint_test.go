@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestBindCheckLeavesAddressesAsTheyAre(t *testing.T) {
+func TestBindCheckCreatesAndRemovesNoSocketFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	listen := func(network, address string) string {
 		l, err := new(net.ListenConfig).Listen(t.Context(), network, address)

@@ -45,7 +45,7 @@ func TestProbeOmitsTheIdentityThatATransportDeclares(t *testing.T) {
 	}
 }
 
-func TestRetriesOfARenamedSubscriptionAreNamed(t *testing.T) {
+func TestRetriesOfARenamedSubscriptionGetAWarning(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "orders.db")
 	j, err := journal.Open(path)
 	if err != nil {
