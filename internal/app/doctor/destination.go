@@ -13,7 +13,7 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/probe"
 )
 
-// The names of the checks of fixed destinations, and of what subscriptions read.
+// The names under which the report lists the checks of destinations and sources.
 const (
 	destinationCheck = "destination"
 	sourceCheck      = "source"
@@ -24,12 +24,12 @@ const (
 type destinations struct {
 	fixed   []probe.Fixed
 	results []probe.Result // nil if the plugin was not asked
-	unread  []string       // the other topics that have messages but no group
+	unread  []string       // undeclared topics that have messages but no consumer group
 
-	connected probe.Endpoint // as the host of the latest probe saw it
+	connected probe.Endpoint // the endpoint as it was during the latest connection check
 }
 
-// find asks the connected plugin about all that it can look for.
+// find asks the connected plugin whether the destinations exist, and the sources too if it supports that.
 func (d *destinations) find(ctx context.Context, timeout time.Duration) {
 	if d.connected.Finder == nil {
 		return
@@ -40,11 +40,12 @@ func (d *destinations) find(ctx context.Context, timeout time.Duration) {
 	d.results = probe.Find(ctx, d.connected.Finder, asked)
 }
 
-// findUnread looks for topics that nobody reads. A publisher may have computed their names, or used SQL.
+// findUnread looks for undeclared topics that have messages but no consumer group. A publisher may
+// have computed their names at run time, or published with SQL.
 func (d *destinations) findUnread(ctx context.Context, h *host.Host, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if len(d.connected.Description.GetTools().GetGroups()) == 0 { // no queue has a group
+	if len(d.connected.Description.GetTools().GetGroups()) == 0 { // this transport has no consumer groups
 		return
 	}
 	for _, q := range queue.Open(ctx, hostlink.Of(h).Brokers()).Queues {
@@ -58,7 +59,7 @@ func (d *destinations) findUnread(ctx context.Context, h *host.Host, timeout tim
 func (r *Report) addDestinations(results []probe.Result, format func(host.Finding) string) {
 	var checks []Check
 	add := func(c Check) {
-		if slices.Contains(checks, c) { // a destination has a result for each of its purposes
+		if slices.Contains(checks, c) { // skip duplicates: a destination has one result for each use, such as retries and dead letters
 			return
 		}
 		checks = append(checks, c)

@@ -130,7 +130,7 @@ func (s Service) checkStreamFile(ctx context.Context, e endpoint, settings setti
 	}
 	settings["existing_only"] = true
 	err = s.probe(ctx, e, settings, localTimeout, func(file *host.Endpoint) {
-		// Only a subscription opens the file. Without a group, it changes nothing.
+		// The plugin opens the file only for a subscription. A subscription without a group changes nothing.
 		all := file.Subscription("*", host.Options(map[string]any{"replay": true}))
 		all.Pause()
 		host.Handle(all, func(context.Context, *host.Message[[]byte]) error { return nil }, host.LocalRetries())

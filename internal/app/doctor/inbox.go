@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// markBytes is what an inbox mark takes with its index entries, for a short service name.
+	// markBytes is the size of an inbox mark with its index entries, assuming a short service name.
 	markBytes = 170
 	// largeInbox is the size that deserves a warning. With the default retention, about 100 marks
 	// a second reach it.

@@ -16,8 +16,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// configuredNames is the endpoints and subscriptions of a service. If its configuration is so broken
-// that it has none, it lacks none either.
+// configuredNames lists the endpoints and subscriptions of a service. If a list is empty because
+// the configuration is invalid, no name is reported as missing from it.
 type configuredNames struct {
 	endpoints []endpoint
 	tables    func() []core.Table
@@ -90,8 +90,8 @@ func (r *Report) checkWaits(s localretry.Stats, names configuredNames) {
 	}
 }
 
-// checkOutbox reports outbox messages that no service will publish. Those of an unknown service are
-// no risk for this one, because they may belong to another that is not yet deployed.
+// checkOutbox reports outbox messages that no service will publish. Messages for an unknown service
+// are only a warning and not a risk, because that service may not be deployed yet.
 func (r *Report) checkOutbox(ctx context.Context, j operator.Outbox, names configuredNames) error {
 	backlogs, err := j.OutboxBacklogs(ctx)
 	for _, b := range backlogs {

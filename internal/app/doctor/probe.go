@@ -33,7 +33,8 @@ type endpoint struct {
 	destinations *destinations
 }
 
-// anonymousSettings returns a copy of the settings that is safe to use beside the service.
+// anonymousSettings returns a copy of the settings without the client's identity, so that
+// connecting does not disturb the running service.
 func (e endpoint) anonymousSettings(timeout time.Duration) (settingvalue.Object, error) {
 	encoded, err := pluginapi.EncodeSettings(e.settings)
 	if err != nil {
@@ -62,7 +63,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	if probe.HasTimeout(e.description.GetTools(), settings) {
 		timeout += connectGrace
 	}
-	hostlink.Of(h).SkipDestinationCheck() // the report includes them
+	hostlink.Of(h).SkipDestinationCheck() // doctor reports missing destinations itself
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	connecting, cancel := context.WithTimeout(ctx, timeout)
@@ -90,7 +91,7 @@ func (s Service) probe(ctx context.Context, e endpoint, settings settingvalue.Ob
 	}
 	var lines []string
 	for _, f := range refused.Findings {
-		f.Subscription, f.Places = "", nil // these belong to the probe, not to the service
+		f.Subscription, f.Places = "", nil // the subscription and source locations are doctor's own, not the service's
 		if f.Option == "Connect" {
 			f.Option = "" // the user did not write this name
 		}

@@ -37,7 +37,7 @@ type Service struct {
 	// that the host cannot detect.
 	NewHost func(...host.Option) (*host.Host, []host.Finding)
 	Journal storage.Config
-	Format  func(host.Finding) string // words a finding in the user's terms
+	Format  func(host.Finding) string // formats a finding for the user
 	Log     *slog.Logger              // receives the logs of the connection checks
 	Offline bool
 	Timeout time.Duration

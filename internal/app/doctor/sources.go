@@ -12,8 +12,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// checkSources reports the service's moves, and the sources that it has left behind or would
-// leave with these settings. A move is no risk, because its deploy must pass.
+// checkSources reports broker moves, and sources that the service no longer reads, or would stop
+// reading with these settings. A move is only a warning, so that --strict lets its deploy through.
 func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers []queue.Broker) {
 	const name = "sources"
 	s, err := sources.Read(ctx, store)
@@ -40,7 +40,7 @@ func (r *Report) checkSources(ctx context.Context, store sources.Store, brokers 
 			r.Warn(name, n.Headline+". "+n.Advice)
 		}
 	}
-	for _, p := range s.AllProgress() { // with these settings as the new ones
+	for _, p := range s.AllProgress() { // ChangesWith has made these settings the target of each move
 		for _, warning := range p.Warnings {
 			r.Warn(name, warning)
 		}

@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// parkDelay is when a message that an operator has parked is tried again. It leaves time to fix
-	// the destination, or to cancel the message.
+	// parkDelay is how long a message that an operator has parked waits before it is tried again.
+	// It leaves time to fix the destination, or to cancel the message.
 	parkDelay = 5 * time.Minute
-	// A host probes with the oldest waiting publish. Park looks for the gap between two probes for this long.
+	// parkTimeout is how long Park waits for a message that is in use. A host claims the oldest
+	// waiting publish each time it probes the destination.
 	parkTimeout  = 20 * time.Second
 	parkInterval = 50 * time.Millisecond
 )
 
-// outboxIDs returns those of the IDs of f that select outbox messages.
+// outboxIDs returns the IDs in f that select outbox messages.
 func (j *Journal) outboxIDs(f journaltype.Filter) []string {
 	if j.Replicated == nil || f.State != "" {
 		return nil
@@ -44,8 +45,8 @@ func checkOutboxIDs(ids []string) error {
 	return nil
 }
 
-// RunNow is like the Inspector's, but also takes the IDs of queued messages, and refuses those of
-// outbox messages.
+// RunNow is like Inspector.RunNow, but also accepts the IDs of messages in a broker's queue. It
+// refuses the IDs of outbox messages.
 func (j *Journal) RunNow(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
 	return j.changeQueued(ctx, queue.RunNow, f, j.runStored)
 }
@@ -57,7 +58,7 @@ func (j *Journal) runStored(ctx context.Context, f journaltype.Filter) (journalt
 	return j.Inspector.RunNow(ctx, f)
 }
 
-// Cancel is like the Inspector's, but also takes the IDs of queued and outbox messages.
+// Cancel is like Inspector.Cancel, but also accepts the IDs of messages in a broker's queue or the outbox.
 func (j *Journal) Cancel(ctx context.Context, f journaltype.Filter) (journaltype.Result, error) {
 	return j.changeQueued(ctx, queue.Delete, f, j.cancelStored)
 }
@@ -78,8 +79,8 @@ func (j *Journal) cancelStored(ctx context.Context, f journaltype.Filter) (r jou
 	return r, err
 }
 
-// Park sets an outbox message aside, or the publishes that wait in a local retry, so that later ones
-// can pass. Each becomes a parked retry, whose ID it returns.
+// Park turns an outbox message, or each publish that waits in a local retry, into a parked retry,
+// so that later messages can pass. It returns the IDs of the parked retries.
 func (j *Journal) Park(ctx context.Context, id string) ([]string, error) {
 	for deadline := time.Now().Add(parkTimeout); time.Now().Before(deadline); {
 		m, err := j.Parkable(ctx, id)
@@ -107,7 +108,7 @@ func (j *Journal) Park(ctx context.Context, id string) ([]string, error) {
 // ErrInUse means that a message could not be changed, because a host kept using it.
 var ErrInUse = errors.New("the service is publishing it: pause its subscription with longshore pause, and try again")
 
-// Parkable returns a message that Park takes. For any other, the error matches fs.ErrInvalid.
+// Parkable returns the message with this ID if Park accepts it. Otherwise the error matches fs.ErrInvalid.
 func (j *Journal) Parkable(ctx context.Context, id string) (*stored.Message, error) {
 	e, err := j.Get(ctx, id)
 	if err != nil {
@@ -129,9 +130,9 @@ func Parked(e journaltype.JournalEntry, where string) journaltype.JournalEntry {
 	return e
 }
 
-// Split leaves only the publishes rest in a local retry, or deletes it if there are none. In the
-// same transaction it adds copies, whose IDs it returns. It changes nothing and reports false if the
-// retry has changed or is in use, or the journal is not a built-in one.
+// Split replaces the waiting publishes of the local retry m with rest, or deletes m if rest is
+// empty. In the same transaction it stores the given copies, and it returns their IDs. It changes
+// nothing and reports false if m has changed or is in use, or the journal is not a built-in one.
 func (j *Journal) Split(ctx context.Context, m *stored.Message, rest []stored.Outgoing, copies []journaltype.JournalEntry) (ids []string, done bool, err error) {
 	if j.Builtin == nil || m.InUse {
 		return nil, false, nil
@@ -163,7 +164,7 @@ func (j *Journal) Delete(ctx context.Context, messages []*stored.Message) (delet
 		}
 		return j.Builtin.Erasure().Delete(ctx, messages[0].Table, rows)
 	}
-	// An Inspector returns only counts, so it needs a call for each message.
+	// An Inspector returns only counts, so delete one message at a time to learn which were deleted.
 	for _, m := range messages {
 		var r journaltype.Result
 		if m.Table == stored.Letters {
@@ -186,8 +187,8 @@ type Rename struct {
 	Endpoint     string
 	Subscription string
 	Destination  string   // selects only outbox messages
-	FromService  string   // likewise
-	IDs          []string // of outbox messages, instead of the names above
+	FromService  string   // selects only outbox messages
+	IDs          []string // selects outbox messages by ID, instead of by the names above
 	ToEndpoint   string
 	To           string // the new Subscription or Destination
 }

@@ -15,20 +15,20 @@ import (
 // pausedKind is the kind of problem that a replica reports for a paused subscription.
 const pausedKind = "paused"
 
-// Holds are the moves and pauses that keep messages waiting.
+// Holds lists the broker moves and paused subscriptions that keep messages waiting.
 type Holds struct {
 	state    sources.State
 	problems []journaltype.Problem
 }
 
-// Holds returns the current moves, and the pauses that running replicas have reported.
+// Holds returns the broker moves in progress, and the pauses that running replicas have reported.
 func (j *Journal) Holds(ctx context.Context) (h Holds, err error) {
 	if j.Builtin != nil {
 		state, err := sources.Read(ctx, j.Builtin.Sources())
 		switch {
 		case err == nil:
 			h.state = *state
-		case !errors.Is(err, sources.ErrOldSchema) && !errors.Is(err, sources.ErrDamaged): // see Recorded
+		case !errors.Is(err, sources.ErrOldSchema) && !errors.Is(err, sources.ErrDamaged): // treat an unreadable record of sources as having no moves
 			return h, err
 		}
 	}
@@ -41,7 +41,7 @@ func (j *Journal) Holds(ctx context.Context) (h Holds, err error) {
 	return h, err
 }
 
-// Moving reports whether an endpoint has a move.
+// Moving reports whether an endpoint is being moved to another broker.
 func (h *Holds) Moving(endpoint string) bool { return h.state.Moving(endpoint) }
 
 // Paused reports whether a subscription is paused on every replica that has it.

@@ -18,8 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Builtin is what the tools need of the Inspector of the SQLite and the PostgreSQL journal.
-// journal.Admin documents the methods.
+// Builtin is the Inspector of the SQLite and PostgreSQL journals, with the extra methods that the
+// tools use. journal.Admin documents them.
 type Builtin interface {
 	journaltype.Inspector
 	journaltype.Editor
@@ -29,7 +29,7 @@ type Builtin interface {
 	Sources() sources.Store
 }
 
-// Renamer is the optional method of an Inspector that journal.Admin.Move documents.
+// Renamer is an optional interface of an Inspector. See journal.Admin.Move.
 type Renamer interface {
 	Move(ctx context.Context, from, to core.Destination) (journaltype.Moved, error)
 }
@@ -40,17 +40,17 @@ type Replicated interface {
 	Outbox
 	// Service returns the name of the journal's own service.
 	Service() string
-	// Services returns the sorted names of the database's services that have a replica, or have stored a
-	// retry or dead letter. others have only used the outbox, scheduled messages or a queue, so their
-	// names may be mistyped.
+	// Services returns the services in the database, sorted. names lists those that have a replica,
+	// or have stored a retry or dead letter. others lists those that have only used the outbox,
+	// scheduled messages or a queue, so their names may be mistyped.
 	Services(ctx context.Context) (names, others []string, err error)
 	// MarkRate estimates how many inbox marks with the given retention the service has written per
 	// second in the last minutes. Its cost does not depend on the inbox's size.
 	MarkRate(ctx context.Context, retention time.Duration) (perSecond float64, err error)
-	// HasMark reports whether the inbox has a mark.
+	// HasMark reports whether the inbox contains the given mark.
 	HasMark(ctx context.Context, mark []byte) (bool, error)
-	// CountDelayed returns how many local entries of each subscription are delayed messages that a move has
-	// stored. Stats counts them as scheduled, but LocalStats includes them too. It may read all entries.
+	// CountDelayed counts, by subscription, the delayed messages that "longshore move" has stored as local
+	// retries. Both Stats (as scheduled messages) and LocalStats include them. It may read all entries.
 	CountDelayed(ctx context.Context) (map[core.Destination]int, error)
 }
 
@@ -62,15 +62,15 @@ type Journal struct {
 	Builtin    Builtin
 	Replicated Replicated
 
-	// Connect reaches the queues. Without it, they are reported as unreachable.
+	// Connect connects to the brokers. If it is nil, their queues are reported as unreachable.
 	Connect Connector
-	// Confined keeps the tool to the service's own topics, and its changes to the service's own groups.
+	// Confined lets the tool read only the service's own topics, and change only its own groups.
 	Confined bool
 	// LiveProblems returns the host's problems. It is set if the tool runs inside the service.
 	LiveProblems func() []journaltype.Problem
 }
 
-// Of finds out what a built-in or a third party's Inspector can do. If i is nil, only the queues
+// Of returns a Journal with the optional interfaces that i implements. If i is nil, only the queues
 // can be used. If i is a Journal, Of returns a copy.
 func Of(i journaltype.Inspector) *Journal {
 	if j, ok := i.(*Journal); ok {
@@ -92,7 +92,7 @@ func (j *Journal) Outbox() (Outbox, error) {
 	return j.Replicated, nil
 }
 
-// CountDelayed is like that of Replicated, for any journal.
+// CountDelayed calls Replicated.CountDelayed. It returns nil if the journal is not shared.
 func (j *Journal) CountDelayed(ctx context.Context) (map[core.Destination]int, error) {
 	if j.Replicated == nil {
 		return nil, nil
@@ -100,8 +100,8 @@ func (j *Journal) CountDelayed(ctx context.Context) (map[core.Destination]int, e
 	return j.Replicated.CountDelayed(ctx)
 }
 
-// OtherServices returns the sorted names of the other services in the journal's database. No search
-// or change of j reaches their journals.
+// OtherServices returns the sorted names of the other services in the journal's database. Searches
+// and changes through j do not cover their journals.
 func (j *Journal) OtherServices(ctx context.Context) ([]string, error) {
 	if j.Replicated == nil {
 		return nil, nil

@@ -12,13 +12,13 @@ import (
 // Outbox inspects and changes the outbox of a PostgreSQL journal. Its changes are refused, with an
 // error that matches fs.ErrInvalid, if they select another service that is running.
 type Outbox interface {
-	// OutboxBacklogs returns what waits in the service's outbox, followed by the outboxes of
-	// services that the database has no other record of. Their names may be mistyped.
+	// OutboxBacklogs returns the backlogs of the service's outbox. They are followed by those of
+	// services that the database knows only from the outbox, whose names may be mistyped.
 	OutboxBacklogs(ctx context.Context) ([]Backlog, error)
-	// Serves reports whether a live replica has a subscription, or the endpoint if at has no Name.
+	// Serves reports whether a live replica has the subscription at, or its endpoint if at.Name is empty.
 	Serves(ctx context.Context, at core.Destination) (bool, error)
-	// ListOutbox returns up to limit matching messages, oldest first. Large messages end a page
-	// early. One that is not delayed is due now.
+	// ListOutbox returns up to limit matching messages, oldest first, and fewer if they are large.
+	// A message without a delay is listed as due now.
 	ListOutbox(ctx context.Context, f OutboxFilter, limit int) ([]journaltype.Entry, error)
 	// ParkOutbox turns a message of the journal's service into a parked retry, so that later ones
 	// can pass it. It returns the retry's ID. Its error can match journal.ErrNotFound.
@@ -35,7 +35,7 @@ type Outbox interface {
 
 // OutboxFilter selects the outbox messages that match all of its non-empty fields.
 type OutboxFilter struct {
-	Service     string // empty for the journal's own
+	Service     string // empty selects the journal's own service
 	Endpoint    string
 	Destination string
 	IDs         []string
@@ -58,7 +58,7 @@ type Backlog struct {
 type Destination struct {
 	Name     string // empty if the first message is damaged
 	Messages int
-	OutboxID string // of the oldest message
+	OutboxID string // the outbox ID of the oldest message
 	FirstID  string // the message ID of the oldest message
-	Preview  []byte // the start of its payload
+	Preview  []byte // the start of the oldest message's payload
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// Connector returns a service's brokers with the connections that a tool can make. It gets those
+// Connector returns a service's brokers, connected where possible. Its argument lists the brokers
 // that the journal has recorded.
 type Connector func(ctx context.Context, recorded []queue.Broker) []queue.Broker
 
@@ -34,7 +34,7 @@ func (j *Journal) Recorded(ctx context.Context) ([]queue.Broker, error) {
 	switch {
 	case errors.Is(err, sources.ErrOldSchema):
 		return nil, nil
-	case errors.Is(err, sources.ErrDamaged): // it may have named a queue
+	case errors.Is(err, sources.ErrDamaged): // the damaged record may have listed a broker with queues, so report one as unreachable
 		return []queue.Broker{{Source: stored.Source{Searchable: true}, Err: err}}, nil
 	case err != nil:
 		return nil, err
@@ -68,7 +68,7 @@ func (j *Journal) Queues(ctx context.Context) (*queue.Set, error) {
 	return set, nil
 }
 
-// checkChange refuses a confined tool's change of another service's messages.
+// checkChange returns an error if j is Confined and the service does not read q.
 func (j *Journal) checkChange(q *queue.Queue) error {
 	if j.Confined && !q.Own {
 		return stored.Invalid("this service does not read the queue %q: change it with the longshore command", q.QueueName)
@@ -76,7 +76,7 @@ func (j *Journal) checkChange(q *queue.Queue) error {
 	return nil
 }
 
-// Purge calls queue.Queue.Purge.
+// Purge purges the named queue, if the tool may change it. See queue.Queue.Purge.
 func (j *Journal) Purge(ctx context.Context, name stored.QueueName, newest string) (journaltype.Result, error) {
 	set, err := j.Queues(ctx)
 	if err != nil {
@@ -129,8 +129,8 @@ func (j *Journal) getQueued(ctx context.Context, id string, state journaltype.St
 	return stored.First(found, err, fmt.Errorf("%w %q: it may have become due, or been handled or cancelled", stored.ErrNotFound, id))
 }
 
-// changeQueued applies an action to the queued messages among the IDs of f, and journal to the others.
-// The queue comes first, because its messages are the later ones of their keys.
+// changeQueued applies action to the messages in f.IDs that are in a broker's queue, and then calls the
+// function journal for the others. The queues come first, because they hold the later messages of each key.
 func (j *Journal) changeQueued(
 	ctx context.Context, action queue.Action, f journaltype.Filter, journal func(context.Context, journaltype.Filter) (journaltype.Result, error),
 ) (total journaltype.Result, err error) {

@@ -15,46 +15,46 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/stored"
 )
 
-// maxPause bounds the pause after a page, which leaves the database and a processor to the service.
+// maxPause limits the pause after each page. The pause keeps a scan from slowing down the service.
 const maxPause = 50 * time.Millisecond
 
 // Scope says what a Scanner reads. The zero value is everything.
 type Scope struct {
 	QueuesOnly bool
 	Queued     queue.Filter
-	// LetterID puts the dead letters with this message ID first, because an index finds them at once.
-	// OnlyLetterID leaves out the other dead letters.
+	// LetterID makes the scan start with the dead letters that have this message ID, because an
+	// index finds them quickly. OnlyLetterID leaves out the other dead letters.
 	LetterID     string
 	OnlyLetterID bool
 }
 
-// Scanner reads every place where a message can wait, one page at a time. It takes the places in the
-// direction in which most messages move, so it can see one twice. It leaves out what arrives in a place
-// while it reads that place, because a busy service would keep it from ending.
+// Scanner reads every table and queue in which a message can wait, one page at a time. It reads them in the
+// order in which most messages pass through them, so it can see a message twice. It skips messages that
+// arrive in a table or queue while it is being read, or the scan of a busy service would never end.
 type Scanner struct {
 	Queues   *queue.Set
 	Examined int // the messages read so far, including those that a filter has left out
 
-	stages []stage // those that are left
+	stages []stage // the stages that are not finished yet
 	at     position
-	places []queue.Place // those that are finished
-	others []queue.Place // those that have no stage
+	places []queue.Place // the result of each finished stage
+	others []queue.Place // the places that this scan does not search
 	pause  time.Duration
 
 	newestLetter string // the ID of the first dead letter that was read for Scope.LetterID
 }
 
-// stage is one table or queue.
+// stage is the part of a scan that reads one table or queue.
 type stage struct {
 	key    string // puts the stages in order
-	place  string // what has been searched once it ends; may be empty
+	place  string // the name under which Places lists the stage; empty to leave it out
 	queued bool
 	// last, if not nil, returns the ID at which the stage ends.
 	last func(ctx context.Context) (string, error)
 	read func(ctx context.Context, at position) (queue.Page, error)
 }
 
-// position is where a stage continues. Its fields are IDs.
+// position is a stage's progress: it continues after one message ID, and ends at another.
 type position struct{ after, last string }
 
 // Scan returns a scanner that starts at the result of Scanner.Cursor, or at the beginning if that is empty.
@@ -135,8 +135,8 @@ func (s *Scanner) All(ctx context.Context, visit func(*stored.Message)) error {
 	return nil
 }
 
-// Step visits the messages of the next page. If visit returns false, the scanner stays before that
-// message. A queue that fails is no error, but an unreachable place.
+// Step visits the messages of the next page. If visit returns false, the next Step starts at that message
+// again. If a queue cannot be read, Step returns no error, and Places lists it as unreachable.
 func (s *Scanner) Step(ctx context.Context, visit func(*stored.Message) bool) error {
 	if s.pause > 0 && !backoff.Sleep(ctx, s.pause) {
 		return ctx.Err()
@@ -161,7 +161,7 @@ func (s *Scanner) Step(ctx context.Context, visit func(*stored.Message) bool) er
 	}
 	s.Examined += page.Skipped
 	s.at.after, s.pause = page.Next, min(time.Since(start)/2, maxPause)
-	if s.stages[0].queued { // the broker already rests while its page passes through the plugin and is searched
+	if s.stages[0].queued { // pause less, because the broker was idle while the page was transferred and searched
 		s.pause /= 4
 	}
 	if page.Next == "" {

@@ -15,7 +15,8 @@ import (
 // pageSize keeps each read to a few milliseconds.
 const pageSize = 250
 
-// The keys of the stages, in order. A scheduled message becomes a retry if its publish fails.
+// The sort keys of the stages. Scheduled messages are read before retries, because a scheduled
+// message becomes a retry if its publish fails.
 const (
 	letterIDKey  = "0"
 	outboxKey    = "1"
@@ -121,8 +122,8 @@ func (j *Journal) entryStage(key, place string, f journaltype.Filter) stage {
 	return st
 }
 
-// letterStages returns the last stage, and the first if the scope has a LetterID. The first sets newest,
-// so that the last can leave out the same letters.
+// letterStages returns the stage for dead letters, which runs last. With a LetterID, it adds a stage that
+// runs first and reads only the matching ones. That stage sets *newest, so that the last can skip them.
 func (j *Journal) letterStages(scope Scope, newest *string) []stage {
 	var f journaltype.DeadLetterFilter
 	if scope.OnlyLetterID {
@@ -148,7 +149,7 @@ func (j *Journal) letterStages(scope Scope, newest *string) []stage {
 	return []stage{first, last}
 }
 
-// endBefore makes page the last one if it has a message that is past the end.
+// endBefore cuts page before the first message for which isPastEnd is true, and then marks it as the last.
 func endBefore(page queue.Page, isPastEnd func(*stored.Message) bool) queue.Page {
 	if i := slices.IndexFunc(page.Messages, isPastEnd); i >= 0 {
 		return queue.Page{Messages: page.Messages[:i]}
@@ -156,7 +157,7 @@ func endBefore(page queue.Page, isPastEnd func(*stored.Message) bool) queue.Page
 	return page
 }
 
-// pageOf converts a journal's page. Only an empty one marks the end.
+// pageOf converts journal entries to a queue.Page. Only an empty page marks the end.
 func pageOf(entries []journaltype.Entry, err error) (page queue.Page, _ error) {
 	for i := range entries {
 		page.Messages, page.Next = append(page.Messages, stored.FromEntry(&entries[i])), entries[i].ID
@@ -164,7 +165,7 @@ func pageOf(entries []journaltype.Entry, err error) (page queue.Page, _ error) {
 	return page, err
 }
 
-// readLetters reads the newest first, so that new letters cannot keep a scan from ending.
+// readLetters reads a page of dead letters, newest first, so that new ones cannot keep a scan from ending.
 func (j *Journal) readLetters(ctx context.Context, f journaltype.DeadLetterFilter, after string) (page queue.Page, _ error) {
 	letters, err := j.DeadLetters(ctx, f, journaltype.Page{After: after, Limit: pageSize, NewestFirst: true})
 	for i := range letters {
