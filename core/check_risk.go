@@ -118,7 +118,7 @@ func (r riskFinder) checkRoutes() {
 		}
 		r.addWarning("RetryTo", message, retryLocally)
 	case !r.retry.Local && makesCopy(longest.successPath()):
-		check("RetryTo", "retry copies", &r.retry, true, retryLocally) // checkOutcomes reports a missing journal
+		check("RetryTo", "retry copies", &r.retry, true, retryLocally) // assume a journal, because checkOutcomes reports a missing one
 	}
 	check("DeadLetterTo", "dead letters", &r.dead, r.declared.Journal, "use StoreDeadLetters, or choose a destination that stores messages")
 	check("Forward", "forwarded messages", &r.declared.Forward, false, store)

@@ -61,7 +61,7 @@ type servedSubscription struct {
 	profileNames    []string // the transport's labels for the profiles, if any
 	queues          []string // the transport's IDs of the queues that it reads
 	group           *string  // nil if the plugin does not report groups
-	temporary       bool     // see pluginapi.RegistrationReport
+	temporary       bool     // the subscription does not outlive the host; see pluginapi.RegistrationReport
 	sharedQueue     bool     // the source has no fan-out, so all readers share one queue
 	policy          core.Policy
 	declared        core.Declared

@@ -19,7 +19,7 @@ func TestRulesThatAreRefused(t *testing.T) {
 	largest := math.MaxInt32 // not a constant, because adding 1 overflows a 32-bit int
 	for name, c := range map[string]struct {
 		rules  []Rule
-		want   []string // the options of the findings
+		want   []string // the Option field of each expected finding
 		places int
 	}{
 		"none":                        {nil, nil, 0},

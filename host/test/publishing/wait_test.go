@@ -30,7 +30,7 @@ type endlessWait struct {
 
 	crowd        int    // how many stuck messages beginCrowdedWait sends; 1,200 by default
 	stops        string // the unrelated messages that one stuck message blocks, if any
-	crowdStops   string // the unrelated messages that many stuck messages block, if different
+	crowdStops   string // overrides stops in the test with many stuck messages
 	crowdReports string // text that the status must contain with many stuck messages
 	shows        string // the status that an operator sees with one stuck message
 
