@@ -86,9 +86,6 @@ func NewSupervisor(start func(ctx context.Context, generation uint64) (Generatio
 	}
 }
 
-// First is closed when the first generation is up.
-func (s *Supervisor) First() <-chan struct{} { return s.firstUp }
-
 // Run starts the plugin, restarts it after crashes and kills it if it hangs. It returns
 // after the last generation has ended, with:
 //

@@ -111,7 +111,7 @@ func TestSupervisorEndsWithItsContext(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
 		go func() { done <- sup.Run(ctx) }()
-		<-sup.First()
+		<-sup.firstUp
 		time.Sleep(time.Hour) // the fake answers every heartbeat, so it is not restarted
 		cancel()
 		if err := <-done; err != nil {
