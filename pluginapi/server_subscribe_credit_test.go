@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -340,23 +341,30 @@ func TestAttemptIsClearedIfTheProfileDeclaresNoCount(t *testing.T) {
 	}
 }
 
-// More than maxEmptyBatches empty batches in a row make the SDK slow down, but do not fail the subscription.
+// After maxEmptyBatches empty batches in a row, the SDK pauses between calls. The subscription does not fail.
 func TestReceiveThatDoesNotBlock(t *testing.T) {
-	tr := newQueueTransport(fullCapabilities())
-	calls := 0
-	tr.receive = func(context.Context, *queue, Room) (Batch, error) {
-		calls++
-		if calls == maxEmptyBatches+3 {
-			return Batch{}, errEOF
+	synctest.Test(t, func(t *testing.T) {
+		tr := newQueueTransport(fullCapabilities())
+		calls := 0
+		tr.receive = func(context.Context, *queue, Room) (Batch, error) {
+			calls++
+			if calls == maxEmptyBatches+3 {
+				return Batch{}, errEOF
+			}
+			return Batch{}, nil
 		}
-		return Batch{}, nil
-	}
-	b := serve(t, tr).connect()
-	st := b.subscribe("q")
-	st.credit(10, 1<<20)
-	st.wait("Ended", func() bool { return len(st.ended) == 1 })
-	st.finish()
-	if st.ended[0].GetFault() != nil {
-		t.Errorf("ended with %v", st.ended[0])
-	}
+		b := serve(t, tr).connect()
+		st := b.subscribe("q")
+		synctest.Wait() // let the receiver block first, or the credit's wakeup could cut a pause short
+		start := time.Now()
+		st.credit(10, 1<<20)
+		st.wait("Ended", func() bool { return len(st.ended) == 1 })
+		if took, want := time.Since(start), 3*emptyBackoff; took != want {
+			t.Errorf("paused for %v, want %v", took, want)
+		}
+		st.finish()
+		if st.ended[0].GetFault() != nil {
+			t.Errorf("ended with %v", st.ended[0])
+		}
+	})
 }

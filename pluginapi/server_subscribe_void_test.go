@@ -148,7 +148,7 @@ func TestVoidWhileAVerdictIsInFlight(t *testing.T) {
 	}
 }
 
-// Deliveries that are still waiting for credit can be voided without stalling the subscription.
+// A delivery that is voided while it waits for credit never reaches the host.
 func TestVoidWhileDeliveriesWaitForCredit(t *testing.T) {
 	tr := newQueueTransport(fullCapabilities())
 	sent := false
@@ -158,21 +158,19 @@ func TestVoidWhileDeliveriesWaitForCredit(t *testing.T) {
 		}
 		sent = true
 		return Batch{Deliveries: []Delivery{
-			{Handle: "a", Attempt: 1, Scope: "x"}, {Handle: "b", Attempt: 1, Scope: "x"}, {Handle: "c", Attempt: 1, Scope: "y"},
+			{Handle: "a", Attempt: 1, Scope: "x", Message: core.Message{Payload: []byte("a")}},
+			{Handle: "b", Attempt: 1, Scope: "x"},
+			{Handle: "c", Attempt: 1, Scope: "y"},
 		}}, nil
 	}
 	b := serve(t, tr).connect()
 	q := tr.queue("q")
 	st := b.subscribe("q")
-	st.credit(1, 1<<20)
+	st.credit(3, 1) // the payload of a fills the window, so b and c wait
 	st.got(1)
-	st.credit(0, 0)
-	q.putBatch(Batch{Voids: []Void{{Scope: "x"}}, CaughtUp: true})
-	st.credit(1, 1<<20)
-	st.settle(ack(1))
-	items := st.got(2)
-	if items[1].Scope != "y" && items[1].Scope != "x" {
-		t.Errorf("second delivery has scope %q", items[1].Scope)
+	q.putBatch(Batch{Voids: []Void{{Scope: "x"}}})
+	if got := st.got(2)[1].Scope; got != "y" {
+		t.Errorf("second delivery has scope %q, want y", got)
 	}
 	st.finish()
 }

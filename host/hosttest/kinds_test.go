@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,7 +28,9 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 				b.Source("orders", hosttest.Log())
 				h := host.New(b.Replace(), hosttest.Logger(t))
 				in := h.Endpoint("in", host.Plugin{Name: "x"}, nil)
+				var calls atomic.Int32
 				host.Handle(in.Subscription("orders"), func(context.Context, *host.Message[[]byte]) error {
+					calls.Add(1)
 					time.Sleep(time.Second)
 					return nil
 				}, host.Workers(2), host.RetryTo(in.To("again")))
@@ -37,6 +40,9 @@ func TestLogRedeliversUnackedMessages(t *testing.T) {
 				takes(t, b)
 				s.Ready()
 				s.Wait()
+				if got := calls.Load(); got != 6 {
+					t.Errorf("the handler ran %d times, want 6: four messages and two redeliveries", got)
+				}
 			})
 		})
 	}

@@ -139,18 +139,23 @@ func TestFullDiskThatStaysFull(t *testing.T) {
 }
 
 func TestPermanentWriteErrorIsNotRetried(t *testing.T) {
-	d := &disk{err: syscall.EIO}
-	p := newPrinter(d)
-	p.put(t, "one")
-	if f := <-p.broke; f.Code != core.FaultUnavailable || !errors.Is(d.err, syscall.EIO) {
-		t.Errorf("fault %+v", f)
-	}
-	if diff := cmp.Diff([]string{"one refused"}, p.got(1)); diff != "" {
-		t.Error(diff)
-	}
-	if err := p.close(t.Context()); err != nil {
-		t.Error(err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		p := newPrinter(&disk{err: syscall.EIO})
+		start := time.Now()
+		p.put(t, "one")
+		if f := <-p.broke; f.Code != core.FaultUnavailable || !strings.Contains(f.Message, syscall.EIO.Error()) {
+			t.Errorf("fault %+v", f)
+		}
+		if took := time.Since(start); took != 0 {
+			t.Errorf("gave up after %v, want no retry delay", took)
+		}
+		if diff := cmp.Diff([]string{"one refused"}, p.got(1)); diff != "" {
+			t.Error(diff)
+		}
+		if err := p.close(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // When the context of close ends, the writer stops waiting for disk space.

@@ -41,7 +41,7 @@ func TestPublishWithSendsOnlyAfterTheHandlerSucceeds(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if n := len(x.Texts("first")) + len(x.Texts("second")); n != 0 && string(m.Value) != "acked" {
+		if n := len(x.Texts("first")) + len(x.Texts("second")); n != 0 {
 			t.Errorf("%d messages were sent before the handler of %s returned", n, m.Value)
 		}
 		switch string(m.Value) {
@@ -55,15 +55,15 @@ func TestPublishWithSendsOnlyAfterTheHandlerSucceeds(t *testing.T) {
 		close(returning)
 		return nil
 	}, host.Publishes(first, second), host.Forward(x.Mem.To("third")), host.OnPanic(host.AsDrop))
-	x.Publish("orders", memory.Text("dropped"), memory.Text("panics"), memory.Text("acked"))
+	x.Publish("orders", memory.Text("dropped"), memory.Text("panics"), memory.Text("left"), memory.Text("acked"))
 	x.Serve(t)
 	waittest.Receive(t, returning)
 	x.Held(t, "second", 3)
-	if got := x.All("orders")[2].State; got != memory.Outstanding {
+	if got := x.All("orders")[3].State; got != memory.Outstanding {
 		t.Errorf("the delivery is %v before all receipts have arrived", got)
 	}
 	release()
-	x.Settlements(t, "orders")
+	waittest.Until(t, "the last message is acked", func() bool { return x.All("orders")[3].State == memory.Acked })
 	var got []string
 	for _, m := range x.Published("first") {
 		n, _ := m.Header("n")

@@ -118,9 +118,10 @@ func TestEachLine(t *testing.T) {
 				t.Error("lines differ")
 			}
 			got = nil
-			w := &lineWriter{onLine: func(line []byte) { got = append(got, string(line)) }}
+			// Unlike eachLine, lineWriter keeps carriage returns, and splits a long line only between writes.
+			w := &lineWriter{onLine: func(line []byte) { got = append(got, strings.TrimSuffix(string(line), "\r")) }}
 			for in := []byte(tt.in); len(in) > 0; {
-				n := min(len(in), 1000)
+				n := min(len(in), maxLineBytes/1024)
 				if _, err := w.Write(in[:n]); err != nil {
 					t.Fatal(err)
 				}
@@ -129,7 +130,7 @@ func TestEachLine(t *testing.T) {
 			if len(w.partial) > 0 {
 				got = append(got, string(w.partial))
 			}
-			if tt.name != "carriage returns" && tt.name != "empty ones" && tt.name != "too long" && cmp.Diff(tt.want, got) != "" {
+			if !cmp.Equal(tt.want, got) {
 				t.Error("written lines differ")
 			}
 		})

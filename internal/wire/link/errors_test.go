@@ -35,7 +35,10 @@ func TestLongFaultsFitAStatus(t *testing.T) {
 	l, _ := overGRPC(t, &server{request: func(context.Context, *pb.RequestRequest) (*pb.RequestResponse, error) { return nil, f }})
 	_, err := l.Request(t.Context(), &pb.RequestRequest{})
 	var got *core.Fault
-	if !errors.As(err, &got) || got.Code != core.FaultInvalid || got.RetryAfter != time.Second || len(got.Diagnostics) == 0 {
-		t.Errorf("got %T with %d diagnostics", err, len(got.Diagnostics))
+	if !errors.As(err, &got) {
+		t.Fatalf("got %T, want a fault", err)
+	}
+	if got.Code != core.FaultInvalid || got.RetryAfter != time.Second || len(got.Diagnostics) == 0 {
+		t.Errorf("got code %v, RetryAfter %v and %d diagnostics", got.Code, got.RetryAfter, len(got.Diagnostics))
 	}
 }

@@ -91,7 +91,6 @@ func TestStalledReceiverLosesItsTurn(t *testing.T) {
 	want(t, "handled by the other", n > 900, true)
 	x.mustAck(x.all()...)
 	want(t, "final state", b.in.State(), intake.State{})
-	want(t, "unacked", b.in.State().Flight < 100, true)
 }
 
 // A delivery that is in flight when its receiver closes stays unacked, and is redelivered after a reconnect.
