@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -29,9 +30,9 @@ subscriptions:
 var consoleLink = regexp.MustCompile(`(http://127\.0\.0\.1:\d+/)(?:#token=(\w+))?["\n]`)
 
 // startAdmin starts cmd and waits until it is ready. A cleanup function checks that it shuts down cleanly.
-func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *log) {
+func startAdmin(t *testing.T, cmd *exec.Cmd) (url, token string, output *logtest.Log) {
 	t.Helper()
-	output = new(log)
+	output = new(logtest.Log)
 	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -109,7 +110,7 @@ func TestConfiguredAdminTokenStaysSecret(t *testing.T) {
 	cmd := command(t, "run", service(t, adminService), "--stay-up", "--admin", "127.0.0.1:0", "--log-format", "json")
 	cmd.Stdin = strings.NewReader("[orders] 1\n")
 	url, _, output := startAdmin(t, cmd)
-	output.waitFor(t, "token=[]")
+	output.Await(t, "token=[]")
 	expect(t, 0, "SUBSCRIPTION", "status", url)
 	t.Setenv("LONGSHORE_ADMIN_TOKEN", "")
 	expect(t, 0, "SUBSCRIPTION", "status", url)

@@ -18,6 +18,8 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -188,12 +190,12 @@ func TestConformInterrupted(t *testing.T) {
 			dir, temp := t.TempDir(), t.TempDir()
 			cmd := command(t, "conform", faultytest.Binary(t, ""), "--settings", writeSettings(t, correctSettings), "--card", filepath.Join(dir, "card.md"))
 			cmd.Env = append(cmd.Env, "TMPDIR="+temp)
-			var out, errs log
+			var out, errs logtest.Log
 			cmd.Stdout, cmd.Stderr = &out, &errs
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			out.waitFor(t, "ok  ")
+			out.Await(t, "ok  ")
 			running := children(cmd.Process.Pid)
 			if err := cmd.Process.Signal(sig); err != nil {
 				t.Fatal(err)
@@ -206,7 +208,7 @@ func TestConformInterrupted(t *testing.T) {
 				t.Errorf("got files %q, want none", got)
 			}
 			for _, pid := range running {
-				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !alive(pid) })
+				waittest.Until(t, fmt.Sprintf("process %d is gone", pid), func() bool { return !programtest.Alive(pid) })
 			}
 			if got := files(t, temp); got != "" {
 				t.Errorf("temporary directories were left behind: %s", got)

@@ -12,6 +12,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 func TestDemoUsesColoursOnATerminal(t *testing.T) {
@@ -40,12 +41,12 @@ func TestDemo(t *testing.T) {
 
 func TestInterruptedDemoPrintsTotalsSoFar(t *testing.T) {
 	cmd := command(t, "demo", "--pace", "1h", "--log-level", "debug")
-	var out, errs log
+	var out, errs logtest.Log
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.waitFor(t, "pid=")
+	errs.Await(t, "pid=")
 	if err := cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/listeners"
 
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -127,12 +128,12 @@ func TestUnitRestartsACrashedHost(t *testing.T) {
 	for signal, status := range map[syscall.Signal]int{syscall.SIGSEGV: 2, syscall.SIGKILL: -1, syscall.SIGTERM: 0} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()
-			cmd, errs := unitCommand(t, fileService), new(log)
+			cmd, errs := unitCommand(t, fileService), new(logtest.Log)
 			cmd.Stderr, cmd.Env = errs, append(cmd.Env, "GOTRACEBACK=")
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
-			errs.waitFor(t, "host is ready")
+			errs.Await(t, "host is ready")
 			cmd.Process.Signal(signal)
 			cmd.Wait()
 			if got := unitRestarts(t, cmd.ProcessState); got != (status != 0) || cmd.ProcessState.ExitCode() != status {
@@ -145,7 +146,7 @@ func TestUnitRestartsACrashedHost(t *testing.T) {
 func TestUnitOutlivesAKilledPlugin(t *testing.T) {
 	t.Parallel()
 	url, _, output := startAdmin(t, unitCommand(t, fileService))
-	output.waitFor(t, "host is ready")
+	output.Await(t, "host is ready")
 	pid, _ := strconv.Atoi(pids.FindStringSubmatch(output.String())[1])
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -66,11 +67,11 @@ func TestSIGKILLDuringAReplayLosesNoDeadLetter(t *testing.T) {
 		t.Fatal(r.err)
 	}
 
-	cmd, errs := command(t, "run", file), new(log)
+	cmd, errs := command(t, "run", file), new(logtest.Log)
 	_, err := cmd.StdinPipe() // keeps standard input open, so that the service keeps running
 	cmd.Stderr = errs
 	check(errors.Join(err, cmd.Start()))
-	errs.waitFor(t, "host is ready")
+	errs.Await(t, "host is ready")
 	expect(t, 1, "0 succeeded, 5 failed, 15 pending (stopped)", "dlq", "replay", file, "--all", "--yes")
 
 	check(errors.Join(os.WriteFile("fixed", nil, 0o600), os.WriteFile("stall", nil, 0o600)))
@@ -97,12 +98,12 @@ func TestReplayShowsWhyItWaits(t *testing.T) {
 	}
 	slow := service(t, storingService+"    max_attempts: 2\n    backoff: {delays: [10m], jitter: 0}\n")
 	defer background(t, "host is ready", "run", slow, "--stay-up")(true)
-	cmd, errs := command(t, "dlq", "replay", "retries.db", "1"), new(log)
+	cmd, errs := command(t, "dlq", "replay", "retries.db", "1"), new(logtest.Log)
 	cmd.Stderr = errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.waitFor(t, "Press Ctrl-C")
+	errs.Await(t, "Press Ctrl-C")
 	ended := errors.Join(cmd.Process.Signal(os.Interrupt), cmd.Wait())
 	if cmd.ProcessState.ExitCode() != 130 {
 		t.Errorf("got %v, want status 130", ended)

@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/plugin/process"
@@ -116,17 +114,8 @@ func checkPluginsExited(t *testing.T, log string) {
 	for _, m := range pids.FindAllStringSubmatch(log, -1) {
 		pid := 0
 		_, _ = fmt.Sscan(m[1], &pid)
-		waittest.Until(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !alive(pid) })
+		waittest.Until(t, fmt.Sprintf("plugin %d is gone", pid), func() bool { return !programtest.Alive(pid) })
 	}
-}
-
-// alive reports whether a process is running. A zombie is not.
-func alive(pid int) bool {
-	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
-		_, rest, _ := strings.Cut(string(stat), ") ")
-		return !strings.HasPrefix(rest, "Z")
-	}
-	return syscall.Kill(pid, 0) == nil
 }
 
 // pipeLine matches an output line of the pipe transport, and captures its key, sequence number and payload.
@@ -148,32 +137,4 @@ func payloadsByKey(t *testing.T, out string) map[string][]string {
 		got[m[1]] = append(got[m[1]], m[3])
 	}
 	return got
-}
-
-// log captures standard error, so that a test can wait for a message.
-type log struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-// Write implements io.Writer.
-func (l *log) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-// String returns what was written so far.
-func (l *log) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// waitFor waits until the log contains text.
-func (l *log) waitFor(t *testing.T, text string) {
-	t.Helper()
-	if !waittest.Within(waittest.Timeout, func() bool { return strings.Contains(l.String(), text) }) {
-		t.Fatalf("the log does not contain %q:\n%s", text, l)
-	}
 }

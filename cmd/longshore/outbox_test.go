@@ -27,10 +27,10 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/nats"
 	"github.com/longshore-go/longshore/plugins/rabbitmq"
@@ -43,7 +43,7 @@ type outboxService struct {
 	url     string
 	pool    *pgxpool.Pool
 	journal *pgjournal.Journal
-	log     servicetest.Log
+	log     logtest.Log
 }
 
 func newOutboxService(t *testing.T) *outboxService {

@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -30,7 +31,7 @@ import (
 type replica struct {
 	url, token string
 	in         io.WriteCloser
-	output     *log
+	output     *logtest.Log
 }
 
 func startReplica(t *testing.T, file string) (r replica) {

@@ -27,6 +27,7 @@ import (
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -77,12 +78,12 @@ func retryIDs(t *testing.T, file string) string {
 func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 	file := journaled(t, journaledService)
 	cmd := command(t, "run", file)
-	var out, errs log
+	var out, errs logtest.Log
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader("[orders] a\n[orders] b\n[orders] c\n[orders] d\n"), &out, &errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.waitFor(t, "L-ERR")
+	errs.Await(t, "L-ERR")
 	waittest.Until(t, "four retries are stored", func() bool { return retryIDs(t, file) == "1 2 3 4" })
 	expect(t, 0, "Cancelled 1 retry.", "retries", "cancel", file, "1")
 	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "2")
@@ -104,13 +105,13 @@ func TestRetriesRunAndCancelBeforeAndAfterACrash(t *testing.T) {
 func TestRetriesListStartsWithTheFailingHandlersOfTheRunningService(t *testing.T) {
 	file := journaled(t, journaledService)
 	cmd := command(t, "run", file)
-	var errs log
+	var errs logtest.Log
 	cmd.Stdin, cmd.Stderr = strings.NewReader(strings.Repeat("[orders] a\n", 5)), &errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() })
-	errs.waitFor(t, "L-ERR")
+	errs.Await(t, "L-ERR")
 	waittest.Until(t, "the failures are shared", func() bool { return len(listRetries(t, file).Failing) > 0 })
 	expect(t, 0, "The handler of \"orders\" is failing. 5 of its last 5 calls failed (100%). The retries wait in the journal.\nLatest error: ",
 		"retries", "list", file)
@@ -165,14 +166,14 @@ func TestRetriesCancelDeletesOnlyWhatWasConfirmed(t *testing.T) {
 		j := holdJournal(t)
 		addRetries(t, j, sampleRetries())
 		cmd := command(t, "retries", "cancel", file, "--all")
-		var errs log
+		var errs logtest.Log
 		cmd.Stderr = &errs
 		terminal, err := pty.Start(cmd)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer terminal.Close()
-		errs.waitFor(t, "Permanently delete 2 retries? [y/N]")
+		errs.Await(t, "Permanently delete 2 retries? [y/N]")
 		addRetries(t, j, sampleRetries())
 		_, _ = terminal.WriteString(answer)
 		_, _ = io.Copy(io.Discard, terminal)
@@ -281,7 +282,7 @@ subscriptions:
 	expect(t, 0, "Made 1 retry due now.", "retries", "run-now", file, "1")
 	awaitResponse(t, url+"api/v1/held-keys", token, `"held":1,"dead_letter":"1"`)
 	expect(t, 0, "", "dlq", "delete", file, "1", "--yes")
-	output.waitFor(t, "| shipped |")
+	output.Await(t, "| shipped |")
 }
 
 func TestRetriesMoveGivesARenamedSubscriptionItsRetries(t *testing.T) {

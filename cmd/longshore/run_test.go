@@ -13,6 +13,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -117,7 +119,7 @@ func TestPipelineOfTwoServices(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var errs log
+	var errs logtest.Log
 	first.Stdout, first.Stderr = write, &errs
 	next.Stdin = read
 	if err := first.Start(); err != nil {
@@ -147,7 +149,7 @@ func TestBrokenPipe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var errs log
+	var errs logtest.Log
 	cmd.Stdout, cmd.Stderr = write, &errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -225,8 +227,8 @@ func TestCommandTimeout(t *testing.T) {
 	if !strings.Contains(r.err, "timed out after 300ms") {
 		t.Errorf("the log does not mention the timeout:\n%s", r.err)
 	}
-	pid := awaitPID(t, pidFile)
-	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
+	pid := programtest.AwaitPID(t, pidFile)
+	waittest.Until(t, "the command's child is gone", func() bool { return !programtest.Alive(pid) })
 }
 
 // When startup fails, the error names the line, the field and the fix. The exit status is 3, and standard

@@ -14,6 +14,7 @@ import (
 	"github.com/mochi-mqtt/server/v2/hooks/auth"
 	"github.com/mochi-mqtt/server/v2/listeners"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -77,10 +78,10 @@ subscriptions:
     max_attempts: 2
     retry_to: {to: broker, keep_name: true}
     forward: {to: broker, name_template: "devices/{name/2}/cmd", options: {retain: yes}}
-`)), new(log)
+`)), new(logtest.Log)
 	cmd.Env, cmd.Stderr = append(cmd.Env, "ADDRESS="+l.Addr().String(), "SECRET_FILE="+service(t, "hush-hush\n")), errs
 	check(cmd.Start())
-	errs.waitFor(t, "host is ready")
+	errs.Await(t, "host is ready")
 	waittest.Until(t, "the command is retained", func() bool {
 		m, _ := broker.Topics.Retained.Get("devices/7/cmd")
 		return string(m.Payload) == "reboot"

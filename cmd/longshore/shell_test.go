@@ -17,19 +17,20 @@ import (
 	"github.com/mochi-mqtt/server/v2/listeners"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 // background starts longshore and waits until its log contains ready. The returned function sends SIGTERM if
 // stop is true, waits for a successful exit, and returns standard output.
 func background(t *testing.T, ready string, args ...string) func(stop bool) string {
 	t.Helper()
-	var out, errs log
+	var out, errs logtest.Log
 	cmd := command(t, args...)
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	errs.waitFor(t, ready)
+	errs.Await(t, ready)
 	return func(stop bool) string {
 		t.Helper()
 		if stop {

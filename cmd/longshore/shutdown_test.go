@@ -8,25 +8,26 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // runningService is a longshore run process.
 type runningService struct {
 	cmd  *exec.Cmd
-	log  *log
+	log  *logtest.Log
 	feed io.Writer
 }
 
 // start starts a service and waits until it is ready.
 func start(t *testing.T, file string, args ...string) *runningService {
 	t.Helper()
-	s := &runningService{cmd: command(t, append([]string{"run", file}, args...)...), log: &log{}}
+	s := &runningService{cmd: command(t, append([]string{"run", file}, args...)...), log: &logtest.Log{}}
 	feed, err := s.cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +37,7 @@ func start(t *testing.T, file string, args ...string) *runningService {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.cmd.Process.Kill() }) // needed only if the test fails
-	s.log.waitFor(t, "host is ready")
+	s.log.Await(t, "host is ready")
 	return s
 }
 
@@ -65,17 +66,6 @@ func (s *runningService) send(t *testing.T, lines string) {
 	}
 }
 
-// awaitPID waits until a command has written a process id to the file.
-func awaitPID(t *testing.T, file string) (pid int) {
-	t.Helper()
-	waittest.Until(t, "the command runs", func() bool {
-		b, _ := os.ReadFile(file)
-		pid, _ = strconv.Atoi(strings.TrimSpace(string(b)))
-		return pid != 0
-	})
-	return pid
-}
-
 // SIGTERM and SIGINT stop an idle service whose input stays open.
 func TestSignalStops(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT} {
@@ -91,9 +81,9 @@ func TestSignalWaitsForCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s := start(t, service(t, execService(`echo $$ > pid; until [ -e release ]; do sleep 0.02; done; touch finished`, "")), "--drain-limit", "1h")
 	s.send(t, "[orders] x\n")
-	awaitPID(t, "pid")
+	programtest.AwaitPID(t, "pid")
 	s.signal(t, syscall.SIGTERM)
-	s.log.waitFor(t, "host is shutting down")
+	s.log.Await(t, "host is shutting down")
 	if err := os.WriteFile("release", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -109,12 +99,12 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	script := fmt.Sprintf(`sleep 600 & echo $! > %s; wait`, pidFile)
 	s := start(t, service(t, execService(script, "")), "--drain-limit", "1h")
 	s.send(t, "[orders] x\n")
-	pid := awaitPID(t, pidFile)
+	pid := programtest.AwaitPID(t, pidFile)
 	s.signal(t, syscall.SIGINT)
-	s.log.waitFor(t, "send the signal again to abort")
+	s.log.Await(t, "send the signal again to abort")
 	s.signal(t, syscall.SIGTERM) // use a different signal, because a repeated one could be ignored as a duplicate
 	s.wantExit(t, 143)
-	waittest.Until(t, "the command's child is gone", func() bool { return !alive(pid) })
+	waittest.Until(t, "the command's child is gone", func() bool { return !programtest.Alive(pid) })
 }
 
 // When the drain limit expires, shutdown kills the running command, reports the unfinished work and exits
@@ -125,7 +115,7 @@ func TestDrainLimit(t *testing.T) {
 	script := fmt.Sprintf(`echo $$ > %s; sleep 600`, pidFile)
 	s := start(t, service(t, execService(script, "    max_attempts: 1\n")), "--drain-limit", "1s")
 	s.send(t, "[orders] one\n[orders] two\n[orders] three\n")
-	awaitPID(t, pidFile)
+	programtest.AwaitPID(t, pidFile)
 	s.signal(t, syscall.SIGTERM)
 	s.wantExit(t, 5)
 	if !strings.Contains(s.log.String(), "longshore: shutdown left work unfinished: subscription orders of endpoint pipe: ") {
@@ -141,7 +131,7 @@ func TestAbandonedCopies(t *testing.T) {
 	t.Parallel()
 	s := start(t, service(t, execService(`exit 75`, "    max_attempts: 5\n    backoff: {first: 1h, max: 1h}\n")), "--drain-limit", "2s")
 	s.send(t, "[orders] x\n")
-	s.log.waitFor(t, "L-ERR")
+	s.log.Await(t, "L-ERR")
 	s.signal(t, syscall.SIGTERM)
 	s.wantExit(t, 5)
 	if !strings.Contains(s.log.String(), "1 waiting copies") {
@@ -154,9 +144,9 @@ func TestKillLeavesNothing(t *testing.T) {
 	pidFile := filepath.Join(t.TempDir(), "pid")
 	s := start(t, service(t, execService(fmt.Sprintf(`echo $$ > %s; exec sleep 600`, pidFile), "")))
 	s.send(t, "[orders] x\n")
-	pid := awaitPID(t, pidFile)
+	pid := programtest.AwaitPID(t, pidFile)
 	s.signal(t, syscall.SIGKILL)
 	_ = s.cmd.Wait()
-	waittest.Until(t, "the command is gone", func() bool { return !alive(pid) })
+	waittest.Until(t, "the command is gone", func() bool { return !programtest.Alive(pid) })
 	checkPluginsExited(t, s.log.String())
 }

@@ -3,33 +3,25 @@
 package hosttest_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 // logged is a testing.TB that captures the test's output.
 type logged struct {
 	testing.TB
-	mu   sync.Mutex
-	text bytes.Buffer
+	text logtest.Log
 }
 
-func (l *logged) Output() io.Writer { return l }
-
-func (l *logged) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
+func (l *logged) Output() io.Writer { return &l.text }
 
 // Logger prints a panic's stack on separate lines. A simulated crash logs no process ID or close timeout.
 func TestLogger(t *testing.T) {

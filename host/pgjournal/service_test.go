@@ -23,8 +23,8 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -39,7 +39,7 @@ type node struct {
 	bus     *host.Endpoint
 	orders  *host.Subscription
 	service *hosttest.Service
-	log     servicetest.Log
+	log     logtest.Log
 }
 
 func newNode(t *testing.T, pool *pgxpool.Pool, opts ...host.Option) *node {

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/hostlink"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -268,7 +269,7 @@ func TestSchemaHeaderIsKeptIfItFitsAndOtherwiseLogged(t *testing.T) {
 		}, servicetest.Headers("tenant", "north")},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var log servicetest.Log
+			var log logtest.Log
 			h := host.New(host.WithLogger(log.Logger()))
 			b := attachSchemaBroker(h, "broker")
 			b.Destination("next", core.Publishing{Confirms: core.ConfirmStored, Retains: core.RetainTransport, Headers: core.HeadersNativeText, MaxHeaders: tt.maxHeaders})
@@ -289,7 +290,7 @@ func TestSchemaHeaderIsKeptIfItFitsAndOtherwiseLogged(t *testing.T) {
 }
 
 func TestWithoutTheCodecEachNewVersionIsLoggedOnce(t *testing.T) {
-	var log servicetest.Log
+	var log logtest.Log
 	h, b := host.New(host.WithLogger(log.Logger())), hosttest.NewBroker()
 	host.Handle(h.Endpoint("broker", b.Plugin(), nil).Subscription("orders"), func(context.Context, *host.Message[placed]) error { return nil })
 	hosttest.Start(t, h)

@@ -24,7 +24,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 // inNewProcess runs a subtest in a process of its own, because OpenTelemetry's globals cannot be reset.
@@ -46,8 +46,8 @@ func inNewProcess(t *testing.T, name string, test func(*testing.T)) {
 
 // newCollector starts a fake OTLP collector and points the OTEL_* variables at it. The returned log receives
 // the request bodies.
-func newCollector(t *testing.T) *servicetest.Log {
-	received := new(servicetest.Log)
+func newCollector(t *testing.T) *logtest.Log {
+	received := new(logtest.Log)
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		body, _ := io.ReadAll(r.Body)
@@ -81,7 +81,7 @@ func handleOne(t *testing.T, setup func(context.Context, *App) error) (handled c
 
 const producerTrace = "0123456789abcdef0123456789abcdef"
 
-func expectExported(t *testing.T, collected *servicetest.Log, want bool, texts ...string) {
+func expectExported(t *testing.T, collected *logtest.Log, want bool, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		if got := len(collected.Lines(text)) > 0; got != want {

@@ -23,7 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 const producer = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01"
@@ -33,7 +33,7 @@ type fixture struct {
 	host  *host.Host
 	shop  *host.Endpoint
 	spans *tracetest.SpanRecorder
-	log   servicetest.Log
+	log   logtest.Log
 }
 
 // newRecorder returns a fixture without a host, and the provider whose spans it records.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/pluginapi/driver"
 )
@@ -66,7 +66,7 @@ type broker struct {
 	link     pluginapi.LinkState
 	problem  error // the problem that the subscription last reported
 	lost     pluginapi.LossCounter
-	log      servicetest.Log
+	log      logtest.Log
 }
 
 // fetch scripts one call of the function that Read passes to Poll.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
@@ -45,7 +46,7 @@ type harness struct {
 	t    testing.TB
 	ctx  context.Context //nolint:containedctx // the test's context
 	conn pluginapi.Conn
-	log  *servicetest.Log
+	log  *logtest.Log
 	end  func() []byte // closes the endpoint, once
 }
 
@@ -73,7 +74,7 @@ func connect(t testing.TB, set settings.Settings, u pluginapi.Usage, opts ...fil
 // resume is like connect, with the resume state of a previous process.
 func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte, opts ...file.Option) (*harness, error) {
 	t.Helper()
-	b := &harness{t: t, log: &servicetest.Log{}}
+	b := &harness{t: t, log: &logtest.Log{}}
 	e := configure(t, set, b.log, opts...)
 	e.Inspect(u)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)

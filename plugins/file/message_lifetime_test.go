@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -102,7 +103,7 @@ func writePatterned(t *testing.T, path string, n uint64, keys ...string) {
 // requeues, until all have caught up. With keep, handlers retain their messages without
 // copying and check them later.
 func readPatterned(t *testing.T, p host.Plugin, path string, keep bool, n int) {
-	log := &servicetest.Log{}
+	log := &logtest.Log{}
 	h := host.New(host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
 	in := h.Endpoint("in", p, settings.Settings{Path: path, BeaconInterval: 64 << 10})
 	var mu sync.Mutex

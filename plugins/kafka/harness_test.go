@@ -25,6 +25,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -176,13 +177,13 @@ func inGroup(e *host.Endpoint, topic string) *host.Subscription {
 type endpoint struct {
 	*fixture
 	conn pluginapi.Conn
-	log  *servicetest.Log
+	log  *logtest.Log
 	link atomic.Pointer[pluginapi.LinkState]
 	next uint32 // the id of the next subscription
 }
 
 func (f *fixture) tryConnect(set settings.Settings, resume []byte) (*endpoint, error) {
-	e := &endpoint{fixture: f, log: new(servicetest.Log)}
+	e := &endpoint{fixture: f, log: new(logtest.Log)}
 	var err error
 	if e.conn, err = servicetest.Configure(f, kafka.New(), set, nil, e.log).Connect(f.ctx, resume); err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt"
@@ -23,7 +24,7 @@ type direct struct {
 	t     testing.TB
 	ctx   context.Context //nolint:containedctx // bounds the test's calls
 	conn  pluginapi.Conn
-	log   *servicetest.Log
+	log   *logtest.Log
 	close func() // safe to call twice
 }
 
@@ -45,7 +46,7 @@ func topics(t testing.TB, names ...string) pluginapi.Usage {
 // unopened configures an endpoint and inspects u, but does not connect.
 func unopened(t testing.TB, set settings.Settings, u pluginapi.Usage) (*direct, pluginapi.Endpoint) {
 	t.Helper()
-	d := &direct{t: t, log: &servicetest.Log{}}
+	d := &direct{t: t, log: &logtest.Log{}}
 	e := servicetest.Configure(t, mqtt.New(), set, nil, d.log)
 	e.Inspect(u)
 	return d, e

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -37,7 +38,7 @@ type fixture struct {
 	settings settings.Settings
 	js       jetstream.JetStream
 	name     string // the first token of the test's subjects, and the name of its stream
-	log      servicetest.Log
+	log      logtest.Log
 }
 
 // newFixture returns a fixture on the shared server, and marks the test as parallel.

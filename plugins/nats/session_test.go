@@ -24,6 +24,7 @@ import (
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
@@ -92,7 +93,7 @@ func TestTLSLoginsAndPermissions(t *testing.T) {
 	t.Run("a denied ack marks the subscription as down", func(t *testing.T) {
 		f := as(t, "limited")
 		f.produce("1")
-		sub, reasons := f.subscribe(f.name, options{Group: "noack"}), new(servicetest.Log)
+		sub, reasons := f.subscribe(f.name, options{Group: "noack"}), new(logtest.Log)
 		sub.Subscription.(pluginapi.ProblemReporter).ReportProblem(func(err error) { _, _ = fmt.Fprintln(reasons, err) })
 		sub.settle(ack, sub.expect("1")...)
 		waittest.Until(t, "the reason", func() bool { return len(reasons.Lines("may not publish to $JS.ACK.")) > 0 })

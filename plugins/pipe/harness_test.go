@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -36,7 +37,7 @@ type fixture struct {
 	conn pluginapi.Conn
 	in   *os.File // the write end of the endpoint's input
 	out  *output  // the endpoint's output
-	log  *servicetest.Log
+	log  *logtest.Log
 	lost pluginapi.LossCounter
 	end  func() // closes the endpoint; safe to call twice
 }
@@ -97,7 +98,7 @@ func openOn(t *testing.T, set settings.Settings, out *os.File) *fixture {
 			t.Fatal(err)
 		}
 	}
-	b := &fixture{t: t, in: inW, log: &servicetest.Log{}}
+	b := &fixture{t: t, in: inW, log: &logtest.Log{}}
 	e := servicetest.Configure(t, counted{newTransport(), &b.lost}, set, stdio, b.log)
 	ctx, cancel := context.WithTimeout(t.Context(), servicetest.Timeout)
 	b.ctx = ctx

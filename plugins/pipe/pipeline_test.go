@@ -21,6 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -32,7 +33,7 @@ import (
 type stage struct {
 	*exec.Cmd
 	t   *testing.T
-	log *servicetest.Log
+	log *logtest.Log
 }
 
 // newStage builds the command and the plugin into one directory, and returns a stage for the service file.
@@ -46,7 +47,7 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	t.Cleanup(cancel)
-	s := &stage{t: t, log: &servicetest.Log{}}
+	s := &stage{t: t, log: &logtest.Log{}}
 	s.Cmd = exec.CommandContext(ctx, programtest.Path(t, module+"/cmd/longshore"), append([]string{"run", path}, args...)...)
 	s.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR=")
 	s.Stderr = s.log

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	pgtest "github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -86,7 +87,7 @@ type fixture struct {
 	*testing.T
 	db       client
 	settings settings.Settings
-	log      servicetest.Log
+	log      logtest.Log
 }
 
 // newFixture returns a fixture with the transport's schema, and marks the test as parallel.

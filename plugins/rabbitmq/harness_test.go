@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/rabbitmqbroker"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -46,7 +47,7 @@ type fixture struct {
 	client *amqp.Connection
 	ch     *amqp.Channel
 	prefix string
-	log    servicetest.Log // the transport's log, when it runs without a host
+	log    logtest.Log // the transport's log, when it runs without a host
 }
 
 // newFixture returns a fixture on the shared broker, and makes the test parallel.

@@ -17,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -73,7 +74,7 @@ type fixture struct {
 	t    testing.TB
 	ctx  context.Context //nolint:containedctx // the test's context
 	conn pluginapi.Conn
-	log  *servicetest.Log
+	log  *logtest.Log
 	lost pluginapi.LossCounter
 	end  func() []byte // closes the endpoint and returns its resume state; safe to call twice
 }
@@ -102,7 +103,7 @@ func resume(t testing.TB, set settings.Settings, u pluginapi.Usage, state []byte
 // connectVia is like resume, but opens connections with dial. If dial is nil, it uses real sockets.
 func connectVia(t testing.TB, dial func() (net.Conn, error), set settings.Settings, u pluginapi.Usage, state []byte) (*fixture, error) {
 	t.Helper()
-	b := &fixture{t: t, log: &servicetest.Log{}}
+	b := &fixture{t: t, log: &logtest.Log{}}
 	e := servicetest.Configure(t, counting{zmq.New(), &b.lost}, set, nil, b.log)
 	if dial != nil {
 		zmq.SetDial(e, dial)

@@ -21,7 +21,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/base/childproc"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -32,8 +32,8 @@ const window = 32
 type round struct {
 	t        *testing.T
 	service  service
-	copies   bool            // retries are republished to the broker as copies
-	log      servicetest.Log // the service's log
+	copies   bool        // retries are republished to the broker as copies
+	log      logtest.Log // the service's log
 	progress chan struct{}
 	publish  func(id int) error // nil until the service has started once
 

@@ -230,7 +230,7 @@ func (p *process) plugins() map[string]int { return p.log.plugins() }
 func (p *process) expectPluginsExit() {
 	p.t.Helper()
 	for endpoint, pid := range p.plugins() {
-		if !waittest.Within(waittest.Timeout, func() bool { return !alive(pid) }) {
+		if !waittest.Within(waittest.Timeout, func() bool { return !programtest.Alive(pid) }) {
 			p.t.Errorf("plugin %d of %s outlives its host", pid, endpoint)
 		}
 	}
@@ -240,13 +240,4 @@ func (p *process) expectPluginsExit() {
 func lineCount(path string) int {
 	text, _ := os.ReadFile(path)
 	return strings.Count(string(text), "\n")
-}
-
-// alive reports whether a process is running. A zombie is not.
-func alive(pid int) bool {
-	if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
-		_, rest, _ := strings.Cut(string(stat), ") ")
-		return !strings.HasPrefix(rest, "Z")
-	}
-	return syscall.Kill(pid, 0) == nil
 }

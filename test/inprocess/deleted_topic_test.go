@@ -22,8 +22,8 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
 	"github.com/longshore-go/longshore/internal/testkit/kafkabroker"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/kafka"
 	"github.com/longshore-go/longshore/plugins/nats"
@@ -136,7 +136,7 @@ func TestMessagesContinueBesideADeletedTopicAndNoneIsDropped(t *testing.T) {
 			j, err := journal.Open(filepath.Join(t.TempDir(), "journal.db"))
 			succeed(t, err)
 			defer j.Close()
-			var log servicetest.Log
+			var log logtest.Log
 			h := host.New(host.WithJournal(j), host.WithLogger(log.Logger()))
 			bus := h.Endpoint("bus", broker.plugin, broker.settings)
 			healthy, deleted := host.To[[]byte](h, bus.To("healthy")), host.To[[]byte](h, bus.To("deleted"))

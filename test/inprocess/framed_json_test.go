@@ -17,7 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/schemaregistry"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 type sourceFile struct{ FileName string }
@@ -42,7 +42,7 @@ func testFramedJSON[T interface{ GetFileName() string }](t *testing.T) {
 		t.Fatal(err)
 	}
 	var (
-		log servicetest.Log
+		log logtest.Log
 		got []string
 	)
 	broker, h := hosttest.NewBroker(), host.New(host.WithCodec(registry.Codec()), host.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))

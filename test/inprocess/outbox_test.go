@@ -19,9 +19,9 @@ import (
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/pgjournal"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/nats"
 )
@@ -45,7 +45,7 @@ func TestOutboxWaitsInOrderUntilItsStreamIsCreated(t *testing.T) {
 	j, err := pgjournal.Open(ctx, pool, "shop")
 	succeed(t, err)
 	defer j.Close(context.Background())
-	var log servicetest.Log
+	var log logtest.Log
 	h := host.New(host.WithJournal(j), host.WithLogger(log.Logger()))
 	h.Endpoint("bus", host.Plugin{InProcess: nats.New()}, values{"url": url})
 	stop, err := hosttest.Serve(h)

@@ -18,9 +18,9 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/memjournal"
 	"github.com/longshore-go/longshore/internal/base/backoff"
 	"github.com/longshore-go/longshore/internal/testkit/leasetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // world is a broker and the replicas of one service.
@@ -30,7 +30,7 @@ type world struct {
 	queue    *leasetest.Queue
 	versions map[string]int       // the newest version of each key
 	journal  *memjournal.Database // nil for none
-	log      servicetest.Log
+	log      logtest.Log
 
 	// Set these before a replica starts.
 	keyHeader string

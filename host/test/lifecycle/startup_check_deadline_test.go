@@ -12,7 +12,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 )
 
 // If a source cannot extend its ack deadline, startup checks that a batch's wait or a rate limit will not
@@ -42,7 +42,7 @@ func TestStartupChecksWaitsAgainstTheAckDeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := hosttest.NewBroker()
-			log := &servicetest.Log{}
+			log := &logtest.Log{}
 			h := host.New(b.Replace(), host.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
 			var options []host.SubscriptionOption
 			if c.window > 0 {

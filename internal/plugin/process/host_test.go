@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -209,7 +210,7 @@ type hostProc struct {
 	cmd    *exec.Cmd
 	events chan event
 	seen   []string
-	stderr *capture
+	stderr *logtest.Log
 	root   string
 	server *control.Server
 	waited chan struct{}
@@ -239,7 +240,7 @@ func startHost(t *testing.T, s hostSetup) *hostProc {
 	if s.config.End == 0 {
 		s.config.End = 500 * time.Millisecond
 	}
-	h := &hostProc{t: t, events: make(chan event, 1024), stderr: &capture{}, root: tempdir.Short(t), waited: make(chan struct{})}
+	h := &hostProc{t: t, events: make(chan event, 1024), stderr: &logtest.Log{}, root: tempdir.Short(t), waited: make(chan struct{})}
 	server, err := control.Listen(filepath.Join(tempdir.Short(t), "control"), s.hold)
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ package process
 
 import (
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -174,4 +175,14 @@ func TestSocketsOutsideTheRunDirAreRefused(t *testing.T) {
 			t.Errorf("%q was accepted", path)
 		}
 	}
+}
+
+// listenUntilEnd listens on a Unix socket until the test ends.
+func listenUntilEnd(t *testing.T, path string) {
+	t.Helper()
+	lis, err := net.Listen("unix", path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = lis.Close() })
 }

@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -174,13 +175,14 @@ func TestNoiseIsAWarning(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			o := optionsForMode(t, tt.mode)
-			lines := captureLog(&o)
+			var log logtest.Log
+			o.Logger = log.Logger()
 			p := start(t, o)
 			configure(t, p)
 			end(t.Context(), t, p)
 			for _, want := range tt.want {
-				if !lines.has("WARN", want) {
-					t.Errorf("no warning with %q in:\n%s", want, lines)
+				if len(log.Lines("level=WARN", want)) == 0 {
+					t.Errorf("no warning with %q in:\n%s", want, log.String())
 				}
 			}
 		})
@@ -223,7 +225,7 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 				file := filepath.Join(tempdir.Short(t), "pid")
 				t.Setenv(control.EnvArg, file)
 				p := start(t, optionsForMode(t, name))
-				child := readPID(t, file)
+				child := programtest.AwaitPID(t, file)
 				t.Cleanup(func() { _ = syscall.Kill(child, syscall.SIGKILL) })
 
 				// The grandchild would hold the pipes for ten minutes.
@@ -240,17 +242,6 @@ func TestGrandchildHoldsThePipes(t *testing.T) {
 			})
 		}
 	}
-}
-
-func readPID(t *testing.T, file string) int {
-	t.Helper()
-	var pid int
-	waittest.Until(t, "the pid is written", func() bool {
-		text, _ := os.ReadFile(file)
-		pid, _ = strconv.Atoi(string(text))
-		return pid > 0
-	})
-	return pid
 }
 
 func TestCancelEndsStartup(t *testing.T) {

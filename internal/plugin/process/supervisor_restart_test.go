@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
@@ -81,7 +82,8 @@ func TestCrashLoop(t *testing.T) {
 	})
 	t.Run("a panic's first line", func(t *testing.T) {
 		o := optionsForMode(t, "goroutine-panics")
-		lines := captureLog(&o)
+		var log logtest.Log
+		o.Logger = log.Logger()
 		p := start(t, o)
 		_, _ = p.Link().Configure(t.Context(), nil)
 		waittest.Receive(t, p.Done())
@@ -89,8 +91,8 @@ func TestCrashLoop(t *testing.T) {
 		if got := p.Stderr(); len(got) == 0 || got[0] != "panic: lost my mind" {
 			t.Errorf("got %q", got)
 		}
-		if !lines.has("ERROR", "panic: lost my mind", "generation=1", "plugin=test", "pid=") {
-			t.Errorf("not in the log:\n%s", lines)
+		if len(log.Lines("level=ERROR", "panic: lost my mind", "generation=1", "plugin=test", "pid=")) == 0 {
+			t.Errorf("not in the log:\n%s", log.String())
 		}
 	})
 }
@@ -177,11 +179,12 @@ func TestPIDFileInAStaleRunDirIsIgnored(t *testing.T) {
 func TestLogOfAPlugin(t *testing.T) {
 	o := optionsForMode(t, "logs")
 	o.Endpoint = "in"
-	lines := captureLog(&o)
+	var log logtest.Log
+	o.Logger = log.Logger()
 	p := start(t, o)
 	configure(t, p)
 	end(t.Context(), t, p)
-	if !lines.has("WARN", "long record", strings.Repeat("l", 100<<10), "number=7", "plugin=test", "endpoint=in", "generation=1", "pid=") {
+	if len(log.Lines("level=WARN", "long record", strings.Repeat("l", 100<<10), "number=7", "plugin=test", "endpoint=in", "generation=1", "pid=")) == 0 {
 		t.Error("the record is not in the log")
 	}
 }

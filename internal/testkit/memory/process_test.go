@@ -7,13 +7,13 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/plugin/process"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
@@ -24,26 +24,8 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// lines collects log output. It is safe for concurrent use.
-type lines struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
 // start runs the plugin as a process.
-func start(ctx context.Context, t *testing.T, b *memtest.Fixture, log *lines) (*process.Process, error) {
+func start(ctx context.Context, t *testing.T, b *memtest.Fixture, log *logtest.Log) (*process.Process, error) {
 	t.Helper()
 	p, err := process.Start(ctx, 1, process.Options{
 		Name: "memory", Path: b.Path, Env: []string{memory.EnvAddress}, Endpoint: "mem",
@@ -90,7 +72,7 @@ func TestPausesBeforeTheHandshake(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
 	exec, describe := b.PauseAt("", memory.AtExec), b.PauseAt("", memory.AtDescribe)
-	var log lines
+	var log logtest.Log
 	type started struct {
 		p   *process.Process
 		err error
@@ -152,7 +134,7 @@ func TestEndsOnCommand(t *testing.T) {
 			b := memtest.Start(t)
 			ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 			defer cancel()
-			var log lines
+			var log logtest.Log
 			p, err := start(ctx, t, b, &log)
 			if err != nil {
 				t.Fatal(err)
@@ -188,7 +170,7 @@ func TestNoise(t *testing.T) {
 	b := memtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
-	var log lines
+	var log logtest.Log
 	p, err := start(ctx, t, b, &log)
 	if err != nil {
 		t.Fatal(err)
@@ -221,7 +203,7 @@ func TestRefusedSettings(t *testing.T) {
 	b := memtest.Start(t)
 	ctx, cancel := context.WithTimeout(t.Context(), waittest.Timeout)
 	defer cancel()
-	var log lines
+	var log logtest.Log
 	p, err := start(ctx, t, b, &log)
 	if err != nil {
 		t.Fatal(err)

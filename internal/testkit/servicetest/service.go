@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package servicetest holds helpers for the transports' tests. A [Service] is a host
-// that records its settlements, its [Log] and each call of a handler, which this
+// that records its settlements, its log and each call of a handler, which this
 // package calls a run. [Message] and [Text] build and format messages.
 package servicetest
 
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -27,7 +28,7 @@ const Timeout = 6 * time.Minute
 // with Launch or Start, and end it with Stop or Wait.
 type Service struct {
 	*host.Host
-	Log        *Log
+	Log        *logtest.Log
 	LaunchedAt time.Time          // when Launch was called
 	Cancel     context.CancelFunc // starts shutdown; set by Launch
 
@@ -43,7 +44,7 @@ type Service struct {
 // start late and pause on a busy machine.
 func New(t *testing.T, opts ...host.Option) *Service {
 	t.Helper()
-	log := &Log{}
+	log := &logtest.Log{}
 	defaults := []host.Option{
 		host.WithLogger(log.Logger()), host.WithStartLimit(Timeout / 3), host.WithConnectLimit(Timeout / 3), host.WithHeartbeat(time.Second, int(Timeout/3/time.Second)),
 	}

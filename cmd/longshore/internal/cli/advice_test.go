@@ -19,11 +19,11 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memory/settings"
 	"github.com/longshore-go/longshore/internal/testkit/memory/transport"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 )
 
 // remedies maps each command that the host recommends to a problem that the command must fix.
@@ -56,7 +56,7 @@ func forwardOrders(t *testing.T, hour int, subscription string, payloads ...stri
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { j.Close() })
-		in, out, log := hosttest.NewBroker(), memtest.Broker(t), new(servicetest.Log)
+		in, out, log := hosttest.NewBroker(), memtest.Broker(t), new(logtest.Log)
 		out.FailPublishes("next", memory.PublishFault{
 			Status: memory.PublishRefused, Fault: &core.Fault{Code: core.FaultExhausted, Transient: true, Message: "stream is full"},
 			Only: func(m memory.Message) bool { return string(m.Payload) == "large" },

@@ -232,7 +232,7 @@ func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
 				_, err := c.Run(ctx, input(""))
 				ended <- err
 			}()
-			awaitPID(t, pidFile)
+			programtest.AwaitPID(t, pidFile)
 			cancel()
 			if err := waittest.Receive(t, ended); !errors.Is(err, context.Canceled) {
 				t.Errorf("got %v, want %v", err, context.Canceled)
@@ -242,31 +242,11 @@ func TestCancelEndsTheCommandAndItsChildren(t *testing.T) {
 	}
 }
 
-// awaitPID waits until a command has written a process id to the file.
-func awaitPID(t *testing.T, file string) (pid int) {
-	t.Helper()
-	waittest.Until(t, "the command runs", func() bool {
-		text, _ := os.ReadFile(file)
-		pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
-		return pid != 0
-	})
-	return pid
-}
-
 // awaitExit waits until the process whose ID is in pidFile has exited.
 func awaitExit(t *testing.T, pidFile string) {
 	t.Helper()
-	pid := awaitPID(t, pidFile)
-	waittest.Until(t, "the process has exited", func() bool { return !alive(pid) })
-}
-
-// alive reports whether a process is running. A zombie is not.
-func alive(pid int) bool {
-	if stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat"); err == nil {
-		_, rest, _ := strings.Cut(string(stat), ") ")
-		return !strings.HasPrefix(rest, "Z")
-	}
-	return syscall.Kill(pid, 0) == nil
+	pid := programtest.AwaitPID(t, pidFile)
+	waittest.Until(t, "the process has exited", func() bool { return !programtest.Alive(pid) })
 }
 
 func TestFind(t *testing.T) {

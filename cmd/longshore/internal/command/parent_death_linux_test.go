@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
 // When the host is killed with SIGKILL, the command that it was running exits too.
@@ -23,7 +25,7 @@ func TestDeathEndsTheCommand(t *testing.T) {
 	if err := host.Start(); err != nil {
 		t.Fatal(err)
 	}
-	awaitPID(t, pidFile)
+	programtest.AwaitPID(t, pidFile)
 	if err := host.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

@@ -17,14 +17,14 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/hostlink"
-	"github.com/longshore-go/longshore/internal/testkit/servicetest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
 // Service is a host under test.
 type Service struct {
 	*host.Host
-	Log   *servicetest.Log
+	Log   *logtest.Log
 	Stop  context.CancelFunc
 	Done  chan error
 	ended time.Time // when Run returned; read it only after receiving from Done
@@ -176,9 +176,9 @@ func (s *Service) Is(t *testing.T, when string, began time.Time, want ...string)
 	}
 }
 
-// NewService returns a host that logs to a servicetest.Log.
+// NewService returns a host that logs to a logtest.Log.
 func NewService(opts ...host.Option) *Service {
-	s := &Service{Log: &servicetest.Log{}, Done: make(chan error, 1)}
+	s := &Service{Log: &logtest.Log{}, Done: make(chan error, 1)}
 	s.Host = host.New(append([]host.Option{host.WithLogger(s.Log.Logger())}, opts...)...)
 	return s
 }

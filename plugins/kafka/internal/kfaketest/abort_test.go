@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -26,7 +27,7 @@ func TestAbortedRecordsAreNotSentAgain(t *testing.T) {
 		noteTry()
 		return kerr.NotEnoughReplicas
 	})
-	conn := c.connect(c.settings(), new(servicetest.Log))
+	conn := c.connect(c.settings(), new(logtest.Log))
 	receipts := make(chan pluginapi.Receipt, 2)
 	for _, payload := range []string{"in the client", "queued"} {
 		conn.Publish(c.ctx, []pluginapi.Outgoing{servicetest.Message(topic, payload)}, func(_ int, r pluginapi.Receipt) { receipts <- r })

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
@@ -73,7 +74,7 @@ func TestChainsKeepTheirOrderWhenTheBrokerRejectsBatches(t *testing.T) {
 		}
 		return nil
 	})
-	conn := c.connect(c.settings(), new(servicetest.Log))
+	conn := c.connect(c.settings(), new(logtest.Log))
 	var chains uint64
 	for next := 0; next < total; {
 		chains++
@@ -98,7 +99,7 @@ func TestBatchThatIsRejectedEarlyFailsTheRestOfALongChain(t *testing.T) {
 		length = 5_000
 	}
 	c := newCluster(t, 1)
-	conn := c.connect(c.settings(), new(servicetest.Log))
+	conn := c.connect(c.settings(), new(logtest.Log))
 	messages := slices.Repeat([]pluginapi.Outgoing{servicetest.Message(topic, "small")}, length)
 	halfBatch := make([]byte, 600<<10)
 	messages[1].Message.Payload, messages[2].Message.Payload = halfBatch, halfBatch

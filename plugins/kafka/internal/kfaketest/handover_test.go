@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/kafka"
@@ -35,7 +36,7 @@ func (c *cluster) replica(handle func(ctx context.Context, value string) error) 
 }
 
 // writes is a log, shared by the replicas, to which each handler appends when it finishes.
-type writes struct{ servicetest.Log }
+type writes struct{ logtest.Log }
 
 func (w *writes) add(value string) { _, _ = w.Write([]byte(value + "\n")) }
 

@@ -23,6 +23,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -113,7 +114,7 @@ func (c *cluster) settings() settings.Settings {
 }
 
 // connect opens a transport connection that is closed when the test ends.
-func (c *cluster) connect(s settings.Settings, log *servicetest.Log) pluginapi.Conn {
+func (c *cluster) connect(s settings.Settings, log *logtest.Log) pluginapi.Conn {
 	c.t.Helper()
 	conn, err := servicetest.Configure(c.t, kafka.New(), s, nil, log).Connect(c.ctx, nil)
 	c.must(err)
@@ -135,7 +136,7 @@ type member struct {
 	c          *cluster
 	sub        pluginapi.Subscription
 	leave      func()
-	log        *servicetest.Log
+	log        *logtest.Log
 	deliveries []pluginapi.Delivery // received, but not yet returned by next
 	voids      []pluginapi.Void     // every Void received so far
 }
@@ -153,7 +154,7 @@ func (c *cluster) joinWith(o settings.SubscribeOptions) *member {
 
 func (c *cluster) joinAs(s settings.Settings, o settings.SubscribeOptions) *member {
 	c.t.Helper()
-	m := &member{c: c, log: new(servicetest.Log)}
+	m := &member{c: c, log: new(logtest.Log)}
 	conn := c.connect(s, m.log)
 	o.Group = group
 	options, err := pluginapi.EncodeOptions(o)

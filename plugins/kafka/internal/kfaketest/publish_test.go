@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/kafka/settings"
@@ -28,7 +29,7 @@ func TestPublishingResumesInOrderOnceTheBrokerGrantsAProducerID(t *testing.T) {
 	const total = 10
 	c := newCluster(t, 1)
 	denial := c.denyProducerIDs()
-	conn := c.connect(c.settings(), new(servicetest.Log))
+	conn := c.connect(c.settings(), new(logtest.Log))
 	r := servicetest.Publish(c.ctx, t, conn, servicetest.Message(topic, "refused"))[0]
 	if r.Status != pluginapi.ReceiptRefused || r.Fault.Code != core.FaultDenied || !r.Fault.Transient || !strings.Contains(r.Fault.Message, "IdempotentWrite") {
 		t.Errorf("got the status %v with %v, want a transient denial that names the permission", r.Status, r.Fault)
@@ -50,7 +51,7 @@ func TestPublishingResumesInOrderOnceTheBrokerGrantsAProducerID(t *testing.T) {
 func TestLargeMessagesResumeOnceTheBrokerGrantsTheirClientAProducerID(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
-	conn := c.connect(c.settings(), new(servicetest.Log))
+	conn := c.connect(c.settings(), new(logtest.Log))
 	publish := func(size int) *core.Fault {
 		return servicetest.Publish(c.ctx, t, conn, servicetest.Message(topic, strings.Repeat("x", size)))[0].Fault
 	}
@@ -99,7 +100,7 @@ func TestRequestsForSeveralPartitionsFitTheLimitOfEventHubs(t *testing.T) {
 		m.Message.Payload = payload
 		messages = append(messages, m)
 	}
-	for _, r := range servicetest.Publish(c.ctx, t, c.connect(c.eventHubsSettings(), new(servicetest.Log)), messages...) {
+	for _, r := range servicetest.Publish(c.ctx, t, c.connect(c.eventHubsSettings(), new(logtest.Log)), messages...) {
 		if r.Status != pluginapi.ReceiptConfirmed {
 			t.Fatal(r.Fault)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 	"github.com/longshore-go/longshore/plugins/kafka/mskiam"
@@ -85,7 +86,7 @@ func (b *broker) lastLogin() string {
 // connect opens a connection and closes it. It fails the test if the error or the log contains the secret.
 func (b *broker) connect(t *testing.T) error {
 	t.Helper()
-	log := new(servicetest.Log)
+	log := new(logtest.Log)
 	conn, err := servicetest.Configure(t, mskiam.New(), b.settings, nil, log).Connect(t.Context(), nil)
 	if err == nil {
 		conn.Close(t.Context())

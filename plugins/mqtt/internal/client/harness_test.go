@@ -14,13 +14,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/eclipse/paho.golang/packets"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -99,35 +99,17 @@ func (s *subject) awaitRetry(t *testing.T, text string) {
 
 func (r *recorder) Fatal(f *core.Fault) { r.fatals <- f }
 
-// logBuffer collects log output. It is safe for concurrent use.
-type logBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
 // subject is a client under test.
 type subject struct {
 	*Client
 	*recorder
-	log *logBuffer
+	log *logtest.Log
 }
 
 // newSubject returns a client with short reconnect delays. It is closed when the test ends.
 func newSubject(t *testing.T, c Config, tune ...func(*Client)) *subject {
 	t.Helper()
-	s := &subject{recorder: newRecorder(), log: &logBuffer{}}
+	s := &subject{recorder: newRecorder(), log: &logtest.Log{}}
 	if c.Connect.ClientID == "" {
 		c.Connect.ClientID = "subject"
 	}

@@ -3,7 +3,6 @@
 package intake_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/carry"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/intake"
@@ -80,14 +80,14 @@ type fixture struct {
 	in    *intake.Intake
 	links uint64
 	link  *link // the most recent link
-	log   *logBuffer
+	log   *logtest.Log
 }
 
 // instance is the carry.Instance of every fixture.
 var instance = carry.Instance{1, 2, 3, 4, 5, 6, 7, 8}
 
 func newFixture(t testing.TB, change ...func(*intake.Config)) *fixture {
-	b := &fixture{t: t, log: new(logBuffer)}
+	b := &fixture{t: t, log: new(logtest.Log)}
 	c := intake.Config{
 		Log: slog.New(slog.NewTextHandler(b.log, nil)), Instance: instance,
 		ReceiveMaximum: 1000, QoS0Messages: 65536, QoS0Bytes: 64 << 20,
@@ -276,29 +276,4 @@ func texts(list []delivery) []string {
 		out = append(out, g.text)
 	}
 	return out
-}
-
-// logBuffer collects log output. It is safe for concurrent use.
-type logBuffer struct {
-	mu  sync.Mutex
-	all bytes.Buffer
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.all.Write(p)
-}
-
-// lines returns the log lines that contain text.
-func (l *logBuffer) lines(text string) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var list []string
-	for line := range strings.Lines(l.all.String()) {
-		if strings.Contains(line, text) {
-			list = append(list, line)
-		}
-	}
-	return list
 }

@@ -61,10 +61,10 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 		}
 		want(t, "waiting", b.in.State().Volatile, 10)
 		want(t, "dropped", b.in.Counters().Dropped, uint64(6))
-		want(t, "lines", len(b.log.lines("are dropped")), 1)
+		want(t, "lines", len(b.log.Lines("are dropped")), 1)
 		time.Sleep(time.Second)
 		b.send(q0("b", "late", "b"))
-		lines := b.log.lines("are dropped")
+		lines := b.log.Lines("are dropped")
 		if len(lines) != 2 || !strings.Contains(lines[1], "topic=b count=6 total=7") {
 			t.Errorf("lines %q", lines)
 		}
@@ -77,7 +77,7 @@ func TestQoS0QueueIsBounded(t *testing.T) {
 		want(t, "deliveries", len(y.all()), 1)
 		b.in.Close()
 		want(t, "lost", lost.Total(), uint64(8))
-		lines = b.log.lines("messages were lost")
+		lines = b.log.Lines("messages were lost")
 		if len(lines) != 1 || !strings.Contains(lines[0], "dropped=8") {
 			t.Errorf("lines %q", lines)
 		}
@@ -166,7 +166,7 @@ func TestMessageThatExpiresInTheQueueIsAckedNotDelivered(t *testing.T) {
 		want(t, "final state", b.in.State(), intake.State{})
 		b.send(q0("a", "x", "a"))
 		rc.all()
-		if lines := b.log.lines("expired while"); len(lines) != 1 || !strings.Contains(lines[0], "count=3 total=3") {
+		if lines := b.log.Lines("expired while"); len(lines) != 1 || !strings.Contains(lines[0], "count=3 total=3") {
 			t.Errorf("lines %q", lines)
 		}
 		b.send(serverPacket{topic: "a", payload: "at once", qos: 1, id: 9, filters: []string{"a"}, expiry: 1})
@@ -225,7 +225,7 @@ func TestUnknownSubscriptionIdentifierFallsBackToTopic(t *testing.T) {
 	rc.mustAck(list...)
 	want(t, "acks", len(b.takeAcks()), 3)
 	want(t, "counted", b.in.Counters().Strays, uint64(1))
-	want(t, "lines", len(b.log.lines("through a stale subscription")), 1)
+	want(t, "lines", len(b.log.Lines("through a stale subscription")), 1)
 }
 
 func TestReceiveWaits(t *testing.T) {

@@ -144,7 +144,7 @@ func TestUnmatchedMessagesAreAckedAndLogged(t *testing.T) {
 	b.send(pubrel(100))
 	want(t, "slots", b.in.State().Flight, 1)
 	want(t, "counted", b.in.Counters().LeftOver, uint64(52))
-	lines := b.log.lines(core.LogHeld.String())
+	lines := b.log.Lines(core.LogHeld.String())
 	if len(lines) != 1 {
 		t.Fatalf("lines %q, want one", lines)
 	}

@@ -116,13 +116,13 @@ func TestUnackedMessagesUseUpReceiveMaximum(t *testing.T) {
 	b.send(q0("a", "y", "a"))
 	want(t, "QoS 0", rc.one().text, "a y")
 	want(t, "abort code", b.link.abortCode(), byte(0))
-	want(t, "lines", len(b.log.lines("receive_maximum")), 0)
+	want(t, "lines", len(b.log.Lines("receive_maximum")), 0)
 	b.send(q1(4, "a", "x", "a"), q1(5, "a", "x", "a"))
 	b.send(q1(6, "a", "x", "a"))
 	want(t, "counted", b.in.State().Flight, 6)
 	rc.mustAck(rc.all()...)
 	want(t, "abort code", b.link.abortCode(), byte(0))
-	lines := b.log.lines("receive_maximum")
+	lines := b.log.Lines("receive_maximum")
 	if len(lines) != 1 || !strings.Contains(lines[0], "unanswered=4 receive_maximum=3") {
 		t.Errorf("lines %q", lines)
 	}
@@ -130,7 +130,7 @@ func TestUnackedMessagesUseUpReceiveMaximum(t *testing.T) {
 	for id := range uint16(6) {
 		b.send(q1(id+1, "a", "x", "a").resent())
 	}
-	want(t, "lines with another link", len(b.log.lines("receive_maximum")), 2)
+	want(t, "lines with another link", len(b.log.Lines("receive_maximum")), 2)
 }
 
 // A late ack for a delivery from an earlier link must not ack the packet that now has its identifier.

@@ -74,7 +74,7 @@ func TestQoS0AfterTheLastReceiverStops(t *testing.T) {
 	rc.Close()
 	want(t, "unread", b.in.Counters().Unread, uint64(1))
 	want(t, "deliveries", texts(b.open("a", 1).all()), []string{"a 1", "a 2"})
-	want(t, "lines", len(b.log.lines("WARN")), 0)
+	want(t, "lines", len(b.log.Lines("WARN")), 0)
 }
 
 func TestStalledReceiverLosesItsTurn(t *testing.T) {
@@ -265,7 +265,7 @@ func checkCloseLog(t *testing.T, kept bool, lost string) {
 	rc.StopIntake()
 	rc.Close()
 	(&receiver{t: t, Receiver: rt.Open()}).expectEnd(io.EOF)
-	lines := b.log.lines("messages were lost")
+	lines := b.log.Lines("messages were lost")
 	if len(lines) != 1 || !strings.Contains(lines[0], lost) {
 		t.Errorf("lines %q", lines)
 	}

@@ -59,7 +59,7 @@ func TestLargeBacklogWaitsOnDisk(t *testing.T) {
 				b.send(q1(uint16(i+1), "a", payload(i), "a"))
 			}
 			want(t, "payloads on disk", rc.OnDisk(), wantOnDisk)
-			want(t, "warning", len(b.log.lines("TMPDIR")) > 0, wantWarning)
+			want(t, "warning", len(b.log.Lines("TMPDIR")) > 0, wantWarning)
 			files, _ := os.ReadDir(dir)
 			want(t, "visible files", len(files), 0)
 			all := rc.all()

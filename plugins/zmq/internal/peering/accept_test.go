@@ -58,8 +58,8 @@ func TestSilentConnectionIsClosedAfterHandshakeTimeout(t *testing.T) {
 func expectWarning(t *testing.T, s *fixture, since time.Time, words ...string) {
 	t.Helper()
 	words = append(words, "level=WARN")
-	waittest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.with(words...)) > 0 })
-	found := s.log.with(words...)
+	waittest.Until(t, fmt.Sprintf("a line with %q", words), func() bool { return len(s.log.Lines(words...)) > 0 })
+	found := s.log.Lines(words...)
 	most := int(time.Since(since)/time.Second) + 1
 	if len(found) > most {
 		t.Errorf("%d lines with %q in %v, want at most %d:\n%s", len(found), words, time.Since(since), most, strings.Join(found, "\n"))
@@ -71,7 +71,7 @@ func TestPortProbesAreNotLogged(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "tcp://127.0.0.1:0"))
 	dialRaw(t, s.Addresses()[0]).Close()
 	waittest.Until(t, "a failed handshake", func() bool { return s.Counters().Failed == 1 })
-	if got := s.log.with("level="); len(got) != 0 {
+	if got := s.log.Lines("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 }

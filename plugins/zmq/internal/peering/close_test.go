@@ -42,7 +42,7 @@ func TestCloseLingers(t *testing.T) {
 		t.Errorf("Close: %v", err)
 	}
 	waittest.Until(t, "all messages", func() bool { return other.received() == messages })
-	if got := other.log.with("level=WARN"); len(got) != 0 {
+	if got := other.log.Lines("level=WARN"); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 }
@@ -94,7 +94,7 @@ func TestCloseEndsHandshakesAndPeers(t *testing.T) {
 	if err := peer.Cause(); !errors.Is(err, ErrClosed) || peer.Context().Err() == nil {
 		t.Errorf("the peer's cause = %v, want ErrClosed", err)
 	}
-	if got := s.log.with("level="); len(got) != 0 {
+	if got := s.log.Lines("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 	shaking.Close()
@@ -125,7 +125,7 @@ func TestOnlyAbnormalDisconnectsAreLogged(t *testing.T) {
 	s.peers(t, 1)
 	left.NetConn().Close()
 	s.peers(t, 0)
-	if got := s.log.with("level="); len(got) != 0 {
+	if got := s.log.Lines("level="); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 	bad := dialAs(t, s.Addresses()[0], zmq4.Push)
@@ -137,7 +137,7 @@ func TestOnlyAbnormalDisconnectsAreLogged(t *testing.T) {
 		t.Error("the connection is still open")
 	}
 	waittest.Until(t, "a line", func() bool {
-		return len(s.log.with("level=WARN", "peer=tcp://"+bad.NetConn().LocalAddr().String(), "limit")) == 1
+		return len(s.log.Lines("level=WARN", "peer=tcp://"+bad.NetConn().LocalAddr().String(), "limit")) == 1
 	})
 	if got := s.Counters(); got.Dropped != 1 {
 		t.Errorf("counters: %+v", got)

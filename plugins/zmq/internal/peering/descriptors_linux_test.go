@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
@@ -76,7 +77,7 @@ func TestAcceptRecoversFromDescriptorExhaustion(t *testing.T) {
 		t.Fatal("no descriptor was left to dial with")
 	}
 	waittest.Until(t, "a second line", func() bool {
-		return len(s.log.with("cannot accept connections", "too many open files", "raise the limit")) >= 2
+		return len(s.log.Lines("cannot accept connections", "too many open files", "raise the limit")) >= 2
 	})
 	expectWarning(t, s, began, "cannot accept connections")
 	if n := s.Counters().AcceptErrors; n > int64(40*(1+time.Since(began)/time.Second)) {
@@ -105,7 +106,7 @@ func TestVanishedMachineIsDetected(t *testing.T) {
 		t.Skipf("cannot set up a network namespace: %v", err)
 	}
 	const limit = 900 * time.Millisecond
-	s := &fixture{log: newLogBuffer()}
+	s := &fixture{log: &logtest.Log{}}
 	p, err := start(t.Context(), s.config(zmq4.Push, withBind(t, "tcp://127.0.0.1:0")), tcpProbing{interval: limit / 9, ackTimeout: limit})
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +133,7 @@ func TestVanishedMachineIsDetected(t *testing.T) {
 		t.Errorf("the peer was disconnected after %v, want at least %v", took, limit)
 	}
 	waittest.Until(t, "a line", func() bool {
-		return len(s.log.with("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1
+		return len(s.log.Lines("level=WARN", "no TCP acknowledgement from the peer for 900ms")) == 1
 	})
 }
 

@@ -89,7 +89,7 @@ func TestRedialPausesBackOffWithJitter(t *testing.T) {
 		if got := s.links(); len(got) != 1 || !strings.HasPrefix(got[0], "false tcp://h:1: connection refused") {
 			t.Errorf("links: %q", got)
 		}
-		if got := s.log.with("level="); len(got) != 0 {
+		if got := s.log.Lines("level="); len(got) != 0 {
 			t.Errorf("logged %q, want nothing because the host logs link changes", got)
 		}
 	})
@@ -108,7 +108,7 @@ func TestCloseWhileDialing(t *testing.T) {
 		if err := s.Close(t.Context()); err != nil || time.Since(began) > 0 {
 			t.Errorf("Close: %v after %v", err, time.Since(began))
 		}
-		if got := s.log.with("level="); len(got) != 0 {
+		if got := s.log.Lines("level="); len(got) != 0 {
 			t.Errorf("lines: %q", got)
 		}
 	})
@@ -169,7 +169,7 @@ func TestFailedLookupOrHandshakeOnReconnectIsReportedAndRetried(t *testing.T) {
 		if got := s.links(); !slices.EqualFunc(got, wants, strings.Contains) {
 			t.Errorf("got link states %q, want %q", got, wants)
 		}
-		if got := s.log.with("level=WARN", "cannot connect"); len(got) != 2 {
+		if got := s.log.Lines("level=WARN", "cannot connect"); len(got) != 2 {
 			t.Errorf("got warnings %q, want one for the lookup and one for the handshake", got)
 		}
 	})
@@ -204,7 +204,7 @@ func TestReconnectsAfterPeerRestarts(t *testing.T) {
 			if d := cmp.Diff(trim(s.links()), want); d != "" {
 				t.Errorf("links (-got +want):\n%s", d)
 			}
-			if got := s.log.with("level="); len(got) != 0 {
+			if got := s.log.Lines("level="); len(got) != 0 {
 				t.Errorf("logged %q, want nothing because the host logs link changes", got)
 			}
 		})
@@ -243,16 +243,16 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Errorf("addresses: %q", got)
 	}
 	one.end(t)
-	waittest.Until(t, "a line", func() bool { return len(s.log.with("level=WARN", "lost", "peer="+first)) == 1 })
+	waittest.Until(t, "a line", func() bool { return len(s.log.Lines("level=WARN", "lost", "peer="+first)) == 1 })
 	if got := s.links(); len(got) != 1 {
 		t.Errorf("with one of two lost, links: %q", got)
 	}
 	one = serve(t, zmq4.Pull, withBind(t, first))
-	waittest.Until(t, "a line", func() bool { return len(s.log.with("level=INFO", "reconnected", "peer="+first)) == 1 })
+	waittest.Until(t, "a line", func() bool { return len(s.log.Lines("level=INFO", "reconnected", "peer="+first)) == 1 })
 	one.end(t)
 	two.end(t)
-	waittest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.with("level=")) >= 4 })
-	if got := s.log.with("level="); len(got) != 4 {
+	waittest.Until(t, "the link is down", func() bool { return len(s.links()) == 2 && len(s.log.Lines("level=")) >= 4 })
+	if got := s.log.Lines("level="); len(got) != 4 {
 		t.Errorf("%d lines, want 4:\n%s", len(got), strings.Join(got, "\n"))
 	}
 }
@@ -265,7 +265,7 @@ func TestPeersThatRefuse(t *testing.T) {
 	if got := s.links(); len(got) != 1 || !strings.Contains(got[0], "PUB") || !strings.Contains(got[0], "PUSH") {
 		t.Errorf("links: %q", got)
 	}
-	if got := s.log.with("level=WARN"); len(got) > 1 {
+	if got := s.log.Lines("level=WARN"); len(got) > 1 {
 		t.Errorf("lines: %q", got)
 	}
 }

@@ -3,14 +3,12 @@
 package peering
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -20,52 +18,17 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
 )
 
-// logBuffer collects log lines.
-type logBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-	all *slog.Logger
-}
-
-func newLogBuffer() *logBuffer {
-	l := &logBuffer{}
-	l.all = slog.New(slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	return l
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-// with returns the lines that contain all of words.
-func (l *logBuffer) with(words ...string) []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var found []string
-next:
-	for _, line := range strings.Split(strings.TrimSpace(l.buf.String()), "\n") {
-		for _, word := range words {
-			if !strings.Contains(line, word) {
-				continue next
-			}
-		}
-		found = append(found, line)
-	}
-	return found
-}
-
 // fixture is a Peering that records the messages of its peers.
 type fixture struct {
 	*Peering
-	log *logBuffer
+	log *logtest.Log
 
 	mu   sync.Mutex
 	got  []string // the last frame of each message, in order of arrival
@@ -76,7 +39,7 @@ type fixture struct {
 // serve starts a Peering that records incoming messages. change may be nil.
 func serve(t *testing.T, typ zmq4.SocketType, change func(*Config)) *fixture {
 	t.Helper()
-	s := &fixture{log: newLogBuffer()}
+	s := &fixture{log: &logtest.Log{}}
 	p, err := Start(t.Context(), s.config(typ, change))
 	if err != nil {
 		t.Fatal(err)
@@ -90,7 +53,7 @@ func serve(t *testing.T, typ zmq4.SocketType, change func(*Config)) *fixture {
 func (s *fixture) config(typ zmq4.SocketType, change func(*Config)) Config {
 	c := Config{
 		Handshake: zmtp.Options{Type: typ, MaxMessage: 1 << 20},
-		Log:       s.log.all,
+		Log:       slog.New(slog.NewTextHandler(s.log, nil)),
 		Serve:     s.read,
 		OnLink: func(up bool, reason string) {
 			s.mu.Lock()
@@ -237,7 +200,7 @@ func push(p *Peer, payload string, t sendqueue.Ticket) bool {
 // startFault returns the fault of a Start that must fail.
 func startFault(t *testing.T, change func(*Config)) *core.Fault {
 	t.Helper()
-	s := &fixture{log: newLogBuffer()}
+	s := &fixture{log: &logtest.Log{}}
 	p, err := Start(t.Context(), s.config(zmq4.Pull, change))
 	if err == nil {
 		_ = p.Close(context.Background())

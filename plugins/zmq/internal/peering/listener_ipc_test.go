@@ -15,6 +15,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -67,7 +68,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range many {
 			all.Go(func() {
-				s := &fixture{log: newLogBuffer()}
+				s := &fixture{log: &logtest.Log{}}
 				p, err := Start(context.Background(), s.config(zmq4.Pull, withBind(t, "ipc://"+path)))
 				var f *core.Fault
 				switch {
@@ -110,7 +111,7 @@ func TestLiveFilesAreAConflict(t *testing.T) {
 	}
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
-	if got := s.log.with("level="); len(got) != 0 {
+	if got := s.log.Lines("level="); len(got) != 0 {
 		t.Errorf("the first listener logged %q", got)
 	}
 }
@@ -187,7 +188,7 @@ func TestFilesThatChangeUnderAListener(t *testing.T) {
 			if _, err := os.Lstat(path); (err == nil) != c.stays {
 				t.Errorf("after Close: %v, stays: %t", err, c.stays)
 			}
-			if got := s.log.with("level=WARN"); len(got) != 0 {
+			if got := s.log.Lines("level=WARN"); len(got) != 0 {
 				t.Errorf("lines: %q", got)
 			}
 		})
@@ -221,7 +222,7 @@ func TestRollingRestart(t *testing.T) {
 	}
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message arrives", func() bool { return young.received() == 1 })
-	if got := old.log.with("level=WARN"); len(got) != 0 {
+	if got := old.log.Lines("level=WARN"); len(got) != 0 {
 		t.Errorf("the old instance logged %q", got)
 	}
 	young.end(t)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -34,7 +35,7 @@ func TestChosenPortsAreKept(t *testing.T) {
 	if got := second.Resume(); string(got) != string(resume) {
 		t.Errorf("resume state after a restart = %q, want %q", got, resume)
 	}
-	if got := second.log.with("level=WARN"); len(got) != 0 {
+	if got := second.log.Lines("level=WARN"); len(got) != 0 {
 		t.Errorf("lines: %q", got)
 	}
 
@@ -43,7 +44,7 @@ func TestChosenPortsAreKept(t *testing.T) {
 	if other == address {
 		t.Errorf("two listeners share %s", address)
 	}
-	if got := third.log.with("level=WARN", "port changed", address, other); len(got) != 1 {
+	if got := third.log.Lines("level=WARN", "port changed", address, other); len(got) != 1 {
 		t.Errorf("%d warnings about the changed port, want 1", len(got))
 	}
 	if got := third.Resume(); string(got) == string(resume) {
@@ -134,7 +135,7 @@ func TestStopListening(t *testing.T) {
 		}
 		send(t, conn, "m1")
 		waittest.Until(t, "a message", func() bool { return s.received() == 1 })
-		if got := s.log.with("level=WARN"); len(got) != 0 {
+		if got := s.log.Lines("level=WARN"); len(got) != 0 {
 			t.Errorf("%s: lines: %q", address, got)
 		}
 	}
@@ -144,7 +145,7 @@ func TestStopListening(t *testing.T) {
 func TestStartUnderACanceledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	s := &fixture{log: newLogBuffer()}
+	s := &fixture{log: &logtest.Log{}}
 	p, err := Start(ctx, s.config(zmq4.Pull, withBind(t, "tcp://localhost:0")))
 	if err == nil {
 		s.Peering = p

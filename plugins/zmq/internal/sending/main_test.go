@@ -4,7 +4,6 @@ package sending
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -214,27 +213,6 @@ func (r *remote) drain() <-chan string {
 		}
 	}()
 	return out
-}
-
-// logBuffer collects log lines.
-type logBuffer struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lines = append(l.lines, string(b))
-	return len(b), nil
-}
-
-func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
-
-func (l *logBuffer) text() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Join(l.lines, "")
 }
 
 // hostWindow simulates the host's limit on unconfirmed publishes: 1024 messages and 8 MiB.

@@ -4,6 +4,7 @@ package sending
 
 import (
 	"errors"
+	"log/slog"
 	"runtime"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/sendqueue"
 )
@@ -20,9 +22,9 @@ import (
 // within the total limit, and a subscriber that keeps reading misses nothing.
 func TestManyStalledSubscribersStayWithinTheMemoryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		memory, lines := &sendqueue.Memory{}, &logBuffer{}
+		memory, lines := &sendqueue.Memory{}, &logtest.Log{}
 		const stops, each, size, total = 20, 20, 256 << 10, 16 << 20
-		pub := NewPub(Config{Memory: memory, TotalBytes: total, Log: lines.logger()})
+		pub := NewPub(Config{Memory: memory, TotalBytes: total, Log: slog.New(slog.NewTextHandler(lines, nil))})
 		limits := sendqueue.Limits{Memory: memory, Bytes: total / 4}
 		var before, m runtime.MemStats
 		runtime.GC()
@@ -62,8 +64,8 @@ func TestManyStalledSubscribersStayWithinTheMemoryLimit(t *testing.T) {
 		if most > 2*total {
 			t.Errorf("%d MiB of heap", most>>20)
 		}
-		if !strings.Contains(lines.text(), msgTotalFull) && !strings.Contains(lines.text(), msgQueueFull) {
-			t.Errorf("log:\n%s", lines.text())
+		if !strings.Contains(lines.String(), msgTotalFull) && !strings.Contains(lines.String(), msgQueueFull) {
+			t.Errorf("log:\n%s", lines.String())
 		}
 		if newest < 10 {
 			t.Errorf("%d messages were queued for the last stalled subscriber, want at least 10", newest)

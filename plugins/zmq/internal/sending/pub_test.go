@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -97,8 +99,8 @@ func TestPubByPrefix(t *testing.T) {
 
 func TestOneSlowSubscriber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lines := &logBuffer{}
-		pub := NewPub(Config{Address: fixedAddress("tcp://here:1"), Log: lines.logger()})
+		lines := &logtest.Log{}
+		pub := NewPub(Config{Address: fixedAddress("tcp://here:1"), Log: slog.New(slog.NewTextHandler(lines, nil))})
 		limits := sendqueue.Limits{Bytes: 512 << 10}
 		slow := attach(t, pub, "tcp://there:2", limits, "")
 		got := attach(t, pub, "fast", limits, "").drain()
@@ -127,12 +129,12 @@ func TestOneSlowSubscriber(t *testing.T) {
 			t.Errorf("%d messages were dropped for the slow subscriber", dropped)
 		}
 		for _, part := range []string{"tcp://here:1", "tcp://there:2", "dropped"} {
-			if !strings.Contains(lines.text(), part) {
-				t.Errorf("log lacks %q:\n%s", part, lines.text())
+			if !strings.Contains(lines.String(), part) {
+				t.Errorf("log lacks %q:\n%s", part, lines.String())
 			}
 		}
-		if c := strings.Count(lines.text(), "\n"); c != 1 {
-			t.Errorf("%d log lines within a second:\n%s", c, lines.text())
+		if c := strings.Count(lines.String(), "\n"); c != 1 {
+			t.Errorf("%d log lines within a second:\n%s", c, lines.String())
 		}
 		pub.Close(t.Context())
 		slow.close()

@@ -5,6 +5,7 @@ package sending
 import (
 	"encoding/hex"
 	"errors"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/peering"
@@ -176,8 +178,8 @@ func TestRouterFullQueue(t *testing.T) {
 // When it disconnects, the unsent replies are counted and logged in one line with its address.
 func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	r := newRouted(t, true, sendqueue.Limits{Messages: 10})
-	var log logBuffer
-	r.config.Log = log.logger()
+	var log logtest.Log
+	r.config.Log = slog.New(slog.NewTextHandler(&log, nil))
 	deaf, reader := join(t, r.address, zmq4.Dealer, "deaf"), join(t, r.address, zmq4.Dealer, "reader")
 	r.identity(t, 1)
 	payload := []byte(strings.Repeat("x", 1<<20))
@@ -201,8 +203,8 @@ func TestRouterPeerThatDoesNotRead(t *testing.T) {
 	if lost := int(r.Lost()); lost > 10 || lost > confirmed {
 		t.Errorf("%d lost of %d", lost, confirmed)
 	}
-	waittest.Until(t, "the loss is logged", func() bool { return strings.Contains(log.text(), "replies were not sent") })
-	if text := log.text(); strings.Count(text, "\n") != 1 || !strings.Contains(text, deaf.conn.NetConn().LocalAddr().String()) {
+	waittest.Until(t, "the loss is logged", func() bool { return strings.Contains(log.String(), "replies were not sent") })
+	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, deaf.conn.NetConn().LocalAddr().String()) {
 		t.Errorf("logged %s", text)
 	}
 }

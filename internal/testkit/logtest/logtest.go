@@ -1,15 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package servicetest
+// Package logtest collects log output for a test to inspect.
+package logtest
 
 import (
 	"log/slog"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-// Log collects log output. The zero value is ready to use.
+// Log collects log output. It is safe for concurrent use, and the zero value is ready to use.
 type Log struct {
 	mu sync.Mutex
 	b  strings.Builder
@@ -47,6 +50,14 @@ lines:
 		out = append(out, line)
 	}
 	return out
+}
+
+// Await waits until the log contains text, and fails the test after [waittest.Timeout].
+func (l *Log) Await(t testing.TB, text string) {
+	t.Helper()
+	if !waittest.Within(waittest.Timeout, func() bool { return strings.Contains(l.String(), text) }) {
+		t.Fatalf("the log does not contain %q:\n%s", text, l)
+	}
 }
 
 // CountCode counts the lines with the given log code.
