@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // rawPipe returns a pipe that is not registered with Go's poller, like one inherited
@@ -253,10 +255,7 @@ func TestStdioWriteWithoutAReaderFailsWithEPIPE(t *testing.T) {
 }
 
 func TestStdioOnFiles(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte("content"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := filetest.Temp(t, "file", "content")
 	in, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)

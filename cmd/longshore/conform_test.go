@@ -18,22 +18,19 @@ import (
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/conform/reportfile"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/faultytest"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
-func writeSettings(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "settings.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // correctSettings make the faulty test plugin behave correctly.
 const correctSettings = "dir: '{dir}/q'\n"
+
+func writeSettings(t *testing.T, text string) string {
+	t.Helper()
+	return filetest.Temp(t, "settings.yaml", text)
+}
 
 // files returns the names in a directory, separated by spaces.
 func files(t *testing.T, dir string) string {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 )
 
@@ -130,9 +131,7 @@ func TestRunRefusesAnUnusableJournal(t *testing.T) {
 	})
 	t.Run("another file", func(t *testing.T) {
 		file := journaled(t, journaledService)
-		if err := os.WriteFile("retries.db", []byte("notes"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, "retries.db", "notes")
 		expect(t, 3, "is not a journal", "run", file)
 		if got, _ := os.ReadFile("retries.db"); string(got) != "notes" {
 			t.Errorf("the file now holds %q", got)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -70,11 +71,7 @@ func command(t *testing.T, args ...string) *exec.Cmd {
 // service writes a service file.
 func service(t *testing.T, text string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "service.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
+	return filetest.Temp(t, "service.yaml", text)
 }
 
 // result is the exit status and output of a run.

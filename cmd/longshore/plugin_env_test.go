@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/testplugin/control"
 )
@@ -20,9 +21,7 @@ func TestPluginGetsOnlyAllowedVariablesAndMissingOnesAreNamed(t *testing.T) {
 	service, dump := filepath.Join(dir, "service.yaml"), filepath.Join(dir, "env")
 	text := "endpoints: {e: {transport: test, path: " + plugin + ", env: [LONGSHORE_TEST_*]}}\n" +
 		"subscriptions: [{from: e, name: a, exec: {command: [cat]}}]\n"
-	if err := os.WriteFile(service, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, service, text)
 	for _, mode := range []string{"environment", "refuses"} { // in both modes, the plugin asks for CLOUD_*
 		cmd := command(t, "pub", service, "e", "a", "x", "--env", "CLOUD_R*", "--env", "TYPO_*", "--env", "KEY=hunter2")
 		cmd.Env = append(cmd.Environ(), control.EnvMode+"="+mode, control.EnvArg+"="+dump, "CLOUD_REGION=north", "CLOUD_SECRET=hunter2")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // pluginUser runs commands that share one XDG data directory.
@@ -82,10 +83,7 @@ subscriptions: [{from: io, name: a, max_attempts: 1, forward: {to: io, name: b}}
 	u.expect(0, "Wrote", "plugin", "lock", file)
 	u.expect(0, "plugin process started", "run", file)
 
-	text, err := os.ReadFile(lockfile.Beside(file))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := filetest.Text(t, lockfile.Beside(file))
 	for _, edit := range []struct{ old, new, reason string }{
 		{`{`, `<`, "is invalid"},
 		{`"pipe"`, `"other"`, "not in the lock file"},
@@ -93,9 +91,7 @@ subscriptions: [{from: io, name: a, max_attempts: 1, forward: {to: io, name: b}}
 		{`"protocol": 1`, `"protocol": 2`, "requires plugin protocol 2"},
 		{`"subscribe"`, `"ack"`, `lost the locked capabilities ["ack"]`},
 	} {
-		if err := os.WriteFile(lockfile.Beside(file), []byte(strings.Replace(string(text), edit.old, edit.new, 1)), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, lockfile.Beside(file), strings.Replace(text, edit.old, edit.new, 1))
 		refused(edit.reason)
 	}
 	u.expect(0, "Warning: lost capabilities: ack.", "plugin", "lock", file)

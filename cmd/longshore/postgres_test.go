@@ -21,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/localretry"
 	"github.com/longshore-go/longshore/host/pgjournal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/scheduletest"
@@ -112,9 +113,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	if out := expect(t, 0, "refunds", "retries", "list", url); strings.Contains(out, "orphaned") {
 		t.Errorf("a retry is called orphaned without a service file:\n%s", out)
 	}
-	if err := os.WriteFile("export", []byte(expect(t, 0, `"text":"old"`, "dlq", "export", url)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "export", expect(t, 0, `"text":"old"`, "dlq", "export", url))
 	expect(t, 2, "use --service with one of orders", "dlq", "list", url, "--service", "billing")
 	expect(t, 0, "is new to this database", "dlq", "import", url, "export", "--service", "billing")
 	expect(t, 2, "add --service with one of billing, orders", "dlq", "list", url)
@@ -136,9 +135,7 @@ func TestTwoReplicasSharePostgres(t *testing.T) {
 	fmt.Fprintln(a.in, "[orders] new")
 	waittest.Until(t, "both dead letters are listed", func() bool { return dlqJSON[retries.LetterPage](t, "list", file).Total == 2 })
 	awaitResponse(t, b.url+"api/v1/dead-letters/groups", b.token, `"total":2`)
-	if err := os.WriteFile("fixed", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "fixed", "")
 	expect(t, 0, "2 succeeded, 0 failed, 0 pending (done)", "dlq", "replay", file, "--all", "--yes")
 	if got, _ := os.ReadFile("handled"); string(got) != "old\nnew\n" {
 		t.Errorf("handled %q, want each dead letter once", got)

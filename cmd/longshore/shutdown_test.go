@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -84,9 +85,7 @@ func TestSignalWaitsForCommands(t *testing.T) {
 	programtest.AwaitPID(t, "pid")
 	s.signal(t, syscall.SIGTERM)
 	s.log.Await(t, "host is shutting down")
-	if err := os.WriteFile("release", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "release", "")
 	s.wantExit(t, 0)
 	if _, err := os.Stat("finished"); err != nil {
 		t.Error("the command was killed before it finished")

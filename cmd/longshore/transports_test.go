@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // transportSetup is one configuration of a transport. Each one is a row in the capability table.
@@ -174,9 +174,5 @@ func transportPage(transport string) string {
 
 func readTransportPage(t *testing.T, transport string) string {
 	t.Helper()
-	text, err := os.ReadFile(transportPage(transport))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return filetest.Text(t, transportPage(transport))
 }

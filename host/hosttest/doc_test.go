@@ -3,13 +3,13 @@
 package hosttest_test
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func registerShipping(h *host.Host) {
@@ -31,17 +31,11 @@ func TestShipping(t *testing.T) {
 }
 
 func TestPackageExampleMatchesTestedCode(t *testing.T) {
-	doc, err := os.ReadFile("doc.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tested, err := os.ReadFile("doc_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	example := regexp.MustCompile(`(?s)//\tfunc .*?\n//\t}`).FindString(string(doc))
+	doc := filetest.Text(t, "doc.go")
+	tested := filetest.Text(t, "doc_test.go")
+	example := regexp.MustCompile(`(?s)//\tfunc .*?\n//\t}`).FindString(doc)
 	example = regexp.MustCompile(`(?m)^//\t?`).ReplaceAllString(example, "")
-	if example == "" || !strings.Contains(string(tested), example) {
+	if example == "" || !strings.Contains(tested, example) {
 		t.Errorf("doc_test.go does not run this example:\n%s", example)
 	}
 }

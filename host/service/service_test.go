@@ -10,7 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"os"
 	"path/filepath"
 	"runtime/debug"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/internal/app/serve"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -110,9 +110,7 @@ func TestJournalNamedLikeAnAddressOpensWithAWarning(t *testing.T) {
 	t.Chdir(t.TempDir())
 	s, hosts := orders(t, hosttest.NewBroker(), giveUp)
 	s.Journal = "host=db password=hush"
-	if err := os.WriteFile(s.Journal, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, s.Journal, "")
 	var out strings.Builder
 	s.Logger = slog.New(slog.NewTextHandler(&out, nil))
 	start(t, s, hosts)()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/pluginapi/credential"
 )
 
@@ -65,9 +66,7 @@ func TestLoadNamesTheWrongSetting(t *testing.T) {
 func TestReadFileRemovesWhatEditorsAdd(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	for _, content := range []string{"\uFEFF a \r\n", "\xff\xfe \x00a\x00 \x00\r\x00\n\x00"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, content)
 		if got, err := credential.ReadFile("password_file", path); err != nil || string(got) != " a " {
 			t.Errorf("%q: got %q, %v, want the password with its spaces", content, got, err)
 		}

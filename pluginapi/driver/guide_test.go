@@ -4,20 +4,15 @@ package driver_test
 
 import (
 	"bytes"
-	"os"
 	"regexp"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestGuideQuotesTheRunnableExample(t *testing.T) {
-	guide, err := os.ReadFile("../../docs/internals/writing-a-transport.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	example, err := os.ReadFile("example_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	guide := filetest.Read(t, "../../docs/internals/writing-a-transport.md")
+	example := filetest.Read(t, "example_test.go")
 	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllSubmatch(guide, -1)
 	if len(blocks) == 0 {
 		t.Fatal("the guide has no Go code")

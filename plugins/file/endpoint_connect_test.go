@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -62,15 +63,7 @@ func TestManyReadersOfOneWriter(t *testing.T) {
 // checkDirEntries checks the names in the directory of path.
 func checkDirEntries(t *testing.T, path string, want ...string) {
 	t.Helper()
-	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, e := range entries {
-		got = append(got, e.Name())
-	}
-	servicetest.Expect(t, "folder", got, want...)
+	servicetest.Expect(t, "folder", filetest.Names(t, filepath.Dir(path)), want...)
 }
 
 // Endpoints that connect to a missing file at the same time create only one file.
@@ -99,9 +92,7 @@ func TestFileIsCreatedOnce(t *testing.T) {
 // A reader waits while a locked file has no header yet, and reports a conflict when it times out.
 func TestConnectWaitsForTheHeaderOfALockedFile(t *testing.T) {
 	path := newPath(t)
-	if err := os.WriteFile(path, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, "")
 	w := open(t, settings.Settings{Path: path}, writerUsage("k"))
 	defer w.end()
 	if err := os.Truncate(path, 0); err != nil {
@@ -122,9 +113,7 @@ func TestConnectRefusesAPathThatIsNotAStreamFile(t *testing.T) {
 	dir := tempdir.Real(t)
 	put := func(name, text string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, text)
 		return path
 	}
 	for _, tt := range []struct {
@@ -150,12 +139,7 @@ func TestConnectRefusesAPathThatIsNotAStreamFile(t *testing.T) {
 			})
 		}
 	}
-	var left []string
-	entries, _ := os.ReadDir(dir)
-	for _, e := range entries {
-		left = append(left, e.Name())
-	}
-	servicetest.Expect(t, "folder", left, "short.ss", "text.ss")
+	servicetest.Expect(t, "folder", filetest.Names(t, dir), "short.ss", "text.ss")
 }
 
 // For a missing directory, the error gives the absolute path. If the path looks like a URL or contains

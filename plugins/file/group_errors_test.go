@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -68,9 +69,7 @@ func TestGroupRefusesAPositionThatDoesNotMatchTheFile(t *testing.T) {
 		},
 		"the position is damaged": {
 			spoil: func(t *testing.T, _, position string) {
-				if err := os.WriteFile(position, []byte("at 7"), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				filetest.Write(t, position, "at 7")
 			},
 			code: core.FaultInvalid, texts: []string{"not a position file", "remove it"},
 		},
@@ -119,14 +118,9 @@ func TestGroupReportsACorruptedUnackedRecord(t *testing.T) {
 	b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1", "5 1")
 	b.closeSub(s)
 	b.end()
-	raw, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := filetest.Read(t, path)
 	raw = bytes.Replace(raw, []byte("\x00\x00\x00\x014"), []byte("\x00\x00\x00\x01x"), 1)
-	if err := os.WriteFile(path, raw, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, raw)
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	o := billing
 	o.Replay = true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -136,17 +137,12 @@ func TestSecondServiceOfAGroupFailsToStart(t *testing.T) {
 // savedPosition returns a copy of the group's position.
 func savedPosition(t *testing.T, path string) *position.Tracker {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(path+".groups", "billing", "orders.pos"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := filetest.Read(t, filepath.Join(path+".groups", "billing", "orders.pos"))
 	groups := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(groups, "billing"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(groups, "billing", "orders.pos"), raw, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(groups, "billing", "orders.pos"), raw)
 	p, err := position.Open(groups, "billing", "orders", "")
 	if err != nil {
 		t.Fatal(err)
@@ -196,10 +192,7 @@ func TestDeadLetterOfAGroupKeepsItsAttempts(t *testing.T) {
 // positionHolder returns the process that holds the group's position.
 func positionHolder(t *testing.T, path string) int {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(path+".groups", "billing", "orders.pos"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := filetest.Read(t, filepath.Join(path+".groups", "billing", "orders.pos"))
 	const at = 2048
 	n := binary.BigEndian.Uint16(raw[at:])
 	pid, owner, _ := strings.Cut(string(raw[at+2:][:n]), " ")

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
@@ -97,9 +98,7 @@ func TestDamageIsReported(t *testing.T) {
 		}
 	}
 	path := newPath(t)
-	if err := os.WriteFile(path, f.Bytes, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, f.Bytes)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer closeSub(t, s)
@@ -126,9 +125,7 @@ func TestRecordWithTooManyHeadersIsDeliveredAsUndecodable(t *testing.T) {
 	f.Add("k", tooManyHeaders())
 	f.Add("k", "next")
 	path := newPath(t)
-	if err := os.WriteFile(path, f.Bytes, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, f.Bytes)
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("k", settings.Subscription{Replay: true})
 	defer closeSub(t, s)
@@ -155,9 +152,7 @@ func TestReplacedFileIsReported(t *testing.T) {
 	f.Header.Created = formattest.CreatedAt + 1000
 	f.Prime()
 	f.Add("k", "new")
-	if err := os.WriteFile(path+".new", f.Bytes, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path+".new", f.Bytes)
 	if err := os.Rename(path+".new", path); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
@@ -81,9 +81,7 @@ func TestPublishDistinguishesAFullFileFromAnOversizedMessage(t *testing.T) {
 func TestPublishToANonStreamFileIsAConflict(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, writerUsage())
-	if err := os.WriteFile(path, []byte(strings.Repeat("text ", 100)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, strings.Repeat("text ", 100))
 	if f := b.publish(servicetest.Message("k", "x"))[0].Fault; f == nil || f.Code != core.FaultConflict {
 		t.Errorf("got %#v, want a conflict", f)
 	}

@@ -4,13 +4,13 @@ package file_test
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
@@ -102,10 +102,7 @@ func (s *service) ended() []string {
 // checks that sequences are in order.
 func contents(t *testing.T, path string) []string {
 	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := filetest.Read(t, path)
 	h, err := format.ParseHeader(b)
 	if err != nil {
 		t.Fatal(err)
@@ -159,9 +156,7 @@ func fileWith(t testing.TB, records ...string) string {
 		b.Add(key, payload)
 	}
 	path := newPath(t)
-	if err := os.WriteFile(path, b.Bytes, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, b.Bytes)
 	return path
 }
 

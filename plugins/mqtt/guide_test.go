@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -36,9 +37,7 @@ func guideScript(t *testing.T, b *mosquitto.Broker, name string) *script {
 	t.Helper()
 	dir := t.TempDir()
 	for _, client := range []string{"mosquitto_pub", "mosquitto_sub", "mosquitto_rr"} {
-		if err := os.WriteFile(filepath.Join(dir, client), []byte("-p "+strconv.Itoa(b.Port())+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, client), "-p "+strconv.Itoa(b.Port())+"\n")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	cmd := exec.CommandContext(ctx, "sh", filepath.Join("testdata", "clients", name))

@@ -6,8 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -77,13 +75,6 @@ func wantFault(t *testing.T, err error, code core.FaultCode, words ...string) {
 			t.Errorf("%q lacks %q", f, word)
 		}
 	}
-}
-
-func tempFile(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	check(t, os.WriteFile(path, []byte(content), 0o600))
-	return path
 }
 
 // createStream creates the stream for f.name and, by default, all subjects below it.

@@ -23,6 +23,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/natsbroker"
@@ -54,14 +55,14 @@ func TestTLSLoginsAndPermissions(t *testing.T) {
 	server := daemon.Start(t, natsbroker.Config{Extra: fmt.Sprintf(secureConfig, files.Cert, files.Key, files.CA)}.Setup)
 	as := func(t *testing.T, user string) *fixture {
 		f := fixtureAt(t, server.URL, natsgo.UserInfo("admin", "secret"), natsgo.RootCAs(files.CA), natsgo.ClientCert(files.Cert, files.Key))
-		f.name, f.settings.TLS, f.settings.Username, f.settings.PasswordFile = "open", files, user, tempFile(t, "secret\n")
+		f.name, f.settings.TLS, f.settings.Username, f.settings.PasswordFile = "open", files, user, filetest.Temp(t, "file", "secret\n")
 		return f
 	}
 	as(t, "admin").createStream(jetstream.StreamConfig{})
 
 	for want, change := range map[string]func(*settings.Settings){
 		"check username and password": func(s *settings.Settings) { s.PasswordFile, s.Password = "", core.NewSecret("wrong") },
-		"white space":                 func(s *settings.Settings) { s.PasswordFile = tempFile(t, "secret \n") },
+		"white space":                 func(s *settings.Settings) { s.PasswordFile = filetest.Temp(t, "file", "secret \n") },
 		"check tls_ca":                func(s *settings.Settings) { s.CA = "" },
 		"remove tls_first":            func(s *settings.Settings) { s.TLSFirst = true },
 		"subscribe to _INBOX.>":       func(s *settings.Settings) { s.Username = "deaf" },
@@ -170,21 +171,21 @@ func TestCredentialsFileLogin(t *testing.T) {
 		claims.Expires = expires
 		content, err := jwt.FormatUserConfig(must(claims.Encode(issuer)), seed)
 		check(t, err)
-		return tempFile(t, string(content))
+		return filetest.Temp(t, "file", content)
 	}
 	valid := credentials(account, 0)
 	f := fixtureAt(t, server.URL, natsgo.UserCredentials(valid))
 	content, err := os.ReadFile(valid)
 	check(t, err)
 	pasted := strings.ReplaceAll(string(content), "\n", " \r\n  ")
-	f.settings.AutoCreate, f.settings.CredentialsFile = true, tempFile(t, pasted)
+	f.settings.AutoCreate, f.settings.CredentialsFile = true, filetest.Temp(t, "file", pasted)
 	check(t, f.publish(f.connect(), servicetest.Message(f.name, "1"))[0])
 
 	stranger, _ := newKey(nkeys.CreateAccount)
 	f.settings.CredentialsFile = credentials(stranger, 0)
 	_, err = f.dial(f.settings)
 	wantFault(t, err, core.FaultDenied, "credentials_file")
-	f.settings.CredentialsFile = tempFile(t, "something else")
+	f.settings.CredentialsFile = filetest.Temp(t, "file", "something else")
 	_, err = f.dial(f.settings)
 	wantFault(t, err, core.FaultInvalid, "credentials_file")
 
@@ -212,7 +213,7 @@ func TestNKeyLoginWithTLSFirst(t *testing.T) {
 		public, publicErr := key.PublicKey()
 		seed, seedErr := key.Seed()
 		check(t, errors.Join(publicErr, seedErr))
-		return public, tempFile(t, string(seed)+"\n")
+		return public, filetest.Temp(t, "file", string(seed)+"\n")
 	}
 	public, seedFile := newUser()
 	dir, authority := t.TempDir(), certtest.NewAuthority()
@@ -232,7 +233,7 @@ func TestNKeyLoginWithTLSFirst(t *testing.T) {
 	_, f.settings.NKeyFile = newUser()
 	_, err := f.dial(f.settings)
 	wantFault(t, err, core.FaultDenied, "nkey_file")
-	f.settings.NKeyFile = tempFile(t, public)
+	f.settings.NKeyFile = filetest.Temp(t, "file", public)
 	_, err = f.dial(f.settings)
 	wantFault(t, err, core.FaultInvalid, "nkey_file", "no user seed")
 }
@@ -250,7 +251,7 @@ func TestSecondServerIsTriedIfTheFirstIsDown(t *testing.T) {
 
 func TestRestartWithARotatedToken(t *testing.T) {
 	t.Parallel()
-	token := tempFile(t, "first \r\n") // as echo writes it on Windows
+	token := filetest.Temp(t, "file", "first \r\n") // as echo writes it on Windows
 	server := daemon.Start(t, natsbroker.Config{Extra: "authorization { token: first, timeout: 60 }"}.Setup)
 	onDisk, inMemory := fixtureAt(t, server.URL, natsgo.Token("first")), fixtureAt(t, server.URL, natsgo.Token("first"))
 	onDisk.createStream(jetstream.StreamConfig{})

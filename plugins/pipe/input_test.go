@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pipe/settings"
@@ -22,13 +22,10 @@ import (
 
 // testdata/stdio.txt holds lines that RustStream printed.
 func TestReadsTheSample(t *testing.T) {
-	sample, err := os.ReadFile("testdata/stdio.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	sample := filetest.Text(t, "testdata/stdio.txt")
 	b := open(t, settings.Settings{})
 	s := b.subscribe("orders")
-	b.feed(string(sample))
+	b.feed(sample)
 	ds, rs := b.receiveToEOF(s)
 	want := []string{
 		"orders hello 0 stream-sequence=0",

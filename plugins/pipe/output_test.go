@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -24,10 +25,7 @@ import (
 // The output must equal RustStream's in testdata/stdio.txt. The last four lines there come from separate
 // processes, so their sequence numbers restart at 0.
 func TestWritesTheSample(t *testing.T) {
-	want, err := os.ReadFile("testdata/stdio.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := filetest.Text(t, "testdata/stdio.txt")
 	var got strings.Builder
 	for _, process := range [][]pluginapi.Outgoing{
 		{servicetest.Message("orders", "hello 0"), servicetest.Message("orders", "hello 1")},
@@ -44,7 +42,7 @@ func TestWritesTheSample(t *testing.T) {
 		}
 		got.WriteString(b.printed())
 	}
-	if diff := cmp.Diff(string(want), got.String()); diff != "" {
+	if diff := cmp.Diff(want, got.String()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 	"github.com/longshore-go/longshore/internal/testkit/memtest"
@@ -41,10 +42,7 @@ func newStage(t *testing.T, file string, args ...string) *stage {
 	t.Helper()
 	const module = "github.com/longshore-go/longshore"
 	programtest.Path(t, module+"/plugins/pipe/longshore-transport-pipe")
-	path := filepath.Join(t.TempDir(), "service.yaml")
-	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := filetest.Temp(t, "service.yaml", file)
 	ctx, cancel := context.WithTimeout(context.Background(), servicetest.Timeout)
 	t.Cleanup(cancel)
 	s := &stage{t: t, log: &logtest.Log{}}
@@ -132,10 +130,7 @@ func peak(t *testing.T, pid int) int {
 		}
 		return kb >> 10
 	}
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := filetest.Read(t, fmt.Sprintf("/proc/%d/status", pid))
 	m := regexp.MustCompile(`VmHWM:\s+(\d+) kB`).FindSubmatch(data)
 	if m == nil {
 		t.Fatal("no VmHWM")

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/internal/streamkey"
 )
 
@@ -173,11 +173,8 @@ func TestSequencesForgetTheOldestKey(t *testing.T) {
 // seedLines adds the lines of the sample and the forms that RustStream accepts.
 func seedLines(f *testing.F) {
 	f.Helper()
-	sample, err := os.ReadFile("testdata/stdio.txt")
-	if err != nil {
-		f.Fatal(err)
-	}
-	for line := range strings.Lines(string(sample)) {
+	sample := filetest.Text(f, "testdata/stdio.txt")
+	for line := range strings.Lines(sample) {
 		f.Add([]byte(strings.TrimSuffix(line, "\n")))
 	}
 	for _, line := range []string{

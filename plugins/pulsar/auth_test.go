@@ -17,6 +17,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -49,7 +50,7 @@ func TestSecuredBroker(t *testing.T) {
 	const provider = "org.apache.pulsar.broker.authentication.AuthenticationProvider"
 	b := pulsarbroker.Start(t, pulsarbroker.Config{Tokens: true, Authorize: true, TLS: true, Lines: []string{
 		"authenticationProviders=" + provider + "Token," + provider + "Tls," + provider + "Basic",
-		"basicAuthConf=" + tempFile(t, "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // the hash of the password "hunter2"
+		"basicAuthConf=" + filetest.Temp(t, "file", "shop:$apr1$testsalt$IMMCK6jfAiYFEkTxR7Kl4/"), // the hash of the password "hunter2"
 		"acknowledgmentAtBatchIndexLevelEnabled=true",
 	}})
 	for name, test := range map[string]func(*testing.T, *pulsarbroker.Broker){
@@ -73,7 +74,7 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 	b.Grant("public/default", "client", "produce", "consume")
 	cert, key := b.Certificate()
 	right, wrong, at := core.NewSecret("hunter2"), core.NewSecret("hunter3"), issuer(t, b.Token("shop"))
-	keyFile := tempFile(t, `{"client_id":"shop","client_secret":"hunter2"}`)
+	keyFile := filetest.Temp(t, "file", `{"client_id":"shop","client_secret":"hunter2"}`)
 	for name, tt := range map[string]struct {
 		set      settings.Settings
 		rejected string // the setting that the error names
@@ -119,7 +120,7 @@ func testAuthentication(t *testing.T, b *pulsarbroker.Broker) {
 }
 
 func testRenewalAndRevocation(t *testing.T, b *pulsarbroker.Broker) {
-	p, file := proxy.Start(t, b.Address()), tempFile(t, b.Token("shop"))
+	p, file := proxy.Start(t, b.Address()), filetest.Temp(t, "file", b.Token("shop"))
 	s := isolated(t, serviceOptions{broker: b, url: p.URL(), set: func(set *settings.Settings) { set.TokenFile = file }})
 	b.Grant(s.namespace(), "shop", "consume")
 	s.Handle(s.subscription("t", settings.SubscribeOptions{}), servicetest.Always(nil))
@@ -167,7 +168,7 @@ func testRevokedForward(t *testing.T, b *pulsarbroker.Broker) {
 
 // The broker refuses a new connection while an older one stays open, as when one broker of a cluster restarts.
 func testRefusedSecondConnection(t *testing.T, b *pulsarbroker.Broker) {
-	file := tempFile(t, b.Token("admin"))
+	file := filetest.Temp(t, "file", b.Token("admin"))
 	c, err := configure(t, settings.Settings{
 		URL: settings.URL(b.PlainURL()), TokenFile: file, Connections: 64,
 		OperationTimeout: core.Duration(time.Second), PublishTimeout: core.Duration(time.Minute),

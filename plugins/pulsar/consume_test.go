@@ -28,6 +28,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
@@ -208,7 +209,7 @@ func TestEncryptedMessageStaysUnacked(t *testing.T) {
 		t.Fatal(err)
 	}
 	der, _ := x509.MarshalPKIXPublicKey(&key.PublicKey)
-	file := tempFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})))
+	file := filetest.Temp(t, "file", pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	s := startService(t, settings.SubscribeOptions{ReceiverQueue: 1}, servicetest.Always(nil))
 	encryption := &lib.ProducerEncryptionInfo{Keys: []string{"k"}, KeyReader: crypto.NewFileKeyReader(file, "")}
 	s.putWith(lib.ProducerOptions{DisableBatching: true, Encryption: encryption}, "t", texts("a", "b")...)

@@ -23,6 +23,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker/proxy"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -128,7 +129,7 @@ func TestPublishUnderEnforcedSchemas(t *testing.T) {
 				t.Errorf("%s: got %v, want a refusal that blames the topic", tt.kind, r.Fault)
 			}
 		}
-		confirm(t, c, under(&settings.Schema{Type: tt.kind, Definition: tt.definition}), under(&settings.Schema{Type: tt.kind, File: tempFile(t, tt.definition)}))
+		confirm(t, c, under(&settings.Schema{Type: tt.kind, Definition: tt.definition}), under(&settings.Schema{Type: tt.kind, File: filetest.Temp(t, "file", tt.definition)}))
 		for _, m := range readTopic(t, s.b, name, sub, 2) {
 			if string(m.Payload()) != tt.payload || !bytes.Equal(m.SchemaVersion(), make([]byte, 8)) {
 				t.Errorf("%s: got %q under version %x, want version 0", tt.kind, m.Payload(), m.SchemaVersion())

@@ -22,6 +22,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/testkit/certtest"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/pluginapi"
@@ -122,7 +123,7 @@ func startRotation(t *testing.T, change func(*settings.Settings)) *rotation {
 	dir := t.TempDir()
 	r.set = settings.Settings{
 		URL: r.gate.url, TLSCA: filepath.Join(dir, "ca"), TLSCert: filepath.Join(dir, "cert"), TLSKey: filepath.Join(dir, "key"),
-		TokenFile: tempFile(t, " token-1\n"), OperationTimeout: core.Duration(time.Second), PublishTimeout: core.Duration(100 * time.Millisecond),
+		TokenFile: filetest.Temp(t, "file", " token-1\n"), OperationTimeout: core.Duration(time.Second), PublishTimeout: core.Duration(100 * time.Millisecond),
 	}
 	r.must(r.authority.Write(r.set.TLSCA, ""))
 	r.must(r.authority.Issue("client").Write(r.set.TLSCert, r.set.TLSKey))
@@ -204,7 +205,7 @@ func TestOAuth2TokenIsReplacedBeforeItExpires(t *testing.T) {
 		fmt.Fprintf(w, `{"token_endpoint":"http://%s/token","access_token":"%s%s","expires_in":3600}`, r.Host, prefix.Load(), r.FormValue("client_secret"))
 	}))
 	t.Cleanup(server.Close)
-	keyFile := tempFile(t, `{"client_id":"shop","client_secret":"1"}`)
+	keyFile := filetest.Temp(t, "file", `{"client_id":"shop","client_secret":"1"}`)
 	r := startRotation(t, func(s *settings.Settings) {
 		s.TokenFile, s.OperationTimeout = "", core.Duration(5*time.Second)
 		s.OAuth2 = &settings.OAuth2{IssuerURL: settings.URL(server.URL), KeyFile: keyFile}

@@ -6,7 +6,6 @@ package zmq_test
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/interop/zmqtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
@@ -28,10 +28,7 @@ func peerSource(t *testing.T, name string) string {
 	if name == "zmq.md" {
 		dir = "../../docs/reference/transports"
 	}
-	text, err := os.ReadFile(filepath.Join(dir, name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := filetest.Read(t, filepath.Join(dir, name))
 	if block := regexp.MustCompile("(?s)```python\n(.*?)```").FindSubmatch(text); block != nil {
 		return string(block[1])
 	}

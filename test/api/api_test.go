@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
@@ -43,11 +44,8 @@ func TestAPIOnlyGrows(t *testing.T) {
 		}
 		packages = append(packages, pkg)
 	}
-	text, err := os.ReadFile("testdata/released.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	released := slices.Collect(strings.Lines(string(text)))
+	text := filetest.Text(t, "testdata/released.txt")
+	released := slices.Collect(strings.Lines(text))
 	moved := findMoves(packages, released)
 	var current []string
 	for _, pkg := range packages {

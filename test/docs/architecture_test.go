@@ -8,11 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestArchitectureTreeMatchesTheFolders(t *testing.T) {
 	children, path := make(map[string][]string), []string{"../.."}
-	for line := range strings.Lines(codeBlocks(t, readFile(t, "../../docs/internals/architecture.md"), "text")[0]) {
+	for line := range strings.Lines(codeBlocks(t, filetest.Text(t, "../../docs/internals/architecture.md"), "text")[0]) {
 		indented, _, _ := strings.Cut(line, "/")
 		path = path[:1+strings.Count(indented, "  ")]
 		parent, name := filepath.Join(path...), strings.TrimSpace(indented)

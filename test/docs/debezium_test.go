@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 )
 
@@ -31,7 +32,7 @@ import (
 
 func TestDebeziumGuide(t *testing.T) {
 	t.Parallel()
-	blocks := codeBlocks(t, readFile(t, "../../docs/guides/change-data-capture.md"), "go")
+	blocks := codeBlocks(t, filetest.Text(t, "../../docs/guides/change-data-capture.md"), "go")
 	dir := newModule(t, debeziumImports+strings.Join(blocks, ""))
 	if err := os.CopyFS(dir, os.DirFS("testdata/debezium")); err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/postgres"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -22,13 +23,13 @@ import (
 // process as a breakpoint would. The environment variable LEASE overrides the guide's lease.
 func newStoppingShop(t *testing.T) string {
 	t.Helper()
-	program := applyDiff(t, readFile(t, "../../examples/shop/main.go"), codeBlocks(t, readFile(t, "../../docs/guides/testing.md"), "diff")[0])
+	program := applyDiff(t, filetest.Text(t, "../../examples/shop/main.go"), codeBlocks(t, filetest.Text(t, "../../docs/guides/testing.md"), "diff")[0])
 	dir := newModule(t, strings.Replace(program, `"1h"`, `cmp.Or(os.Getenv("LEASE"), "1h")`, 1))
 	for _, name := range []string{"api.go", "broker.go", "events.go", "json.go", "schema.go", "postgres_test.go"} {
-		writeFile(t, dir, name, readFile(t, "../../examples/shop/"+name))
+		writeFile(t, dir, name, filetest.Text(t, "../../examples/shop/"+name))
 	}
 	const breakpoint = " \ttx := pgjournal.InboxTx(ctx)\n+\tbreakpoint(ctx, m.Attempt())\n"
-	writeFile(t, dir, "worker.go", applyDiff(t, readFile(t, "../../examples/shop/worker.go"), breakpoint))
+	writeFile(t, dir, "worker.go", applyDiff(t, filetest.Text(t, "../../examples/shop/worker.go"), breakpoint))
 	if err := os.CopyFS(dir, os.DirFS("testdata/debugging")); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@
 package docs_test
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -50,8 +50,8 @@ func TestEmbeddingGuide(t *testing.T) {
 		shipped = `| shipped | 0] {"ID":1,"Address":"Pier 4"}`
 		dead    = "order has no address"
 	)
-	page := readFile(t, "../../docs/reference/go-service.md")
-	program := readFile(t, "../../examples/quickstart/main.go")
+	page := filetest.Text(t, "../../docs/reference/go-service.md")
+	program := filetest.Text(t, "../../examples/quickstart/main.go")
 	blockUnder := func(t *testing.T, heading, language string) string {
 		_, rest, _ := strings.Cut(page, "# "+heading+"\n")
 		return codeBlocks(t, rest, language)[0]
@@ -76,7 +76,7 @@ func TestEmbeddingGuide(t *testing.T) {
 		dir := newModule(t, program)
 		var snippets []string
 		for _, name := range []string{"go-service", "custom-host", "retries", "guarantees", "journal", "postgres", "outbox", "schema-registry"} {
-			snippets = append(snippets, codeBlocks(t, readFile(t, "../../docs/reference/"+name+".md"), "go")...)
+			snippets = append(snippets, codeBlocks(t, filetest.Text(t, "../../docs/reference/"+name+".md"), "go")...)
 		}
 		// Skip the snippet that needs GORM. examples/database-sql tests it.
 		snippets = slices.DeleteFunc(snippets, func(s string) bool { return strings.Contains(s, "gorm.DB") })
@@ -96,8 +96,8 @@ func newModule(t *testing.T, program string) string {
 	}
 	dir := t.TempDir()
 	writeFile(t, dir, "main.go", program)
-	writeFile(t, dir, "go.mod", readFile(t, "../../go.mod"))
-	writeFile(t, dir, "go.sum", readFile(t, "../../go.sum"))
+	writeFile(t, dir, "go.mod", filetest.Text(t, "../../go.mod"))
+	writeFile(t, dir, "go.sum", filetest.Text(t, "../../go.sum"))
 	edit := exec.CommandContext(t.Context(), "go", "mod", "edit", "-module=example.com/shop",
 		"-require="+module+"@v0.0.0", "-replace="+module+"="+root,
 		"-tool="+module+"/plugins/pipe/longshore-transport-pipe", filepath.Join(dir, "go.mod"))
@@ -161,7 +161,5 @@ func codeBlocks(t *testing.T, markdown, language string) []string {
 
 func writeFile(t *testing.T, dir, name, content string) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, name), content)
 }

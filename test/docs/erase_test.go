@@ -2,7 +2,11 @@
 
 package docs_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
+)
 
 func TestEraseGuideCompiles(t *testing.T) {
 	t.Parallel()
@@ -16,5 +20,5 @@ import (
 	"github.com/longshore-go/longshore/host/journal"
 )
 `
-	run(t, newModule(t, imports+codeBlocks(t, readFile(t, "../../docs/guides/erase.md"), "go")[0]), "go build")
+	run(t, newModule(t, imports+codeBlocks(t, filetest.Text(t, "../../docs/guides/erase.md"), "go")[0]), "go build")
 }

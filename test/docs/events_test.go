@@ -5,6 +5,8 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestEventsGuideCompiles(t *testing.T) {
@@ -23,6 +25,6 @@ type OrderCancelled struct{ OrderID string }
 
 var reserve, release func(context.Context, string) error
 `
-	snippets := codeBlocks(t, readFile(t, "../../docs/reference/events.md"), "go")
+	snippets := codeBlocks(t, filetest.Text(t, "../../docs/reference/events.md"), "go")
 	run(t, newModule(t, declarations+strings.Join(snippets, "")), "go build")
 }

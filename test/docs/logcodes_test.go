@@ -4,20 +4,20 @@ package docs_test
 
 import (
 	"math"
-	"os"
 	"regexp"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestEveryLogCodeIsDocumented(t *testing.T) {
 	// A row has a code, a level, a meaning and advice.
 	row := regexp.MustCompile("(?m)^\\| `(L-[A-Z-]+)` \\|(?: [^|]+ \\|){3}$")
 	documented := map[string]bool{}
-	for _, m := range row.FindAllStringSubmatch(readFile(t, "../../docs/reference/log-codes.md"), -1) {
+	for _, m := range row.FindAllStringSubmatch(filetest.Text(t, "../../docs/reference/log-codes.md"), -1) {
 		documented[m[1]] = true
 	}
 	defined := map[string]bool{}
@@ -29,13 +29,4 @@ func TestEveryLogCodeIsDocumented(t *testing.T) {
 	if diff := cmp.Diff(documented, defined); diff != "" {
 		t.Errorf("log-codes.md (-documented +defined):\n%s", diff)
 	}
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
 }

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestEveryAlertPointsToItsSectionOfTheOnCallGuide(t *testing.T) {
 	var alerts, sections []string
-	for _, rule := range strings.Split(readFile(t, "../../deploy/alerts.yml"), "- alert: ")[1:] {
+	for _, rule := range strings.Split(filetest.Text(t, "../../deploy/alerts.yml"), "- alert: ")[1:] {
 		name, _, _ := strings.Cut(rule, "\n")
 		alerts = append(alerts, name)
 		runbook := "runbook: docs/guides/on-call.md#" + strings.ToLower(name) + "\n"
@@ -21,7 +23,7 @@ func TestEveryAlertPointsToItsSectionOfTheOnCallGuide(t *testing.T) {
 		}
 	}
 	heading := regexp.MustCompile(`(?m)^## (Longshore\w+)$`)
-	for _, m := range heading.FindAllStringSubmatch(readFile(t, "../../docs/guides/on-call.md"), -1) {
+	for _, m := range heading.FindAllStringSubmatch(filetest.Text(t, "../../docs/guides/on-call.md"), -1) {
 		sections = append(sections, m[1])
 	}
 	if diff := cmp.Diff(sections, alerts); diff != "" {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 const recipeImports = `package recipes
@@ -63,12 +65,12 @@ type Shipment struct{ Order int64 }
 
 func TestRecipes(t *testing.T) {
 	t.Parallel()
-	watermill := codeBlocks(t, readFile(t, "../../docs/guides/watermill.md"), "go")
+	watermill := codeBlocks(t, filetest.Text(t, "../../docs/guides/watermill.md"), "go")
 
 	t.Run("code does what the pages say", func(t *testing.T) {
 		code := recipeImports + strings.Join(watermill[1:], "")
 		for _, page := range []string{"outage.md", "key-order.md", "consumer-group.md", "other-frameworks.md"} {
-			code += strings.Join(codeBlocks(t, readFile(t, "../../docs/guides/"+page), "go"), "")
+			code += strings.Join(codeBlocks(t, filetest.Text(t, "../../docs/guides/"+page), "go"), "")
 		}
 		dir := newModule(t, code)
 		if err := os.CopyFS(dir, os.DirFS("testdata/recipes")); err != nil {
@@ -86,9 +88,9 @@ func TestRecipes(t *testing.T) {
 		run(t, "../../bench/watermill", "go build '"+dir+"/before.go'")
 	})
 	t.Run("Kubernetes page shows the shop's files", func(t *testing.T) {
-		page := readFile(t, "../../docs/guides/kubernetes.md")
+		page := filetest.Text(t, "../../docs/guides/kubernetes.md")
 		for language, file := range map[string]string{"dockerfile": "Dockerfile", "yaml": "kubernetes.yaml"} {
-			if !strings.Contains(readFile(t, "../../examples/shop/deploy/"+file), codeBlocks(t, page, language)[0]) {
+			if !strings.Contains(filetest.Text(t, "../../examples/shop/deploy/"+file), codeBlocks(t, page, language)[0]) {
 				t.Errorf("the %s block differs from examples/shop/deploy/%s", language, file)
 			}
 		}
@@ -100,13 +102,13 @@ func TestRecipes(t *testing.T) {
 func newScheduledModule(t *testing.T) string {
 	t.Helper()
 	dir := newModule(t, "package recipes\n")
-	blocks := codeBlocks(t, readFile(t, "../../docs/guides/scheduled-messages.md"), "go")
+	blocks := codeBlocks(t, filetest.Text(t, "../../docs/guides/scheduled-messages.md"), "go")
 	writeFile(t, dir, "guide_test.go", scheduledImports+strings.Join(blocks, ""))
 	if err := os.CopyFS(dir, os.DirFS("testdata/scheduled")); err != nil {
 		t.Fatal(err)
 	}
-	parser := regexp.MustCompile(`github\.com/netresearch/go-cron \S+`).FindString(readFile(t, "../thirdparty/go.mod"))
-	writeFile(t, dir, "go.mod", readFile(t, dir+"/go.mod")+"require "+parser+"\n")
-	writeFile(t, dir, "go.sum", readFile(t, "../../go.sum")+readFile(t, "../thirdparty/go.sum"))
+	parser := regexp.MustCompile(`github\.com/netresearch/go-cron \S+`).FindString(filetest.Text(t, "../thirdparty/go.mod"))
+	writeFile(t, dir, "go.mod", filetest.Text(t, dir+"/go.mod")+"require "+parser+"\n")
+	writeFile(t, dir, "go.sum", filetest.Text(t, "../../go.sum")+filetest.Text(t, "../thirdparty/go.sum"))
 	return dir
 }

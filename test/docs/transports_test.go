@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -68,7 +69,7 @@ func TestTransportExamplesPassDoctor(t *testing.T) {
 	dir := newModule(t, transportProgram)
 	programs := []string{"./cmd/longshore"}
 	for i, p := range pages {
-		text := readFile(t, "../../docs/reference/transports/"+p.name+".md")
+		text := filetest.Text(t, "../../docs/reference/transports/"+p.name+".md")
 		register := fmt.Sprint("register", i)
 		local := strings.NewReplacer("register", register, "kafka.example.com", "127.0.0.1", "/run/secrets/kafka", "password")
 		writeFile(t, dir, p.name+".go", fmt.Sprintf(transportFile, local.Replace(codeBlocks(t, text, "go")[0]), p.name, register))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/memory"
 )
 
@@ -35,12 +36,9 @@ subscriptions:
 	p.awaitReady()
 	b.must(b.WaitPublished(b.ctx, "done", 1))
 	for endpoint, pid := range p.plugins() {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := filetest.Text(t, fmt.Sprintf("/proc/%d/environ", pid))
 		got := map[string]string{}
-		for v := range strings.SplitSeq(string(text), "\x00") {
+		for v := range strings.SplitSeq(text, "\x00") {
 			name, value, _ := strings.Cut(v, "=")
 			got[name] = value
 		}
@@ -60,7 +58,7 @@ subscriptions:
 			t.Errorf("%s has LANG=%q", endpoint, got["LANG"])
 		}
 		for _, secret := range []string{"setting-of-", b.Address} {
-			if strings.Contains(string(text), secret) {
+			if strings.Contains(text, secret) {
 				t.Errorf("%s has a setting in its environment", endpoint)
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/host"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/interop"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -125,10 +126,7 @@ func TestFileSurvivesKilledWriters(t *testing.T) {
 // must is set, it appends part of the last record, as a killed writer would.
 func ensureTornTail(t *testing.T, path string, must bool) bool {
 	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := filetest.Read(t, path)
 	at := interop.RecordOffsets(text)
 	end := at[len(at)-1]
 	if int64(len(text)) > end {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/mosquitto"
 	"github.com/longshore-go/longshore/internal/testkit/pulsarbroker"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -48,11 +49,8 @@ func TestExamplesOverBrokers(t *testing.T) {
 // pulsarFirstSteps sends an order to the guide's service file.
 func pulsarFirstSteps(t *testing.T, url string) {
 	dir := t.TempDir()
-	guide, err := os.ReadFile("../../docs/reference/transports/pulsar.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(guide))[1]
+	guide := filetest.Text(t, "../../docs/reference/transports/pulsar.md")
+	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(guide)[1]
 	for name, text := range map[string]string{
 		"ship.yaml": strings.ReplaceAll(file, "pulsar://127.0.0.1:6650", url),
 		"ship":      "#!/bin/sh\ncat > shipped\n",

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -62,10 +63,7 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "LONGSHORE_PLUGIN_DIR="+bin)
 	if input != "" {
-		text, err := os.ReadFile(input)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := filetest.Read(t, input)
 		cmd.Stdin = bytes.NewReader(text)
 	}
 	var printed, errs bytes.Buffer
@@ -79,7 +77,7 @@ func run(t *testing.T, dir, input string, args ...string) (out, log string) {
 // compare compares an example's output with its expected.txt.
 func compare(t *testing.T, name, got, log string) {
 	t.Helper()
-	if diff := cmp.Diff(readText(t, filepath.Join("../../examples", name, "expected.txt")), got); diff != "" {
+	if diff := cmp.Diff(filetest.Text(t, filepath.Join("../../examples", name, "expected.txt")), got); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
 	}
 }
@@ -87,14 +85,14 @@ func compare(t *testing.T, name, got, log string) {
 // A retry can overtake unread input, so the order of the lines varies.
 func TestFilter(t *testing.T) {
 	out, log := run(t, "../..", "../../examples/filter/words.txt", "longshore", "run", "examples/filter/filter.yaml")
-	want := slices.Sorted(strings.Lines(readText(t, "../../examples/filter/expected.txt")))
+	want := slices.Sorted(strings.Lines(filetest.Text(t, "../../examples/filter/expected.txt")))
 	if diff := cmp.Diff(want, slices.Sorted(strings.Lines(out))); diff != "" {
 		t.Errorf("output (-want +got):\n%s\n%s", diff, log)
 	}
 }
 
 func TestReadmeServiceIsShort(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, "../../examples/shipping/main.go"), "\n)\n") // after the imports
+	_, code, _ := strings.Cut(filetest.Text(t, "../../examples/shipping/main.go"), "\n)\n") // after the imports
 	code, _, _ = strings.Cut(code, "func ship(")
 	if n := strings.Count(code, "\n"); n == 0 || n > 20 {
 		t.Errorf("the service has %d lines besides its imports and handler, want 20 at most", n)
@@ -102,15 +100,15 @@ func TestReadmeServiceIsShort(t *testing.T) {
 }
 
 func TestShopWiringIsShort(t *testing.T) {
-	_, code, _ := strings.Cut(readText(t, "../../examples/shop/main.go"), "\n)\n") // after the imports
+	_, code, _ := strings.Cut(filetest.Text(t, "../../examples/shop/main.go"), "\n)\n") // after the imports
 	if n := strings.Count(code, "\n"); n == 0 || n > 40 {
 		t.Errorf("shop/main.go has %d lines besides its imports, want 40 at most", n)
 	}
 }
 
 func TestTestingGuideShowsTheShopsTests(t *testing.T) {
-	tests := readText(t, "../../examples/shop/main_test.go") + readText(t, "../../examples/shop/postgres_test.go")
-	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, "../../docs/guides/testing.md"), -1) {
+	tests := filetest.Text(t, "../../examples/shop/main_test.go") + filetest.Text(t, "../../examples/shop/postgres_test.go")
+	for _, m := range codeBlock.FindAllStringSubmatch(filetest.Text(t, "../../docs/guides/testing.md"), -1) {
 		if m[1] != "diff" && !strings.Contains(tests, m[2]) { // TestDebuggingGuide applies the diff
 			t.Errorf("the shop's tests do not have this code:\n%s", m[2])
 		}
@@ -119,21 +117,10 @@ func TestTestingGuideShowsTheShopsTests(t *testing.T) {
 
 func TestServiceFileReferenceExampleRuns(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "service.yaml")
-	example := codeBlock.FindStringSubmatch(readText(t, "../../docs/reference/service-file.md"))[2]
-	if err := os.WriteFile(file, []byte(example), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	example := codeBlock.FindStringSubmatch(filetest.Text(t, "../../docs/reference/service-file.md"))[2]
+	filetest.Write(t, file, example)
 	out, log := run(t, t.TempDir(), "../../examples/quickstart/orders.txt", "longshore", "run", file)
 	if strings.Count(out, "| shipped |") != 2 || strings.Count(out, "| dead |") != 1 {
 		t.Errorf("got:\n%s\nwant two shipped orders and one dead letter:\n%s", out, log)
 	}
-}
-
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
 }

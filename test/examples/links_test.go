@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 var (
@@ -39,7 +41,7 @@ func TestMarkdownLinksResolve(t *testing.T) {
 
 func checkLinks(t *testing.T, page string) {
 	t.Helper()
-	prose := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(readText(t, page), ""), "")
+	prose := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(filetest.Text(t, page), ""), "")
 	for _, m := range link.FindAllStringSubmatch(prose, -1) {
 		path, anchor, _ := strings.Cut(m[1], "#")
 		if strings.Contains(path, ":") {
@@ -61,7 +63,7 @@ func checkLinks(t *testing.T, page string) {
 func anchors(t *testing.T, page string) []string {
 	t.Helper()
 	var out []string
-	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(readText(t, page), ""), -1) {
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(filetest.Text(t, page), ""), -1) {
 		out = append(out, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
 	}
 	return out
@@ -72,7 +74,7 @@ func TestIndexListsEveryExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	index := readText(t, "../../examples/README.md")
+	index := filetest.Text(t, "../../examples/README.md")
 	for _, e := range entries {
 		if e.IsDir() && !strings.Contains(index, "]("+e.Name()+")") {
 			t.Errorf("examples/README.md does not list %s", e.Name())
@@ -81,7 +83,7 @@ func TestIndexListsEveryExample(t *testing.T) {
 }
 
 func TestManualIndexListsEveryPage(t *testing.T) {
-	index := readText(t, "../../docs/README.md")
+	index := filetest.Text(t, "../../docs/README.md")
 	err := fs.WalkDir(os.DirFS("../../docs"), ".", func(path string, _ fs.DirEntry, err error) error {
 		if filepath.Ext(path) == ".md" && path != "README.md" && !strings.Contains(index, "]("+path+")") {
 			t.Errorf("docs/README.md does not list %s", path)

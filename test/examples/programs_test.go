@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestQuickstartProgram(t *testing.T) {
@@ -23,7 +25,7 @@ func TestQueueWorkers(t *testing.T) {
 func TestAuditLog(t *testing.T) {
 	dir := t.TempDir()
 	var got, logs strings.Builder
-	for line := range strings.Lines(readText(t, "../../examples/audit-log/expected.txt")) {
+	for line := range strings.Lines(filetest.Text(t, "../../examples/audit-log/expected.txt")) {
 		command, found := strings.CutPrefix(line, "$ ")
 		if !found {
 			continue

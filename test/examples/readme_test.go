@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
 
@@ -23,7 +24,7 @@ import (
 func pageScript(t *testing.T, page string) (script, want string) {
 	t.Helper()
 	var commands, output strings.Builder
-	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, page), -1) {
+	for _, m := range codeBlock.FindAllStringSubmatch(filetest.Text(t, page), -1) {
 		kind, body := m[1], m[2]
 		switch kind {
 		case "sh":
@@ -42,7 +43,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 			}
 		case "text": // checked against the output of the sh blocks
 		case "go":
-			if !strings.HasSuffix(readText(t, "../../examples/shipping/main.go"), body) {
+			if !strings.HasSuffix(filetest.Text(t, "../../examples/shipping/main.go"), body) {
 				t.Errorf("%s: the Go example differs from shipping/main.go", page)
 			}
 		default:
@@ -55,7 +56,7 @@ func pageScript(t *testing.T, page string) (script, want string) {
 // checkExcerpts checks that each line of a page's text blocks is in output.
 func checkExcerpts(t *testing.T, page, output string) {
 	t.Helper()
-	for _, m := range codeBlock.FindAllStringSubmatch(readText(t, page), -1) {
+	for _, m := range codeBlock.FindAllStringSubmatch(filetest.Text(t, page), -1) {
 		for line := range strings.Lines(m[2]) {
 			if m[1] == "text" && !strings.Contains(output, line) {
 				t.Errorf("no command printed %q", line)

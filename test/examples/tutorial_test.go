@@ -8,7 +8,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -19,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/internal/testkit/daemon"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/freeport"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
@@ -50,7 +50,7 @@ func TestTutorial(t *testing.T) {
 			"127.0.0.1:8080", api, "127.0.0.1:8081", address(), "127.0.0.1:9090", address(), "127.0.0.1:9091", address(),
 		),
 	}
-	for step := range strings.SplitSeq(readText(t, "../../docs/guides/tutorial.md"), "\n## ") {
+	for step := range strings.SplitSeq(filetest.Text(t, "../../docs/guides/tutorial.md"), "\n## ") {
 		title, _, _ := strings.Cut(step, "\n")
 		t.Log(title)
 		r.follow(t, step)
@@ -63,8 +63,8 @@ func TestTutorial(t *testing.T) {
 			if strings.HasSuffix(file, "_test.go") || file == "../../examples/shop/broker.go" {
 				continue
 			}
-			_, want, _ := strings.Cut(readText(t, file), "package main")
-			_, got, _ := strings.Cut(readText(t, filepath.Join(dir, filepath.Base(file))), "package main")
+			_, want, _ := strings.Cut(filetest.Text(t, file), "package main")
+			_, got, _ := strings.Cut(filetest.Text(t, filepath.Join(dir, filepath.Base(file))), "package main")
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("%s (-example +tutorial):\n%s", file, diff)
 			}
@@ -122,11 +122,11 @@ func (r *reader) follow(t *testing.T, step string) {
 		case language == "go" && strings.HasPrefix(body, "package "):
 			r.write(t, body)
 		case language == "go":
-			if !strings.Contains(readText(t, r.file), body) {
+			if !strings.Contains(filetest.Text(t, r.file), body) {
 				t.Errorf("%s does not have this excerpt:\n%s", r.file, body)
 			}
 		case language == "diff":
-			r.write(t, patch(t, readText(t, r.file), body))
+			r.write(t, patch(t, filetest.Text(t, r.file), body))
 		case language == "sh":
 			r.enter(t, r.local.Replace(body))
 		case language == "console":
@@ -152,9 +152,7 @@ func control(t *testing.T, shop *daemon.Server, verb string) {
 }
 
 func (r *reader) write(t *testing.T, content string) {
-	if err := os.WriteFile(r.file, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, r.file, content)
 }
 
 func (r *reader) enter(t *testing.T, commands string) {

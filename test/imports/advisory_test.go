@@ -7,11 +7,12 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // These tests check the claims that SECURITY.md makes about hamba/avro.
@@ -85,17 +86,11 @@ func mayDecodeAvro(call *ast.CallExpr) bool {
 }
 
 func TestTheAvroAssessmentCoversTheRequiredVersions(t *testing.T) {
-	goMod, err := os.ReadFile("../../go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	assessment, err := os.ReadFile("../../SECURITY.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	goMod := filetest.Text(t, "../../go.mod")
+	assessment := filetest.Text(t, "../../SECURITY.md")
 	for _, name := range []string{hambaAvro, pulsarClient} {
-		required := regexp.MustCompile(regexp.QuoteMeta(name) + ` (\S+)`).FindStringSubmatch(string(goMod))
-		if required == nil || !strings.Contains(string(assessment), name+"` "+required[1]) {
+		required := regexp.MustCompile(regexp.QuoteMeta(name) + ` (\S+)`).FindStringSubmatch(goMod)
+		if required == nil || !strings.Contains(assessment, name+"` "+required[1]) {
 			t.Errorf("%s has changed: check which of the client's methods decode Avro, and update SECURITY.md", name)
 		}
 	}

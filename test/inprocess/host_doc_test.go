@@ -5,7 +5,6 @@ package inprocess
 import (
 	"context"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/service"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/kafka"
 )
@@ -55,21 +55,15 @@ func TestPackageExampleHandlesAnOrder(t *testing.T) {
 }
 
 func TestPackageExampleMatchesTestedCode(t *testing.T) {
-	doc, err := os.ReadFile("../../host/doc.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tested, err := os.ReadFile("host_doc_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	doc := filetest.Text(t, "../../host/doc.go")
+	tested := filetest.Text(t, "host_doc_test.go")
 	example := ""
-	for line := range strings.Lines(string(doc)) {
+	for line := range strings.Lines(doc) {
 		if strings.HasPrefix(line, "//\t") {
 			example += strings.Replace(line[2:], "shipping.Main()", "shipping.Options = opts", 1)
 		}
 	}
-	if example == "" || !strings.Contains(string(tested), example) {
+	if example == "" || !strings.Contains(tested, example) {
 		t.Errorf("host_doc_test.go does not run this example:\n%s", example)
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"runtime"
 	"slices"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -27,9 +27,7 @@ func (u user) shipATransport() {
 	server := httptest.NewTLSServer(http.FileServer(http.Dir(u.home + "/site")))
 	defer server.Close()
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	if err := os.WriteFile(u.home+"/site.pem", certificate, 0o600); err != nil {
-		u.t.Fatal(err)
-	}
+	filetest.Write(u.t, u.home+"/site.pem", certificate)
 	// The module cache has the layout of a proxy, and now holds the transport and the SDK.
 	u.env = append(u.env, "GOPROXY=file://"+u.sh("go env GOMODCACHE")+"/cache/download", "GONOPROXY=none",
 		"SSL_CERT_FILE="+u.home+"/site.pem", "SITE="+server.URL, "AUTHOR="+u.home)

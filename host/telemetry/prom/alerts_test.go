@@ -3,13 +3,13 @@
 package prom_test
 
 import (
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/host/internal/health/diagnosis"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 var (
@@ -50,11 +50,7 @@ func selects(selector, series map[string]string) bool {
 
 func readDeployFile(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../deploy/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return filetest.Text(t, "../../../deploy/"+name)
 }
 
 func TestAlertRulesAndTheirCasesUseExportedMetricsAndLabels(t *testing.T) {

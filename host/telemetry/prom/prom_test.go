@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"github.com/longshore-go/longshore/host/internal/testkit/windowtest"
 	"github.com/longshore-go/longshore/host/telemetry"
 	"github.com/longshore-go/longshore/host/telemetry/prom"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func scrape(t *testing.T, m *telemetry.Metrics) string {
@@ -278,10 +278,7 @@ func TestHostsCannotShareMetrics(t *testing.T) {
 }
 
 func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/reference/monitoring.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	manual := filetest.Text(t, "../../../docs/reference/monitoring.md")
 	names := func(prefix, text string) (all []string) {
 		for _, match := range regexp.MustCompile(prefix+`((?:longshore|messaging)_\w+)`).FindAllStringSubmatch(text, -1) {
 			all = append(all, match[1])
@@ -289,7 +286,7 @@ func TestManualListsExactlyTheExportedMetrics(t *testing.T) {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	if got, want := names(`(?m)^\| .`, string(manual)), names("# TYPE ", busyService(t)+backlogs(t)+tableSizes(t)); !slices.Equal(got, want) {
+	if got, want := names(`(?m)^\| .`, manual), names("# TYPE ", busyService(t)+backlogs(t)+tableSizes(t)); !slices.Equal(got, want) {
 		t.Errorf("documented: %v\nexported: %v", got, want)
 	}
 }

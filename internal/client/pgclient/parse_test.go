@@ -5,13 +5,14 @@ package pgclient
 import (
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestBadConnectionStringsNameTheCauseButNoPassword(t *testing.T) {
@@ -90,9 +91,7 @@ func TestNewConnectionsReadThePasswordFileAgain(t *testing.T) {
 	t.Setenv("PGPASSWORD", "")
 	path := filepath.Join(t.TempDir(), "pgpass")
 	write := func(password string) {
-		if err := os.WriteFile(path, []byte("h:*:d:u:"+password), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, "h:*:d:u:"+password)
 	}
 	write("old")
 	c, err := Parse("postgres://u@h/d?passfile=" + url.QueryEscape(path))

@@ -3,12 +3,13 @@
 package conform
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // Reports and the --run flag rely on the form of case ids.
@@ -62,11 +63,8 @@ func TestEveryOptionalInterfaceHasACase(t *testing.T) {
 	sdk, _ := filepath.Glob("../../../pluginapi/*.go")
 	driver, _ := filepath.Glob("../../../pluginapi/driver/*.go")
 	for _, file := range slices.Concat(sdk, driver) {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range declaration.FindAllStringSubmatch(string(source), -1) {
+		source := filetest.Text(t, file)
+		for _, match := range declaration.FindAllStringSubmatch(source, -1) {
 			name := match[1]
 			if !slices.Contains(required, name) && !slices.ContainsFunc(Cases(), func(c Case) bool { return c.ID == caseOf[name] }) {
 				t.Errorf("no case calls %s", name)

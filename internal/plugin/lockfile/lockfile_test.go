@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/wire/convert"
 	"github.com/longshore-go/longshore/internal/wire/transportpb"
 )
@@ -55,10 +56,7 @@ func TestReadRefusesInvalidAndNewerFiles(t *testing.T) {
 		`{"plugins": {}}`:              "is missing",
 		`{"format": 2, "plugins": []}`: "upgrade longshore",
 	} {
-		path := filepath.Join(t.TempDir(), Name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		path := filetest.Temp(t, Name, text)
 		if _, err := Read(path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
 
@@ -30,11 +31,7 @@ func write(t *testing.T, name string, mode os.FileMode, content []byte) string {
 
 func binary(t *testing.T) []byte {
 	t.Helper()
-	content, err := os.ReadFile(pluginPath())
-	if err != nil {
-		t.Fatal(err)
-	}
-	return content
+	return filetest.Read(t, pluginPath())
 }
 
 func TestEachUnusablePluginFileGetsItsOwnReason(t *testing.T) {

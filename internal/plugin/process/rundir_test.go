@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/wire/handshake"
 )
@@ -100,9 +101,7 @@ func TestOnlyStaleRunDirsAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 		// This PID file names a running process, which must not matter.
-		if err := os.WriteFile(filepath.Join(path, "pid"), []byte("1"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(path, "pid"), "1")
 		if err := os.Chtimes(path, when, when); err != nil {
 			t.Fatal(err)
 		}

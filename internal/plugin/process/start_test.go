@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
@@ -382,12 +383,9 @@ func TestEnvironment(t *testing.T) {
 	o := optionsForMode(t, "environment")
 	o.Env = append(o.Env, "PASSED_ON", "CLOUD_*", "*", "SEC", "NOT_SET", handshake.CookieKey)
 	configure(t, start(t, o))
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := filetest.Text(t, file)
 	got := map[string]string{}
-	for line := range strings.SplitSeq(string(text), "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		name, value, _ := strings.Cut(line, "=")
 		if _, twice := got[name]; twice {
 			t.Errorf("%s is there twice", name)

@@ -6,13 +6,13 @@ import (
 	"bytes"
 	"encoding/base64"
 	"errors"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/internal/envelope"
 )
 
@@ -155,11 +155,8 @@ func TestHeaderLimit(t *testing.T) {
 // seeds adds the sample payloads to the fuzz corpus.
 func seeds(f *testing.F) {
 	f.Helper()
-	data, err := os.ReadFile("testdata/stdio.txt")
-	if err != nil {
-		f.Fatal(err)
-	}
-	for line := range strings.Lines(string(data)) {
+	data := filetest.Text(f, "testdata/stdio.txt")
+	for line := range strings.Lines(data) {
 		_, payload, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "] ")
 		f.Add([]byte(payload))
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
@@ -107,10 +108,7 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestBadServiceFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "service.yaml")
-	if err := os.WriteFile(path, []byte("endpoints:\n  in: {transprot: pipe}\nsubscriptions: []\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	path := filetest.Temp(t, "service.yaml", "endpoints:\n  in: {transprot: pipe}\nsubscriptions: []\n")
 	for _, command := range []string{"run", "explain"} {
 		t.Run(command, func(t *testing.T) {
 			status, out, errs := call(t, command, path)

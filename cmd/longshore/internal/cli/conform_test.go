@@ -20,6 +20,7 @@ import (
 	"github.com/longshore-go/longshore/core"
 	"github.com/longshore-go/longshore/internal/plugin/conform"
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 	"github.com/longshore-go/longshore/internal/text/term"
 )
@@ -50,9 +51,7 @@ func TestSplitWords(t *testing.T) {
 func TestConformUsage(t *testing.T) {
 	dir := t.TempDir()
 	bad := filepath.Join(dir, "bad.yaml")
-	if err := os.WriteFile(bad, []byte("a: 1\na: 2\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, bad, "a: 1\na: 2\n")
 	const path = "longshore-transport-none"
 	for name, tt := range map[string]struct {
 		args []string

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // parse parses a command line. It returns the command, with its flags set, and the positional arguments.
@@ -31,7 +32,7 @@ func parse(t testing.TB, line ...string) (*cobra.Command, []string) {
 func TestWhichCommandLinesUseADefault(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, name := range []string{"store", "7", "name:file"} {
-		writeFile(t, name, "x")
+		filetest.Write(t, name, "x")
 	}
 	if err := os.Mkdir("orders", 0o700); err != nil {
 		t.Fatal(err)
@@ -166,7 +167,7 @@ func TestHandlersDoNotInheritTheTokenOfALink(t *testing.T) {
 
 func TestJournalIsNotTakenForAnAdminAddress(t *testing.T) {
 	t.Chdir(t.TempDir())
-	writeFile(t, "backup:1", "x")
+	filetest.Write(t, "backup:1", "x")
 	for _, arg := range []string{"backup:1", "store", "host=::1", "postgres://db:5432/shop", "app:pw@db:5432/shop", "db:shop"} {
 		if isAdminAddress(arg) {
 			t.Errorf("%q is taken for an admin address", arg)

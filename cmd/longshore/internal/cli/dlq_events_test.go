@@ -11,6 +11,7 @@ import (
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
 	"github.com/longshore-go/longshore/host/localretry"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 const schema7 = "\x00\x00\x00\x00\x07"
@@ -56,7 +57,7 @@ func TestEventsAreShownWithTheirTypeOriginKeyAndSchema(t *testing.T) {
 
 func TestEditKeepsOneFrameAroundJSON(t *testing.T) {
 	storeEvents(t)
-	writeFile(t, "framed", "\x00\x00\x00\x00\x08[3]")
+	filetest.Write(t, "framed", "\x00\x00\x00\x00\x08[3]")
 	runSteps(t,
 		step{"dlq edit store 1 --payload [2]", 0, "Keeping the frame of schema 7"},
 		step{"dlq edit store 1 --set-header a:b", 0, "Edited"},
@@ -80,8 +81,8 @@ func TestEditReportsThatItRemovesTheSchemaHeader(t *testing.T) {
 
 func TestFramedJSONIsStoredAsUTF8(t *testing.T) {
 	storeEvents(t)
-	writeFile(t, "utf16", "\xff\xfe[\x00]\x00")
-	writeFile(t, "latin1", "\"Zo\xeb\"")
+	filetest.Write(t, "utf16", "\xff\xfe[\x00]\x00")
+	filetest.Write(t, "latin1", "\"Zo\xeb\"")
 	runSteps(t,
 		step{"dlq edit store 1 --payload-file utf16", 0, "Edited"},
 		step{"dlq edit store 1 --payload-file latin1", 2, "save it as UTF-8"},

@@ -5,7 +5,6 @@ package cli
 import (
 	"database/sql"
 	"errors"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/dlq"
 	"github.com/longshore-go/longshore/host/journal"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/pluginapi"
 )
 
@@ -39,13 +39,6 @@ func runSteps(t *testing.T, steps ...step) {
 	}
 }
 
-func writeFile(t *testing.T, name, text string) {
-	t.Helper()
-	if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func writeJournal(t *testing.T, path string, b host.JournalBatch) {
 	t.Helper()
 	j, err := journal.Open(path)
@@ -61,7 +54,7 @@ func writeJournal(t *testing.T, path string, b host.JournalBatch) {
 // journal has a dead letter of orders, one of a removed subscription, and a parked copy.
 func stoppedService(t *testing.T) {
 	t.Chdir(t.TempDir())
-	writeFile(t, "service.yaml", `journal: {path: store}
+	filetest.Write(t, "service.yaml", `journal: {path: store}
 endpoints: {in: {transport: pipe}}
 subscriptions: [{from: in, name: orders, exec: cat}, {from: in, name: a@b/c, exec: cat}]
 `)
@@ -93,8 +86,8 @@ func TestJournalPathStandsInForTheServiceFile(t *testing.T) {
 
 func TestWrongJournalIsRefusedAndNothingIsCreated(t *testing.T) {
 	t.Chdir(t.TempDir())
-	writeFile(t, "empty.db", "")
-	writeFile(t, "zeros.db", strings.Repeat("\x00", 4096))
+	filetest.Write(t, "empty.db", "")
+	filetest.Write(t, "zeros.db", strings.Repeat("\x00", 4096))
 	db, err := sql.Open("sqlite", "other.db")
 	if err != nil {
 		t.Fatal(err)
@@ -169,8 +162,8 @@ func TestMistypedNameListsTheKnownOnesOnStandardError(t *testing.T) {
 
 func TestEditChangesTheMessageAndKeepsTheOriginal(t *testing.T) {
 	stoppedService(t)
-	writeFile(t, "payload", "carol")
-	writeFile(t, "nothing", "")
+	filetest.Write(t, "payload", "carol")
+	filetest.Write(t, "nothing", "")
 	runSteps(t,
 		step{"dlq edit store 1", 2, "nothing to change"},
 		step{"dlq edit store 1 --payload x --payload-file payload", 2, "cannot be combined"},
@@ -206,8 +199,8 @@ func TestImportRestoresAnExportOnce(t *testing.T) {
 	writeJournal(t, "new", host.JournalBatch{})
 	runSteps(t, step{"dlq edit store 1 --payload bob", 0, "Edited"})
 	_, exported, _ := call(t, "dlq", "export", "store")
-	writeFile(t, "good", exported)
-	writeFile(t, "bad", exported+"oops\n")
+	filetest.Write(t, "good", exported)
+	filetest.Write(t, "bad", exported+"oops\n")
 	runSteps(t,
 		step{"dlq import good new", 2, "is an export"},
 		step{"dlq import new bad", 2, "import bad: line 3: "},

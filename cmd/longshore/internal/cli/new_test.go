@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/longshore-go/longshore/cmd/longshore/internal/scaffold"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
@@ -66,9 +67,7 @@ func TestNewTransport(t *testing.T) {
 
 func TestNewTransportUsage(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("file", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "file", "")
 	for _, tt := range []struct {
 		name   string
 		args   []string

@@ -30,6 +30,7 @@ import (
 	"github.com/longshore-go/longshore/internal/journal/search"
 	"github.com/longshore-go/longshore/internal/journal/stored"
 	"github.com/longshore-go/longshore/internal/testkit/faulty/queuebroker"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -92,7 +93,7 @@ func startShop(t *testing.T, store storage.Config) *shop {
 	if store.Postgres != "" {
 		location = fmt.Sprintf("{postgres: %q, service: %s}", store.Postgres, store.Service)
 	}
-	writeFile(t, s.path("service.yaml"), fmt.Sprintf(shopFile, location, s.plugin, s.address))
+	filetest.Write(t, s.path("service.yaml"), fmt.Sprintf(shopFile, location, s.plugin, s.address))
 
 	s.openJournal()
 	s.storeMessages()

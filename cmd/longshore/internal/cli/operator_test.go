@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/longshore-go/longshore/internal/app/storage"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // operation is a test case for one operator command. It runs against a running service and a stopped one.
@@ -87,7 +88,7 @@ var operations = []operation{
 	{
 		command: "dlq import", args: "./export", want: "Imported 1 dead letter.", effect: places{"letter": "dead_letter orders@in"},
 		before: func(s *shop) {
-			writeFile(s.T, s.path("export"), s.longshore("dlq export", "#letter", ExitOK, "order letter"))
+			filetest.Write(s.T, s.path("export"), s.longshore("dlq export", "#letter", ExitOK, "order letter"))
 			s.longshore("dlq delete", "#letter --yes", ExitOK, "Deleted 1")
 		},
 	},

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -252,9 +253,7 @@ func awaitExit(t *testing.T, pidFile string) {
 func TestFind(t *testing.T) {
 	dir := t.TempDir()
 	plain := filepath.Join(dir, "plain")
-	if err := os.WriteFile(plain, []byte("x"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, plain, "x")
 	for _, tt := range []struct{ name, program, want string }{
 		{"missing", "longshore-no-such-program", "executable file not found in $PATH; install it or use its full path"},
 		{"missing path", filepath.Join(dir, "none"), "no such file or directory; install it or use its full path"},

@@ -4,9 +4,10 @@ package config
 
 import (
 	"errors"
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 const afterJournal = `
@@ -54,9 +55,7 @@ func TestJournalMistakesNameTheFixButNoPassword(t *testing.T) {
 
 func TestExistingJournalMayBeNamedLikeAnAddress(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("host=db dbname=shop", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "host=db dbname=shop", "")
 	if _, err := Parse("x", []byte(`journal: {path: "host=db dbname=shop"}`+afterJournal), environment); err != nil {
 		t.Error(err)
 	}
@@ -72,9 +71,7 @@ func TestBadURLInAVariableNeedsNoEditOfTheFile(t *testing.T) {
 func TestOnlyJournalCommandsNeedThePostgresURL(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write := func(name, text string) {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, name, text)
 	}
 	write("service.yaml", `journal: {postgres: "${secret:db}", service: "${env:NAME:-orders}", migrate: false}`+afterJournal+"secrets: {db: url}")
 	if _, err := LoadForEndpoint("service.yaml", "in", environment); err != nil {

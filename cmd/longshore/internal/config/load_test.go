@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
@@ -34,10 +35,7 @@ func TestCommonMistakesNameTheirFix(t *testing.T) {
 		"```yaml\nendpoints: {}\n```":     "remove the Markdown code fence",
 		"- from:\u00a0in\n  name: orders": "no-break space (U+00A0)",
 	} {
-		path := filepath.Join(t.TempDir(), "service.yaml")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		path := filetest.Temp(t, "service.yaml", text)
 		if _, err := Load(path, environment); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
@@ -173,9 +171,7 @@ func TestPositions(t *testing.T) {
 func TestLoadErrorNamesAnUnreadableFile(t *testing.T) {
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large.yaml")
-	if err := os.WriteFile(large, make([]byte, maxFileBytes+1), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, large, make([]byte, maxFileBytes+1))
 	for name, path := range map[string]string{"missing": filepath.Join(dir, "none.yaml"), "directory": dir, "large": large} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := Load(path, environment); err == nil || !strings.Contains(err.Error(), path) {
@@ -220,10 +216,7 @@ func FuzzParse(f *testing.F) {
 			f.Fatal(err)
 		}
 		for _, path := range files {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				f.Fatal(err)
-			}
+			text := filetest.Read(f, path)
 			f.Add(text)
 		}
 	}

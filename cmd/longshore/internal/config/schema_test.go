@@ -5,7 +5,6 @@ package config
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
@@ -48,10 +48,7 @@ func TestServiceFilesFitTheSchema(t *testing.T) {
 	}
 	for _, path := range files {
 		t.Run(path, func(t *testing.T) {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := filetest.Read(t, path)
 			if _, err := Parse(path, text, environment); err != nil {
 				t.Error(err)
 			}
@@ -123,10 +120,7 @@ func TestSchemaRefusesBadFiles(t *testing.T) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			text := filetest.Read(t, path)
 			var v any
 			if err := yaml.Unmarshal(text, &v); err != nil {
 				return // invalid YAML never reaches the schema

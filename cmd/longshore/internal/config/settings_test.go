@@ -4,12 +4,13 @@ package config
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestSettings(t *testing.T) {
@@ -19,10 +20,7 @@ func TestSettings(t *testing.T) {
 		"JSON": "{\n\t\"dir\": \"{dir}/q\",\n\t\"secret\": \"${env:LONGSHORE_TEST_SECRET}\",\n\t\"deep\": {\"list\": [1, \"two\"]}\n}\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "settings")
-			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			path := filetest.Temp(t, "settings", text)
 			s, err := LoadSettings(path, environment)
 			if err != nil {
 				t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // fragment is a part of a service file.
@@ -37,9 +39,7 @@ func sub(s string) fragment     { return fragment{sub: s} }
 func inDirectoryWithSecrets(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for name, text := range map[string]string{"pass": "\ufeff hush \r\n", "utf16": "\xff\xfeh\x00", "latin1": "hush\xe9", "empty": "\n", "url": "http://a/b \r\n"} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, name, text)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -27,7 +28,7 @@ func TestAnotherCheckoutReproducesTheLockedBuild(t *testing.T) {
 	home := t.TempDir()
 	check(t, os.CopyFS(home+"/mine", fstest.MapFS{
 		"go.mod":                {Data: []byte("module " + process.Module + "\n\ngo 1.26\n")},
-		"Makefile":              {Data: []byte(read(t, root+"/Makefile"))},
+		"Makefile":              {Data: []byte(filetest.Text(t, root+"/Makefile"))},
 		".gitignore":            {Data: []byte("bin\n")},
 		"cmd/longshore/main.go": program,
 		dir + "/main.go":        program,

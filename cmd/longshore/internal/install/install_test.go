@@ -20,6 +20,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -46,13 +47,6 @@ func wantError(t *testing.T, err error, want string) {
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got error %v, want %q", err, want)
 	}
-}
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	check(t, err)
-	return string(content)
 }
 
 type entry struct {
@@ -131,7 +125,7 @@ func TestFailedInstallKeepsTheInstalledVersion(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			wantError(t, r.install(t, s), want)
-			if got := read(t, s.path("file")); got != installed {
+			if got := filetest.Text(t, s.path("file")); got != installed {
 				t.Errorf("the installed plugin became %q", got)
 			}
 			if left, _ := os.ReadDir(s.dir); len(left) != 4 || len(s.versions().All()) != 1 {
@@ -198,7 +192,7 @@ func TestLockKeepsOtherPlatformsOfTheSameRelease(t *testing.T) {
 	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, plugins))
 	// Fake another platform's binary by editing the build information, which is much faster than cross-compiling.
 	foreign := filepath.Join(t.TempDir(), fileName)
-	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(read(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
+	check(t, os.WriteFile(foreign, []byte(strings.ReplaceAll(filetest.Text(t, filePlugin(t)), "GOARCH=a", "GOARCH=x")), 0o600))
 	platform := strings.Replace(lockfile.Platform, "/a", "/x", 1)
 	want, err := process.Checksum(foreign)
 	check(t, err)

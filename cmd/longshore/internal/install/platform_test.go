@@ -14,12 +14,13 @@ import (
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestChecksumFileLocksEveryPlatformOfARelease(t *testing.T) {
 	lock := lockfile.New()
 	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), lock, []process.Options{{Name: "file", Path: filePlugin(t)}}))
-	native := read(t, filePlugin(t))
+	native := filetest.Text(t, filePlugin(t))
 	foreign := strings.ReplaceAll(native, "GOARCH=a", "GOARCH=x")
 	foreignPlatform := strings.Replace(lockfile.Platform, "/a", "/x", 1)
 	files := map[string]string{}

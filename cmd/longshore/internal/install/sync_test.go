@@ -19,6 +19,7 @@ import (
 
 	"github.com/longshore-go/longshore/internal/plugin/lockfile"
 	"github.com/longshore-go/longshore/internal/plugin/process"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // release serves one archive with the plugins a and b. Its Sync has a lock file that pins both.
@@ -61,7 +62,7 @@ func wantFiles(t *testing.T, dir string, want ...string) {
 	check(t, err)
 	var got []string
 	for _, e := range entries {
-		got = append(got, read(t, filepath.Join(dir, e.Name())))
+		got = append(got, filetest.Text(t, filepath.Join(dir, e.Name())))
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got files with %q, want %q", got, want)
@@ -187,7 +188,7 @@ func TestMismatchNamesItsLikelyCause(t *testing.T) {
 
 func TestAddedURLIsRecordedWithoutCredentialsAndSurvivesLockingAgain(t *testing.T) {
 	r, plugins := newRelease(t), []process.Options{{Name: "file", Path: filePlugin(t)}}
-	r.archive = read(t, filePlugin(t))
+	r.archive = filetest.Text(t, filePlugin(t))
 	check(t, Locker{Progress: io.Discard}.Lock(t.Context(), r.Lock, plugins))
 	private := strings.Replace(r.url, "//", "//user:secret@", 1) + "/a%2Fb?token=secret"
 	check(t, Resolver{Client: r.Client}.AddPlatform(t.Context(), r.Lock, private, io.Discard))

@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
 )
 
@@ -51,28 +52,15 @@ func writeModule(t *testing.T, root string) string {
 	if _, err := (Module{Name: "harbour", Dir: dir, Replace: root}).Write(); err != nil {
 		t.Fatal(err)
 	}
-	own, err := os.ReadFile(filepath.Join(root, "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	sums, err := os.ReadFile(filepath.Join(root, "go.sum"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := filetest.Read(t, filepath.Join(root, "go.mod"))
+	sums := filetest.Read(t, filepath.Join(root, "go.sum"))
 	mod := filepath.Join(dir, "go.mod")
-	text, err := os.ReadFile(mod)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := filetest.Read(t, mod)
 	for _, block := range regexp.MustCompile(`(?s)\nrequire \(.*?\n\)\n`).FindAll(own, -1) {
 		text = append(text, block...)
 	}
-	if err := os.WriteFile(mod, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, mod, text)
+	filetest.Write(t, filepath.Join(dir, "go.sum"), sums)
 	return dir
 }
 
@@ -129,10 +117,7 @@ func passSuite(t *testing.T, dir string) {
 
 // writeReport runs the conformance command from the generated CI workflow on a few cases, and checks its reports.
 func writeReport(t *testing.T, dir string) {
-	workflow, err := os.ReadFile(filepath.Join(dir, ".github", "workflows", "ci.yml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	workflow := filetest.Read(t, filepath.Join(dir, ".github", "workflows", "ci.yml"))
 	line := regexp.MustCompile(`(?m)- run: go (tool longshore conform .*)$`).FindSubmatch(workflow)
 	if line == nil {
 		t.Fatalf("the workflow writes no conformance report:\n%s", workflow)
@@ -198,9 +183,7 @@ func checkInvalidSettings(t *testing.T, dir, longshore string) {
 		file := filepath.Join(t.TempDir(), "service.yaml")
 		text := "endpoints:\n  queues: {transport: harbour, settings: " + tt.settings + "}\nsubscriptions:\n" +
 			"  - {from: queues, name: jobs, exec: {command: [cat]}, dead_letter: {to: queues, name: " + tt.dead + "}, max_attempts: 3}\n"
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 		cmd := command(t, dir, longshore, "run", file)
 		out, err := cmd.CombinedOutput()
 		if err == nil {

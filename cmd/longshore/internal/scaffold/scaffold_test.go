@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/golden"
 )
 
@@ -99,15 +100,12 @@ func TestGoMod(t *testing.T) {
 
 // The template's go.mod requires the same Go version as longshore's.
 func TestGoVersion(t *testing.T) {
-	own, err := os.ReadFile("../../../../go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := filetest.Text(t, "../../../../go.mod")
 	text, err := templates.ReadFile("template/go.mod.tmpl")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(own)) {
+	for line := range strings.Lines(own) {
 		if strings.HasPrefix(line, "go ") && !strings.Contains(string(text), "\n"+line) {
 			t.Errorf("go.mod of the template lacks %q", line)
 		}
@@ -116,9 +114,7 @@ func TestGoVersion(t *testing.T) {
 
 func TestInvalidArgumentsAreRejected(t *testing.T) {
 	other := t.TempDir()
-	if err := os.WriteFile(filepath.Join(other, "go.mod"), []byte("module example.com/other\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(other, "go.mod"), "module example.com/other\n")
 	for _, tt := range []struct {
 		name   string
 		module Module

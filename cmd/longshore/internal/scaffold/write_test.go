@@ -9,21 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-)
 
-// names lists the entries of a directory.
-func names(t *testing.T, dir string) []string {
-	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var all []string
-	for _, e := range entries {
-		all = append(all, e.Name())
-	}
-	return all
-}
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
+)
 
 func TestWrite(t *testing.T) {
 	for _, tt := range []struct {
@@ -56,10 +44,10 @@ func TestWrite(t *testing.T) {
 					t.Errorf("%s: got error %v or the wrong content", f.Name, err)
 				}
 			}
-			if left := names(t, "."); tt.alone && len(left) != 1 {
+			if left := filetest.Names(t, "."); tt.alone && len(left) != 1 {
 				t.Errorf("got %v in the working directory, want one entry", left)
 			}
-			if left := names(t, tt.want); slices.ContainsFunc(left, func(s string) bool { return strings.HasPrefix(s, ".longshore") }) {
+			if left := filetest.Names(t, tt.want); slices.ContainsFunc(left, func(s string) bool { return strings.HasPrefix(s, ".longshore") }) {
 				t.Errorf("got %v in the module, want no temporary files", left)
 			}
 			if info, err := os.Stat(tt.want); err != nil || tt.make == nil && tt.dir != "." && info.Mode().Perm()&0o050 == 0 {
@@ -73,9 +61,7 @@ func TestWrite(t *testing.T) {
 func TestWriteRefuses(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "mine.txt")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "")
 	link := filepath.Join(t.TempDir(), "link")
 	if err := os.Symlink("nowhere", link); err != nil {
 		t.Fatal(err)
@@ -89,7 +75,7 @@ func TestWriteRefuses(t *testing.T) {
 			t.Errorf("got %v, want %q", err, tt.want)
 		}
 	}
-	if got := names(t, dir); !slices.Equal(got, []string{"mine.txt"}) {
+	if got := filetest.Names(t, dir); !slices.Equal(got, []string{"mine.txt"}) {
 		t.Errorf("got %v in the directory, want only mine.txt", got)
 	}
 }
@@ -97,15 +83,13 @@ func TestWriteRefuses(t *testing.T) {
 // A file system error is not reported as an ArgumentError, and leaves no files behind.
 func TestWriteFails(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "file"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, "file"), "")
 	_, err := Module{Name: "x", Dir: filepath.Join(dir, "file", "new")}.Write()
 	var wrong *ArgumentError
 	if err == nil || errors.As(err, &wrong) {
 		t.Errorf("got %v, want the operating system's error", err)
 	}
-	if got := names(t, dir); len(got) != 1 {
+	if got := filetest.Names(t, dir); len(got) != 1 {
 		t.Errorf("got %v", got)
 	}
 }
@@ -115,9 +99,7 @@ func TestWriteFails(t *testing.T) {
 func TestMoveAllUndoes(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{filepath.Join(from, "a"), filepath.Join(from, "b"), filepath.Join(to, "b")} {
-		if err := os.WriteFile(name, []byte(name), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, name, name)
 	}
 	if err := moveAll(from, to); err == nil {
 		t.Error("got no error")
@@ -125,7 +107,7 @@ func TestMoveAllUndoes(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(to, "b")); err != nil || string(got) != filepath.Join(to, "b") {
 		t.Errorf("got %q, %v for the existing file, want it unchanged", got, err)
 	}
-	if got := names(t, to); !slices.Equal(got, []string{"b"}) {
+	if got := filetest.Names(t, to); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("got %v", got)
 	}
 }

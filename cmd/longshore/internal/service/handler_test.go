@@ -24,6 +24,7 @@ import (
 	"github.com/longshore-go/longshore/host"
 	"github.com/longshore-go/longshore/host/hosttest"
 	"github.com/longshore-go/longshore/host/telemetry"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 )
 
@@ -48,9 +49,7 @@ func startTracedHandler(t *testing.T, tracer host.PropagatingTracer, source core
 	path := filepath.Join(t.TempDir(), "service.yaml")
 	text := "endpoints: {e: {transport: file}}\nsubscriptions:\n" +
 		"- {from: e, name: in, forward: {to: e, name: out}, dead_letter: {to: e, name: dead}, " + fields + "}"
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, text)
 	f, err := config.Load(path, os.LookupEnv)
 	if err != nil {
 		t.Fatal(err)
@@ -119,9 +118,7 @@ func TestHTTPStatusOutcomes(t *testing.T) {
 func TestExpiredTokenOpensTheBreakerAndLosesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	rotate := func(token string) {
-		if err := os.WriteFile("token", []byte(token), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, "token", token)
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer new" {
@@ -230,10 +227,7 @@ func TestSplitLinesForwardsZeroOrMoreMessages(t *testing.T) {
 }
 
 func TestFatalCommandFailuresUseUpNoMessages(t *testing.T) {
-	script := filepath.Join(t.TempDir(), "handler.sh")
-	if err := os.WriteFile(script, []byte("cat\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	script := filetest.Temp(t, "handler.sh", "cat\r\n")
 	for want, fields := range map[string]string{
 		"CRLF":        fmt.Sprintf("exec: {command: [sh, %q]}", script),
 		"ImportError": shellHandler("echo ImportError >&2; exit 1", "persistent: true"),
@@ -308,9 +302,7 @@ func TestHandlerStoppedWithTheServiceDoesNotFailItsMessage(t *testing.T) {
 
 func TestCRLFScriptIsReportedAtStartup(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("handler.sh", []byte("cat\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "handler.sh", "cat\r\n")
 	var log strings.Builder
 	f := load(t, "endpoints: {e: {transport: file}}\nsubscriptions: [{from: e, name: in, exec: {command: [sh, handler.sh]}}]")
 	_, found := Build(f, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
@@ -353,9 +345,7 @@ func TestOneWarningListsTheFailuresThatDiscard(t *testing.T) {
 
 func TestUnusableHTTPCredentialsAreNamedAtStartup(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("token", []byte("Bearer secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, "token", "Bearer secret")
 	for fields, want := range map[string]string{
 		"token_file: missing": "http.token_file: no such file",
 		"token_file: token":   "http.token_file: token does not hold one token",

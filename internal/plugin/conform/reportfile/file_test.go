@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func TestWrite(t *testing.T) {
@@ -20,9 +22,7 @@ func TestWrite(t *testing.T) {
 	}
 	for name, want := range map[string][]byte{"card.json": text, "card.md": c.Markdown()} {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte("what was there before"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, "what was there before")
 		if err := c.Write(path); err != nil {
 			t.Fatal(err)
 		}
@@ -53,14 +53,7 @@ func TestWriteFails(t *testing.T) {
 // expectFiles checks that dir holds exactly the given files.
 func expectFiles(t *testing.T, dir string, want ...string) {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, e := range entries {
-		got = append(got, e.Name())
-	}
+	got := filetest.Names(t, dir)
 	if strings.Join(got, " ") != strings.Join(want, " ") {
 		t.Errorf("the directory holds %q, want %q", got, want)
 	}
@@ -69,9 +62,7 @@ func expectFiles(t *testing.T, dir string, want ...string) {
 func TestCheck(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file.md")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "")
 	fifo := filepath.Join(dir, "fifo.md")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)

@@ -5,11 +5,11 @@ package index_test
 import (
 	"bytes"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
@@ -45,10 +45,7 @@ func findTail(t testing.TB, h format.Header, file []byte) *index.Tail {
 
 func sample(t testing.TB, name string) (format.Header, []byte) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("../../testdata/samples", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := filetest.Read(t, filepath.Join("../../testdata/samples", name))
 	h, err := format.ParseHeader(b)
 	if err != nil {
 		t.Fatal(err)

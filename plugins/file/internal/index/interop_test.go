@@ -8,10 +8,10 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/interop"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
@@ -52,10 +52,7 @@ func TestClientsFiles(t *testing.T) {
 
 func checkClientsFile(t *testing.T, path string) int64 {
 	t.Helper()
-	file, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := filetest.Read(t, path)
 	h, err := format.ParseHeader(file)
 	if err != nil {
 		t.Fatal(err)

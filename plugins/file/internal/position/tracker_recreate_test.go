@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // forcePathCheck makes the next write check the path.
@@ -27,14 +29,9 @@ func TestRemovedPositionFileIsRecreated(t *testing.T) {
 			remove(t, filepath.Dir(filepath.Dir(path)))
 		},
 		"replaced by an older one": func(t *testing.T, path string) {
-			b, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := filetest.Read(t, path)
 			remove(t, path)
-			if err := os.WriteFile(path, b, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, path, b)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

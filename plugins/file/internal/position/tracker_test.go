@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 func openTracker(t *testing.T, folder, group, name string) *Tracker {
@@ -192,10 +194,7 @@ func TestInvalidPositionFilesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeTracker(t, tr)
-	good, err := os.ReadFile(tr.Path())
-	if err != nil {
-		t.Fatal(err)
-	}
+	good := filetest.Read(t, tr.Path())
 	for name, spoil := range map[string]func(b []byte) []byte{
 		"text":           func([]byte) []byte { return []byte("orders at 128") },
 		"version":        func(b []byte) []byte { b[7]++; return b },
@@ -208,9 +207,7 @@ func TestInvalidPositionFilesAreRefused(t *testing.T) {
 		"no such record": func(b []byte) []byte { return withChange(b, changeSettled, 1, 0, 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			if err := os.WriteFile(tr.Path(), spoil(append([]byte(nil), good...)), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, tr.Path(), spoil(append([]byte(nil), good...)))
 			var corrupt *CorruptError
 			if _, err := Open(folder, "g", "orders", ""); !errors.As(err, &corrupt) || corrupt.Path != tr.Path() {
 				t.Errorf("opened: %v", err)
@@ -218,9 +215,7 @@ func TestInvalidPositionFilesAreRefused(t *testing.T) {
 		})
 	}
 	// If the newer slot is corrupt, the tracker loads the older one.
-	if err := os.WriteFile(tr.Path(), good, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, tr.Path(), good)
 	tr = openTracker(t, folder, "g", "orders")
 	if err := tr.Reset(Place{Created: 1, Offset: 999}); err != nil {
 		t.Fatal(err)

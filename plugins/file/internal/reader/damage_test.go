@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -129,9 +130,7 @@ func TestTornTail(t *testing.T) {
 	from := int(s.starts[19])
 	for _, cut := range []int{from + 1, from + 30, from + 200, len(s.b) - 1} {
 		path := pathOf(t)
-		if err := os.WriteFile(path, s.b[:cut], 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, s.b[:cut])
 		r := open(t, path, Options{})
 		live := cursor(t, r, "orders", Start{}, false)
 		checkNoProblems(t, readN(t, live, 19))

@@ -6,11 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -70,9 +70,7 @@ func FuzzReplay(f *testing.F) {
 			binary.BigEndian.PutUint16(b[i:], binary.BigEndian.Uint16(b[i:])^flip)
 		}
 		path := pathOf(t)
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, b)
 		r := open(t, path, Options{Chunk: 1 << 10, Cache: 4 << 10, NoNotify: true})
 		r.tailGrace = time.Microsecond
 		want := linear(b, 1024)
@@ -98,9 +96,7 @@ func FuzzFile(f *testing.F) {
 	f.Add(s.b[:100])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := pathOf(t)
-		if err := os.WriteFile(path, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, b)
 		r, err := New(path, Options{NoNotify: true})
 		if err != nil {
 			return

@@ -5,10 +5,10 @@ package reader
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/paralleltest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
@@ -79,9 +79,7 @@ func (s *stream) put(rec []byte, markers ...format.Marker) {
 // write writes the stream to a file.
 func (s *stream) write(t testing.TB, path string) {
 	t.Helper()
-	if err := os.WriteFile(path, s.b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, s.b)
 }
 
 // fill adds n records of one key, each with a distinct payload.

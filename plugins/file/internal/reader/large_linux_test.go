@@ -4,10 +4,10 @@ package reader
 
 import (
 	"bytes"
-	"os"
 	"strconv"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
 
@@ -61,10 +61,7 @@ func TestStartsInSixteenGiB(t *testing.T) {
 // bytesRead returns the total bytes that this process has read.
 func bytesRead(t *testing.T) int64 {
 	t.Helper()
-	b, err := os.ReadFile("/proc/self/io")
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := filetest.Read(t, "/proc/self/io")
 	_, rest, _ := bytes.Cut(b, []byte("rchar: "))
 	digits, _, _ := bytes.Cut(rest, []byte("\n"))
 	n, err := strconv.ParseInt(string(digits), 10, 64)

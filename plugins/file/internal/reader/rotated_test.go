@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
 
@@ -52,9 +53,7 @@ func TestRotatedFilesThatCannotBeRead(t *testing.T) {
 			t.Run(kind.name+"/"+tt.name, func(t *testing.T) {
 				path := writeRotatedFiles(t)
 				bad := segment.RotatedPath(path, tt.bad)
-				if err := os.WriteFile(bad, []byte(kind.bytes), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				filetest.Write(t, bad, kind.bytes)
 				r := open(t, path, Options{})
 				live := readN(t, cursor(t, r, "orders", tt.from, false), len(tt.want))
 				for _, g := range []got{readReplay(t, cursor(t, r, "orders", tt.from, true)), live} {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -287,16 +288,12 @@ func TestNewRefuses(t *testing.T) {
 	if _, err := New(path, Options{}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
-	if err := os.WriteFile(path, make([]byte, 200), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, make([]byte, 200))
 	if _, err := New(path, Options{}); !errors.As(err, new(*segment.NotStreamError)) {
 		t.Errorf("another kind of file: %v", err)
 	}
 	h := format.Header{Name: "orders.ss", Created: created, Interval: 1024}
-	if err := os.WriteFile(path, h.Append(nil), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, h.Append(nil))
 	g := readReplay(t, cursor(t, open(t, path, Options{}), "*", Start{}, true))
 	checkNoProblems(t, g)
 }

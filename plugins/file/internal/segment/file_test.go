@@ -13,15 +13,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
 func write(t *testing.T, name string, b []byte) Segment {
 	t.Helper()
 	path := filepath.Join(folder(t), name)
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, b)
 	return Segment{Number: 1, Path: path, Active: true}
 }
 

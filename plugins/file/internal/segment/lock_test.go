@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // childPath is the environment variable with the path that a child process locks until it is killed.
@@ -134,9 +136,7 @@ func TestUnlockLeavesSomebodyElsesFile(t *testing.T) {
 func TestStaleLockFileIsReused(t *testing.T) {
 	for _, text := range []string{"", "12", "12\n", "99999999999999999999\nx", "\x00\x00\x00", "7\n" + strings.Repeat("x", 4000)} {
 		path := filepath.Join(folder(t), "orders.ss")
-		if err := os.WriteFile(path+LockSuffix, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path+LockSuffix, text)
 		unlock(t, lock(t, path, strings.Repeat("two\nlines", 1000)))
 	}
 	if _, err := AcquireLock(filepath.Join(folder(t), "missing", "orders.ss"), ""); !errors.Is(err, fs.ErrNotExist) {
@@ -148,9 +148,7 @@ func TestHeldLockWithUnparsableContentHasNoOwner(t *testing.T) {
 	for _, text := range []string{"", "\n", "text", "-", "99999999999999999999\nx", strings.Repeat("x", 1<<20)} {
 		path := filepath.Join(folder(t), "orders.ss")
 		l := lock(t, path, "")
-		if err := os.WriteFile(path+LockSuffix, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path+LockSuffix, text)
 		_, err := AcquireLock(path, "")
 		var held *LockedError
 		if !errors.As(err, &held) || held.Owner != "" {
@@ -172,9 +170,7 @@ func TestUnrelatedFileAtTheLockPathIsRefused(t *testing.T) {
 	}
 	for _, text := range []string{"\n", "text", "-", "12 files\n", "Ss\x01", strings.Repeat("7", 5000)} {
 		path := filepath.Join(folder(t), "orders.ss")
-		if err := os.WriteFile(path+LockSuffix, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path+LockSuffix, text)
 		refused(path)
 		if b, err := os.ReadFile(path + LockSuffix); err != nil || string(b) != text {
 			t.Errorf("%.20q has become %.20q, %v", text, b, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 )
@@ -29,9 +30,7 @@ func folder(t *testing.T) string { return tempdir.Real(t) }
 func touch(t *testing.T, paths ...string) {
 	t.Helper()
 	for _, p := range paths {
-		if err := os.WriteFile(p, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, p, "")
 	}
 }
 

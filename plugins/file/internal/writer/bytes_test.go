@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
@@ -62,7 +63,7 @@ func TestFileMatchesTheVectors(t *testing.T) {
 	want = append(want, "rs1:AAAAL3N0cmVhbS1zZXF1ZW5jZTogMQp4LXJ1c3RzdHJlYW0tcmV0cnktY291bnQ6IDEKeyJpZCI6N30="...)
 	want = append(want, unhex(t, `b28a 0d
 		15 5345415f53545245414d45525f494e5445524e414c 0000000000000000 0000000000000000 0000018bcfe56802 00000003 454f53 ed7c 0d`)...)
-	checkBytes(t, contents(t, path), want)
+	checkBytes(t, filetest.Read(t, path), want)
 }
 
 func TestABeaconCutsARecordByteForByte(t *testing.T) {
@@ -127,7 +128,7 @@ func TestTheSamplesComeOutByteForByte(t *testing.T) {
 		{"with-beacons.ss", []int{13}},
 	} {
 		t.Run(fmt.Sprint(tt.sample, tt.reopen), func(t *testing.T) {
-			want := contents(t, filepath.Join("..", "..", "testdata", "samples", tt.sample))
+			want := filetest.Read(t, filepath.Join("..", "..", "testdata", "samples", tt.sample))
 			h, err := format.ParseHeader(want)
 			if err != nil {
 				t.Fatal(err)
@@ -166,7 +167,7 @@ func TestTheSamplesComeOutByteForByte(t *testing.T) {
 				put(t, w, e)
 			}
 			mustClose(t, w)
-			checkBytes(t, contents(t, path), want)
+			checkBytes(t, filetest.Read(t, path), want)
 		})
 	}
 }
@@ -174,15 +175,15 @@ func TestTheSamplesComeOutByteForByte(t *testing.T) {
 // In a short file, RustStream appends after an end mark. This writer overwrites the mark instead, so that
 // a replay finds the new record.
 func TestTheSampleWithAnEndMarkLosesItWhenAppendedTo(t *testing.T) {
-	sample := contents(t, filepath.Join("..", "..", "testdata", "samples", "eos-then-append.ss"))
+	sample := filetest.Read(t, filepath.Join("..", "..", "testdata", "samples", "eos-then-append.ss"))
 	markLen := len(format.AppendEnd(nil, 0))
 	last := format.RecordLen("orders", len("after eos"))
 	path := filepath.Join(folder(t), "e.ss")
-	writeFile(t, path, sample[:len(sample)-last]) // drop the last record, so that the file ends with the mark
+	filetest.Write(t, path, sample[:len(sample)-last]) // drop the last record, so that the file ends with the mark
 	w := open(t, path, Options{})
 	put(t, w, plain("orders", "after eos")...)
 	mustClose(t, w)
-	got := contents(t, path)
+	got := filetest.Read(t, path)
 	if len(got) != len(sample)-markLen {
 		t.Errorf("got %d bytes, want %d less than %d", len(got), markLen, len(sample))
 	}

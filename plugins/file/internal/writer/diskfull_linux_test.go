@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // fullDisk limits space with a small file system. If mounting is not allowed, it limits
@@ -30,6 +32,6 @@ func fullDisk(t *testing.T) limitedDir {
 		}
 	})
 	ballast := filepath.Join(dir, "ballast")
-	writeFile(t, ballast, make([]byte, 300<<10))
+	filetest.Write(t, ballast, make([]byte, 300<<10))
 	return limitedDir{dir: dir, cause: unix.ENOSPC, makeRoom: func() { _ = os.Remove(ballast) }}
 }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
@@ -140,10 +141,10 @@ func TestWriterRecoversFromAFullDisk(t *testing.T) {
 					if len(errs) > 1 && errs[0] == nil {
 						parts++
 					}
-					checkBytes(t, contents(t, path), want.Bytes)
+					checkBytes(t, filetest.Read(t, path), want.Bytes)
 				}
 				mustClose(t, w)
-				checkBytes(t, contents(t, path), want.Bytes)
+				checkBytes(t, filetest.Read(t, path), want.Bytes)
 				if parts == 0 {
 					t.Error("no batch was written in part")
 				}
@@ -172,14 +173,14 @@ func TestRotationRecoversFromAFullDisk(t *testing.T) {
 			} else {
 				room = limitFileSize(t, 100)
 			}
-			before := contents(t, path)
+			before := filetest.Read(t, path)
 			var failed *WriteError
 			for range 3 {
 				if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &failed) || !failed.Transient {
 					t.Fatalf("got %v", err)
 				}
 			}
-			checkBytes(t, contents(t, path), before)
+			checkBytes(t, filetest.Read(t, path), before)
 			room.makeRoom()
 			if got := put(t, w, plain("a", body)...); got[0] != 2 {
 				t.Errorf("got %v", got)

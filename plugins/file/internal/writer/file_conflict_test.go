@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -71,10 +72,10 @@ func TestAnotherStreamAtTheTemporaryPathIsKept(t *testing.T) {
 				for range records {
 					put(t, other, plain("a", "1")...)
 				}
-				before := contents(t, path+nextFileSuffix)
+				before := filetest.Read(t, path+nextFileSuffix)
 				_, err := Open(t.Context(), path, Options{})
 				checkNameTaken(t, err, path+nextFileSuffix)
-				checkBytes(t, contents(t, path+nextFileSuffix), before)
+				checkBytes(t, filetest.Read(t, path+nextFileSuffix), before)
 				put(t, other, plain("a", "still there")...)
 			})
 		}
@@ -121,7 +122,7 @@ func singleRecordFile(t *testing.T, created int64, sequence uint64) string {
 	t.Helper()
 	path := filepath.Join(folder(t), "orders.ss")
 	b := format.Header{Name: "orders.ss", Created: created, Interval: 1024}.Append(nil)
-	writeFile(t, path, format.AppendRecord(b, format.Head{Key: "a", Sequence: sequence, Time: startTime}, []byte(strings.Repeat("x", 100))))
+	filetest.Write(t, path, format.AppendRecord(b, format.Head{Key: "a", Sequence: sequence, Time: startTime}, []byte(strings.Repeat("x", 100))))
 	return path
 }
 
@@ -156,7 +157,7 @@ func TestCountersDoNotWrapAround(t *testing.T) {
 	t.Run("number", func(t *testing.T) {
 		path := singleRecordFile(t, startTime, 1)
 		last := segment.RotatedPath(path, segment.MaxNumber)
-		writeFile(t, last, format.Header{Name: "orders.ss", Created: 1, Interval: 1024}.Append(nil))
+		filetest.Write(t, last, format.Header{Name: "orders.ss", Created: 1, Interval: 1024}.Append(nil))
 		w := open(t, path, Options{RotateBytes: 200})
 		checkExhausted(t, expectRefused(t, w, plain("a", "2")...), path)
 	})
@@ -176,7 +177,7 @@ func TestUnreadableRotatedFileDoesNotPreventWriting(t *testing.T) {
 				if err := os.Remove(path + keyIndexSuffix); err != nil {
 					t.Fatal(err)
 				}
-				writeFile(t, segment.RotatedPath(path, 2), []byte(bad))
+				filetest.Write(t, segment.RotatedPath(path, 2), []byte(bad))
 				if missing {
 					if err := os.Remove(path); err != nil {
 						t.Fatal(err)
@@ -196,7 +197,7 @@ func TestUnreadableRotatedFileDoesNotPreventWriting(t *testing.T) {
 				if err := first.Close(); err != nil {
 					t.Error(err)
 				}
-				checkBytes(t, contents(t, segment.RotatedPath(path, 2)), []byte(bad))
+				checkBytes(t, filetest.Read(t, segment.RotatedPath(path, 2)), []byte(bad))
 			})
 		}
 	}

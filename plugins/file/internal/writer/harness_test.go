@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
@@ -114,22 +115,6 @@ func expectRefused(t testing.TB, w *Writer, batch ...Entry) error {
 	return errs[0]
 }
 
-func contents(t testing.TB, path string) []byte {
-	t.Helper()
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
-func writeFile(t testing.TB, path string, b []byte) {
-	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // parsed is a record that was read back from a file.
 type parsed struct {
 	Key      string
@@ -140,7 +125,7 @@ type parsed struct {
 // parse decodes a whole file. It accepts a final end mark, but not a torn record.
 func parse(t testing.TB, path string) []parsed {
 	t.Helper()
-	list, err := parseBytes(contents(t, path))
+	list, err := parseBytes(filetest.Read(t, path))
 	if err != nil {
 		t.Fatalf("%s: %v", path, err)
 	}

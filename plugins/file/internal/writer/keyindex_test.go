@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -59,7 +60,7 @@ func TestHugeFileIsNotAKeyIndex(t *testing.T) {
 	good := exampleKeyIndex().encode()
 	for name, b := range map[string][]byte{"zeros": nil, "another kind": []byte("hello"), "a key index, lengthened": good} {
 		path := filepath.Join(folder(t), "orders.ss.keys")
-		writeFile(t, path, b)
+		filetest.Write(t, path, b)
 		if err := os.Truncate(path, size); err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +170,7 @@ func TestMismatchedKeyIndexIsIgnored(t *testing.T) {
 			return err
 		},
 		"beyond the end": func(t *testing.T, path string) error {
-			b := contents(t, path)
+			b := filetest.Read(t, path)
 			return os.Truncate(path, int64(len(b)-1)) // a torn tail
 		},
 	} {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/index"
 )
@@ -24,17 +25,17 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		path := filepath.Join(folder(t), "orders.ss")
 		before := append(file.Header.Append(nil), b...)
-		writeFile(t, path, before)
+		filetest.Write(t, path, before)
 		w, err := Open(t.Context(), path, Options{})
 		if err != nil {
-			checkBytes(t, contents(t, path), before)
+			checkBytes(t, filetest.Read(t, path), before)
 			return
 		}
 		found, err := index.FindTail(bytes.NewReader(before), int64(len(before)), w.file.Header)
 		if err != nil || found.Damage != nil {
 			t.Fatalf("it was opened with %+v, %v", found, err)
 		}
-		checkBytes(t, contents(t, path)[:found.End], before[:found.End])
+		checkBytes(t, filetest.Read(t, path)[:found.End], before[:found.End])
 		sequences := put(t, w, plain("fuzz", "the next record")...)
 		off, size, h := w.block.off, w.size, w.file.Header
 		tail, err := index.FindTail(w.file, size, h)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/format/formattest"
 )
@@ -50,7 +51,7 @@ func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 	file := fileWithBeacons()
 	path := filepath.Join(folder(t), "orders.ss")
 	for size := int(file.Records[0].End); size < len(file.Bytes); size += 7 {
-		writeFile(t, path, file.Bytes[:size])
+		filetest.Write(t, path, file.Bytes[:size])
 		_, end := completeRecords(file, size)
 		w, err := Open(t.Context(), path, Options{RefuseTorn: true})
 		var torn *TornError
@@ -64,7 +65,7 @@ func TestTornTailsAreRefusedWithTheirOffset(t *testing.T) {
 		if torn.Path != path || torn.Offset < end || torn.Offset+torn.Bytes != int64(size) {
 			t.Errorf("cut at %d, last record ends at %d: got %+v", size, end, torn)
 		}
-		checkBytes(t, contents(t, path), file.Bytes[:size])
+		checkBytes(t, filetest.Read(t, path), file.Bytes[:size])
 	}
 }
 
@@ -73,7 +74,7 @@ func TestZerosAtTheEndAreCutOff(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	for _, zeros := range []int{1, 31, 500, 5000} {
 		for _, size := range []int{len(file.Bytes), len(file.Bytes) - 5} { // a crash can extend a file before its data reaches the disk
-			writeFile(t, path, append(bytes.Clone(file.Bytes[:size]), make([]byte, zeros)...))
+			filetest.Write(t, path, append(bytes.Clone(file.Bytes[:size]), make([]byte, zeros)...))
 			w := open(t, path, Options{})
 			put(t, w, plain("a", "after")...)
 			mustClose(t, w)
@@ -100,13 +101,13 @@ func TestFileWithADamagedEndIsRefusedUnchanged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
 			b := change(bytes.Clone(file.Bytes))
-			writeFile(t, path, b)
+			filetest.Write(t, path, b)
 			_, err := Open(t.Context(), path, Options{})
 			var damaged *DamagedError
 			if !errors.As(err, &damaged) || damaged.Path != path || damaged.Err == nil {
 				t.Fatalf("got %v", err)
 			}
-			checkBytes(t, contents(t, path), b)
+			checkBytes(t, filetest.Read(t, path), b)
 		})
 	}
 }
@@ -118,11 +119,11 @@ func TestWriterAppendsAfterADamagedPayload(t *testing.T) {
 	last := file.Add("a", "last")
 	file.Bytes[last.End-5] ^= 1
 	path := filepath.Join(folder(t), "orders.ss")
-	writeFile(t, path, file.Bytes)
+	filetest.Write(t, path, file.Bytes)
 	w := open(t, path, Options{})
 	put(t, w, plain("a", "next")...)
 	mustClose(t, w)
-	checkBytes(t, contents(t, path)[:len(file.Bytes)], file.Bytes)
+	checkBytes(t, filetest.Read(t, path)[:len(file.Bytes)], file.Bytes)
 }
 
 // Damage hides the later records from a scan, and only a beacon lists the last sequence. The writer must
@@ -138,7 +139,7 @@ func TestSequencesContinueAfterDamage(t *testing.T) {
 		t.Fatalf("%d bytes", len(file.Bytes))
 	}
 	path := filepath.Join(folder(t), "orders.ss")
-	writeFile(t, path, file.Bytes)
+	filetest.Write(t, path, file.Bytes)
 	w := open(t, path, Options{})
 	if got := put(t, w, plain("a", "next")...); got[0] != 12 {
 		t.Errorf("got %d, want 12", got[0])
@@ -178,10 +179,10 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	w := open(t, path, Options{EndMark: true})
 	put(t, w, plain("a", "1")...)
 	mustClose(t, w)
-	before := contents(t, path)
+	before := filetest.Read(t, path)
 	for _, mark := range []bool{true, false} {
 		mustClose(t, open(t, path, Options{EndMark: mark}))
-		checkBytes(t, contents(t, path), before)
+		checkBytes(t, filetest.Read(t, path), before)
 	}
 	w = open(t, path, Options{})
 	put(t, w, plain("a", "2")...)
@@ -192,10 +193,10 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 	// When RustStream overwrites an end mark with a shorter record, the rest of the mark stays in the file.
 	w = open(t, path, Options{EndMark: true})
 	mustClose(t, w)
-	b := contents(t, path)
+	b := filetest.Read(t, path)
 	short := format.AppendRecord(nil, format.Head{Key: "a", Sequence: 3, Time: startTime}, nil)
 	copy(b[len(b)-format.EndLen:], short)
-	writeFile(t, path, b)
+	filetest.Write(t, path, b)
 	w = open(t, path, Options{})
 	if got := put(t, w, plain("a", "4")...); got[0] != 4 {
 		t.Errorf("got %d", got)
@@ -209,7 +210,7 @@ func TestAnEndMarkStaysUntilThereIsANextRecord(t *testing.T) {
 func TestOpenAndCloseLeaveTheFileUnchanged(t *testing.T) {
 	path := filepath.Join(folder(t), "orders.ss")
 	file := fileWithBeacons()
-	writeFile(t, path, file.Bytes)
+	filetest.Write(t, path, file.Bytes)
 	mustClose(t, open(t, path, Options{}))
-	checkBytes(t, contents(t, path), file.Bytes)
+	checkBytes(t, filetest.Read(t, path), file.Bytes)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -43,16 +44,9 @@ func parseAllSegments(t testing.TB, path string) []parsed {
 	return out
 }
 
-func names(t testing.TB, path string) (list []string) {
+func names(t testing.TB, path string) []string {
 	t.Helper()
-	entries, err := os.ReadDir(filepath.Dir(path))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		list = append(list, e.Name())
-	}
-	return list
+	return filetest.Names(t, filepath.Dir(path))
 }
 
 func TestRotationBySize(t *testing.T) {
@@ -316,29 +310,29 @@ func TestNobodyElsesFilesAreTouched(t *testing.T) {
 	w := open(t, path, Options{RotateBytes: 500})
 	put(t, w, plain("a", "1")...)
 	mustClose(t, w)
-	before := contents(t, path)
+	before := filetest.Read(t, path)
 	for _, text := range []string{"hello", string(before) + "more", strings.Repeat("\x00", 200), strings.Repeat("Ss\x01", 100)} {
-		writeFile(t, path+nextFileSuffix, []byte(text))
+		filetest.Write(t, path+nextFileSuffix, []byte(text))
 		_, err := Open(t.Context(), path, Options{})
 		var inTheWay *NameTakenError
 		if !errors.As(err, &inTheWay) || inTheWay.Path != path+nextFileSuffix {
 			t.Errorf("%.20q: got %v", text, err)
 		}
-		checkBytes(t, contents(t, path+nextFileSuffix), []byte(text))
+		checkBytes(t, filetest.Read(t, path+nextFileSuffix), []byte(text))
 	}
 	for _, part := range []string{"", "S", "Ss\x01", "\x00\x00\x00\x00", string(before[:initialSize])} { // these could be leftovers of a crashed writer
-		writeFile(t, path+nextFileSuffix, []byte(part))
+		filetest.Write(t, path+nextFileSuffix, []byte(part))
 		mustClose(t, open(t, path, Options{}))
 	}
-	checkBytes(t, contents(t, path), before)
-	writeFile(t, path+keyIndexSuffix, []byte("hello"))
+	checkBytes(t, filetest.Read(t, path), before)
+	filetest.Write(t, path+keyIndexSuffix, []byte("hello"))
 	w = open(t, path, Options{RotateBytes: 500})
 	body := strings.Repeat("x", 400)
 	var inTheWay *NameTakenError
 	if err := expectRefused(t, w, plain("a", body)...); !errors.As(err, &inTheWay) || inTheWay.Path != path+keyIndexSuffix {
 		t.Errorf("got %v", err)
 	}
-	checkBytes(t, contents(t, path+keyIndexSuffix), []byte("hello"))
+	checkBytes(t, filetest.Read(t, path+keyIndexSuffix), []byte("hello"))
 	if err := os.Remove(path + keyIndexSuffix); err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 )
 
@@ -21,7 +22,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 		if bytes.Count(file.Bytes[size-20:min(size+20, len(file.Bytes))], file.Bytes[size-1:size]) == 40 && size%64 != 0 {
 			continue // cuts in the middle of a payload are equivalent, so test only a few
 		}
-		writeFile(t, path, file.Bytes[:size])
+		filetest.Write(t, path, file.Bytes[:size])
 		want, end := completeRecords(file, size)
 		if len(want) == 0 {
 			want = []parsed{{format.PrimeKey, 1, "1"}}
@@ -42,7 +43,7 @@ func TestTornTailsAreCutOff(t *testing.T) {
 		}
 		put(t, w, more...)
 		kill(t, w)
-		got, err := parseBytes(contents(t, path))
+		got, err := parseBytes(filetest.Read(t, path))
 		if err != nil {
 			t.Fatalf("cut at %d, last record ends at %d: %v", size, end, err)
 		}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 )
 
 // syncGate lets a test control when a sync finishes, and its result.
@@ -99,11 +101,11 @@ func TestAFailedSyncLeavesReceiptsUnknownAndEndsTheWriting(t *testing.T) {
 	if err := expectRefused(t, w, plain("a", "3")...); !errors.As(err, &failed) || failed.Unknown {
 		t.Errorf("later: %v", err)
 	}
-	before := contents(t, path)
+	before := filetest.Read(t, path)
 	if err := w.Close(t.Context()); !errors.As(err, &failed) {
 		t.Errorf("close: %v", err)
 	}
-	checkBytes(t, contents(t, path), before)
+	checkBytes(t, filetest.Read(t, path), before)
 	w = open(t, path, Options{})
 	if got := put(t, w, plain("a", "4")...); got[0] != 3 {
 		t.Errorf("after reopening: %d", got)

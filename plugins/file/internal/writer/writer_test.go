@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/file/internal/format"
 	"github.com/longshore-go/longshore/plugins/file/internal/segment"
 )
@@ -78,7 +79,7 @@ func TestEmptyFilesAreInitialized(t *testing.T) {
 	for name, b := range map[string][]byte{"empty": nil, "header alone": header.Append(nil)} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
-			writeFile(t, path, b)
+			filetest.Write(t, path, b)
 			w := open(t, path, Options{Existing: true, Interval: 4096})
 			if b != nil && w.file.Header != header {
 				t.Errorf("header: got %+v", w.file.Header)
@@ -106,14 +107,14 @@ func TestFilesOfOtherKindsStayAsTheyAre(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(folder(t), "orders.ss")
-			writeFile(t, path, b)
+			filetest.Write(t, path, b)
 			_, err := Open(t.Context(), path, Options{})
 			var kind *segment.NotStreamError
 			var damaged *DamagedError
 			if !errors.As(err, &kind) && !errors.As(err, &damaged) || !strings.Contains(err.Error(), path) {
 				t.Errorf("got %v", err)
 			}
-			checkBytes(t, contents(t, path), b)
+			checkBytes(t, filetest.Read(t, path), b)
 			if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
 				t.Errorf("left %v, %v", left, err)
 			}
@@ -272,7 +273,7 @@ func TestSomebodyElsesWritesStopTheWriter(t *testing.T) {
 		"cut":     func(t *testing.T, path string) error { return os.Truncate(path, 0) },
 		"removed": func(t *testing.T, path string) error { return os.Remove(path) },
 		"replaced": func(t *testing.T, path string) error {
-			return errors.Join(os.Rename(path, path+".old"), os.WriteFile(path, contents(t, path+".old"), 0o600))
+			return errors.Join(os.Rename(path, path+".old"), os.WriteFile(path, filetest.Read(t, path+".old"), 0o600))
 		},
 	}
 	for name, change := range tests {

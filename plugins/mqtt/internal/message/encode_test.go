@@ -5,7 +5,6 @@ package message_test
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/packet"
 )
@@ -21,10 +21,7 @@ import (
 // testdata/properties.txt is what mosquitto_sub printed for messages from RustStream. Encode must
 // produce the same properties.
 func TestSampleProperties(t *testing.T) {
-	sample, err := os.ReadFile("testdata/properties.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	sample := filetest.Text(t, "testdata/properties.txt")
 	var got strings.Builder
 	for _, p := range []struct {
 		qos     byte
@@ -48,7 +45,7 @@ func TestSampleProperties(t *testing.T) {
 			in.Topic, p.qos, len(in.Payload), format, in.Properties.ContentType, in.Properties.ResponseTopic,
 			in.Properties.CorrelationData, strings.Join(users, " "), in.Payload)
 	}
-	if diff := cmp.Diff(string(sample), got.String()); diff != "" {
+	if diff := cmp.Diff(sample, got.String()); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -4,7 +4,6 @@ package message_test
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/plugins/mqtt/internal/message"
 )
 
@@ -22,10 +22,7 @@ func TestMatchesRecordedRustStreamSession(t *testing.T) {
 	}
 	first, retry, dead := job("dev/2/t"), job("dev/2/t", core.CountHeader, "1"), job("dead/t", core.CountHeader, "2")
 	for side, want := range map[string][]core.Message{"broker": {first, retry}, "client": {retry, dead}} {
-		recording, err := os.ReadFile("testdata/session-" + side + ".bin")
-		if err != nil {
-			t.Fatal(err)
-		}
+		recording := filetest.Read(t, "testdata/session-"+side+".bin")
 		var got []core.Message
 		for r := bytes.NewReader(recording); len(got) < len(want); {
 			next, err := packets.ReadPacket(r)

@@ -15,6 +15,7 @@ import (
 	"github.com/go-zeromq/zmq4"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/logtest"
 	"github.com/longshore-go/longshore/internal/testkit/tempdir"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
@@ -31,20 +32,6 @@ func leaveStaleSocket(t *testing.T, path string) {
 	l.Close()
 }
 
-// entries returns the file names in a directory.
-func entries(t *testing.T, folder string) []string {
-	t.Helper()
-	all, err := os.ReadDir(folder)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, e := range all {
-		names = append(names, e.Name())
-	}
-	return names
-}
-
 func TestStaleFilesAreReplaced(t *testing.T) {
 	folder := tempdir.Short(t)
 	path := filepath.Join(folder, "s")
@@ -52,7 +39,7 @@ func TestStaleFilesAreReplaced(t *testing.T) {
 	s := serve(t, zmq4.Pull, withBind(t, "ipc://"+path))
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 	waittest.Until(t, "a message", func() bool { return s.received() == 1 })
-	if got := entries(t, folder); len(got) != 1 {
+	if got := filetest.Names(t, folder); len(got) != 1 {
 		t.Errorf("directory contains %q, want only the socket", got)
 	}
 }
@@ -96,7 +83,7 @@ func TestOneOfManyGetsAStalePath(t *testing.T) {
 		send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
 		waittest.Until(t, "a message", func() bool { return winner.received() == 1 })
 		winner.end(t)
-		if got := entries(t, folder); len(got) != 0 {
+		if got := filetest.Names(t, folder); len(got) != 0 {
 			t.Fatalf("directory contains %q after Close, want nothing", got)
 		}
 	}
@@ -217,7 +204,7 @@ func TestRollingRestart(t *testing.T) {
 	send(t, kept, "of the old one")
 	waittest.Until(t, "a message", func() bool { return old.received() == 1 })
 	old.end(t)
-	if got := entries(t, folder); len(got) != 1 || got[0] != "s" {
+	if got := filetest.Names(t, folder); len(got) != 1 || got[0] != "s" {
 		t.Fatalf("directory contains %q after the old instance closed", got)
 	}
 	send(t, dialAs(t, "ipc://"+path, zmq4.Push), "m1")
@@ -226,7 +213,7 @@ func TestRollingRestart(t *testing.T) {
 		t.Errorf("the old instance logged %q", got)
 	}
 	young.end(t)
-	if got := entries(t, folder); len(got) != 0 {
+	if got := filetest.Names(t, folder); len(got) != 0 {
 		t.Errorf("directory contains %q after the new instance closed", got)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/go-zeromq/zmq4"
 
+	"github.com/longshore-go/longshore/internal/testkit/filetest"
 	"github.com/longshore-go/longshore/internal/testkit/leaktest"
 	"github.com/longshore-go/longshore/internal/testkit/waittest"
 	"github.com/longshore-go/longshore/plugins/zmq/internal/zmtp"
@@ -111,11 +111,7 @@ func next(r *zmtp.Reader, f *zmtp.Frames) error {
 // sample returns the bytes that one side of a recorded RustStream connection sent.
 func sample(t testing.TB, side string) []byte {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("testdata", "sample-"+side+".bin"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
+	return filetest.Read(t, filepath.Join("testdata", "sample-"+side+".bin"))
 }
 
 // hello returns a greeting and a READY. properties alternates names and values.
