@@ -157,7 +157,7 @@ func (st *stream) read() {
 		case r.Deliveries != nil:
 			st.frames = append(st.frames, len(r.Deliveries.Items))
 			for _, d := range r.Deliveries.Items {
-				d.Message = clone(d.Message)
+				d.Message = d.Message.Clone()
 				st.items = append(st.items, d)
 			}
 			st.order = append(st.order, "deliveries")

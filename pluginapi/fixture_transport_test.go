@@ -137,20 +137,9 @@ func (c *queueConn) Publish(ctx context.Context, msgs []Outgoing, done func(int,
 		return
 	}
 	for i := range msgs {
-		c.t.queue(msgs[i].Message.Name).put(Delivery{Message: clone(msgs[i].Message)})
+		c.t.queue(msgs[i].Message.Name).put(Delivery{Message: msgs[i].Message.Clone()})
 		done(i, Receipt{Status: ReceiptConfirmed})
 	}
-}
-
-// clone returns a deep copy of m.
-func clone(m core.Message) core.Message {
-	m.Payload = append([]byte(nil), m.Payload...)
-	hs := m.Headers
-	m.Headers = nil
-	for _, h := range hs {
-		m.Headers = append(m.Headers, core.Header{Name: h.Name, Value: append([]byte(nil), h.Value...)})
-	}
-	return m
 }
 
 // queue returns the named queue, creating it on first use.

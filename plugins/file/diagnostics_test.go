@@ -17,9 +17,9 @@ func TestNewFileAndNewGroupAreLogged(t *testing.T) {
 	path := newPath(t)
 	b := open(t, settings.Settings{Path: path}, readerUsage("orders"))
 	b.put("orders", "a", "b")
-	b.closeSub(b.subscribe("orders", billing))
-	b.closeSub(b.subscribe("orders", billing))
-	b.closeSub(b.subscribe("orders", settings.Subscription{Group: "biling", Start: settings.Sequence(2)}))
+	closeSub(b.t, b.subscribe("orders", billing))
+	closeSub(b.t, b.subscribe("orders", billing))
+	closeSub(b.t, b.subscribe("orders", settings.Subscription{Group: "biling", Start: settings.Sequence(2)}))
 	b.end()
 	for text, want := range map[string]int{
 		`msg="created stream file" path=` + path: 1,

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/file"
 	"github.com/longshore-go/longshore/plugins/file/settings"
@@ -89,11 +90,7 @@ func inspect(t *testing.T, set settings.Settings, u pluginapi.Usage) pluginapi.I
 // registration builds a Registration with options.
 func registration(t testing.TB, id uint32, name string, o settings.Subscription) pluginapi.Registration {
 	t.Helper()
-	options, err := pluginapi.EncodeOptions(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pluginapi.Registration{ID: id, Name: name, Options: options}
+	return pluginapi.Registration{ID: id, Name: name, Options: servicetest.Options(t, o)}
 }
 
 func TestInspect(t *testing.T) {

@@ -43,10 +43,7 @@ func benchmarkReplay(b *testing.B, o settings.Subscription) {
 		msgs[i] = servicetest.Message("orders", `{"id":7,"amount":12.5,"customer":"acme"}`)
 	}
 	conn.Publish(b.Context(), msgs, func(int, pluginapi.Receipt) {})
-	options, err := pluginapi.EncodeOptions(o)
-	if err != nil {
-		b.Fatal(err)
-	}
+	options := servicetest.Options(b, o)
 	sub, err := conn.Subscribe(b.Context(), pluginapi.Registration{Name: "orders", Options: options})
 	if err != nil {
 		b.Fatal(err)

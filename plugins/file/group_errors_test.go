@@ -81,7 +81,7 @@ func TestGroupRefusesAPositionThatDoesNotMatchTheFile(t *testing.T) {
 			s := b.subscribe("orders", billing)
 			ds, _ := b.take(s, 10)
 			b.settle(s, core.VerdictAck, ds[2:]...)
-			b.closeSub(s)
+			closeSub(b.t, s)
 			b.end()
 			position := filepath.Join(path+".groups", "billing", "orders.pos")
 			tt.spoil(t, path, position)
@@ -116,7 +116,7 @@ func TestGroupReportsACorruptedUnackedRecord(t *testing.T) {
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("orders", billing)
 	b.expectDeliveries(s, "1 1", "2 1", "3 1", "4 1", "5 1")
-	b.closeSub(s)
+	closeSub(b.t, s)
 	b.end()
 	raw := filetest.Read(t, path)
 	raw = bytes.Replace(raw, []byte("\x00\x00\x00\x014"), []byte("\x00\x00\x00\x01x"), 1)
@@ -170,7 +170,7 @@ func TestIdleGroupAdvancesItsPosition(t *testing.T) {
 	waittest.Until(t, "the position is in a later file", func() bool { return savedPosition(t, path).Next().Created != first.Created })
 	cancel()
 	<-done
-	b.closeSub(s)
+	closeSub(b.t, s)
 }
 
 // A group's position allows one reader at a time. A second reader's error names the current one.
@@ -182,7 +182,7 @@ func TestGroupRefusesASecondReader(t *testing.T) {
 	s := b.subscribe("orders", billing)
 	other := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	other.expectGroupRefused(core.FaultConflict, fmt.Sprint(os.Getpid()), "endpoint in", "another group")
-	b.closeSub(s)
+	closeSub(b.t, s)
 	other.expectDeliveries(other.subscribe("orders", billing), "1 1")
 }
 
@@ -203,7 +203,7 @@ func TestGroupOverRotations(t *testing.T) {
 		t.Fatalf("reports %v", rs)
 	}
 	b.settle(s, core.VerdictAck, ds[1:28]...)
-	b.closeSub(s)
+	closeSub(b.t, s)
 	s = b.subscribe("orders", billing)
 	ds, _ = b.take(s, 13)
 	for i, want := range []string{"1", "29", "30", "31"} {
@@ -212,7 +212,7 @@ func TestGroupOverRotations(t *testing.T) {
 		}
 	}
 	b.settle(s, core.VerdictAck, ds[2:]...)
-	b.closeSub(s)
+	closeSub(b.t, s)
 
 	old, err := filepath.Glob(filepath.Join(filepath.Dir(path), "orders.0*.ss"))
 	if err != nil || len(old) < 8 {
@@ -226,13 +226,13 @@ func TestGroupOverRotations(t *testing.T) {
 	if got := string(ds[0].Message.Headers[0].Value); got != "29" || ds[0].Attempt != 3 || len(rs) != 1 || rs[0].Fault.Code != core.FaultNotFound {
 		t.Errorf("record %s, attempt %d, reports %+v", got, ds[0].Attempt, rs)
 	}
-	b.closeSub(s)
+	closeSub(b.t, s)
 	s = b.subscribe("orders", billing)
 	ds, rs = b.take(s, 1)
 	if len(rs) > 0 || ds[0].Attempt != 4 {
 		t.Errorf("the next time: attempt %d, reports %+v", ds[0].Attempt, rs)
 	}
-	b.closeSub(s)
+	closeSub(b.t, s)
 	b.end()
 
 	// While the group is closed, rotate the file that contains its position, then delete that file.

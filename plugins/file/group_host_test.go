@@ -131,7 +131,7 @@ func TestSecondServiceOfAGroupFailsToStart(t *testing.T) {
 		}
 	}
 	b.expectDeliveries(held, "1 1")
-	b.closeSub(held)
+	closeSub(b.t, held)
 }
 
 // savedPosition returns a copy of the group's position.

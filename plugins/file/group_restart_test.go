@@ -144,7 +144,7 @@ func TestShutdownCountsOnlyAttemptsThatReachedAHandler(t *testing.T) {
 			b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 			sub := b.subscribe("orders", billing)
 			b.expectDeliveries(sub, want...)
-			b.closeSub(sub)
+			closeSub(b.t, sub)
 		})
 	}
 }
@@ -187,7 +187,7 @@ func TestGroupWhoseHostIsKilled(t *testing.T) {
 	b := open(t, settings.Settings{Path: path}, pluginapi.Usage{})
 	s := b.subscribe("orders", billing) // waits until the orphaned plugin has unlocked the position
 	b.expectDeliveries(s, "1 2", "2 1", "3 1")
-	b.closeSub(s)
+	closeSub(b.t, s)
 }
 
 // Finish does not count an attempt for a delivery that has no verdict. Requeued and released deliveries count.
@@ -205,7 +205,7 @@ func TestFinishUndoesAttemptsWithoutAVerdict(t *testing.T) {
 	s.(pluginapi.Releaser).Release([]any{ds[3].Handle})
 	finish := func() {
 		s.(pluginapi.Finisher).Finish(b.ctx, nil)
-		b.closeSub(s)
+		closeSub(b.t, s)
 	}
 	finish()
 	for range 3 {

@@ -36,13 +36,6 @@ func (b *harness) settle(s pluginapi.Subscription, kind core.VerdictKind, ds ...
 	}
 }
 
-func (b *harness) closeSub(s pluginapi.Subscription) {
-	b.t.Helper()
-	if err := s.Close(b.ctx); err != nil {
-		b.t.Error(err)
-	}
-}
-
 // payloadsAndAttempts formats deliveries as "payload attempt".
 func payloadsAndAttempts(ds []pluginapi.Delivery) []string {
 	var out []string
@@ -86,7 +79,7 @@ func TestGroupRedeliversOnlyUnackedRecords(t *testing.T) {
 	b.expectNothing(s)
 	b.put("orders", "6")
 	b.expectDeliveries(s, "6 1")
-	b.closeSub(s)
+	closeSub(b.t, s)
 
 	s = b.subscribe("orders", billing)
 	ds = b.expectDeliveries(s, "2 3", "3 2", "5 3", "6 2")
@@ -97,7 +90,7 @@ func TestGroupRedeliversOnlyUnackedRecords(t *testing.T) {
 		}
 	}
 	b.expectNothing(s)
-	b.closeSub(s)
+	closeSub(b.t, s)
 	b.end()
 
 	b = open(t, settings.Settings{Path: path}, writerUsage("orders"))
@@ -127,16 +120,16 @@ func TestStartAppliesOnlyToAGroupWithoutAPosition(t *testing.T) {
 			o := settings.Subscription{Group: "g-" + name, Start: tt.start}
 			s := b.subscribe("orders", o)
 			b.settle(s, core.VerdictAck, b.expectDeliveries(s, tt.first...)...)
-			b.closeSub(s)
+			closeSub(b.t, s)
 			o.Start = settings.Beginning()
 			s = b.subscribe("orders", o)
 			b.expectNothing(s)
-			b.closeSub(s)
+			closeSub(b.t, s)
 		})
 	}
 	// A group that starts at the end saves that position even if it reads nothing.
 	s := b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()})
-	b.closeSub(s)
+	closeSub(b.t, s)
 	b.put("orders", "4")
 	b.expectDeliveries(b.subscribe("orders", settings.Subscription{Group: "late", Start: settings.End()}), "4 1")
 }
@@ -150,7 +143,7 @@ func TestGroupKeepsAFutureStartTime(t *testing.T) {
 		b.put("orders", "1")
 		s := b.subscribe("orders", o)
 		b.expectNothing(s)
-		b.closeSub(s)
+		closeSub(b.t, s)
 	}
 }
 
@@ -185,7 +178,7 @@ func TestGroupCatchesUp(t *testing.T) {
 	}
 	b.put("orders", "4")
 	b.expectNothing(s)
-	b.closeSub(s)
+	closeSub(b.t, s)
 	s = b.subscribe("orders", o)
 	ds = b.expectDeliveries(s, "4 1")
 	s.(pluginapi.Releaser).Release([]any{ds[0].Handle})
@@ -203,7 +196,7 @@ func TestGroupEndsAtAnEndMarkOnceSettled(t *testing.T) {
 	s := b.subscribe("orders", billing)
 	b.put("orders", "1", "2")
 	b.expectDeliveries(s, "1 1", "2 1")
-	b.closeSub(s)
+	closeSub(b.t, s)
 	b.end()
 
 	b = open(t, settings.Settings{Path: path}, pluginapi.Usage{})
@@ -238,7 +231,7 @@ func TestGroupSeekDiscardsEarlierDeliveries(t *testing.T) {
 	}
 	ds := b.expectDeliveries(s, "3 1", "4 1")
 	b.settle(s, core.VerdictAck, ds[0])
-	b.closeSub(s)
+	closeSub(b.t, s)
 	s = b.subscribe("orders", billing)
 	b.settle(s, core.VerdictAck, b.expectDeliveries(s, "4 2")...)
 	if err := s.(pluginapi.Seeker).Seek(b.ctx, pluginapi.Position{Kind: pluginapi.PositionExact, Value: []byte("sequence 99")}); err == nil {
@@ -272,7 +265,7 @@ func TestGroupClampsTheRetryCountToTheAttemptLimit(t *testing.T) {
 	ds := b.expectDeliveries(s, "a 2", "b 3", "c 3")
 	b.settle(s, core.VerdictRequeue, ds...)
 	b.expectDeliveries(s, "a 3", "b 4", "c 4")
-	b.closeSub(s)
+	closeSub(b.t, s)
 }
 
 func isFault(err error, code core.FaultCode, text string) bool {

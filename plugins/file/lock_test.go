@@ -130,7 +130,7 @@ func TestReaderStartsDuringRotation(t *testing.T) {
 	defer all.Wait()
 	for n := 0; ctx.Err() == nil; n++ {
 		b := open(t, settings.Settings{Path: path, ExistingOnly: n%2 == 0}, readerUsage("k"))
-		b.closeSub(b.subscribe("k", []settings.Subscription{{}, {Replay: true}, billing}[n%3]))
+		closeSub(b.t, b.subscribe("k", []settings.Subscription{{}, {Replay: true}, billing}[n%3]))
 		b.end()
 	}
 }
@@ -142,7 +142,7 @@ func TestExistingOnlyReadsBetweenTheRenamesOfARotation(t *testing.T) {
 	}
 	b := open(t, settings.Settings{Path: path, ExistingOnly: true}, readerUsage("k"))
 	s := b.subscribe("k", settings.Subscription{Replay: true})
-	defer b.closeSub(s)
+	defer closeSub(b.t, s)
 	ds, _ := b.take(s, 1)
 	servicetest.Expect(t, "deliveries", servicetest.Texts(ds), "k 1 stream-sequence=1")
 }

@@ -293,11 +293,7 @@ func (r *reader) expect(payloads ...string) []pluginapi.Delivery {
 	r.Helper()
 	ds := r.take(len(payloads))
 	slices.SortStableFunc(ds, func(a, b pluginapi.Delivery) int { return strings.Compare(a.Scope, b.Scope) })
-	var got []string
-	for _, d := range ds {
-		got = append(got, string(d.Message.Payload))
-	}
-	servicetest.Expect(r, "payloads", got, payloads...)
+	servicetest.Expect(r, "payloads", servicetest.Payloads(ds), payloads...)
 	return ds
 }
 

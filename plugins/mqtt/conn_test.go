@@ -37,10 +37,10 @@ func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "1", "2", "3", "4")
 	one, _ := d.receive(first, 2)
 	other, _ := d.receive(second, 2)
-	got := append(texts(one), texts(other)...)
+	got := append(servicetest.Payloads(one), servicetest.Payloads(other)...)
 	slices.Sort(got)
 	if !slices.Equal(got, []string{"1", "2", "3", "4"}) {
-		t.Errorf("got %v and %v", texts(one), texts(other))
+		t.Errorf("got %v and %v", servicetest.Payloads(one), servicetest.Payloads(other))
 	}
 	d.ack(first, one...)
 	d.ack(second, other...)
@@ -54,8 +54,8 @@ func TestSubscriptionsToOneFilterTakeTurns(t *testing.T) {
 	}
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "5", "6")
 	more, _ := d.receive(first, 2)
-	if !slices.Equal(texts(more), []string{"5", "6"}) {
-		t.Error(texts(more))
+	if !slices.Equal(servicetest.Payloads(more), []string{"5", "6"}) {
+		t.Error(servicetest.Payloads(more))
 	}
 	if n := len(b.Lines("Received UNSUBSCRIBE from shop")); n != 0 {
 		t.Errorf("unsubscribed %d times", n)
@@ -75,8 +75,8 @@ func TestDedicatedConnectionHasItsOwnReceiveMaximum(t *testing.T) {
 	b.PublishAll(mosquitto.Message{Topic: "quick", QoS: 1}, "a", "b")
 	for _, want := range []string{"a", "b"} {
 		ds, _ := d.receive(quick, 1)
-		if texts(ds)[0] != want {
-			t.Errorf("got %s", texts(ds))
+		if servicetest.Payloads(ds)[0] != want {
+			t.Errorf("got %s", servicetest.Payloads(ds))
 		}
 		d.ack(quick, ds...)
 	}
@@ -152,8 +152,8 @@ func TestEachSessionLossIsLoggedAndResubscribes(t *testing.T) {
 			}
 			b.PublishAll(mosquitto.Message{Topic: topic, QoS: 1}, want...)
 			got, _ := d.receive(subs[i], 10)
-			if !slices.Equal(texts(got), want) {
-				t.Errorf("got %v", texts(got))
+			if !slices.Equal(servicetest.Payloads(got), want) {
+				t.Errorf("got %v", servicetest.Payloads(got))
 			}
 			d.ack(subs[i], got...)
 		}
@@ -179,7 +179,7 @@ func TestGroupIsRejoinedAfterABrokerRestartWithoutRetainedMessages(t *testing.T)
 	b.Await(1, "Sending SUBACK to shop")
 	b.PublishAll(mosquitto.Message{Topic: "jobs", QoS: 1}, "new")
 	got, _ = d.receive(sub, 1)
-	servicetest.Expect(t, "jobs", texts(got), "new")
+	servicetest.Expect(t, "jobs", servicetest.Payloads(got), "new")
 }
 
 // If the server shortens the session expiry, the profile no longer promises redelivery.
@@ -227,8 +227,8 @@ func TestSubscriptionCanBeReopened(t *testing.T) {
 			s := d.subscribe(u.Registrations[0])
 			b.PublishAll(mosquitto.Message{Topic: "a", QoS: 1}, fmt.Sprint(round))
 			ds, _ := d.receive(s, 1)
-			if texts(ds)[0] != fmt.Sprint(round) {
-				t.Errorf("%s: got %v in round %d", client, texts(ds), round)
+			if servicetest.Payloads(ds)[0] != fmt.Sprint(round) {
+				t.Errorf("%s: got %v in round %d", client, servicetest.Payloads(ds), round)
 			}
 			d.ack(s, ds...)
 			s.(pluginapi.IntakeStopper).StopIntake()

@@ -173,32 +173,13 @@ func (d *direct) ack(s pluginapi.Subscription, ds ...pluginapi.Delivery) {
 	}
 }
 
-// texts returns the payloads of ds as strings.
-func texts(ds []pluginapi.Delivery) []string {
-	var out []string
-	for _, d := range ds {
-		out = append(out, string(d.Message.Payload))
-	}
-	return out
-}
-
-// options encodes publish options.
-func options(t testing.TB, o settings.PublishOptions) pluginapi.Options {
-	t.Helper()
-	x, err := pluginapi.EncodeOptions(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return x
-}
-
 // outgoing returns messages with the payloads 0, 1, ... to a topic.
 func outgoing(t testing.TB, topic string, n int, o settings.PublishOptions) []pluginapi.Outgoing {
 	t.Helper()
 	msgs := make([]pluginapi.Outgoing, n)
 	for i := range msgs {
 		msgs[i] = servicetest.Message(topic, fmt.Sprint(i))
-		msgs[i].Options = options(t, o)
+		msgs[i].Options = servicetest.Options(t, o)
 	}
 	return msgs
 }

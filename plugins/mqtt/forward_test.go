@@ -125,7 +125,7 @@ func TestAsReceivedWithOtherOptionsAndCarries(t *testing.T) {
 		{"another transport's carry", settings.PublishOptions{AsReceived: true}, []byte(`{"expiration":"1000"}`), "x retain=true expiry=0h"},
 	} {
 		m := servicetest.Message(b.Name("out"), "x", "mqtt-retained", "true")
-		m.Options, m.Carry = options(t, tt.options), tt.carry
+		m.Options, m.Carry = servicetest.Options(t, tt.options), tt.carry
 		d.mustPublish(m)
 		servicetest.Expect(t, tt.name, retainAndExpiry(out.Messages(1)), tt.want)
 	}

@@ -36,7 +36,7 @@ func TestHiveMQ(t *testing.T) {
 		exact := d.subscribe(registration(t, "overlap/a", settings.SubscribeOptions{}))
 		wildcard := d.subscribe(registration(t, "overlap/#", settings.SubscribeOptions{Filter: true}))
 		d.mustPublish(servicetest.Message("overlap/a", "x"))
-		servicetest.Expect(t, "deliveries", texts([]pluginapi.Delivery{d.receiveOne(exact), d.receiveOne(wildcard)}), "x", "x")
+		servicetest.Expect(t, "deliveries", servicetest.Payloads([]pluginapi.Delivery{d.receiveOne(exact), d.receiveOne(wildcard)}), "x", "x")
 	})
 
 	t.Run("Latin-1 text is retried and dead-lettered", func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestHiveMQ(t *testing.T) {
 
 			d = opened(t, persistent(settingsFor(url, name)), usage(r))
 			got, _ := d.receive(d.subscribe(r), 1)
-			servicetest.Expect(t, "redelivered", texts(got), "0")
+			servicetest.Expect(t, "redelivered", servicetest.Payloads(got), "0")
 		}
 	})
 

@@ -3,7 +3,6 @@
 package mqtt_test
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -31,11 +30,7 @@ func configure(t testing.TB, set settings.Settings) pluginapi.Endpoint {
 // registration returns a Registration with the encoded options o.
 func registration(t testing.TB, name string, o settings.SubscribeOptions) pluginapi.Registration {
 	t.Helper()
-	options, err := pluginapi.EncodeOptions(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pluginapi.Registration{Name: name, Options: options}
+	return pluginapi.Registration{Name: name, Options: servicetest.Options(t, o)}
 }
 
 // usage numbers the registrations and returns them as a Usage.
@@ -44,20 +39,6 @@ func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 		rs[i].ID = uint32(i)
 	}
 	return pluginapi.Usage{Registrations: rs}
-}
-
-// checkFinding returns "" if got is a single finding that contains all words, which are separated by
-// "; ". Otherwise it describes the mismatch.
-func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
-	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
-		return fmt.Sprintf("got %+v", got)
-	}
-	for w := range strings.SplitSeq(words, "; ") {
-		if !strings.Contains(got[0].Option+" "+got[0].Message+" "+got[0].Fix, w) {
-			return fmt.Sprintf("got %+v, which lacks %q", got[0], w)
-		}
-	}
-	return ""
 }
 
 // A subscription's profiles depend on its QoS, on whether it is a filter, and on session persistence.
@@ -150,7 +131,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := configure(t, offlineSettings()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
-			if wrong := checkFinding(got[0].Findings, false, tt.words); wrong != "" {
+			if wrong := servicetest.CheckFinding(got[0].Findings, false, tt.words); wrong != "" {
 				t.Error(wrong)
 			}
 		})
@@ -158,7 +139,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	// An explicit empty group is an error, unlike an omitted one.
 	empty := pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(`{"group":""}`))}
 	got := configure(t, offlineSettings()).Inspect(usage(empty)).Registrations
-	if wrong := checkFinding(got[0].Findings, false, "group; at least 1"); wrong != "" {
+	if wrong := servicetest.CheckFinding(got[0].Findings, false, "group; at least 1"); wrong != "" {
 		t.Errorf("empty group: %s", wrong)
 	}
 }
@@ -190,7 +171,7 @@ func TestInspectSameFilter(t *testing.T) {
 			if len(atStartup(got[0].Findings)) > 0 {
 				t.Errorf("the first: %+v", got[0].Findings)
 			}
-			if wrong := checkFinding(atStartup(got[1].Findings), false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(atStartup(got[1].Findings)) > 0 {
+			if wrong := servicetest.CheckFinding(atStartup(got[1].Findings), false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(atStartup(got[1].Findings)) > 0 {
 				t.Errorf("the second: %+v", got[1].Findings)
 			}
 		})
@@ -278,10 +259,7 @@ func TestInspectPublishing(t *testing.T) {
 			if tt.qos >= 0 {
 				u = usage(registration(t, "a", settings.SubscribeOptions{QoS: &tt.qos}))
 			}
-			options, err := pluginapi.EncodeOptions(tt.o)
-			if err != nil {
-				t.Fatal(err)
-			}
+			options := servicetest.Options(t, tt.o)
 			u.Destinations = []pluginapi.Target{{Name: "a", Purpose: pluginapi.PurposeApplication, Options: options}}
 			tt.want.Headers, tt.want.Repeats, tt.want.MaxHeaders = core.HeadersNativeText, true, min(int(tt.want.MaxBytes+512)/64, mqtt.MaxHeaders)
 			tt.want.HeaderOrder, tt.want.Drops, tt.want.ForwardsCarry = true, true, true
@@ -309,7 +287,7 @@ func TestInspectRefusesDestinations(t *testing.T) {
 			got := configure(t, offlineSettings()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 				{Name: tt.name, Purpose: p, Options: pluginapi.NewOptions([]byte(tt.options))},
 			}}).Destinations[0]
-			if wrong := checkFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
+			if wrong := servicetest.CheckFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
 				t.Errorf("%q %s for %v: %s, returns to %v", tt.name, tt.options, p, wrong, got.ReturnsTo)
 			}
 		}

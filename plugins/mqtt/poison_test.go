@@ -30,7 +30,7 @@ func TestMessageThatCausesDisconnectsIsGivenUp(t *testing.T) {
 			d := connectAs(t, b.URL(), b.Name("pub"), row.session)
 			msgs := outgoing(t, b.Name("t"), 100, settings.PublishOptions{QoS: new(1)})
 			deep := servicetest.Message(strings.Repeat("a/", 250)+"a", "x")
-			deep.Options = options(t, settings.PublishOptions{QoS: new(row.qos)})
+			deep.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(row.qos)})
 			msgs[50] = deep
 			rs := d.publish(msgs...)
 			for i, r := range rs {

@@ -26,10 +26,10 @@ func TestPublishOptionsAndHeadersReachOtherClients(t *testing.T) {
 	sub := b.Subscribe(2, []string{"#"})
 	d := connectAs(t, b.URL(), b.Name("pub"))
 	m := servicetest.Message(b.Name("a/b"), "hello", "content-type", "text/plain", "reply-to", "r", "correlation-id", "7", "N", "v", "n", "w")
-	m.Options = options(t, settings.PublishOptions{QoS: new(2), Retain: true, Expiry: core.Duration(time.Minute), ContentType: "application/json"})
+	m.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(2), Retain: true, Expiry: core.Duration(time.Minute), ContentType: "application/json"})
 	plain := servicetest.Message(b.Name("plain"), "")
 	quick := servicetest.Message(b.Name("quick"), "x")
-	quick.Options = options(t, settings.PublishOptions{QoS: new(0)})
+	quick.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(0)})
 	d.mustPublish(m, plain, quick)
 	got := sub.Messages(3)
 	slices.SortFunc(got, func(x, y mosquitto.Message) int { return strings.Compare(x.Topic, y.Topic) })
@@ -52,7 +52,7 @@ func TestPublishRefusesInvalidMessages(t *testing.T) {
 	d := connectAs(t, b.URL(), b.Name("pub"), smallPackets)
 	with := func(o settings.PublishOptions) pluginapi.Outgoing {
 		m := servicetest.Message("t", "x")
-		m.Options = options(t, o)
+		m.Options = servicetest.Options(t, o)
 		return m
 	}
 	wildcard, control := servicetest.Message("a/+", "x"), servicetest.Message("t", "x", "name", "a\nb")
@@ -96,8 +96,8 @@ func TestPublishChecksBrokerLimitsBeforeWriting(t *testing.T) {
 	d := connectAs(t, p.URL(), "pub", func(s *settings.Settings) { s.MaxPacketSize = 4 << 20 })
 	big := servicetest.Message("big", strings.Repeat("x", 2<<20))
 	exact, retained := servicetest.Message("t", "x"), servicetest.Message("t", "x")
-	exact.Options = options(t, settings.PublishOptions{QoS: new(2)})
-	retained.Options = options(t, settings.PublishOptions{Retain: true})
+	exact.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(2)})
+	retained.Options = servicetest.Options(t, settings.PublishOptions{Retain: true})
 	rs := d.publish(big, exact, retained, servicetest.Message("t", "fits"))
 	for i, text := range []string{"the broker's limit is 1048576", "maximum of 1", "does not support retained messages"} {
 		if rs[i].Status != pluginapi.ReceiptRefused || !strings.Contains(rs[i].Fault.Message, text) {
@@ -115,7 +115,7 @@ func TestPublishWithoutSubscribersIsConfirmedAsUnrouted(t *testing.T) {
 	b.Subscribe(0, []string{"read"})
 	d := connectAs(t, b.URL(), b.Name("pub"))
 	msgs := append(outgoing(t, b.Name("nobody"), 2, settings.PublishOptions{}), outgoing(t, b.Name("read"), 1, settings.PublishOptions{})...)
-	msgs[1].Options = options(t, settings.PublishOptions{QoS: new(2)})
+	msgs[1].Options = servicetest.Options(t, settings.PublishOptions{QoS: new(2)})
 	rs := d.mustPublish(msgs...)
 	if !rs[0].Unrouted || rs[2].Unrouted {
 		t.Errorf("receipts %+v", rs)

@@ -35,7 +35,7 @@ func TestConcurrentRequestsGetTheirOwnReplies(t *testing.T) {
 	for i := range n {
 		asking.Go(func() {
 			m := servicetest.Message(b.Name("rpc"), fmt.Sprint(i))
-			m.Options = options(t, settings.PublishOptions{QoS: new(i % 3)})
+			m.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(i % 3)})
 			reply, err := d.conn.(pluginapi.Requester).Request(d.ctx, m)
 			if err != nil || string(reply.Payload) != fmt.Sprint(i) {
 				t.Errorf("request %d: %q, %v", i, reply.Payload, err)
@@ -140,7 +140,7 @@ func TestUnroutedOrInvalidRequestFailsAtOnce(t *testing.T) {
 		t.Errorf("%v", f)
 	}
 	m := servicetest.Message("nobody", "x")
-	m.Options = options(t, settings.PublishOptions{QoS: new(2)})
+	m.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(2)})
 	_, err = d.conn.(pluginapi.Requester).Request(d.ctx, m)
 	if f := fault(t, err); f.Code != core.FaultUnsupported || !strings.Contains(f.Message, "maximum of 1") {
 		t.Errorf("%v", f)

@@ -36,7 +36,7 @@ func TestFailingMessageIsRetriedThenDeadLettered(t *testing.T) {
 			s.Start()
 
 			order := servicetest.Message("orders", "x", "tenant", "a")
-			order.Options = options(t, settings.PublishOptions{QoS: new(qos)})
+			order.Options = servicetest.Options(t, settings.PublishOptions{QoS: new(qos)})
 			peer.mustPublish(order)
 			servicetest.Expect(t, "runs", s.AwaitRuns(3), "orders 1 x", "orders 2 x", "orders 3 x")
 			letter := peer.receiveOne(dead).Message

@@ -27,7 +27,7 @@ func (d *direct) receiveUntil(s pluginapi.Subscription, last string) []string {
 	for len(got) == 0 || got[len(got)-1] != last {
 		ds, _ := d.receive(s, 1)
 		d.ack(s, ds...)
-		text := texts(ds)[0]
+		text := servicetest.Payloads(ds)[0]
 		if mark, ok := ds[0].Message.Headers.Get("mqtt-retained"); ok {
 			text += ", retained " + string(mark)
 		}
@@ -123,13 +123,13 @@ func TestStalledReceiverDoesNotBlockConnection(t *testing.T) {
 		t.Errorf("the dropped messages are not logged\n%s", d.log)
 	}
 	got, _ := d.receive(flood, queue)
-	if !slices.Equal(texts(got), payloads[:queue]) {
-		t.Errorf("QoS 0 messages: got %q", texts(got))
+	if !slices.Equal(servicetest.Payloads(got), payloads[:queue]) {
+		t.Errorf("QoS 0 messages: got %q", servicetest.Payloads(got))
 	}
 	held, _ := d.receive(jobs, 10)
 	d.ack(jobs, held...)
 	rest, _ := d.receive(jobs, 40)
-	if all := append(texts(held), texts(rest)...); !slices.Equal(all, payloads[:50]) {
+	if all := append(servicetest.Payloads(held), servicetest.Payloads(rest)...); !slices.Equal(all, payloads[:50]) {
 		t.Errorf("QoS 1 messages: got %q", all)
 	}
 	d.close()
@@ -167,7 +167,7 @@ func TestLeaveGroupStopsAssignmentsToAbsentMember(t *testing.T) {
 	s.stop()
 	d.mustPublish(outgoing(t, b.Name("jobs"), 4, settings.PublishOptions{})...)
 	got, _ := d.receive(remaining, 4)
-	servicetest.Expect(t, "jobs", texts(got), "0", "1", "2", "3")
+	servicetest.Expect(t, "jobs", servicetest.Payloads(got), "0", "1", "2", "3")
 }
 
 func TestOversizedMessageIsSkippedWithoutDisconnect(t *testing.T) {

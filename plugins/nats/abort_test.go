@@ -6,19 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nats-io/nats.go/jetstream"
-
 	"github.com/longshore-go/longshore/internal/testkit/servicetest"
-	"github.com/longshore-go/longshore/internal/testkit/tcpproxy"
 	"github.com/longshore-go/longshore/pluginapi"
-	"github.com/longshore-go/longshore/plugins/nats/settings"
 )
 
 func TestAbortResetsAConnectionThatDoesNotAnswer(t *testing.T) {
-	f := newFixture(t)
-	f.createStream(jetstream.StreamConfig{})
-	proxy := tcpproxy.Start(t, strings.TrimPrefix(string(f.settings.URL), "nats://"), tcpproxy.Chunks)
-	f.settings.URL = settings.URL("nats://" + proxy.Address())
+	f, proxy := proxiedFixture(t)
 	conn := f.connect()
 	proxy.Stall()
 	receipt := make(chan pluginapi.Receipt, 1)

@@ -203,11 +203,7 @@ func (s subscription) take(n int) (all []pluginapi.Delivery) {
 func (s subscription) expect(want ...string) []pluginapi.Delivery {
 	s.t.Helper()
 	deliveries := s.take(len(want))
-	var got []string
-	for _, d := range deliveries {
-		got = append(got, string(d.Message.Payload))
-	}
-	servicetest.Expect(s.t, "payloads", got, want...)
+	servicetest.Expect(s.t, "payloads", servicetest.Payloads(deliveries), want...)
 	return deliveries
 }
 

@@ -89,10 +89,7 @@ func TestInspectRefusesBadNamesAndGroups(t *testing.T) {
 		{"\xff", options{Group: "g"}, "name is not a valid name"},
 		{strings.Repeat("ü", 128), options{Group: "g"}, "name is not a valid name"},
 	} {
-		encoded, err := pluginapi.EncodeOptions(c.options)
-		if err != nil {
-			t.Fatal(err)
-		}
+		encoded := servicetest.Options(t, c.options)
 		usage := pluginapi.Usage{Registrations: []pluginapi.Registration{{Name: c.topic, Options: encoded}}}
 		var got []string
 		for _, finding := range endpoint.Inspect(usage).Registrations[0].Findings {

@@ -3,8 +3,6 @@
 package pulsar_test
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/internal/testkit/programtest"
@@ -37,11 +35,7 @@ func configure(t testing.TB, set settings.Settings) pluginapi.Endpoint {
 // registration returns a registration with the given options.
 func registration(t testing.TB, name string, o settings.SubscribeOptions) pluginapi.Registration {
 	t.Helper()
-	options, err := pluginapi.EncodeOptions(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pluginapi.Registration{Name: name, Options: options}
+	return pluginapi.Registration{Name: name, Options: servicetest.Options(t, o)}
 }
 
 // usage returns the Usage of a service with these subscriptions, and assigns their IDs.
@@ -50,20 +44,6 @@ func usage(rs ...pluginapi.Registration) pluginapi.Usage {
 		rs[i].ID = uint32(i)
 	}
 	return pluginapi.Usage{Registrations: rs}
-}
-
-// checkFinding returns "" if got is a single finding that has a fix and contains all the words, which are
-// separated by "; ". Otherwise it describes the mismatch.
-func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
-	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
-		return fmt.Sprintf("got %+v", got)
-	}
-	for w := range strings.SplitSeq(words, "; ") {
-		if !strings.Contains(got[0].Option+" "+got[0].Message+" "+got[0].Fix, w) {
-			return fmt.Sprintf("got %+v, which lacks %q", got[0], w)
-		}
-	}
-	return ""
 }
 
 // sub is the default subscription name.

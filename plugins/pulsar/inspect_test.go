@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/pulsar"
 	"github.com/longshore-go/longshore/plugins/pulsar/settings"
@@ -104,7 +105,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := configure(t, offlineSettings()).Inspect(usage(registration(t, tt.reg, tt.o))).Registrations
-			if wrong := checkFinding(got[0].Findings, false, tt.words); wrong != "" || len(got[0].Profiles) > 0 {
+			if wrong := servicetest.CheckFinding(got[0].Findings, false, tt.words); wrong != "" || len(got[0].Profiles) > 0 {
 				t.Error(wrong)
 			}
 		})
@@ -118,7 +119,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 		`{"subscription_type":""}`: "subscription_type; not known",
 	} {
 		got := configure(t, offlineSettings()).Inspect(usage(pluginapi.Registration{Name: "a", Options: pluginapi.NewOptions([]byte(options))})).Registrations
-		if wrong := checkFinding(got[0].Findings, false, words); wrong != "" {
+		if wrong := servicetest.CheckFinding(got[0].Findings, false, words); wrong != "" {
 			t.Errorf("%s: %s", options, wrong)
 		}
 	}
@@ -138,7 +139,7 @@ func TestInspectNeedsSubscription(t *testing.T) {
 		{offlineSettings(), settings.SubscribeOptions{}, ""},
 	} {
 		got := configure(t, tt.set).Inspect(usage(registration(t, "jobs", tt.o))).Registrations[0].Findings
-		if wrong := checkFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
+		if wrong := servicetest.CheckFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
 			t.Errorf("%+v: %+v", tt.o, got)
 		}
 	}
@@ -181,7 +182,7 @@ func TestInspectChecksRetryRules(t *testing.T) {
 			g := registration(t, "jobs", tt.o)
 			g.Attempts, g.DeadLetter, g.RetryTo, g.Backoff, g.Elapsed = tt.g.Attempts, tt.g.DeadLetter, tt.g.RetryTo, tt.g.Backoff, tt.g.Elapsed
 			got := configure(t, offlineSettings()).Inspect(usage(g)).Registrations[0].Findings
-			if wrong := checkFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
+			if wrong := servicetest.CheckFinding(got, false, tt.words); tt.words == "" && len(got) > 0 || tt.words != "" && wrong != "" {
 				t.Errorf("got %+v", got)
 			}
 		})
@@ -214,7 +215,7 @@ func TestInspectSameSubscription(t *testing.T) {
 			if len(got[0].Findings) > 0 {
 				t.Errorf("findings of the first registration: %+v", got[0].Findings)
 			}
-			if wrong := checkFinding(got[1].Findings, false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(got[1].Findings) > 0 {
+			if wrong := servicetest.CheckFinding(got[1].Findings, false, tt.words); tt.words != "" && wrong != "" || tt.words == "" && len(got[1].Findings) > 0 {
 				t.Errorf("findings of the second registration: %+v", got[1].Findings)
 			}
 		})
@@ -300,7 +301,7 @@ func TestInspectRefusesDestinations(t *testing.T) {
 			got := configure(t, offlineSettings()).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 				{Name: tt.name, Purpose: p, Options: pluginapi.NewOptions([]byte(tt.options))},
 			}}).Destinations[0]
-			if wrong := checkFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
+			if wrong := servicetest.CheckFinding(got.Findings, false, tt.words); wrong != "" || len(got.ReturnsTo) > 0 {
 				t.Errorf("%q %s for %v: %s, returns to %v", tt.name, tt.options, p, wrong, got.ReturnsTo)
 			}
 		}
@@ -318,7 +319,7 @@ func TestInspectWarnsOfDeadLetterTopicWithoutSubscription(t *testing.T) {
 	} {
 		u.Destinations = []pluginapi.Target{{Name: name, Purpose: pluginapi.PurposeDeadLetter, For: []uint32{0}}}
 		got := configure(t, set).Inspect(u).Destinations[0].Findings
-		if wrong := checkFinding(got, true, words); words == "" && len(got) > 0 || words != "" && wrong != "" {
+		if wrong := servicetest.CheckFinding(got, true, words); words == "" && len(got) > 0 || words != "" && wrong != "" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

@@ -5,7 +5,6 @@
 package rabbitmq_test
 
 import (
-	"bufio"
 	"context"
 	"net"
 	"strings"
@@ -23,11 +22,7 @@ import (
 
 // proxy starts a proxy for the fixture's broker.
 func (f *fixture) proxy() *tcpproxy.Proxy {
-	return tcpproxy.Start(f.t, strings.TrimPrefix(string(f.set.URL), "amqp://"), func(from *bufio.Reader, _ string) ([]byte, int, error) {
-		chunk := make([]byte, 4096)
-		n, err := from.Read(chunk)
-		return chunk[:n], 0, err
-	})
+	return tcpproxy.Start(f.t, strings.TrimPrefix(string(f.set.URL), "amqp://"), tcpproxy.Chunks)
 }
 
 func TestTheNextServerTakesOver(t *testing.T) {

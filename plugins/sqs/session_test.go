@@ -188,8 +188,7 @@ func TestDoctorChecksTheRedrivePolicy(t *testing.T) {
 }
 
 func registration(t testing.TB, name string, lease time.Duration) pluginapi.Registration {
-	options, err := pluginapi.EncodeOptions(settings.SubscribeOptions{VisibilityTimeout: core.Duration(lease)})
-	check(t, err)
+	options := servicetest.Options(t, settings.SubscribeOptions{VisibilityTimeout: core.Duration(lease)})
 	return pluginapi.Registration{Name: name, Options: options, KeepOrder: true}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
@@ -150,20 +151,6 @@ func TestRetriesNeedADestinationWithoutOwnQueue(t *testing.T) {
 	}
 }
 
-// checkFinding returns "" if got is a single finding that has a fix and contains all the words, which are
-// separated by "; ". Otherwise it describes the mismatch.
-func checkFinding(got []pluginapi.Finding, warning bool, words string) string {
-	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
-		return fmt.Sprintf("got %+v", got)
-	}
-	for w := range strings.SplitSeq(words, "; ") {
-		if !strings.Contains(got[0].Option+" "+got[0].Message+" "+got[0].Fix, w) {
-			return fmt.Sprintf("got %+v, which lacks %q", got[0], w)
-		}
-	}
-	return ""
-}
-
 func TestInspectRefusesSubscriptions(t *testing.T) {
 	bind, dial := sides(settings.PatternQueue)
 	rpc, _ := sides(settings.PatternRPC)
@@ -189,7 +176,7 @@ func TestInspectRefusesSubscriptions(t *testing.T) {
 					t.Errorf("unexpected findings for an earlier registration: %+v", r.Findings)
 				}
 			}
-			if wrong := checkFinding(got[len(got)-1].Findings, false, tt.words); wrong != "" {
+			if wrong := servicetest.CheckFinding(got[len(got)-1].Findings, false, tt.words); wrong != "" {
 				t.Error(wrong)
 			}
 		})

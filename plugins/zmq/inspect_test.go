@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/longshore-go/longshore/core"
+	"github.com/longshore-go/longshore/internal/testkit/servicetest"
 	"github.com/longshore-go/longshore/pluginapi"
 	"github.com/longshore-go/longshore/plugins/zmq/settings"
 )
@@ -82,7 +83,7 @@ func TestInspectDestinations(t *testing.T) {
 			got := configure(t, w.set, nil).Inspect(u)
 			for i, d := range got.Destinations {
 				if w.want != "" {
-					if wrong := checkFinding(d.Findings, false, w.want); wrong != "" || len(d.ReturnsTo) > 0 {
+					if wrong := servicetest.CheckFinding(d.Findings, false, w.want); wrong != "" || len(d.ReturnsTo) > 0 {
 						t.Errorf("%v: %s, returns to %v", u.Destinations[i].Purpose, wrong, d.ReturnsTo)
 					}
 					continue
@@ -109,7 +110,7 @@ func TestInspectRequests(t *testing.T) {
 	got := configure(t, dial, nil).Inspect(pluginapi.Usage{Destinations: []pluginapi.Target{
 		{Name: "calc", Purpose: pluginapi.PurposeApplication},
 	}}).Destinations[0]
-	if wrong := checkFinding(got.Findings, true, "calc; requests only; Request"); wrong != "" {
+	if wrong := servicetest.CheckFinding(got.Findings, true, "calc; requests only; Request"); wrong != "" {
 		t.Error(wrong)
 	}
 	if p := got.Publishing; p.MaxBytes != 64<<20-1<<10 || p.MaxHeaders != 1<<16-2 || p.Confirms != core.ConfirmHandedOver {
@@ -144,7 +145,7 @@ func TestInspectPatterns(t *testing.T) {
 	} {
 		bind, _ := sides(tt.pattern)
 		got := configure(t, bind, nil).Inspect(reading(tt.name)).Registrations[0].Findings
-		if wrong := checkFinding(got, true, tt.want); tt.want != "" && wrong != "" || tt.want == "" && len(got) > 0 {
+		if wrong := servicetest.CheckFinding(got, true, tt.want); tt.want != "" && wrong != "" || tt.want == "" && len(got) > 0 {
 			t.Errorf("%s of a %s: got %+v", tt.name, tt.pattern, got)
 		}
 	}

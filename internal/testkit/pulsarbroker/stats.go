@@ -19,7 +19,6 @@ type Stats struct {
 	Owner         string                  `json:"ownerBroker"`
 	MsgInCounter  int64                   `json:"msgInCounter"`
 	BytesIn       int64                   `json:"bytesInCounter"`
-	BacklogSize   int64                   `json:"backlogSize"`
 	Publishers    []Publisher             `json:"publishers"`
 	Subscriptions map[string]Subscription `json:"subscriptions"`
 }

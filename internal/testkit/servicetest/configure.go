@@ -3,8 +3,10 @@
 package servicetest
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/longshore-go/longshore/pluginapi"
@@ -29,4 +31,28 @@ func Configure(t testing.TB, transport pluginapi.Transport, set any, stdio *plug
 		t.Fatal(err)
 	}
 	return e
+}
+
+// Options encodes the options of a subscription or of a publish.
+func Options(t testing.TB, o any) pluginapi.Options {
+	t.Helper()
+	options, err := pluginapi.EncodeOptions(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return options
+}
+
+// CheckFinding returns "" if got is a single finding that has a fix and contains all the words, which are
+// separated by "; ". Otherwise it describes the mismatch.
+func CheckFinding(got []pluginapi.Finding, warning bool, words string) string {
+	if len(got) != 1 || got[0].Warning != warning || got[0].Fix == "" {
+		return fmt.Sprintf("got %+v", got)
+	}
+	for w := range strings.SplitSeq(words, "; ") {
+		if !strings.Contains(got[0].Option+" "+got[0].Message+" "+got[0].Fix, w) {
+			return fmt.Sprintf("got %+v, which lacks %q", got[0], w)
+		}
+	}
+	return ""
 }

@@ -50,6 +50,15 @@ func Texts(ds []pluginapi.Delivery) []string {
 	return out
 }
 
+// Payloads returns the payload of each delivery.
+func Payloads(ds []pluginapi.Delivery) []string {
+	var out []string
+	for _, d := range ds {
+		out = append(out, string(d.Message.Payload))
+	}
+	return out
+}
+
 // Publish publishes on a connection and waits for the receipts.
 func Publish(ctx context.Context, tb testing.TB, c pluginapi.Conn, msgs ...pluginapi.Outgoing) []pluginapi.Receipt {
 	tb.Helper()
