@@ -24,8 +24,8 @@ var integrationTag = regexp.MustCompile(`(?m)^//go:build .*integration`)
 func TestTaggedFilesAddNoCasesToUntaggedTests(t *testing.T) {
 	tagged := 0
 	checkout := os.DirFS("..")
-	check(t, fs.WalkDir(checkout, ".", func(path string, _ fs.DirEntry, err error) error {
-		if path == ".cache" || path == ".git" {
+	check(t, fs.WalkDir(checkout, ".", func(path string, entry fs.DirEntry, err error) error {
+		if (path == ".cache" || path == ".git") && entry.IsDir() { // in a git worktree, .git is a file
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(path, ".go") {
