@@ -160,6 +160,13 @@ func TestImportsPointOneWay(t *testing.T) {
 		"plugins":   {"core", "pluginapi", "plugins"},
 		"host":      {"core", "pluginapi", "host", "internal"},
 	}
+	alsoAllowed := map[string][]string{
+		"core": {"internal/fate"},
+		"plugins": {
+			"internal/base/backoff", "internal/base/loglimit", "internal/base/monitor",
+			"internal/client/deadpeer", "internal/client/pgclient", "internal/text/redact",
+		},
+	}
 	all, err := imports()
 	if err != nil {
 		t.Fatal(err)
@@ -178,8 +185,7 @@ func TestImportsPointOneWay(t *testing.T) {
 			}
 			inner, ours := strings.CutPrefix(i, module)
 			to, _, _ := strings.Cut(inner, "/")
-			leaf := inner == "internal/base/backoff" || inner == "internal/base/monitor" && top == "plugins" || inner == "internal/client/deadpeer" || (inner == "internal/text/redact" || inner == "internal/client/pgclient") && top == "plugins" || inner == "internal/fate" && top == "core"
-			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !leaf) {
+			if may, ok := allowed[top]; ours && (pkg == module+"internal/fate" || ok && !slices.Contains(may, to) && !slices.Contains(alsoAllowed[top], inner)) {
 				t.Errorf("%s imports %s", pkg, i)
 			}
 		}
