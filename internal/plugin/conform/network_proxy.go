@@ -100,7 +100,7 @@ func (p *brokerProxy) Address() string { return p.own.String() }
 // Used reports whether a client has connected.
 func (p *brokerProxy) Used() bool { return p.tcp.Accepted() > 0 }
 
-// Drop silently discards everything that clients send, until Cut.
+// Drop silently discards everything that clients send, until Restore.
 func (p *brokerProxy) Drop() { p.dropping.Store(true) }
 
 // Hold delays everything that clients send, until heal is called. As in a network partition, the
